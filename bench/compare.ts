@@ -26,30 +26,26 @@ import { SYSTEMS, startAssent } from './lib/systems.ts';
 
 const { values } = parseArgs({
   options: {
-    systems: { type: 'string', default: [...SYSTEMS.keys()].join() },
+    systems: { type: 'string', default: 'assent,floor,dtm-bolt,dtm-redis' },
     build: { type: 'string', multiple: true, default: [] },
     kinds: { type: 'string', default: USUAL_KIND },
     clients: { type: 'string' },
     rate: { type: 'string' },
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '3' },
+    warmup: { type: 'string', default: '30' },
     json: { type: 'string' },
   },
 });
 
 const WARMUP_MS = 1000;
-/**
- * Before the first measurement of a system. While V8 still compiles, a leader spends up to half of its time on
- * that. This takes a hundred thousand sagas.
- */
-const FIRST_WARMUP_MS = 45_000;
-/** The same for each further kind of load, which shares most of the code. */
-const NEXT_WARMUP_MS = 10_000;
+/** A further kind of load shares most of its code with the first, so it gets only this part of `--warmup`. */
+const NEXT_WARMUP_SHARE = 0.25;
 const WARMUP_CLIENTS = 64;
 
 const DEFAULT_CLIENTS = '1,16,64,256';
 
-type NumberOption = 'rounds' | 'seconds' | 'clients' | 'rate';
+type NumberOption = 'rounds' | 'seconds' | 'clients' | 'rate' | 'warmup';
 
 function numbersOf(option: NumberOption, text: string | undefined): readonly number[] {
   if (text === undefined) return [];
@@ -79,7 +75,7 @@ function chosenSystems(): ReadonlyMap<string, System> {
   for (const build of values.build) {
     const [name = '', main] = build.split('=');
     if (main === undefined) throw new Error(`--build: ${build} is not NAME=PATH`);
-    chosen.set(name, { start: () => startAssent(main), isOptional: false });
+    chosen.set(name, { start: () => startAssent({ main }), isOptional: false });
   }
   return chosen;
 }
@@ -135,11 +131,11 @@ async function startLoad(): Promise<Load> {
   const grpcParticipant = await startParticipants('grpc-participants.ts');
   return async (system, what, timing) => {
     interruption.signal.throwIfAborted();
-    const { url, grpcAddress, workers } = await system.target();
+    const { urls, grpcAddresses = [], workers } = await system.target();
     const cpuBefore = workers.map(({ pid }) => cpuMicros(pid));
     const measured = await runLoad({
-      urls: [url],
-      grpcAddresses: grpcAddress === undefined ? [] : [grpcAddress],
+      urls,
+      grpcAddresses,
       participantUrl,
       grpcParticipant,
       ...what,
@@ -157,6 +153,7 @@ async function startLoad(): Promise<Load> {
 async function compare(): Promise<Comparison> {
   const [rounds = 1] = numbersOf('rounds', values.rounds);
   const [secondsEach = 1] = numbersOf('seconds', values.seconds);
+  const [warmupSeconds = 1] = numbersOf('warmup', values.warmup);
   const kinds = values.kinds.split(',');
   const paces = chosenPaces();
   const loads = kinds.flatMap((kind) => paces.map((pace) => ({ kind, pace })));
@@ -167,7 +164,7 @@ async function compare(): Promise<Comparison> {
     say(`warming up ${name}`);
     const pace = { kind: 'closed', clients: WARMUP_CLIENTS } as const;
     for (const [position, kind] of kinds.entries()) {
-      const warmupMs = position === 0 ? FIRST_WARMUP_MS : NEXT_WARMUP_MS;
+      const warmupMs = 1000 * warmupSeconds * (position === 0 ? 1 : NEXT_WARMUP_SHARE);
       await load(system, { kind, pace }, { warmupMs, measureMs: 0 });
     }
   }

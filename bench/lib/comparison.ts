@@ -50,6 +50,8 @@ export interface Summary {
 }
 
 export const FLOOR = 'floor';
+/** Systems whose names end in this are one process, and are compared with the floor of one process. */
+const SINGLE = '-single';
 /** What is measured unless somebody asks for something else; the tables do not name it. */
 export const USUAL_KIND = 'two-branches-wait';
 
@@ -110,8 +112,9 @@ function loadText({ kind, pace }: Pick<Measurement, 'kind' | 'pace'>): string {
 export function summarise({ systems, measurements }: Comparison): readonly Summary[] {
   return [...new Set(measurements.map(loadText))].flatMap((load) => {
     const atLoad = measurements.filter((measurement) => loadText(measurement) === load);
-    const floors = atLoad.filter(({ system }) => system === FLOOR);
     return systems.flatMap(({ name }) => {
+      const floor = name.endsWith(SINGLE) ? FLOOR + SINGLE : FLOOR;
+      const floors = atLoad.filter(({ system }) => system === floor);
       const own = atLoad.filter(({ system }) => system === name);
       return summaryOf(name, own, floors) ?? [];
     });

@@ -16,9 +16,10 @@ export interface Worker {
 }
 
 export interface Target {
-  readonly url: string;
+  /** Clients are spread over them. */
+  readonly urls: readonly string[];
   /** host:port, of systems that speak it. */
-  readonly grpcAddress?: string;
+  readonly grpcAddresses?: readonly string[];
   readonly workers: readonly Worker[];
 }
 
@@ -32,9 +33,18 @@ export interface RunningSystem {
 
 const FLOOR = join(import.meta.dirname, '../floor.ts');
 
-/** Three nodes with default settings; `main` is another version's program. */
-export async function startAssent(main?: string): Promise<RunningSystem> {
-  const cluster = await LocalCluster.create({ nodes: 3, ...(main !== undefined && { main }) });
+export interface AssentOptions {
+  readonly nodes?: number;
+  /** Clients talk to all nodes, and not only to the leader. */
+  readonly isSpread?: boolean;
+  /** The program of another version. */
+  readonly main?: string;
+}
+
+/** With default settings. */
+export async function startAssent(options: AssentOptions = {}): Promise<RunningSystem> {
+  const { nodes = 3, isSpread = false, main } = options;
+  const cluster = await LocalCluster.create({ nodes, ...(main !== undefined && { main }) });
   try {
     await cluster.startAll();
   } catch (error) {
@@ -45,9 +55,10 @@ export async function startAssent(main?: string): Promise<RunningSystem> {
     target: async () => {
       const leader = await cluster.leader();
       const followers = cluster.nodes.filter((node) => node !== leader);
+      const asked = isSpread ? cluster.nodes : [leader];
       return {
-        url: leader.url,
-        grpcAddress: leader.grpcAddress,
+        urls: asked.map(({ url }) => url),
+        grpcAddresses: asked.map(({ grpcAddress }) => grpcAddress),
         workers: [
           { role: 'leader', pid: pidOf(leader.child) },
           ...followers.map(({ child }) => ({ role: 'follower', pid: pidOf(child) })),
@@ -58,7 +69,7 @@ export async function startAssent(main?: string): Promise<RunningSystem> {
   };
 }
 
-export async function startFloor(): Promise<RunningSystem> {
+export async function startFloor(processes = 3): Promise<RunningSystem> {
   const directory = await temporaryFolder('bench-floor');
   const started: Awaited<ReturnType<typeof startListener>>[] = [];
   const stop = async () => {
@@ -75,7 +86,8 @@ export async function startFloor(): Promise<RunningSystem> {
     return listener;
   };
   try {
-    const followers = [await start('follower', 'log-2'), await start('follower', 'log-3')];
+    const followers = [];
+    for (let id = 2; id <= processes; id += 1) followers.push(await start('follower', `log-${id}`));
     const ports = followers.map(({ port }) => port);
     const leader = await start('leader', 'log-1', ports);
     const workers = [
@@ -84,7 +96,7 @@ export async function startFloor(): Promise<RunningSystem> {
     ];
     const url = `http://127.0.0.1:${leader.port}`;
     return {
-      target: () => Promise.resolve({ url, workers }),
+      target: () => Promise.resolve({ urls: [url], workers }),
       stop,
     };
   } catch (error) {
@@ -101,7 +113,7 @@ export async function startDtmOn(kind: DtmStore): Promise<RunningSystem> {
   ];
   return {
     version,
-    target: () => Promise.resolve({ url, workers }),
+    target: () => Promise.resolve({ urls: [url], workers }),
     stop: async () => {
       await server.stop();
       await store?.stop();
@@ -121,4 +133,7 @@ export const SYSTEMS: ReadonlyMap<string, System> = new Map([
   ['floor', { start: startFloor, isOptional: false }],
   ['dtm-bolt', { start: () => startDtmOn('bolt'), isOptional: true }],
   ['dtm-redis', { start: () => startDtmOn('redis'), isOptional: true }],
+  ['assent-spread', { start: () => startAssent({ isSpread: true }), isOptional: false }],
+  ['assent-single', { start: () => startAssent({ nodes: 1 }), isOptional: false }],
+  ['floor-single', { start: () => startFloor(1), isOptional: false }],
 ]);
