@@ -22,11 +22,11 @@ import { asError, invariant, kvErrorCode } from './errors.ts';
 import type { KvLease } from './generation.ts';
 import {
   type Applied,
+  batchBytes,
   CONFIGURATION_KEY,
   encodeConfiguration,
   encodeMeta,
   META_KEY,
-  measureBatch,
   SCRUB_KEY,
   sealedPut,
   toBytes,
@@ -244,7 +244,7 @@ export class Flusher {
   }
 
   async #write(applied: Applied, configuration: Configuration, batch: Batch): Promise<void> {
-    const { operations, meta } = this.#parts.ledger.next(applied, batch);
+    const { operations, meta } = this.#parts.ledger.next(applied, batch.bytes);
     const bookkeeping = [...operations, sealedPut(META_KEY, encodeMeta(meta))];
     this.#batchInFlight = true;
     await this.#parts.lease.use(async (kv) => {
@@ -271,7 +271,7 @@ export class Flusher {
     }
     const scrubPosition = this.#parts.takeScrubPosition();
     if (scrubPosition !== undefined) operations.push(sealedPut(SCRUB_KEY, scrubPosition));
-    return { operations, ...measureBatch(operations) };
+    return { operations, bytes: batchBytes(operations) };
   }
 
   async #moveToCache(frozen: Overlay): Promise<void> {
@@ -341,5 +341,4 @@ export class Flusher {
 interface Batch {
   readonly operations: readonly KvOperation[];
   readonly bytes: number;
-  readonly keysCrc: number;
 }

@@ -6,6 +6,7 @@
 //
 // Every value here is sealed like any other (see `seal` below).
 
+import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
 import type { Configuration } from '../../raft/index.ts';
 import type { Key } from '../machine/index.ts';
@@ -51,14 +52,15 @@ export interface LedgerEntry {
   readonly ledger: number;
   readonly appliedIndex: number;
   readonly digest: bigint;
-  /** CRC-32 of the keys of the batch, in order. */
-  readonly keysCrc: number;
   /** `bytesTotal` after the batch. */
   readonly bytesTotal: number;
 }
 
 export function toBytes(key: Key): Uint8Array {
-  return Buffer.from(key, 'latin1');
+  // Keys are short, so this is faster than a call into Node.
+  const bytes = Buffer.allocUnsafe(key.length);
+  for (let at = 0; at < key.length; at += 1) bytes[at] = key.charCodeAt(at);
+  return bytes;
 }
 
 export function toKey(bytes: Uint8Array): Key {
@@ -117,13 +119,13 @@ export function decodeMeta(sealed: Uint8Array): DecodedMeta {
   };
 }
 
+/** The four bytes in the middle are free. Version 0.3 writes a checksum there that nobody reads. */
 const LEDGER_BYTES = 8 + 8 + 4 + 8;
 
 export function encodeLedger(entry: LedgerEntry): Uint8Array {
   const bytes = Buffer.alloc(LEDGER_BYTES);
   bytes.writeBigUInt64BE(BigInt(entry.appliedIndex), 0);
   bytes.writeBigUInt64BE(entry.digest, 8);
-  bytes.writeUInt32BE(entry.keysCrc, 16);
   bytes.writeBigUInt64BE(BigInt(entry.bytesTotal), 20);
   return bytes;
 }
@@ -138,23 +140,17 @@ export function decodeLedger(key: Uint8Array, sealed: Uint8Array): LedgerEntry |
     ledger: Number(name.readBigUInt64BE(LEDGER_PREFIX.length)),
     appliedIndex: Number(bytes.readBigUInt64BE(0)),
     digest: bytes.readBigUInt64BE(8),
-    keysCrc: bytes.readUInt32BE(16),
     bytesTotal: Number(bytes.readBigUInt64BE(20)),
   };
 }
 
-/** What a batch costs LevelDB's log and table, about; and the checksum of its keys. */
-export function measureBatch(operations: readonly KvOperation[]): {
-  readonly bytes: number;
-  readonly keysCrc: number;
-} {
+/** What a batch costs LevelDB's log and table, about. */
+export function batchBytes(operations: readonly KvOperation[]): number {
   let bytes = 0;
-  let keysCrc = 0;
   for (const operation of operations) {
     bytes += operation.key.length + (operation.type === 'put' ? operation.value.length : 0);
-    keysCrc = crc32(operation.key, keysCrc);
   }
-  return { bytes, keysCrc };
+  return bytes;
 }
 
 // ------------------------------------------------------------------------------------------------

@@ -51,10 +51,10 @@ export class Ledger {
   /** What the next batch adds to the ledger, and the meta that goes with it. */
   next(
     applied: Applied,
-    batch: { readonly bytes: number; readonly keysCrc: number },
+    batchBytes: number,
   ): { readonly operations: readonly KvOperation[]; readonly meta: StateMeta } {
     this.#last += 1;
-    const bytes = batch.bytes + BOOKKEEPING_BYTES;
+    const bytes = batchBytes + BOOKKEEPING_BYTES;
     this.#bytesTotal += bytes;
     this.#largestBatchBytes = Math.max(this.#largestBatchBytes, bytes);
     this.#totals.push(this.#bytesTotal);
@@ -65,7 +65,6 @@ export class Ledger {
           ledger: this.#last,
           appliedIndex: applied.index,
           digest: applied.digest,
-          keysCrc: batch.keysCrc,
           bytesTotal: this.#bytesTotal,
         }),
       ),

@@ -13,7 +13,7 @@
 
 import { createRequire } from 'node:module';
 import type sortedBtree from 'sorted-btree';
-import type { Key } from '../machine/index.ts';
+import type { Key, KeyRange } from '../machine/index.ts';
 
 export interface OverlayEntry {
   /** Undefined: a tombstone. */
@@ -43,12 +43,14 @@ const OLD_INDEX_KEY: OverlayEntry = { value: NO_VALUE, absentBelow: false };
 
 export class Overlay {
   readonly #byKey = new Map<Key, OverlayEntry>();
-  /** The sorted keys, as they were when a range was last asked for. */
+  /** The sorted keys, as each was when a range with its kind was last asked for. */
   readonly #sorted: SortedMap<OverlayEntry> = createSortedMap<OverlayEntry>();
   /** Keys that changed since; some of them more than once. */
   #unsorted: Key[] = [];
   /** Names whose index keys are not among the entries yet. */
   #moves = new Map<string, Move>();
+  /** The first bytes of the keys that were sorted for the last range, as long as nothing has changed since. */
+  #sortedKinds: { readonly first: number; readonly last: number } | undefined;
   #bytes = 0;
 
   get bytes(): number {
@@ -67,7 +69,7 @@ export class Overlay {
   /** `before` is what `get` says of the key. */
   set(key: Key, entry: OverlayEntry, before: OverlayEntry | undefined): void {
     this.#byKey.set(key, entry);
-    this.#unsorted.push(key);
+    this.#changed(key);
     this.#bytes +=
       before === undefined
         ? key.length + ENTRY_OVERHEAD_BYTES + sizeOf(entry)
@@ -76,12 +78,13 @@ export class Overlay {
 
   remove(key: Key, before: OverlayEntry): void {
     this.#byKey.delete(key);
-    this.#unsorted.push(key);
+    this.#changed(key);
     this.#bytes -= key.length + ENTRY_OVERHEAD_BYTES + sizeOf(before);
   }
 
   /** The index keys of `name` now begin with `after`, and no more with `before`. */
   move(name: string, before: readonly string[], after: readonly string[]): void {
+    this.#sortedKinds = undefined;
     const known = this.#moves.get(name);
     if (known !== undefined) {
       known.after = after;
@@ -91,12 +94,36 @@ export class Overlay {
     this.#bytes += name.length + ENTRY_OVERHEAD_BYTES;
   }
 
-  /** An image that does not change with later changes. */
-  image(): SortedMap<OverlayEntry> {
-    this.settle();
-    this.#sort(this.#unsorted);
-    this.#unsorted = [];
+  /**
+   * An image that does not change with later changes. It is right only within `range`. A new leader, for example, asks for the
+   * few unfinished transactions, and no client should wait while the keys of thousands of finished ones are sorted.
+   */
+  image({ gte, lt }: KeyRange): SortedMap<OverlayEntry> {
+    // The first byte of a key says of which kind it is.
+    const first = gte === '' ? 0 : gte.charCodeAt(0);
+    const last = lt.charCodeAt(0) - (lt.length === 1 ? 1 : 0);
+    if (this.#sortedKinds?.first !== first || this.#sortedKinds.last !== last) {
+      this.#sortWhere((key) => key.charCodeAt(0) >= first && key.charCodeAt(0) <= last);
+      this.#sortedKinds = { first, last };
+    }
     return this.#sorted.clone();
+  }
+
+  #sortWhere(isWanted: (keyOrPrefix: string) => boolean): void {
+    this.#moves.forEach((move, name) => {
+      if (!move.before.some(isWanted) && !move.after.some(isWanted)) return;
+      this.#moves.delete(name);
+      this.#makeIndexKeys(name, move);
+    });
+    const wanted = this.#unsorted.filter(isWanted);
+    if (wanted.length === 0) return;
+    this.#sort(wanted);
+    this.#unsorted = this.#unsorted.filter((key) => !isWanted(key));
+  }
+
+  #changed(key: Key): void {
+    this.#unsorted.push(key);
+    this.#sortedKinds = undefined;
   }
 
   get unsortedCount(): number {
@@ -122,7 +149,7 @@ export class Overlay {
     for (const [key, { value, absentBelow }] of this.#byKey) {
       if (value === undefined || value.length === 0) continue;
       this.#byKey.set(key, { value: copy(value), absentBelow });
-      this.#unsorted.push(key);
+      this.#changed(key);
     }
   }
 

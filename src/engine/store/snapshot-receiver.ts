@@ -14,13 +14,13 @@ import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
 import {
   type Applied,
+  batchBytes,
   CONFIGURATION_KEY,
   encodeConfiguration,
   encodeMeta,
   KEYS_FROM,
   KEYS_TO,
   META_KEY,
-  measureBatch,
   sealedPut,
   toBytes,
   unseal,
@@ -156,7 +156,7 @@ class SnapshotWriter {
     if (configuration !== undefined) {
       operations.push(sealedPut(CONFIGURATION_KEY, encodeConfiguration(configuration)));
     }
-    const { operations: ledger, meta } = this.#ledger.next(applied, measureBatch(operations));
+    const { operations: ledger, meta } = this.#ledger.next(applied, batchBytes(operations));
     operations.push(...ledger);
     if (configuration !== undefined) operations.push(sealedPut(META_KEY, encodeMeta(meta)));
     await this.#kv.batch(operations, { sync: true });

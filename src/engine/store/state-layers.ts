@@ -10,7 +10,7 @@
 //        all of it in memory.
 
 import { apart } from '../apart.ts';
-import type { Key } from '../machine/index.ts';
+import type { Key, KeyRange } from '../machine/index.ts';
 import { invariant } from './errors.ts';
 import { Overlay, type OverlayEntry, type SortedMap } from './overlay.ts';
 import type { RecordFilter } from './record-filter.ts';
@@ -127,10 +127,10 @@ export class StateLayers {
     this.#frozen = undefined;
   }
 
-  /** Images of the overlays, newest first. They do not change with later changes. */
-  images(): readonly SortedMap<OverlayEntry>[] {
+  /** Images of `range` in the overlays, newest first. They do not change with later changes. */
+  images(range: KeyRange): readonly SortedMap<OverlayEntry>[] {
     const overlays = this.#frozen === undefined ? [this.#active] : [this.#active, this.#frozen];
-    return overlays.filter((overlay) => overlay.size > 0).map((overlay) => overlay.image());
+    return overlays.filter((overlay) => overlay.size > 0).map((overlay) => overlay.image(range));
   }
 
   #isAbsentBelow(key: Key): boolean {

@@ -52,7 +52,7 @@ export class LayeredReader implements StateReader {
     try {
       return await mergeRange(
         {
-          overlays: this.#layers.images(),
+          overlays: this.#layers.images(range),
           snapshot,
           open: (pair) => this.#sealed.open(pair),
         },

@@ -112,7 +112,11 @@ describe.each(['LevelDB', 'memory'])('pages of %s', (name) => {
           }
           const snapshot = kv.snapshot();
           const pairs = await mergeRange(
-            { overlays: [overlay.image()], snapshot, open: ([, value]) => value },
+            {
+              overlays: [overlay.image({ gte: '', lt: '\xff' })],
+              snapshot,
+              open: ([, value]) => value,
+            },
             { gte: FROM, lt: TO, reverse, limit },
             { pageKeysMax: keysMax, pageBytesMax: bytesMax },
           );

@@ -6,6 +6,8 @@ import { Overlay } from '../../../../src/engine/store/overlay.ts';
 import { StateLayers } from '../../../../src/engine/store/state-layers.ts';
 import { SMALL_CONFIG, StoreFixture } from './harness.ts';
 
+const ALL_KEYS = { gte: '', lt: '\xff' };
+
 describe('an overlay of very many keys', () => {
   it('sorts them in portions, so that the first range finds little to do', () => {
     const overlay = new Overlay();
@@ -20,7 +22,7 @@ describe('an overlay of very many keys', () => {
     }
     expect(overlay.unsortedCount).toBeLessThanOrEqual(16_384);
     expect(longest).toBeLessThanOrEqual(4_096);
-    const image = overlay.image();
+    const image = overlay.image(ALL_KEYS);
     expect(image.size).toBe(80_000);
   });
 
@@ -45,11 +47,53 @@ describe('an overlay of very many keys', () => {
             }
             if (isSorted && at % (every + 1) === 0) overlay.sortSome(0);
           }
-          return [...overlay.image().entries()].map(
+          return [...overlay.image(ALL_KEYS).entries()].map(
             ([key, { value }]) => `${key} ${value?.length}`,
           );
         };
         expect(run(true)).toEqual(run(false));
+      }),
+    );
+  });
+});
+
+describe('the image of a range', () => {
+  it('leaves the keys of other kinds unsorted', () => {
+    const overlay = new Overlay();
+    for (let number = 0; number < 100; number += 1) overlay.move(`n${number}`, [], ['e']);
+    overlay.move('open', [], ['d']);
+    expect([...overlay.image({ gte: 'd', lt: 'e' }).keys()]).toEqual(['dopen']);
+    expect(overlay.unsortedCount).toBe(100);
+  });
+
+  it('has every change in it, whichever ranges were read in between', () => {
+    const bound = fc.constantFrom('', 'a', 'b', 'b1', 'c', 'c2', 'd', 'e');
+    const step = fc.tuple(fc.nat(3), fc.constantFrom('a', 'b', 'c', 'd'), bound, bound);
+    fc.assert(
+      fc.property(fc.array(step, { minLength: 40 }), (steps) => {
+        const overlay = new Overlay();
+        const places = new Map<string, string>();
+        const keys = new Set<string>();
+        for (const [number, kind, gte, lt] of steps) {
+          const [name, key] = [String(number), `${kind}${number}`];
+          const [known, before] = [overlay.get(key), places.get(name)];
+          overlay.image({ gte, lt });
+          if (kind !== 'a') {
+            overlay.move(name, before === undefined ? [] : [before], [kind]);
+            places.set(name, kind);
+            keys.delete(`${before}${name}`);
+            keys.add(key);
+          } else if (known === undefined) {
+            overlay.set(key, { value: new Uint8Array(1), absentBelow: true }, known);
+            keys.add(key);
+          } else {
+            overlay.remove(key, known);
+            keys.delete(key);
+          }
+          const within = (all: Iterable<string>) =>
+            [...all].filter((one) => one >= gte && one < lt);
+          expect(within(overlay.image({ gte, lt }).keys())).toEqual(within(keys).sort());
+        }
       }),
     );
   });
