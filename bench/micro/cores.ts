@@ -13,6 +13,7 @@ const CONFIG = raftNodeConfig({
   electionRetryMsMin: 50,
   electionRetryMsMax: 250,
   refusedDelayMsMax: 50,
+  spareDelayMsMax: 0,
   appendBytesMax: MIB,
   inflightAppendsMax: 2,
   inflightBytesMax: 4 * MIB,

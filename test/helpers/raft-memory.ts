@@ -349,6 +349,7 @@ const RAFT_CONFIG = {
   electionRetryMsMin: 50,
   electionRetryMsMax: 250,
   refusedDelayMsMax: 50,
+  spareDelayMsMax: 0,
   appendBytesMax: 64 * 1024,
   inflightAppendsMax: 2,
   inflightBytesMax: 256 * 1024,

@@ -228,9 +228,15 @@ function drawPatternOptions(random: Prng) {
 
 export function drawRaftConfig(random: Prng): RaftConfig {
   const electionTimeoutMs = 1_000;
+  const [heartbeatIntervalMs, spareDelayMsMax] = random.pick([
+    [100, 20],
+    [125, 0],
+    [150, 100],
+  ] as const);
   return {
     electionTimeoutMs,
-    heartbeatIntervalMs: random.pick([100, 125, 150]),
+    heartbeatIntervalMs,
+    spareDelayMsMax,
     electionRetryMsMin: 50,
     electionRetryMsMax: 250,
     refusedDelayMsMax: 50,

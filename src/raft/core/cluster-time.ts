@@ -60,7 +60,7 @@ export class ClusterClock {
   }
 
   /** Cluster time now. */
-  read(now: Instant): LogTimeMs {
+  read(now: Pick<Instant, 'monotonicMs'>): LogTimeMs {
     return Math.floor(this.#exact(now.monotonicMs));
   }
 

@@ -4,7 +4,8 @@
 // (follower.ts).
 //
 // Invariants
-//   E1. A pre-vote changes nothing on the node that is asked (thesis §9.6).
+//   E1. A pre-vote changes neither term nor vote of the node that is asked, and nothing at all while that node has a leader
+//       (thesis §9.6).
 //   E2. A request for votes is sent, and the node's own vote counts, only when term and vote are on disk.
 //   E3. A node that has heard from a leader within the election timeout helps nobody else to become the
 //       leader, and does not try it itself. The promise is about time, so a new term does not end it. There are two
@@ -66,7 +67,9 @@ export function onElectionTimeout(state: CoreState): void {
 export function onRefused(state: CoreState, peer: NodeId): void {
   if (state.promisedTo === peer) state.promisedAtMs = undefined;
   if (state.role !== 'follower' || state.leaderId !== peer) return;
-  const atMs = state.nowMs + state.random() * state.config.refusedDelayMsMax;
+  // Two nodes that ask each other at the same moment agree who goes first (`settleRivalry`). More could split the votes.
+  const delayMsMax = voterIds(state.configuration).length > 3 ? state.config.refusedDelayMsMax : 0;
+  const atMs = state.nowMs + state.random() * delayMsMax;
   state.electionDeadlineMs = Math.min(state.electionDeadlineMs, atMs);
 }
 
@@ -224,6 +227,24 @@ export function onPreVote(state: CoreState, message: PreVote): void {
   };
   if (granted) state.send({ ...response, term: message.term });
   else state.reply(response);
+  if (message.term > state.term) settleRivalry(state, message, granted);
+}
+
+/**
+ * This node asks for pre-votes, and a rival does so too. The one with more of the log goes first, or else the one with the lower
+ * id. Otherwise both could become candidates and vote for themselves, or both could wait for their next attempt.
+ */
+function settleRivalry(state: CoreState, rival: PreVote, granted: boolean): void {
+  if (state.role !== 'preCandidate') return;
+  if (granted) {
+    const isEqual =
+      rival.lastLogIndex === state.lastIndex && rival.lastLogTerm === state.trail.lastTerm;
+    if (!isEqual || rival.from < state.nodeId) retryLater(state, state.term);
+    return;
+  }
+  // The rival has refused this node because it still believed in the old leader. Its request shows that it no longer does.
+  const isBehind = !isUpToDate(state, rival.lastLogIndex, rival.lastLogTerm);
+  if (isBehind && state.ballot?.refused.has(rival.from) === true) startPreVote(state);
 }
 
 /** Handles a request of the current term. */

@@ -121,7 +121,10 @@ function appendMissing(state: CoreState, entries: readonly Entry[]): void {
 function acknowledge(state: CoreState, message: AppendEntries, matchIndex: LogIndex): void {
   const response = {
     kind: 'appendEntriesResponse' as const,
-    ...state.header(message.from),
+    from: state.nodeId,
+    to: message.from,
+    term: state.term,
+    fromBoot: state.bootId,
     toBoot: message.fromBoot,
     result: { accepted: true as const, matchIndex },
   };

@@ -30,6 +30,13 @@ export class RoundTimes {
   }
 }
 
+/** An entry that was sent to all nodes at once, to see which are the fastest (replication/spares.ts). */
+interface Race {
+  readonly index: LogIndex;
+  readonly startedAtMs: MonotonicMs;
+  isDecided: boolean;
+}
+
 export interface LeaderState {
   /** Peers of the configuration in force, ascending by node id. */
   peers: readonly Progress[];
@@ -47,6 +54,7 @@ export interface LeaderState {
   leaseStartMs: MonotonicMs | undefined;
   /** Only this round and later ones give a lease. While leadership is handed over, no round does. */
   leaseFromRound: number;
+  race: Race | undefined;
   readonly reads: PendingReads;
   readonly uncommitted: UncommittedBytes;
   readonly clock: ClusterClock;

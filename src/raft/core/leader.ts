@@ -27,6 +27,13 @@ import {
   resume,
   sendEmptyAppend,
 } from './replication/replicate.ts';
+import {
+  endSparing,
+  judgeRace,
+  noteClients,
+  replicateNewEntry,
+  sparingDeadlineMs,
+} from './replication/spares.ts';
 import { becomeFollower, type CoreState } from './state.ts';
 import {
   beginTransfer,
@@ -93,6 +100,7 @@ function newLeaderState(state: CoreState): LeaderState {
     checkQuorumDeadlineMs: state.nowMs + state.config.electionTimeoutMs,
     leaseStartMs: undefined,
     leaseFromRound: 0,
+    race: undefined,
     reads: new PendingReads(),
     uncommitted: new UncommittedBytes(state.lastIndex + 1),
     clock: new ClusterClock(state.lastTimeMs, state.now),
@@ -130,7 +138,7 @@ export function propose(state: CoreState, offer: EntryOffer): ProposeResult {
   const commands = offer.build(at);
   assertThat(commands.length > 0, 'a commands entry has at least one command');
   appendOwn(state, leader, { kind: 'commands', ...at, commands });
-  replicateToAll(state, leader);
+  replicateNewEntry(state, leader);
   return { accepted: true, term, index: at.index };
 }
 
@@ -201,6 +209,7 @@ function onAccepted(
   const canContinue = peer.state === 'probe' || peer.matchIndex >= state.trail.baseIndex;
   if (peer.state !== 'replicate' && canContinue) peer.becomeReplicate();
   if (!news) return;
+  judgeRace(state, leader);
   advanceCommit(state, leader);
   continueTransfer(state, leader, peer);
 }
@@ -259,6 +268,7 @@ export function onCommitInterest(
 ): void {
   const peer = leader.progress.get(peerId);
   if (peer === undefined) return;
+  noteClients(state, peer);
   if (index <= state.commitIndex) {
     const reachable = Math.min(state.commitIndex, peer.nextIndex - 1);
     if (peer.state === 'replicate' && peer.commitSent < reachable) sendEmptyAppend(state, peer);
@@ -275,6 +285,8 @@ export function readOnLeader(
   leader: LeaderState,
   read: number | ReadIndexRequest,
 ): void {
+  // The node that asks has to apply everything that is committed before it can answer its client.
+  if (typeof read !== 'number') onCommitInterest(state, leader, read.from, state.commitIndex);
   if (addRead(state, leader, read) === 'startRound') broadcastRound(state, leader);
 }
 
@@ -286,6 +298,7 @@ export function onLeaderTimeout(state: CoreState, leader: LeaderState): void {
     becomeFollower(state, state.term, undefined);
     return;
   }
+  if (state.nowMs >= sparingDeadlineMs(state, leader)) endSparing(state, leader);
   if (state.nowMs < leader.heartbeatDeadlineMs) return;
   // Heartbeats have fixed times. If some were missed, they are skipped and not made up for.
   const interval = state.config.heartbeatIntervalMs;
@@ -339,6 +352,7 @@ function handOverForClock(state: CoreState, leader: LeaderState): void {
 
 /** Hands leadership to `to`, or to the voter that has most of the log. Waiting reads fail. */
 export function startTransfer(state: CoreState, leader: LeaderState, to: NodeId | undefined): void {
+  endSparing(state, leader);
   beginTransfer(state, leader, to);
   if (state.transfer !== undefined) failReads(state, leader);
 }

@@ -56,6 +56,7 @@ import {
   refuseReadRequest,
 } from './read-index.ts';
 import { onFetched, onSnapshotSent } from './replication/replicate.ts';
+import { sparingDeadlineMs } from './replication/spares.ts';
 import { CoreState } from './state.ts';
 import { statusOf } from './status.ts';
 import { endTransfer } from './transfer.ts';
@@ -126,7 +127,8 @@ export class RaftCore {
     const transferMs = state.transfer?.deadlineMs ?? Number.POSITIVE_INFINITY;
     if (state.leader !== undefined) {
       const { heartbeatDeadlineMs, checkQuorumDeadlineMs } = state.leader;
-      return Math.min(heartbeatDeadlineMs, checkQuorumDeadlineMs, transferMs);
+      const sparingMs = sparingDeadlineMs(state, state.leader);
+      return Math.min(heartbeatDeadlineMs, checkQuorumDeadlineMs, sparingMs, transferMs);
     }
     const readsMs = state.forwarded.request?.deadlineMs ?? Number.POSITIVE_INFINITY;
     return Math.min(state.electionDeadlineMs, readsMs, transferMs);
@@ -153,8 +155,13 @@ export class RaftCore {
     return this.#state.writes.durableIndex;
   }
 
+  /** Bytes of commands that this leader has appended and that are not committed yet. */
+  uncommittedBytes(): number {
+    return this.#state.leader?.uncommitted.bytes ?? 0;
+  }
+
   /** Leader: cluster time now. Others: the last time seen in the log. */
-  logTimeNowMs(now: Instant): LogTimeMs {
+  logTimeNowMs(now: Pick<Instant, 'monotonicMs'>): LogTimeMs {
     const { leader, lastTimeMs } = this.#state;
     return leader === undefined ? lastTimeMs : Math.max(lastTimeMs, leader.clock.read(now));
   }

@@ -340,8 +340,10 @@ export interface RaftConfig {
   /** A lost or split round is retried after a delay drawn from this half-open range. */
   readonly electionRetryMsMin: number;
   readonly electionRetryMsMax: number;
-  /** After a refused connection to the leader a pre-vote starts within `[0, refusedDelayMsMax)`. */
+  /** After a refused connection to the leader a pre-vote starts within `[0, refusedDelayMsMax)`; with three voters, at once. */
   readonly refusedDelayMsMax: number;
+  /** Followers that a commit does not need get entries at most this much later, several at a time. 0: at once. */
+  readonly spareDelayMsMax: number;
   /** Bytes of payload in one AppendEntries; one entry is always allowed. */
   readonly appendBytesMax: number;
   /** Appends in flight per peer. */

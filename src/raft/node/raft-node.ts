@@ -203,7 +203,11 @@ export class RaftNode<Command = Uint8Array> {
 
   /** Another node has clients that wait for `index`. It is told of the commit at once. */
   commitInterest(peer: NodeId, index: LogIndex): void {
-    this.#dispatch({ kind: 'commitInterest', peer, index });
+    // All commands of an entry say the same, and the core has not heard the first of them yet.
+    const isQueued = this.#events.some(
+      (event) => event.kind === 'commitInterest' && event.peer === peer && event.index === index,
+    );
+    if (!isQueued) this.#dispatch({ kind: 'commitInterest', peer, index });
   }
 
   /** Whether a participant may be called at this moment. */
@@ -212,7 +216,7 @@ export class RaftNode<Command = Uint8Array> {
   }
 
   logTimeNowMs(): LogTimeMs {
-    return this.#core.logTimeNowMs(this.#instant());
+    return this.#core.logTimeNowMs({ monotonicMs: this.#deps.clock.monotonicMs() });
   }
 
   /**
@@ -385,7 +389,12 @@ export class RaftNode<Command = Uint8Array> {
       count += 1;
     }
     if (count > 0) this.#uncommitted.splice(0, count);
-    this.#applier.commit(index);
+    // A follower mostly hears of a commit together with the next entry. The leader waits for that one, so its write goes first.
+    if (this.#role.role !== 'leader' && this.#persister.queuedBytes > 0) {
+      this.#deps.clock.defer(() => this.#applier.commit(index));
+    } else {
+      this.#applier.commit(index);
+    }
     this.#proposals.committed();
     for (const listener of this.#commitListeners) listener(index);
   }
@@ -529,9 +538,7 @@ export class RaftNode<Command = Uint8Array> {
       admissionOpen: () => log.admissionOpen(),
       isPreparingRoom: () => this.#role.role === 'leader' && log.isPreparingRoom(),
       admissionRoomBytes: () =>
-        config.uncommittedBytesMax -
-        config.progressReserveBytes -
-        this.#core.status(this.#instant()).uncommittedBytes,
+        config.uncommittedBytesMax - config.progressReserveBytes - this.#core.uncommittedBytes(),
       isUncommitted: (index) => this.#uncommitted.some((own) => own.index === index),
       limits: config,
     });

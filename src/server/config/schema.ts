@@ -91,6 +91,12 @@ export const SCHEMA = {
       4 * GIB,
       'How much of the newest log is kept in memory, for nodes that are a little behind.',
     ),
+    spareDelayMsMax: ms(
+      20,
+      0,
+      100,
+      'Followers that a commit does not need get their entries up to this much later, several at a time, which saves processor time and flushes. A commit can take this much longer when the fastest follower falters. 0: all get every entry at once.',
+    ),
     pendingReadsMax: count(
       10_000,
       16,

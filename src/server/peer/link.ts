@@ -66,6 +66,11 @@ export class Link {
     return !this.#closed && this.#queue.push(frame, written);
   }
 
+  /** As `send`, without waiting for the other frames of this turn. */
+  sendNow(frame: Buffer): boolean {
+    return !this.#closed && this.#queue.writeNow(frame);
+  }
+
   pause(): void {
     this.#socket.pause();
   }

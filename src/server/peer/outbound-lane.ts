@@ -66,6 +66,11 @@ export class OutboundLane {
     return this.#link?.send(frame, written) ?? false;
   }
 
+  /** As `send`, without waiting for the other frames of this turn. */
+  sendNow(frame: Buffer): boolean {
+    return this.#link?.sendNow(frame) ?? false;
+  }
+
   /** The peer has been heard of by another way: a pause before the next attempt ends. */
   nudge(): void {
     if (this.#cancelPause !== undefined) this.#attempt();

@@ -115,7 +115,7 @@ export class Peer {
     if (frame.length > this.#deps.limits.frameBytesMax) {
       throw new PeerError('frameTooLarge', `a ${message.kind} of ${frame.length} bytes`);
     }
-    if (this.#lanes[lane].send(frame)) return;
+    if (this.#lanes[lane].sendNow(frame)) return;
     this.#deps.observer.dropped(this.#address.nodeId, lane);
     this.#report('unreachable');
   }

@@ -47,6 +47,13 @@ export class WriteQueue {
     return true;
   }
 
+  /** As `push`, for a frame that somebody waits for and that is seldom followed by another in the same turn. */
+  writeNow(frame: Buffer): boolean {
+    if (this.bytes > 0 || !this.#socket.writable) return this.push(frame);
+    this.#socket.write(frame);
+    return true;
+  }
+
   flush(): void {
     this.#scheduled = false;
     const waiting = this.#waiting;

@@ -31,6 +31,7 @@ export function replicaConfig(config: Config): ReplicaConfig {
         electionRetryMsMin: Math.ceil(raft.electionTimeoutMs / 20),
         electionRetryMsMax: Math.ceil(raft.electionTimeoutMs / 4),
         refusedDelayMsMax: Math.ceil(raft.electionTimeoutMs / 20),
+        spareDelayMsMax: raft.spareDelayMsMax,
         appendBytesMax: raft.appendBytesMax,
         inflightAppendsMax: 2,
         inflightBytesMax: raft.inflightBytesMax,

@@ -33,6 +33,7 @@ export const CONFIG: RaftConfig = {
   electionRetryMsMin: 50,
   electionRetryMsMax: 250,
   refusedDelayMsMax: 50,
+  spareDelayMsMax: 0,
   appendBytesMax: 1_000_000,
   inflightAppendsMax: 2,
   inflightBytesMax: 8_000_000,

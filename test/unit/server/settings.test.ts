@@ -135,6 +135,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
     },
   },
   'raft.windowBytesMax': number(8_000_001, 'replica.raft.windowBytesMax'),
+  'raft.spareDelayMsMax': number(21, 'replica.raft.spareDelayMsMax'),
   'raft.pendingReadsMax': number(9_001, 'replica.raft.pendingReadsMax'),
   'raft.trailingEntries': number(50_001, 'replica.trailingEntries'),
   'log.segmentBytes': number(64_000_001, 'replica.log.segmentBytes'),

@@ -45,6 +45,10 @@ export class Progress {
   interestTo: LogIndex = 0;
   /** The largest commit index of which an append may have told this node. */
   commitSent: LogIndex = 0;
+  /** Set while the node is a spare: entries behind this one can wait (spares.ts). */
+  sparedAfterIndex: LogIndex | undefined;
+  /** When a client of the node last waited for a commit or a read. */
+  hadClientsAtMs: MonotonicMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     nodeId: NodeId,

@@ -29,7 +29,8 @@ export function replicateTo(state: CoreState, peer: Progress): void {
     return;
   }
   if (peer.state === 'snapshot') return;
-  while (peer.fetchId === undefined && peer.nextIndex <= state.lastIndex) {
+  const dueIndex = peer.sparedAfterIndex ?? state.lastIndex;
+  while (peer.fetchId === undefined && peer.nextIndex <= dueIndex) {
     const { inflightAppendsMax, inflightBytesMax } = state.config;
     const { count, bytes } = peer.inflights;
     if (count >= inflightAppendsMax || (count > 0 && bytes >= inflightBytesMax)) return;
@@ -187,7 +188,10 @@ function sendEntries(state: CoreState, peer: Progress, entries: readonly Entry[]
   }
   state.send({
     kind: 'appendEntries',
-    ...state.header(peer.nodeId),
+    from: state.nodeId,
+    to: peer.nodeId,
+    term: state.term,
+    fromBoot: state.bootId,
     prevLogIndex,
     prevLogTerm,
     entries,

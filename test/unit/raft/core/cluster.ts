@@ -31,6 +31,7 @@ export const CONFIG: RaftConfig = {
   electionRetryMsMin: 50,
   electionRetryMsMax: 250,
   refusedDelayMsMax: 50,
+  spareDelayMsMax: 0,
   appendBytesMax: 500,
   inflightAppendsMax: 2,
   inflightBytesMax: 1_000,

@@ -86,7 +86,8 @@ describe('the peer network', () => {
 
   it('drops and reports messages when the queue of a peer is full', async () => {
     const { a } = await pair({ limits: { appendQueueBytesMax: 10_000 } });
-    for (let i = 1; i <= 20; i++) a.network.send([appendOf(i, 4000)]);
+    // Nobody reads during this loop, and it sends more than the buffers of the system take.
+    for (let i = 1; i <= 100; i++) a.network.send([appendOf(i, 400_000)]);
     await eventually(() => a.reports.some(({ kind }) => kind === 'unreachable'));
   });
 

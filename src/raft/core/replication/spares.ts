@@ -1,0 +1,78 @@
+// Followers that a commit does not need get their entries several at a time. We call them spares.
+//
+// What an append costs the leader and a follower hardly depends on its size: a write to a socket, a flush of the disk, an
+// answer. With three nodes, one follower is enough for a majority. So from time to time an entry is sent to all nodes at once,
+// as a race. Those that have not confirmed it when a majority has are spares until the next race.
+//
+// For example, with `spareDelayMsMax` 20 and an entry every millisecond: entry 100 goes to nodes 2 and 3, and node 2 confirms
+// it first. Entries 101 to 114 go to node 2 alone. Entry 115 is the next race, and node 3 gets 101 to 115 in one append.
+//
+// Owns: who is a spare, and until when. Does not own: sending (replicate.ts), counting for a commit (leader.ts). To consensus
+// a spare is only a follower behind a slow network.
+//
+// Invariants
+//   SP1. No entry is kept from a spare for longer than `spareDelayMsMax`. This is also the longest that a commit waits because
+//        the wrong follower was chosen.
+//   SP2. A node whose own clients wait for entries is no spare, and neither is anybody while leadership is handed over.
+
+import type { LeaderState } from '../leader-state.ts';
+import { hasQuorum } from '../quorum.ts';
+import type { CoreState } from '../state.ts';
+import type { MonotonicMs } from '../types.ts';
+import type { Progress } from './progress.ts';
+import { replicateTo, replicateToAll } from './replicate.ts';
+
+/** The next race comes before the time is over, so that what was kept back travels together with its entry. */
+const RACE_AFTER_SHARE = 0.75;
+/** Whoever had a client so recently will probably have the next one soon. */
+const CLIENTS_REMEMBERED_MS = 100;
+
+/** Sends the entry that the leader has just appended. */
+export function replicateNewEntry(state: CoreState, leader: LeaderState): void {
+  const { race } = leader;
+  const intervalMs = RACE_AFTER_SHARE * state.config.spareDelayMsMax;
+  if (race !== undefined && state.nowMs < race.startedAtMs + intervalMs) {
+    replicateToAll(state, leader);
+    return;
+  }
+  endSparing(state, leader);
+  if (intervalMs === 0) return;
+  leader.race = { index: state.lastIndex, startedAtMs: state.nowMs, isDecided: false };
+}
+
+/** A follower has confirmed entries. If that decides the race, the slower ones become spares. */
+export function judgeRace(state: CoreState, leader: LeaderState): void {
+  const { race } = leader;
+  if (race === undefined || race.isDecided) return;
+  // The leader counts as fast, because it makes no further entry before its own disk has this one.
+  race.isDecided = hasQuorum(
+    state.configuration,
+    (id) => id === state.nodeId || (leader.progress.get(id)?.matchIndex ?? 0) >= race.index,
+  );
+  if (!race.isDecided) return;
+  for (const peer of leader.peers) {
+    const hasClients = state.nowMs < peer.hadClientsAtMs + CLIENTS_REMEMBERED_MS;
+    if (peer.matchIndex < race.index && !hasClients) peer.sparedAfterIndex = race.index;
+  }
+}
+
+/** A client of this follower waits for a commit or a read (SP2). */
+export function noteClients(state: CoreState, peer: Progress): void {
+  peer.hadClientsAtMs = state.nowMs;
+  if (peer.sparedAfterIndex === undefined) return;
+  peer.sparedAfterIndex = undefined;
+  replicateTo(state, peer);
+}
+
+/** When what is kept back must be sent (SP1). Infinity: nothing is kept back. */
+export function sparingDeadlineMs(state: CoreState, { race }: LeaderState): MonotonicMs {
+  if (race?.isDecided !== true || race.index === state.lastIndex) return Number.POSITIVE_INFINITY;
+  return race.startedAtMs + state.config.spareDelayMsMax;
+}
+
+/** Everybody gets what was kept back, and the next entry is a race. */
+export function endSparing(state: CoreState, leader: LeaderState): void {
+  leader.race = undefined;
+  for (const peer of leader.peers) peer.sparedAfterIndex = undefined;
+  replicateToAll(state, leader);
+}
