@@ -16,7 +16,8 @@ export class SlotMap<K, V> {
   }
 
   has(key: K): boolean {
-    return this.#slots.has(key);
+    // Many of these maps are empty most of the time, and then the key need not be hashed.
+    return this.#slots.size > 0 && this.#slots.has(key);
   }
 
   get(key: K): V | undefined {

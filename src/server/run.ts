@@ -18,6 +18,20 @@ import { localReplicas } from './replica/local.ts';
  */
 const HEAP_GROWING_PERCENT = 120;
 
+/**
+ * How many bytes of a function's code V8 runs before it optimizes the function. With its own choice, which is more than three times
+ * this, code that runs once for each entry stays slow for the first hundred thousand sagas.
+ */
+const INTERRUPT_BUDGET = 20_000;
+
+function tuneV8(): void {
+  setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
+  // Later versions do not have the flag.
+  if (process.versions.node.startsWith('20.')) {
+    setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`);
+  }
+}
+
 function createFatal(logger: Logger): Fatal {
   return (error, context) => {
     const code = exitCodeOf(error);
@@ -27,7 +41,7 @@ function createFatal(logger: Logger): Fatal {
 }
 
 export async function runNode(loaded: LoadedConfig): Promise<void> {
-  setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
+  tuneV8();
   keepSessionsForTheirStreams();
   const { config } = loaded;
   const logger = nodeLog(config);

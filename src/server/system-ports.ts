@@ -1,6 +1,8 @@
 // The clock, the randomness and the delayed flush of the real world.
 
 import { randomInt } from 'node:crypto';
+// The global of this name is a getter, which would run at every look at the clock.
+import { performance } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { FileHandle, Files } from '../engine/index.ts';
 import type { Cancel, Clock, Random } from '../raft/index.ts';

@@ -18,6 +18,7 @@ import {
   type BranchProgress,
   type BranchResult,
   type Decision,
+  draftOf,
   isFinal,
   REASON_BYTES_MAX,
   type Transaction,
@@ -105,7 +106,11 @@ function recordResults(
     if (state.status === 'aborting') want(branches, pattern.compensationOf(stored, result.row));
   }
   if (!changed) return stored;
-  return { definition, state: { ...state, branches, intervalMs, updateTimeMs: timeMs } };
+  const draft = draftOf(state);
+  draft.branches = branches;
+  draft.intervalMs = intervalMs;
+  draft.updateTimeMs = timeMs;
+  return { definition, state: draft };
 }
 
 function want(branches: BranchProgress[], row: number | undefined): void {
@@ -119,33 +124,27 @@ function decide(
   decision: Decision,
   timeMs: number,
 ): Transaction {
-  const status = decision.to;
+  const draft = draftOf(state);
+  draft.status = decision.to;
+  draft.updateTimeMs = timeMs;
   switch (decision.to) {
     case 'submitted':
-      return { definition, state: { ...state, status, updateTimeMs: timeMs } };
+      break;
     case 'succeed':
-      return {
-        definition,
-        state: { ...state, status, updateTimeMs: timeMs, finishTimeMs: timeMs },
-      };
-    case 'failed': {
-      const rollbackReason =
-        decision.reason === '' ? state.rollbackReason : bounded(decision.reason);
-      return {
-        definition,
-        state: { ...state, status, updateTimeMs: timeMs, rollbackTimeMs: timeMs, rollbackReason },
-      };
-    }
+      draft.finishTimeMs = timeMs;
+      break;
+    case 'failed':
+      draft.rollbackTimeMs = timeMs;
+      if (decision.reason !== '') draft.rollbackReason = bounded(decision.reason);
+      break;
     case 'aborting': {
       const branches = [...state.branches];
       for (const row of decision.compensate) want(branches, row);
-      const rollbackReason = bounded(decision.reason);
-      return {
-        definition,
-        state: { ...state, status, updateTimeMs: timeMs, rollbackReason, branches },
-      };
+      draft.branches = branches;
+      draft.rollbackReason = bounded(decision.reason);
     }
   }
+  return { definition, state: draft };
 }
 
 export function park(context: AdvanceContext, command: ParkCommand): void {

@@ -64,7 +64,7 @@ export function recordResult(
   const { firstAttempts, lastAttempts } = progress;
   const early = firstAttempts.length < trace.firstMax;
   const earlier = trace.keepsTexts ? lastAttempts : lastAttempts.map(withoutText);
-  return {
+  const recorded: BranchProgress = {
     status: ended ?? 'prepared',
     createTimeMs: progress.createTimeMs,
     updateTimeMs: how.timeMs,
@@ -75,10 +75,11 @@ export function recordResult(
     attemptCount: progress.attemptCount + 1,
     ongoingCount: progress.ongoingCount + (outcome === 'ongoing' ? 1 : 0),
     unknownCount: progress.unknownCount + (isUnknown ? 1 : 0),
-    firstAttempts: early ? [...firstAttempts, attempt] : firstAttempts,
+    firstAttempts: early ? firstAttempts.concat(attempt) : firstAttempts,
     lastAttempts: early ? lastAttempts : [...earlier, attempt].slice(-trace.lastMax),
-    ...(progress.alerted === true || result.alerted === true ? { alerted: true } : {}),
   };
+  const alerted = progress.alerted === true || result.alerted === true;
+  return alerted ? { ...recorded, alerted } : recorded;
 }
 
 function withoutText(attempt: Attempt): Attempt {

@@ -102,7 +102,9 @@ export function absent<T>(field: T | null): T | undefined {
 }
 
 export function flattenRecord(record: Readonly<Record<string, string>>): readonly string[] {
-  return Object.entries(record).flat();
+  const flat: string[] = [];
+  for (const name of Object.keys(record)) flat.push(name, record[name] ?? '');
+  return flat;
 }
 
 /** Own keys only, whatever they are called. */

@@ -115,16 +115,16 @@ type OptionFields = readonly [
 function unpackPartialOptions(fields: readonly unknown[]): Partial<TransactionOptions> {
   const [wait, timeout, request, interval, limit, count, headers, concurrent] =
     fields as OptionFields;
-  return {
-    ...(wait === null ? {} : { waitResult: wait }),
-    ...(timeout === null ? {} : { timeoutToFailS: timeout }),
-    ...(request === null ? {} : { requestTimeoutS: request }),
-    ...(interval === null ? {} : { retryIntervalS: interval }),
-    ...(limit === null ? {} : { retryLimit: limit }),
-    ...(count === null ? {} : { retryCount: count }),
-    ...(headers === null ? {} : { branchHeaders: unflattenRecord(headers) }),
-    ...(concurrent === null ? {} : { concurrent }),
-  };
+  const options: { -readonly [Name in keyof TransactionOptions]?: TransactionOptions[Name] } = {};
+  if (wait !== null) options.waitResult = wait;
+  if (timeout !== null) options.timeoutToFailS = timeout;
+  if (request !== null) options.requestTimeoutS = request;
+  if (interval !== null) options.retryIntervalS = interval;
+  if (limit !== null) options.retryLimit = limit;
+  if (count !== null) options.retryCount = count;
+  if (headers !== null) options.branchHeaders = unflattenRecord(headers);
+  if (concurrent !== null) options.concurrent = concurrent;
+  return options;
 }
 
 export function packOptions(options: TransactionOptions): readonly unknown[] {

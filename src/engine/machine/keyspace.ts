@@ -72,23 +72,20 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Bytes of a gid as a latin1 string; an ASCII gid is its own. */
 export function gidBytes(gid: string): string {
-  let ascii = true;
-  for (let at = 0; at < gid.length && ascii; at += 1) ascii = gid.charCodeAt(at) < 0x80;
-  if (ascii) return gid;
+  if (isAscii(gid)) return gid;
   let bytes = '';
   for (const byte of encoder.encode(gid)) bytes += String.fromCharCode(byte);
   return bytes;
 }
 
 export function gidOfBytes(bytes: string): string {
-  const encoded = new Uint8Array(bytes.length);
-  let ascii = true;
-  for (let at = 0; at < bytes.length; at += 1) {
-    const byte = bytes.charCodeAt(at);
-    encoded[at] = byte;
-    if (byte >= 0x80) ascii = false;
-  }
-  return ascii ? bytes : decoder.decode(encoded);
+  if (isAscii(bytes)) return bytes;
+  return decoder.decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
+}
+
+function isAscii(text: string): boolean {
+  for (let at = 0; at < text.length; at += 1) if (text.charCodeAt(at) >= 0x80) return false;
+  return true;
 }
 
 /** What is wrong with a gid, or undefined. */

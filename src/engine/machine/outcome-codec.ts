@@ -1,9 +1,10 @@
 // What an entry tells every node besides the changes of the state: the results of operations, for the clients
 // that wait for them, and the digest of its leader. Part of the log's format.
 
+import type { OperationResult } from '../transaction/index.ts';
 import { FormatError, packVersioned, unpackVersioned } from './format.ts';
 import { decodeResult, encodeResult } from './sessions.ts';
-import type { AppliedEntry } from './types.ts';
+import type { AppliedEntry, AppliedOperation, OperationId } from './types.ts';
 
 export type Outcomes = Pick<
   AppliedEntry,
@@ -39,16 +40,30 @@ export function encodeOutcomes(outcomes: Outcomes): Uint8Array {
   return packVersioned(OUTCOMES_VERSION, [...fields, [digest.index, high, low]]);
 }
 
+/** Only the node that received an operation looks at its result, so nobody else decodes it. */
+class ReadOperation implements AppliedOperation {
+  readonly opId: OperationId;
+  readonly #result: Uint8Array;
+
+  constructor(opId: OperationId, result: Uint8Array) {
+    this.opId = opId;
+    this.#result = result;
+  }
+
+  get result(): OperationResult {
+    return decodeResult(this.#result);
+  }
+}
+
 /** @throws {FormatError} The node must stop. */
 export function decodeOutcomes(bytes: Uint8Array): Outcomes {
   const fields = unpackVersioned('outcomes of an entry', OUTCOMES_VERSION, bytes);
   try {
     const [operations, refusedOperations, sessionsOpened, digest] = fields as unknown as Fields;
     return {
-      operations: operations.map(([nodeId, bootId, seq, result]) => ({
-        opId: { nodeId, bootId, seq },
-        result: decodeResult(result),
-      })),
+      operations: operations.map(
+        ([nodeId, bootId, seq, result]) => new ReadOperation({ nodeId, bootId, seq }, result),
+      ),
       refusedOperations: refusedOperations.map(([nodeId, bootId, seq]) => ({
         nodeId,
         bootId,

@@ -174,7 +174,7 @@ export function stateFields(state: TransactionState, rows: readonly unknown[]): 
   const { createTimeMs } = state;
   const since = (timeMs: number | undefined): number | undefined =>
     timeMs === undefined ? undefined : timeMs - createTimeMs;
-  return [
+  const fields: unknown[] = [
     codeOf(TRANSACTION_STATUSES, state.status),
     createTimeMs,
     since(state.updateTimeMs),
@@ -187,10 +187,11 @@ export function stateFields(state: TransactionState, rows: readonly unknown[]): 
     state.intervalMs,
     state.forced === undefined ? null : [state.forced.by, state.forced.reason],
     rows,
-    // Absent where empty: such a state has the bytes that version 0.1.0 writes for it.
-    ...(state.result === '' && state.parked === undefined ? [] : [state.result]),
-    ...(state.parked === undefined ? [] : [packParked(state.parked, createTimeMs)]),
   ];
+  // Few states have these, and the others leave them out.
+  if (state.result !== '' || state.parked !== undefined) fields.push(state.result);
+  if (state.parked !== undefined) fields.push(packParked(state.parked, createTimeMs));
+  return fields;
 }
 
 function packParked({ reason, atMs, untilMs, count }: Parked, baseMs: number): ParkedFields {
@@ -287,7 +288,7 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     return createTimeMs === baseMs ? intervalMs : [intervalMs, createTimeMs - baseMs];
   }
   const { finishTimeMs, retryAtMs } = progress;
-  return [
+  const fields = [
     codeOf(BRANCH_STATUSES, progress.status),
     progress.createTimeMs - baseMs,
     progress.updateTimeMs - baseMs,
@@ -300,9 +301,10 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     progress.unknownCount,
     progress.firstAttempts.map((attempt) => packAttempt(attempt, baseMs)),
     progress.lastAttempts.map((attempt) => packAttempt(attempt, baseMs)),
-    // Absent where false: such a row has the bytes that version 0.1.0 writes for it.
-    ...(progress.alerted === true ? [true] : []),
   ];
+  // Few rows have caused an alert, and the others leave this out.
+  if (progress.alerted === true) fields.push(true);
+  return fields;
 }
 
 type ProgressFields = readonly [

@@ -72,12 +72,12 @@ export class Sessions {
     const lowest = Math.max(session.lowestOpenSeq, lowestOpenSeq);
     if (lowest > session.lowestOpenSeq) {
       this.#forget(nodeId, session, lowest);
-      this.#set(nodeId, { ...session, lowestOpenSeq: lowest });
+      this.#set(nodeId, { bootId, lowestOpenSeq: lowest, highestSeq: session.highestSeq });
     }
     if (seq < lowest) return { kind: 'closed' };
     if (seq - lowest > OPEN_SEQS_MAX) return { kind: 'refused' };
     // No operation that high was executed, so there is no result to be read.
-    if (chunkOf(seq) > chunkOf(session.highestSeq)) return { kind: 'run' };
+    if (seq > session.highestSeq) return { kind: 'run' };
     const result = findResult(this.#chunk(chunkKey(nodeId, bootId, seq)), seq % CHUNK_SEQS);
     return result === undefined ? { kind: 'run' } : { kind: 'repeat', result };
   }
@@ -99,7 +99,8 @@ export class Sessions {
     bytes[chunk.length + 2] = encoded.length & 0xff;
     bytes.set(encoded, chunk.length + RESULT_HEADER_BYTES);
     this.#chunks.set(key, bytes);
-    if (seq > session.highestSeq) this.#set(nodeId, { ...session, highestSeq: seq });
+    if (seq <= session.highestSeq) return;
+    this.#set(nodeId, { bootId, lowestOpenSeq: session.lowestOpenSeq, highestSeq: seq });
   }
 
   /** Writes what changed, in the order in which it was first touched. */

@@ -12,7 +12,7 @@
 
 import type { Patterns } from '../patterns/index.ts';
 import { SlotMap } from '../slot-map.ts';
-import { isFinal, lastAttempt, type Transaction } from '../transaction/index.ts';
+import { draftOf, isFinal, lastAttempt, type Transaction } from '../transaction/index.ts';
 import { holdsUp } from './describe.ts';
 import { SHARED_BLOCK_BYTES, sharedBlockNumber } from './format.ts';
 import {
@@ -30,7 +30,7 @@ import { settled } from './parking.ts';
 import { isInParts } from './parts-codec.ts';
 import { decodeTransaction, encodeDefinition, encodeState } from './record-codec.ts';
 import { type IsLarge, type RememberedParts, TransactionParts } from './transaction-parts.ts';
-import type { MutableState, OperationId, TransactionChange } from './types.ts';
+import type { Key, MutableState, OperationId, TransactionChange } from './types.ts';
 
 /** What the tables of all entries share. */
 export interface TableBasis {
@@ -45,7 +45,18 @@ interface Records {
   readonly state: Uint8Array;
 }
 
+/**
+ * The keys of the two records. They are made once for each transaction: a text that is put together anew has to be copied and
+ * hashed again for every look into a map.
+ */
+interface RecordKeys {
+  readonly gid: string;
+  readonly definition: Key;
+  readonly state: Key;
+}
+
 interface Remembered extends Records {
+  readonly keys: RecordKeys;
   readonly transaction: Transaction;
   /** The shared block that was in use when they were written (format.ts). */
   readonly blockNumber: number;
@@ -105,6 +116,7 @@ export class TransactionTable {
   readonly #basis: TableBasis;
   readonly #parts: TransactionParts;
   readonly #timeMs: number;
+  #lastKeys: RecordKeys | undefined;
 
   /** Adds to `changes`. */
   constructor(
@@ -141,9 +153,18 @@ export class TransactionTable {
       : decodeTransaction(definition, state);
   }
 
+  #keysOf(gid: string): RecordKeys {
+    if (this.#lastKeys?.gid !== gid) {
+      const known = this.#basis.running.get(gid)?.keys;
+      this.#lastKeys = known ?? { gid, definition: definitionKey(gid), state: stateKey(gid) };
+    }
+    return this.#lastKeys;
+  }
+
   #records(gid: string): Records | undefined {
-    const definition = this.#state.get(definitionKey(gid));
-    const state = this.#state.get(stateKey(gid));
+    const keys = this.#keysOf(gid);
+    const definition = this.#state.get(keys.definition);
+    const state = this.#state.get(keys.state);
     if (definition === undefined && state === undefined) return undefined;
     // A transaction that has lost one of them must not count as new: it would run again.
     if (definition === undefined || state === undefined) {
@@ -178,22 +199,24 @@ export class TransactionTable {
     if (this.#parts.has(definition.gid) || (isChanged && this.#basis.isLarge(definition))) {
       return this.#parts.save(before, after);
     }
-    const key = definitionKey(definition.gid);
-    if (isChanged) this.#state.put(key, encodeDefinition(definition), isNew);
+    const keys = this.#keysOf(definition.gid);
+    if (isChanged) this.#state.put(keys.definition, encodeDefinition(definition), isNew);
     const stateBytes = encodeState(state);
-    this.#state.put(stateKey(definition.gid), stateBytes, isNew);
-    this.#remember(after, this.#state.get(key), stateBytes);
+    this.#state.put(keys.state, stateBytes, isNew);
+    this.#remember(after, keys, stateBytes);
     return after;
   }
 
-  #remember(transaction: Transaction, definition: Uint8Array | undefined, state: Uint8Array): void {
+  #remember(transaction: Transaction, keys: RecordKeys, state: Uint8Array): void {
     const { running } = this.#basis;
-    const { gid } = transaction.definition;
-    if (definition === undefined || isFinal(transaction.state.status)) {
-      running.delete(gid);
+    const isOver = isFinal(transaction.state.status);
+    const definition = isOver ? undefined : this.#state.get(keys.definition);
+    if (definition === undefined) {
+      running.delete(keys.gid);
       return;
     }
-    running.set(gid, { definition, state, transaction, blockNumber: sharedBlockNumber() });
+    const blockNumber = sharedBlockNumber();
+    running.set(keys.gid, { keys, definition, state, transaction, blockNumber });
   }
 
   /** Returns how many parts it had. */
@@ -236,7 +259,9 @@ export class TransactionTable {
 }
 
 function withDue({ definition, state }: Transaction, dueMs: number | undefined): Transaction {
-  return { definition, state: { ...state, dueMs } };
+  const draft = draftOf(state);
+  draft.dueMs = dueMs;
+  return { definition, state: draft };
 }
 
 /** When a finished transaction may be forgotten; undefined while it is unfinished. */
@@ -249,18 +274,15 @@ export function expiresMs({ definition, state }: Transaction): number | undefine
 /** What the index keys of a transaction begin with (T1), without duplicates. Each key ends with the gid. */
 function indexesOf(transaction: Transaction): readonly string[] {
   const { definition, state } = transaction;
-  const prefixes = [listingIndex(state.status, definition.type, state.createTimeMs)];
+  const listing = listingIndex(state.status, definition.type, state.createTimeMs);
   const expiry = expiresMs(transaction);
-  if (expiry !== undefined) {
-    prefixes.push(expiryIndex(expiry));
-    return prefixes;
-  }
+  if (expiry !== undefined) return [listing, expiryIndex(expiry)];
   if (state.dueMs === undefined) {
     throw new Error(`unfinished transaction ${definition.gid} has no due time`);
   }
-  prefixes.push(dueIndex(state.dueMs));
-  prefixes.push(...stuckIndexes(transaction));
-  return prefixes;
+  const prefixes = [listing, dueIndex(state.dueMs)];
+  const wasCalled = state.branches.some(({ attemptCount }) => attemptCount > 0);
+  return wasCalled ? prefixes.concat(stuckIndexes(transaction)) : prefixes;
 }
 
 // ------------------------------------------------------------------------------------------------

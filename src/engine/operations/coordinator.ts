@@ -123,6 +123,10 @@ export class LocalCoordinator implements Coordinator {
     return this.#read(() => this.#deps.reads.load(gid));
   }
 
+  readBack(gid: string): Promise<ReadOutcome<Transaction | undefined>> {
+    return this.#readHere(() => this.#deps.reads.load(gid));
+  }
+
   list(filter: ListFilter): Promise<ReadOutcome<ListPage>> {
     return this.#readPage(() => this.#deps.reads.list(filter));
   }
@@ -153,6 +157,10 @@ export class LocalCoordinator implements Coordinator {
         retryAfterMs: 1000,
       };
     }
+    return this.#readHere(load);
+  }
+
+  async #readHere<T>(load: () => Promise<T>): Promise<ReadOutcome<T>> {
     try {
       return { kind: 'value', value: await load() };
     } catch (error) {

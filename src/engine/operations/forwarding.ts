@@ -7,6 +7,7 @@
 // time. The result is `notSent` only if no byte of the request can have reached the other node, because the
 // outcome of an operation depends on it (docs/architecture.md §Consensus).
 
+import { Buffer } from 'node:buffer';
 import type { DropReason, NodeId, ProposeResult } from '../../raft/index.ts';
 import { apart } from '../apart.ts';
 import { decodeCommand, encodeCommand } from '../machine/index.ts';
@@ -62,7 +63,7 @@ export type Lane = 'admission' | 'progress';
 
 /** format u8 · lane u8 (only the admission lane is ever refused for load) · encoded command. */
 export function encodeForward(command: Uint8Array, lane: Lane): Uint8Array {
-  const bytes = new Uint8Array(2 + command.length);
+  const bytes = Buffer.allocUnsafe(2 + command.length);
   bytes[0] = FORWARD_FORMAT;
   bytes[1] = lane === 'admission' ? 0 : 1;
   bytes.set(command, 2);
@@ -84,13 +85,12 @@ export function decodeForward(bytes: Uint8Array): {
 
 /** format u8 · kind u8 (0 accepted, else 1 + reason) · term f64 · index f64 · leaderId f64. */
 export function encodeForwardReply(result: ProposeResult): Uint8Array {
-  const bytes = new Uint8Array(REPLY_BYTES);
-  const view = new DataView(bytes.buffer);
-  view.setUint8(0, FORWARD_FORMAT);
-  view.setUint8(1, result.accepted ? 0 : 1 + REASONS.indexOf(result.reason));
-  view.setFloat64(2, result.term);
-  view.setFloat64(10, result.accepted ? result.index : 0);
-  view.setFloat64(18, result.accepted ? 0 : (result.leaderId ?? 0));
+  const bytes = Buffer.allocUnsafe(REPLY_BYTES);
+  bytes[0] = FORWARD_FORMAT;
+  bytes[1] = result.accepted ? 0 : 1 + REASONS.indexOf(result.reason);
+  bytes.writeDoubleBE(result.term, 2);
+  bytes.writeDoubleBE(result.accepted ? result.index : 0, 10);
+  bytes.writeDoubleBE(result.accepted ? 0 : (result.leaderId ?? 0), 18);
   return bytes;
 }
 

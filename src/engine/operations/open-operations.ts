@@ -139,9 +139,10 @@ export class OpenOperations {
   }
 
   applied(entry: AppliedEntry): void {
-    for (const { opId, result } of entry.operations) {
+    for (const operation of entry.operations) {
+      const { opId } = operation;
       if (opId.nodeId !== this.#nodeId || opId.bootId !== this.#bootId) continue;
-      this.#finish(opId.seq, { kind: 'applied', result });
+      this.#finish(opId.seq, { kind: 'applied', result: operation.result });
     }
     for (const opId of entry.refusedOperations) {
       if (opId.nodeId !== this.#nodeId || opId.bootId !== this.#bootId) continue;

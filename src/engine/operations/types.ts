@@ -86,6 +86,11 @@ export interface Coordinator {
   waitResult(gid: string): Promise<WaitOutcome>;
   /** Shows the newest state (ReadIndex). */
   query(gid: string): Promise<ReadOutcome<Transaction | undefined>>;
+  /**
+   * For whoever has just been answered by `execute`: the state after this operation, or a later one. No other node has to be
+   * asked, because everything that was committed before the operation is applied here.
+   */
+  readBack(gid: string): Promise<ReadOutcome<Transaction | undefined>>;
   list(filter: ListFilter): Promise<ReadOutcome<ListPage>>;
   /** Topics in the order of their names, from `position` on, in their newest state. */
   topics(filter: TopicFilter): Promise<ReadOutcome<TopicPage>>;

@@ -89,7 +89,7 @@ export class Waits {
   applied(entry: AppliedEntry): void {
     for (const gid of entry.changedGids) {
       // Another node has executed the command. If somebody waits for the transaction, its state is read.
-      if (this.#waits.get(gid) !== undefined) this.#readAgain(gid);
+      if (this.#waits.has(gid)) this.#readAgain(gid);
     }
     for (const change of entry.changes) {
       this.#remember(change, entry.timeMs);

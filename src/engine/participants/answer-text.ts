@@ -60,9 +60,8 @@ export class AnswerText implements Said {
     this.#isNeededWhole = isNeededWhole;
   }
 
-  /** Copies what it keeps of `piece`. False: there is no memory for it. */
-  add(piece: Uint8Array): boolean {
-    const bytes = Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength);
+  /** Copies what it keeps of `bytes`. False: there is no memory for it. */
+  add(bytes: Buffer): boolean {
     if (this.#found !== undefined) {
       this.#search(bytes, this.#found);
       return true;

@@ -17,6 +17,8 @@ const TURN_MS_MAX = 5;
 export interface Deadline {
   readonly atMs: number;
   readonly slot: number;
+  /** Its position in the slot; -1 when it has left the slot. */
+  position: number;
   /**
    * Undefined once it is over, because the object may stay in memory for a while, with everything that it
    * refers to.
@@ -26,7 +28,7 @@ export interface Deadline {
 
 export class Deadlines {
   readonly #clock: Clock;
-  readonly #slots: Set<Deadline>[] = Array.from({ length: SLOT_COUNT }, () => new Set<Deadline>());
+  readonly #slots = Array.from({ length: SLOT_COUNT }, (): Deadline[] => []);
   #size = 0;
   /** Slots before this tick have been looked at. */
   #tick: number;
@@ -54,8 +56,9 @@ export class Deadlines {
     const atMs = nowMs + Math.max(0, delayMs);
     // Rounded up, because a slot is looked at when its time begins, and no deadline may be early.
     const tick = Math.max(this.#tick, tickOf(atMs) + 1);
-    const deadline: Deadline = { atMs, slot: tick % SLOT_COUNT, run };
-    this.#slotAt(tick).add(deadline);
+    const slot = this.#slotAt(tick);
+    const deadline: Deadline = { atMs, slot: tick % SLOT_COUNT, position: slot.length, run };
+    slot.push(deadline);
     this.#size += 1;
     // A deadline that is more than one turn of the wheel away is passed over until its time comes.
     this.#arm(Math.min(tick, this.#tick + SLOT_COUNT));
@@ -64,13 +67,26 @@ export class Deadlines {
 
   remove(deadline: Deadline): void {
     deadline.run = undefined;
-    this.#passed.delete(deadline);
-    if (this.#slotAt(deadline.slot).delete(deadline)) {
-      this.#size -= 1;
-      if (this.#size === 0) {
-        this.#disarm();
-      }
+    if (deadline.position === -1) {
+      this.#passed.delete(deadline);
+      return;
     }
+    this.#leaveSlot(deadline);
+    if (this.#size === 0) {
+      this.#disarm();
+    }
+  }
+
+  /** The last one of the slot takes its position. */
+  #leaveSlot(deadline: Deadline): void {
+    const slot = this.#slotAt(deadline.slot);
+    const last = slot.pop();
+    if (last !== undefined && last !== deadline) {
+      last.position = deadline.position;
+      slot[last.position] = last;
+    }
+    deadline.position = -1;
+    this.#size -= 1;
   }
 
   close(): void {
@@ -78,12 +94,12 @@ export class Deadlines {
     this.#cancelRest?.();
     this.#passed.clear();
     for (const slot of this.#slots) {
-      slot.clear();
+      for (const deadline of slot.splice(0)) deadline.position = -1;
     }
     this.#size = 0;
   }
 
-  #slotAt(tick: number): Set<Deadline> {
+  #slotAt(tick: number): Deadline[] {
     const slot = this.#slots[tick % SLOT_COUNT];
     if (slot === undefined) {
       throw new Error(`deadline wheel has no slot for tick ${tick}`);
@@ -116,13 +132,9 @@ export class Deadlines {
     const last = tickOf(nowMs);
     const first = Math.max(this.#tick, last - SLOT_COUNT + 1);
     for (let tick = first; tick <= last; tick += 1) {
-      const slot = this.#slotAt(tick);
-      for (const deadline of slot) {
-        if (deadline.atMs <= nowMs) {
-          slot.delete(deadline);
-          this.#size -= 1;
-          this.#passed.add(deadline);
-        }
+      for (const deadline of this.#slotAt(tick).filter(({ atMs }) => atMs <= nowMs)) {
+        this.#leaveSlot(deadline);
+        this.#passed.add(deadline);
       }
     }
     this.#tick = last + 1;
@@ -152,7 +164,7 @@ export class Deadlines {
       return;
     }
     for (let tick = this.#tick; tick < this.#tick + SLOT_COUNT; tick += 1) {
-      if (this.#slotAt(tick).size > 0) {
+      if (this.#slotAt(tick).length > 0) {
         this.#arm(tick);
         return;
       }

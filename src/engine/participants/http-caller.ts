@@ -146,7 +146,8 @@ export class HttpCaller implements ParticipantCaller {
       this.#answering.answer(done, refusal ?? QUEUE_FULL);
       return;
     }
-    const at = { target, url: url.url, ...request, headers: this.#headersFor(call, url) };
+    const { method, path, body } = request;
+    const at = { target, url: url.url, method, path, body, headers: this.#headersFor(call, url) };
     const made = new HttpCall({ call, mayWrite, done, form }, this.#owner, at);
     this.#targets.enqueue(target, made);
   }

@@ -12,7 +12,7 @@ import type { Cancel, Clock } from '../../raft/index.ts';
 import { isConnectionHeader } from './call-headers.ts';
 import type { FairTurns, Worker } from './fair-turns.ts';
 import type { HttpBody } from './http-form.ts';
-import { ResponseReader } from './plain-http-response.ts';
+import { type LastHead, ResponseReader } from './plain-http-response.ts';
 
 /** Breaks the current request off. May be used from `onRequestStart` until the request has ended. */
 export interface RequestController {
@@ -51,6 +51,7 @@ export interface ConnectionParts {
   readonly hostname: string;
   readonly port: number;
   readonly connectTimeoutMs: number;
+  readonly lastHead: LastHead;
   /** The connection stands, and has no call any more. */
   readonly freed: (connection: PlainHttpConnection) => void;
   /** The connection is closed. */
@@ -71,7 +72,7 @@ export class PlainHttpConnection implements RequestController {
 
   readonly #parts: ConnectionParts;
   readonly #socket: Socket;
-  readonly #reader = new ResponseReader();
+  readonly #reader: ResponseReader;
   readonly #worker: Worker;
   /** Bytes that were read before it was this connection's turn. Until then nothing more is read. */
   #held: Buffer | undefined;
@@ -85,6 +86,7 @@ export class PlainHttpConnection implements RequestController {
   /** Connects in order to write this request. */
   constructor(parts: ConnectionParts, first: WrittenRequest) {
     this.#parts = parts;
+    this.#reader = new ResponseReader(parts.lastHead);
     this.#request = first;
     this.#worker = { target: parts.target, goOn: () => this.#goOn(), isWaiting: false };
     this.#socket = connect({

@@ -57,6 +57,7 @@ export class PlainHttpPool implements HttpConnections {
       hostname: hostname.replace(/^\[(.*)\]$/, '$1'),
       port: port === '' ? 80 : Number(port),
       connectTimeoutMs: config.connectTimeoutMs,
+      lastHead: { known: undefined },
       freed: (connection) => this.#freed(connection),
       closed: (connection) => this.#forget(connection),
     };

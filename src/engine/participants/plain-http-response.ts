@@ -40,6 +40,28 @@ const CLOSES = /,[ \t]*close[ \t]*(?:,|$)/;
 const KEEPS_ALIVE = /^,[ \t]*keep-alive[ \t]*$/;
 const ANNOUNCED_TIMEOUT = /timeout=(\d{1,9})/i;
 
+/** What the status line and the headers of a response have said. */
+interface KnownHead {
+  readonly bytes: Uint8Array;
+  readonly status: number;
+  readonly keepsAlive: boolean;
+  readonly keepAliveMs: number;
+  readonly location: string | undefined;
+  readonly contentEncoding: string | undefined;
+  readonly phase: Phase;
+  readonly leftBytes: number;
+}
+
+const KNOWN_HEAD_BYTES_MAX = 512;
+
+/**
+ * The head that a service has sent last, on any of its connections. Most services send the same bytes until their `Date`
+ * changes, and to compare them costs much less than to take them apart again.
+ */
+export interface LastHead {
+  known: KnownHead | undefined;
+}
+
 export class ResponseReader {
   /** 0 until all headers are read. Responses before the final one (1xx) are passed over. */
   status = 0;
@@ -65,6 +87,11 @@ export class ResponseReader {
   #begun: Buffer[] = [];
   /** In `read`: the first byte that was not looked at. */
   #at = 0;
+  readonly #lastHead: LastHead;
+
+  constructor(lastHead: LastHead = { known: undefined }) {
+    this.#lastHead = lastHead;
+  }
 
   get isComplete(): boolean {
     return this.#phase === 'nothing';
@@ -85,6 +112,7 @@ export class ResponseReader {
   /** Reads the next `length` bytes, and changes them. Returns the part with what they contain of the body. */
   read(bytes: Buffer, length: number): Buffer | undefined {
     this.#at = 0;
+    if (this.#phase === 'status' && this.#linesBytes === 0) this.#readFromStart(bytes, length);
     let bodyFrom = 0;
     let bodyTo = 0;
     while (this.#at < length) {
@@ -111,6 +139,34 @@ export class ResponseReader {
       this.#tookData(dataBytes);
     }
     return bodyTo === 0 ? undefined : bytes.subarray(bodyFrom, bodyTo);
+  }
+
+  /** Reads the first bytes of a response, as far as they belong to its head. */
+  #readFromStart(bytes: Buffer, length: number): void {
+    const { known } = this.#lastHead;
+    if (known !== undefined && beginsWith(bytes, length, known.bytes)) {
+      this.#at = known.bytes.length;
+      this.status = known.status;
+      this.keepsAlive = known.keepsAlive;
+      this.keepAliveMs = known.keepAliveMs;
+      this.location = known.location;
+      this.contentEncoding = known.contentEncoding;
+      this.#phase = known.phase;
+      this.#leftBytes = known.leftBytes;
+      return;
+    }
+    while (this.status === 0 && this.#at < length) this.#readLine(bytes, length);
+    if (this.status === 0 || this.#at > KNOWN_HEAD_BYTES_MAX) return;
+    this.#lastHead.known = {
+      bytes: Buffer.from(bytes.subarray(0, this.#at)),
+      status: this.status,
+      keepsAlive: this.keepsAlive,
+      keepAliveMs: this.keepAliveMs,
+      location: this.location,
+      contentEncoding: this.contentEncoding,
+      phase: this.#phase,
+      leftBytes: this.#leftBytes,
+    };
   }
 
   /** How many of the next bytes are data of the body. */
@@ -280,6 +336,12 @@ export class ResponseReader {
     this.#leftBytes = Number.parseInt(size, 16);
     this.#phase = this.#leftBytes === 0 ? 'trailer' : 'chunk';
   }
+}
+
+function beginsWith(bytes: Buffer, length: number, head: Uint8Array): boolean {
+  if (length < head.length) return false;
+  for (let at = 0; at < head.length; at += 1) if (bytes[at] !== head[at]) return false;
+  return true;
 }
 
 /** Where the colon is. */

@@ -95,19 +95,21 @@ const HOLD_MS = 20;
 /** The held results whose rows are open, by row. */
 export function heldResults({ state }: Transaction, knowledge: Knowledge): readonly BranchResult[] {
   const held: BranchResult[] = [];
+  let isSorted = true;
   for (const result of knowledge.held.values()) {
-    if (state.branches[result.row]?.status === 'prepared') held.push(result);
+    if (state.branches[result.row]?.status !== 'prepared') continue;
+    isSorted &&= result.row > (held.at(-1)?.row ?? -1);
+    held.push(result);
   }
-  if (held.length > 1) held.sort((a, b) => a.row - b.row);
-  return held;
+  return isSorted ? held : held.sort((a, b) => a.row - b.row);
 }
 
 /** As a command carries them. */
 export function recordedResults(held: readonly BranchResult[]): readonly BranchResult[] {
-  return held.map((result) => ({
-    ...result,
-    detail: truncateText(result.detail, DETAIL_BYTES_MAX),
-  }));
+  return held.map((result) => {
+    const detail = truncateText(result.detail, DETAIL_BYTES_MAX);
+    return detail === result.detail ? result : { ...result, detail };
+  });
 }
 
 /**

@@ -42,19 +42,25 @@ export function newTransaction(
 ): Transaction {
   const options = resolveOptions(input.options);
   const limits: Limits = resolveLimits(options, defaults);
-  const { defaultTimeoutMs, ...parts } = shape;
   const fresh = freshProgress(at.timeMs, limits.baseIntervalMs);
   return {
     definition: {
       gid: input.gid,
       type: input.type,
       protocol: input.protocol ?? 'http',
+      steps: shape.steps,
+      payloads: shape.payloads,
       queryPrepared: input.queryPrepared ?? '',
       customData: input.customData ?? '',
       options,
-      ...parts,
-      ...limits,
-      timeoutMs: limits.timeoutMs ?? defaultTimeoutMs,
+      branches: shape.branches,
+      concurrent: shape.concurrent,
+      orders: shape.orders,
+      timeoutMs: limits.timeoutMs ?? shape.defaultTimeoutMs,
+      requestTimeoutMs: limits.requestTimeoutMs,
+      baseIntervalMs: limits.baseIntervalMs,
+      retentionMs: limits.retentionMs,
+      preparedExpiryMs: limits.preparedExpiryMs,
     },
     state: {
       gid: input.gid,

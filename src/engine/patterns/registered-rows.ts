@@ -5,6 +5,7 @@
 import {
   type BranchDefinition,
   type BranchStatus,
+  draftOf,
   error,
   type RegisterRequest,
   samePayload,
@@ -61,6 +62,9 @@ export function addRows(
   const progress = rows.map(({ status }) =>
     status === 'prepared' ? fresh : { ...fresh, status, finishTimeMs: timeMs },
   );
+  const draft = draftOf(state);
+  draft.updateTimeMs = timeMs;
+  draft.branches = state.branches.concat(progress);
   const after: Transaction = {
     definition: {
       ...definition,
@@ -68,7 +72,7 @@ export function addRows(
       payloads:
         payload === undefined ? definition.payloads : [...definition.payloads, request.payload],
     },
-    state: { ...state, updateTimeMs: timeMs, branches: [...state.branches, ...progress] },
+    state: draft,
   };
   return { result: success(after), after };
 }

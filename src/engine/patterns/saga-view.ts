@@ -26,13 +26,9 @@ export interface SagaView {
 export function viewOf(transaction: Transaction, knowledge: Knowledge): SagaView {
   const { definition } = transaction;
   const stepCount = definition.branches.length >> 1;
-  return {
-    transaction,
-    knowledge,
-    stepCount,
-    ...graphOf(definition),
-    held: heldResults(transaction, knowledge),
-  };
+  const { predecessors, followers } = graphOf(definition);
+  const held = heldResults(transaction, knowledge);
+  return { transaction, knowledge, stepCount, predecessors, followers, held };
 }
 
 export function progressOf(view: SagaView, row: number): BranchProgress {
@@ -101,19 +97,33 @@ interface Graph {
   readonly followers: Adjacency;
 }
 
-/**
- * Remembered, because a definition never changes and its graph is needed for every step of the transaction.
- */
+const SHARED_STEPS_MAX = 16;
+/** Nearly all sagas are short and have no `orders`. They share their graphs, which are here by the number of steps. */
+const SEQUENTIAL_GRAPHS = sharedGraphs(false);
+const CONCURRENT_GRAPHS = sharedGraphs(true);
+/** The others are remembered, because a definition never changes and its graph is needed for every step. */
 const graphs = new WeakMap<TransactionDefinition, Graph>();
 
 export function graphOf(definition: TransactionDefinition): Graph {
-  const known = graphs.get(definition);
-  if (known !== undefined) return known;
   const { branches, concurrent, orders } = definition;
-  const predecessors = predecessorsOf({ stepCount: branches.length >> 1, concurrent, orders });
-  const graph = { predecessors, followers: followersOf(predecessors) };
+  const stepCount = branches.length >> 1;
+  const shared = concurrent ? CONCURRENT_GRAPHS : SEQUENTIAL_GRAPHS;
+  const known = (orders.size === 0 ? shared[stepCount] : undefined) ?? graphs.get(definition);
+  if (known !== undefined) return known;
+  const graph = makeGraph({ stepCount, concurrent, orders });
   graphs.set(definition, graph);
   return graph;
+}
+
+function sharedGraphs(concurrent: boolean): readonly Graph[] {
+  return Array.from({ length: SHARED_STEPS_MAX + 1 }, (_, stepCount) =>
+    makeGraph({ stepCount, concurrent, orders: new Map() }),
+  );
+}
+
+function makeGraph(saga: Parameters<typeof predecessorsOf>[0]): Graph {
+  const predecessors = predecessorsOf(saga);
+  return { predecessors, followers: followersOf(predecessors) };
 }
 
 /** For each step, the steps that must have succeeded before it starts. No duplicates. */
@@ -152,12 +162,12 @@ export function uncommittedLevelsOf(
   adjacency: Adjacency,
   isCommitted: (step: number) => boolean,
 ): (step: number) => number {
-  const startedOnCommitted = new Map<number, boolean>();
+  const startedOnCommitted: (boolean | undefined)[] = [];
   const levelsAt = (uncommitted: number): number => {
-    let known = startedOnCommitted.get(uncommitted);
+    let known = startedOnCommitted[uncommitted];
     if (known === undefined) {
       known = (adjacency[uncommitted] ?? []).every(isCommitted);
-      startedOnCommitted.set(uncommitted, known);
+      startedOnCommitted[uncommitted] = known;
     }
     return known ? 1 : 2;
   };

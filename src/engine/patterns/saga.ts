@@ -63,7 +63,8 @@ function createSaga(
     steps,
     payloads: (input.payloads ?? []).slice(0, steps.length),
     branches,
-    ...order,
+    concurrent: order.concurrent,
+    orders: order.orders,
     defaultTimeoutMs: undefined,
   });
 }

@@ -10,6 +10,7 @@
 import {
   type BranchOp,
   type BranchStatus,
+  draftOf,
   error,
   failure,
   REASON_BYTES_MAX,
@@ -47,10 +48,10 @@ export function renewLease(
   const intervalMs = sign === 'progress' ? definition.baseIntervalMs : row.intervalMs;
   const leasedMs = nowMs + intervalMs;
   const retryAtMs = sign === 'progress' ? leasedMs : Math.max(leasedMs, row.retryAtMs ?? 0);
-  const branches = state.branches.map((progress, at) =>
-    at === OWN_CALL_ROW ? { ...progress, intervalMs, retryAtMs } : progress,
-  );
-  return { definition, state: { ...state, intervalMs, branches } };
+  const draft = draftOf(state);
+  draft.intervalMs = intervalMs;
+  draft.branches = state.branches.with(OWN_CALL_ROW, { ...row, intervalMs, retryAtMs });
+  return { definition, state: draft };
 }
 
 /** A run begins: the callback is postponed by one interval. */
@@ -115,15 +116,14 @@ export function endWorkflow(
 function ended(state: TransactionState, end: WorkflowEnd, timeMs: number): TransactionState {
   const succeeded = end.status === 'succeed';
   const reason = truncateText(end.rollbackReason, REASON_BYTES_MAX);
-  return {
-    ...state,
-    status: end.status,
-    updateTimeMs: timeMs,
-    finishTimeMs: succeeded ? timeMs : undefined,
-    rollbackTimeMs: succeeded ? undefined : timeMs,
-    rollbackReason: reason === '' ? state.rollbackReason : reason,
-    result: end.result,
-  };
+  const draft = draftOf(state);
+  draft.status = end.status;
+  draft.updateTimeMs = timeMs;
+  draft.finishTimeMs = succeeded ? timeMs : undefined;
+  draft.rollbackTimeMs = succeeded ? undefined : timeMs;
+  if (reason !== '') draft.rollbackReason = reason;
+  draft.result = end.result;
+  return draft;
 }
 
 /**

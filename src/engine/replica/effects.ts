@@ -168,7 +168,11 @@ class EffectsWriter {
 
   #text(text: string): void {
     this.#at = this.#bytes.writeUInt16BE(text.length, this.#at);
-    this.#at += this.#bytes.write(text, this.#at, 'latin1');
+    // Keys are short, so this is faster than a call into Node.
+    const bytes = this.#bytes;
+    const from = this.#at;
+    for (let at = 0; at < text.length; at += 1) bytes[from + at] = text.charCodeAt(at);
+    this.#at = from + text.length;
   }
 }
 

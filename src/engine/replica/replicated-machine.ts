@@ -129,6 +129,18 @@ export class ReplicatedMachine implements StateMachine {
       const gid = gidOfStateKey(key);
       if (gid !== undefined) changedGids.push(gid);
     });
-    return { index, term, timeMs, changes: [], changedGids, faults: [], ...outcomes };
+    const { operations, refusedOperations, sessionsOpened, digest } = outcomes;
+    return {
+      index,
+      term,
+      timeMs,
+      changes: [],
+      changedGids,
+      operations,
+      refusedOperations,
+      sessionsOpened,
+      digest,
+      faults: [],
+    };
   }
 }

@@ -19,7 +19,7 @@ export function branchCall(transaction: Transaction, pattern: Pattern, row: numb
     throw new Error(`transaction ${definition.gid} has no row ${row}`);
   }
   const payload = branch.payload === undefined ? undefined : definition.payloads[branch.payload];
-  return {
+  const call: BranchCall = {
     gid: definition.gid,
     type: definition.type,
     branchId: branch.branchId,
@@ -29,8 +29,9 @@ export function branchCall(transaction: Transaction, pattern: Pattern, row: numb
     payload: payload === undefined ? NO_PAYLOAD : payloadBytes(payload),
     headers: definition.options.branchHeaders,
     timeoutMs: definition.requestTimeoutMs,
-    ...pattern.callOf?.(transaction, row),
   };
+  const particular = pattern.callOf?.(transaction, row);
+  return particular === undefined ? call : { ...call, ...particular };
 }
 
 // ------------------------------------------------------------------------------------------------

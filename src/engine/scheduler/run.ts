@@ -175,8 +175,8 @@ function definitionBytesOf(definition: TransactionDefinition): number {
   for (const { action, compensate } of steps) bytes += action.length + compensate.length;
   for (const { url } of branches) bytes += ROW_BYTES + url.length;
   for (const before of orders.values()) bytes += before.length * ORDER_BYTES;
-  for (const [name, value] of Object.entries(options.branchHeaders)) {
-    bytes += name.length + value.length;
+  for (const name of Object.keys(options.branchHeaders)) {
+    bytes += name.length + (options.branchHeaders[name]?.length ?? 0);
   }
   return bytes;
 }

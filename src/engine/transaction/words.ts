@@ -1,5 +1,5 @@
 // Lists of words. The log and the state contain the positions of the words, so new ones may only be added at
-// the end.
+// the end. Below them are the few functions that everybody needs who looks at a state or makes the next one.
 
 import type {
   Attempt,
@@ -7,6 +7,7 @@ import type {
   BranchProgress,
   BranchStatus,
   Protocol,
+  TransactionState,
   TransactionStatus,
   TransactionType,
 } from './types.ts';
@@ -61,4 +62,32 @@ export function isFinal(status: TransactionStatus): boolean {
 /** Only the first attempts of a row and the last ones are kept. */
 export function lastAttempt(progress: BranchProgress): Attempt | undefined {
   return progress.lastAttempts.at(-1) ?? progress.firstAttempts.at(-1);
+}
+
+/** The next state of a transaction while it is being made. Once others can see it, it never changes. */
+export type StateDraft = { -readonly [Field in keyof TransactionState]: TransactionState[Field] };
+
+/**
+ * A copy to be changed. The fields are named because a spread gives each copy of a copy another hidden class, and V8 then
+ * takes its slow way wherever a state is read or copied.
+ */
+export function draftOf(state: TransactionState): StateDraft {
+  return {
+    gid: state.gid,
+    type: state.type,
+    status: state.status,
+    createTimeMs: state.createTimeMs,
+    updateTimeMs: state.updateTimeMs,
+    finishTimeMs: state.finishTimeMs,
+    rollbackTimeMs: state.rollbackTimeMs,
+    rollbackReason: state.rollbackReason,
+    result: state.result,
+    acceptedTerm: state.acceptedTerm,
+    retryCount: state.retryCount,
+    dueMs: state.dueMs,
+    intervalMs: state.intervalMs,
+    forced: state.forced,
+    parked: state.parked,
+    branches: state.branches,
+  };
 }

@@ -62,7 +62,7 @@ const SEGMENT_LENGTH_MAX = 1_024;
 
 /** A request that is complete, and what was true when it became so. */
 interface Arrived extends Pick<ApiRequest, 'hold' | 'isCrowded' | 'remoteAddress'> {
-  readonly body: Uint8Array | undefined;
+  readonly body: Buffer | undefined;
 }
 
 /** Requests sent on one connection before the first is answered: nobody takes the places of all others. */
@@ -224,7 +224,7 @@ export class ApiServer {
         return;
       }
       this.#connections.requestBegan(socket, request);
-      response.once('close', () => this.#connections.requestEnded(socket, request));
+      response.on('close', () => this.#connections.requestEnded(socket, request));
       const route = request.method === 'POST' ? direct.get(request.url ?? '') : undefined;
       if (this.#connections.countOf(socket) > PIPELINED_MAX) {
         this.#connections.closeAfter(socket, request);
@@ -395,6 +395,7 @@ const NOT_NEEDED: Coordinator = {
   execute: notOpen,
   waitResult: notOpen,
   query: notOpen,
+  readBack: notOpen,
   list: notOpen,
   topics: notOpen,
   dueLaterThan: notOpen,

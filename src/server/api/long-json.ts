@@ -8,6 +8,7 @@ import { jsonTextWithoutReservedWords, withoutReservedWords } from './answer.ts'
 import type { Pacing } from './pacing.ts';
 
 const PIECE_LENGTH = 64 * 1024;
+const SHORT_LENGTH_MAX = 1024;
 /** A multiple of three: nothing is padded before the end. */
 const BASE64_PIECE_BYTES = (PIECE_LENGTH / 4) * 3;
 
@@ -34,16 +35,20 @@ export class PartedText {
 export class LongValue {
   /** What its text is at least as long as. */
   readonly lengthMin: number;
+  /** The value itself, if it is a text that turned out to be short. */
+  readonly shortText: string | undefined;
   readonly #pieces: () => Iterable<string>;
   #text: PartedText | undefined;
 
-  constructor(lengthMin: number, pieces: () => Iterable<string>) {
+  constructor(lengthMin: number, pieces: () => Iterable<string>, shortText?: string) {
+    this.shortText = shortText;
     this.lengthMin = lengthMin;
     this.#pieces = pieces;
   }
 
   static text(value: string): LongValue {
-    return new LongValue(value.length, () => textPieces(value));
+    const shortText = value.length <= SHORT_LENGTH_MAX ? value : undefined;
+    return new LongValue(value.length, () => textPieces(value), shortText);
   }
 
   /** Each item is one piece of work, so none should be long. */
@@ -75,6 +80,11 @@ export type View = Record<string, unknown>;
 /** The values that are no `LongValue` have room whatever `lengthMax` says: they are short. */
 export async function viewText(view: View, lengthMax: number, pacing: Pacing): Promise<PartedText> {
   const text = new PartedText();
+  const whole = shortViewText(view);
+  if (whole !== undefined && whole.length <= lengthMax) {
+    text.add(whole);
+    return text;
+  }
   const omitted: string[] = [];
   let short: View = {};
   const addShort = (): void => {
@@ -100,6 +110,18 @@ export async function viewText(view: View, lengthMax: number, pacing: Pacing): P
   addShort();
   text.add(text.length === 0 ? '{}' : '}');
   return text;
+}
+
+/** The text in one piece, where all values that could be long are short texts. That is so for most workflows. */
+function shortViewText(view: View): string | undefined {
+  const short = { ...view };
+  for (const key of Object.keys(view)) {
+    const value = view[key];
+    if (!(value instanceof LongValue)) continue;
+    if (value.shortText === undefined) return undefined;
+    short[key] = value.shortText;
+  }
+  return jsonTextWithoutReservedWords(short);
 }
 
 /** The JSON text of a text. */

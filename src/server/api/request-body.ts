@@ -43,8 +43,11 @@ export function readRequestBody(
   const end = (outcome: BodyOutcome): void => {
     if (ended) return;
     ended = true;
-    request.off('data', onData).off('end', onEnd).off('close', onGone);
-    if (outcome.kind !== 'body') admission.giveBytes(taken);
+    chunks.length = 0;
+    if (outcome.kind !== 'body') {
+      request.off('data', onData);
+      admission.giveBytes(taken);
+    }
     done(outcome);
   };
   const onData = (chunk: Buffer): void => {
@@ -94,7 +97,7 @@ export class Parameters {
   readonly #values: Readonly<Record<string, unknown>>;
 
   constructor(query: unknown) {
-    this.#values = typeof query === 'object' && query !== null ? { ...query } : {};
+    this.#values = (query ?? {}) as Readonly<Record<string, unknown>>;
   }
 
   text(name: string): string {

@@ -55,8 +55,6 @@ const BRANCH_NAMES = [
   'op',
   'status',
 ] as const;
-/** Those whose meaning depends on the type. */
-const FORM_NAMES = ['confirm', 'cancel', 'url', 'op', 'status'] as const;
 
 /** The body of a registerBranch is wrong. dtm answers this in a way of its own (docs/protocol.md §1.2). */
 export class UnreadableBodyError extends InvalidRequestError {}
@@ -120,7 +118,7 @@ export class TransactionBodyReader {
         gid: this.#gid(of('gid')),
         type: of('trans_type'),
         branchId: of('branch_id'),
-        texts: new Map(FORM_NAMES.map((name) => [name, of(name)])),
+        texts,
         payload: Buffer.from(of('data')),
       },
       this.#limits,
@@ -130,7 +128,9 @@ export class TransactionBodyReader {
   #readFlatMap(text: string): ReadonlyMap<string, string> {
     try {
       const fields = this.#branchFields.read(text);
-      return new Map(BRANCH_NAMES.map((name) => [name, readText(fields, name)]));
+      const texts = new Map<string, string>();
+      for (const name of BRANCH_NAMES) texts.set(name, readText(fields, name));
+      return texts;
     } catch (error) {
       if (error instanceof InvalidRequestError) throw new UnreadableBodyError(error.message);
       throw error;

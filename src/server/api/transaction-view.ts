@@ -190,11 +190,15 @@ function pad(value: number, width: number): string {
 
 /** `offsetMinutes`: east of Greenwich, at a given time. */
 export function timeFormat(offsetMinutes: (timeMs: number) => number): TimeFormat {
+  // The times of one transaction are often the same.
+  let last = { timeMs: Number.NaN, text: '' };
   return (timeMs) => {
+    if (timeMs === last.timeMs) return last.text;
     const offset = offsetMinutes(timeMs);
     const local = new Date(timeMs + offset * MINUTE_MS).toISOString();
     const fraction = local.slice(19, 23).replace(/\.?0+$/, '');
-    return `${local.slice(0, 19)}${fraction}${offsetText(offset)}`;
+    last = { timeMs, text: `${local.slice(0, 19)}${fraction}${offsetText(offset)}` };
+    return last.text;
   };
 }
 

@@ -12,18 +12,24 @@ import { InvalidRequestError } from './errors.ts';
 import type { GivenStep } from './transaction-input.ts';
 import { shownValue } from './validation.ts';
 
-/** The values of the known keys of a body; absent and null ones are missing. */
-export type Fields<Name extends string> = ReadonlyMap<Name, unknown>;
+/** The values of the known keys of a body; absent and null ones are undefined. */
+export type Fields<Name extends string> = Pick<ReadonlyMap<Name, unknown>, 'get'>;
+
+const NO_TEXTS: ReadonlyMap<string, string> = new Map();
 
 export function wrongType(field: string, wanted: string, value: unknown): InvalidRequestError {
   return new InvalidRequestError(`${field} must be ${wanted}, got ${shownValue(value)}`);
 }
 
 /** The text of a body; an absent one is empty. */
-export function bodyText(body: Uint8Array | undefined): string {
+export function bodyText(body: Buffer | undefined): string {
   if (body === undefined) return '';
-  if (!isUtf8(body)) throw new InvalidRequestError('the body is not valid UTF-8');
-  return Buffer.from(body.buffer, body.byteOffset, body.length).toString();
+  const text = body.toString();
+  // Whatever is not UTF-8 has become this character.
+  if (text.includes('\ufffd') && !isUtf8(body)) {
+    throw new InvalidRequestError('the body is not valid UTF-8');
+  }
+  return text;
 }
 
 export function parseJson(text: string, limits: JsonLimits, subject = 'the body'): unknown {
@@ -61,9 +67,8 @@ export class BodyReader<Name extends string> {
       if (name === undefined) continue;
       // Two spellings of one name: JSON.parse keeps both, in an order that hides which came last.
       if (fields.has(name)) return this.#readInOrder(object, text);
-      fields.set(name, object[key]);
+      fields.set(name, object[key] ?? undefined);
     }
-    for (const [name, value] of fields) if (value === null) fields.delete(name);
     return fields;
   }
 
@@ -72,9 +77,8 @@ export class BodyReader<Name extends string> {
     for (const { key } of topLevelMembers(text)) {
       const name = this.#names.get(key.toLowerCase());
       if (name === undefined) continue;
-      fields.set(name, object[key]);
+      fields.set(name, object[key] ?? undefined);
     }
-    for (const [name, value] of fields) if (value === null) fields.delete(name);
     return fields;
   }
 }
@@ -110,21 +114,24 @@ export function readTexts<Name extends string>(
   name: Name,
 ): ReadonlyMap<string, string> {
   const value = fields.get(name);
-  if (value === undefined || (Array.isArray(value) && value.length === 0)) return new Map();
-  return textsOf(value, name);
+  if (value === undefined || (Array.isArray(value) && value.length === 0)) return NO_TEXTS;
+  const object = objectOfTexts(value, name);
+  const texts = new Map<string, string>();
+  for (const key of Object.keys(object)) texts.set(key, wellFormed(object[key] ?? ''));
+  return texts;
 }
 
-function textsOf(value: unknown, name: string): ReadonlyMap<string, string> {
+function objectOfTexts(value: unknown, name: string): Readonly<Record<string, string | null>> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw wrongType(name, 'an object of strings', value);
   }
-  const texts = new Map<string, string>();
-  for (const [key, text] of Object.entries(value) as [string, unknown][]) {
-    if (text === null) texts.set(key, '');
-    else if (typeof text === 'string') texts.set(key, wellFormed(text));
-    else throw wrongType(`${name}.${key}`, 'a string', text);
+  const object = value as Readonly<Record<string, unknown>>;
+  for (const key of Object.keys(object)) {
+    const text = object[key];
+    if (text !== null && typeof text !== 'string')
+      throw wrongType(`${name}.${key}`, 'a string', text);
   }
-  return texts;
+  return object as Readonly<Record<string, string | null>>;
 }
 
 export function readList<Name extends string>(
@@ -143,11 +150,11 @@ export function readList<Name extends string>(
 /** @throws InvalidRequestError */
 export function givenSteps(list: readonly unknown[]): readonly GivenStep[] {
   return list.map((item, position) => {
-    const texts = item === null ? new Map<string, string>() : textsOf(item, `steps[${position}]`);
+    const { action, compensate, data } = objectOfTexts(item ?? {}, `steps[${position}]`);
     return {
-      action: texts.get('action') ?? '',
-      compensate: texts.get('compensate') ?? '',
-      data: texts.get('data') ?? '',
+      action: wellFormed(action ?? ''),
+      compensate: wellFormed(compensate ?? ''),
+      data: wellFormed(data ?? ''),
     };
   });
 }

@@ -126,7 +126,7 @@ export class TransactionRequests {
     const outcome = await this.#execute(coordinator, request);
     const reply = operationReply(outcome, gid);
     if (reply.kind !== 'success') return reply;
-    const found = readReply(await coordinator.query(gid));
+    const found = readReply(await coordinator.readBack(gid));
     if (found.kind !== 'success') return found;
     // Nothing unfinished is forgotten; a finished one may be, between the two.
     if (found.value === undefined) return unknownReply(gid, 'the workflow was forgotten meanwhile');

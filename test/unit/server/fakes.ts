@@ -55,6 +55,9 @@ export class FakeCoordinator implements Coordinator {
   async query(): Promise<ReadOutcome<Transaction | undefined>> {
     return this.stored;
   }
+  async readBack(): Promise<ReadOutcome<Transaction | undefined>> {
+    return this.stored;
+  }
   async list(filter: ListFilter): Promise<ReadOutcome<ListPage>> {
     this.filters.push(filter);
     return this.page;

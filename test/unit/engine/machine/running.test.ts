@@ -15,7 +15,8 @@ test('unfinished transactions are remembered until 32 MiB of records were writte
   const remember = (gid: string): void => {
     const record = allocateBytes(500);
     const blockNumber = sharedBlockNumber();
-    running.set(gid, { definition: record, state: record, transaction, blockNumber });
+    const keys = { gid, definition: `d${gid}`, state: `s${gid}` };
+    running.set(gid, { keys, definition: record, state: record, transaction, blockNumber });
   };
   // Each of them keeps a whole block in memory, whatever has become of the other records in it.
   const blockCount = (32 * 1024 * 1024) / SHARED_BLOCK_BYTES;

@@ -178,3 +178,52 @@ it('reads whatever bytes come to an end or a refusal, the same for every cut', (
     { numRuns: 2000 },
   );
 });
+
+describe('a head that the service has sent before', () => {
+  const responses = [
+    `${OK}Content-Length: 4\r\n\r\ndone`,
+    `${OK}Content-Length: 4\r\n\r\nFAIL`,
+    `${OK}Content-Length: 4\r\nConnection: close\r\n\r\ndone`,
+    `${OK}Content-Length: 2\r\nKeep-Alive: timeout=5\r\nContent-Encoding: br\r\n\r\nok`,
+    `${OK}Content-Length: 0\r\n\r\nunasked`,
+    `${OK}\r\n${OK}Content-Length: 4\r\n\r\ndone`,
+    'HTTP/1.1 409 OK\r\nContent-Length: 4\r\n\r\ndone',
+    'HTTP/1.1 307 OK\r\nLocation: /a\r\nContent-Length: 0\r\n\r\n',
+    `HTTP/1.1 100 Continue\r\n\r\n${OK}Content-Length: 4\r\n\r\ndone`,
+    `${CHUNKED}1\r\nd\r\n003\r\none\r\n0\r\n\r\n`,
+  ];
+  const seenBy = (reader: ResponseReader, pieces: readonly Buffer[]) =>
+    JSON.stringify([readAll(pieces, reader), reader.keepAliveMs, reader.contentEncoding]);
+
+  it('changes nothing in what is read of the next response', () => {
+    for (const before of responses) {
+      for (const pieces of responses.flatMap(everyCut)) {
+        const lastHead = { known: undefined };
+        readAll([bytesOf(before)], new ResponseReader(lastHead));
+        expect(lastHead.known).toBeDefined();
+        expect(seenBy(new ResponseReader(lastHead), pieces)).toBe(
+          seenBy(new ResponseReader(), pieces),
+        );
+      }
+    }
+  });
+
+  it('is not recognised in what the last read has left in the buffer', () => {
+    const reader = new ResponseReader();
+    const buffer = bytesOf(`${OK}Content-Length: 0\r\n\r\n`);
+    reader.read(buffer, buffer.length);
+    reader.reset();
+    reader.read(buffer, 'HTTP/1.1 '.length);
+    expect(readAll([bytesOf('409 No\r\nContent-Length: 0\r\n\r\n')], reader).status).toBe(409);
+  });
+
+  it('is not changed by the next read into the same buffer', () => {
+    const reader = new ResponseReader();
+    const buffer = bytesOf(`${OK}Content-Length: 0\r\n\r\n`);
+    reader.read(buffer, buffer.length);
+    reader.reset();
+    buffer.write('409', 'HTTP/1.1 '.length);
+    reader.read(buffer, buffer.length);
+    expect(reader.status).toBe(409);
+  });
+});
