@@ -62,10 +62,10 @@ interface Remembered extends Records {
   readonly blockNumber: number;
 }
 
-/** Of their records; the decoded form takes some more. */
+/** Enough for some 5,000 small transactions. The others are decoded when a command needs them. */
 const REMEMBERED_BYTES_MAX = 32 * 1024 * 1024;
-/** What one takes besides its records, about. */
-const REMEMBERED_OVERHEAD_BYTES = 1_024;
+/** About what one takes besides its records: its objects, and the room that the garbage collector leaves for them to grow. */
+const REMEMBERED_OVERHEAD_BYTES = 6 * 1024;
 /** One record keeps its whole block in memory, so those of older blocks are forgotten. */
 const REMEMBERED_BLOCKS_MAX = REMEMBERED_BYTES_MAX / SHARED_BLOCK_BYTES;
 
