@@ -14,7 +14,7 @@
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import type { Comparison, Measurement } from './lib/comparison.ts';
-import { conditionsText, renderTable, USUAL_KIND } from './lib/comparison.ts';
+import { conditionsText, floorWarnings, renderTable, USUAL_KIND } from './lib/comparison.ts';
 import type { FlushTime } from './lib/conditions.ts';
 import { conditions, measureFlush } from './lib/conditions.ts';
 import { runLoad } from './lib/load.ts';
@@ -195,7 +195,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 try {
   const comparison = await compare();
   console.log(`${conditionsText(comparison)}\n`);
-  console.log(renderTable(comparison));
+  console.log([renderTable(comparison), ...floorWarnings(comparison)].join('\n\n'));
   if (values.json !== undefined)
     writeFileSync(values.json, `${JSON.stringify(comparison, null, 2)}\n`);
 } catch (error) {

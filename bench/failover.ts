@@ -2,6 +2,7 @@
 // paused (SIGSTOP) or stopped gracefully (SIGTERM), under load, with default timeouts.
 //
 //   npm run bench:failover -- --kills 20 --pauses 10 --stops 10 --clients 16
+//   npm run bench:failover -- --main ../old/dist/server/main.js       another version
 
 import { parseArgs } from 'node:util';
 import { conditions, conditionsLine } from './lib/conditions.ts';
@@ -16,6 +17,7 @@ const { values } = parseArgs({
     pauses: { type: 'string', default: '10' },
     stops: { type: 'string', default: '10' },
     clients: { type: 'string', default: '16' },
+    main: { type: 'string' },
   },
 });
 
@@ -55,7 +57,8 @@ async function series(
   return gaps;
 }
 
-const cluster = await LocalCluster.create({ nodes: 3 });
+const { main } = values;
+const cluster = await LocalCluster.create({ nodes: 3, ...(main !== undefined && { main }) });
 try {
   await cluster.startAll();
   console.log(`${conditionsLine(conditions())}\n`);

@@ -1,7 +1,7 @@
 // What changes when a cluster holds a million transactions: the same load on a full and on an empty cluster in turn, and how
 // long a node takes to start and the others to replace their leader.
 //
-//   npm run bench:full                                              (about fifteen minutes)
+//   npm run bench:full                                              (about eight minutes)
 //   npm run bench:full -- --finished 100000 --unfinished 10000 --rounds 5
 //
 // Both clusters run on this machine at the same time. Progress goes to standard error, the table to standard output.
@@ -38,6 +38,7 @@ const CLIENTS = 64;
 const FILLING_CLIENTS = 256;
 const PROGRESS_MS = 10_000;
 const FIRST_WARMUP_MS = 30_000;
+const KILLS = 5;
 const READY_MS_MAX = 120_000;
 
 /** One that is over at once. */
@@ -175,7 +176,9 @@ try {
   const takeovers: number[] = [];
   for (const cluster of clusters) {
     restarts.push(await restartMs(cluster));
-    takeovers.push(await takeoverMs(cluster));
+    const standstills: number[] = [];
+    while (standstills.length < KILLS) standstills.push(await takeoverMs(cluster));
+    takeovers.push(spreadOf(standstills).median);
   }
   const median = (of: (column: Column) => readonly number[]) =>
     columns.map((column) => spreadOf(of(column)).median);
@@ -196,7 +199,7 @@ try {
   row('memory of the largest node', memory, ' MiB');
   row('the most that it was', peak, ' MiB');
   row('from the start of a node until it is ready', restarts, ' ms');
-  row('standstill when the leader is killed', takeovers, ' ms');
+  row(`standstill when the leader is killed, median of ${KILLS}`, takeovers, ' ms');
   console.log(
     `\nOn the disk of each node, a finished saga takes ${Math.round(bytesPerFinished)} bytes.`,
   );

@@ -161,6 +161,23 @@ export function renderTable(comparison: Comparison): string {
   return lines.map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 
+/** What the floor takes for a saga at 64 clients on an ordinary machine, at most. A slower floor would flatter all others. */
+const FLOOR_MICROS_MAX = { leader: 120, follower: 20 };
+
+/** A sentence for the reader if the floor took more than it should; otherwise none. */
+export function floorWarnings(comparison: Comparison): readonly string[] {
+  const { leader, follower } = FLOOR_MICROS_MAX;
+  return summarise(comparison)
+    .filter(({ system, pace }) => system === FLOOR && pace.kind === 'closed' && pace.clients === 64)
+    .filter(({ cpuMicros }) =>
+      cpuMicros.some(({ role, micros }) => micros.median > (role === 'leader' ? leader : follower)),
+    )
+    .map(
+      (floor) =>
+        `The floor should take at most ${leader} µs on its leader and ${follower} on a follower, and took more (${cpuCell(floor)}). Unless the machine was slow by as much, the ratios to it are too good.`,
+    );
+}
+
 /** Under which conditions it was measured, without which the table means little. */
 export function conditionsText({ conditions, systems, flushes }: Comparison): string {
   const versions = systems.flatMap(({ name, version }) =>

@@ -6,7 +6,7 @@ import type { Configuration, Entry, Logger } from '../../src/raft/index.ts';
 import { systemClock } from '../../src/server/system-ports.ts';
 
 const NODE_ID = 1;
-const INCARNATION = 1;
+const BOOT_ID = 1;
 const MS_PER_DAY = 24 * 3600 * 1000;
 
 export const clock = systemClock;
@@ -25,7 +25,7 @@ const payload = new TextEncoder().encode('{"amount":30,"account":"a1"}');
 export const openSession: Command = {
   kind: 'openSession',
   nodeId: NODE_ID,
-  bootId: INCARNATION,
+  bootId: BOOT_ID,
 };
 
 /** The command that submits saga number `seq`. */
@@ -33,7 +33,7 @@ export function submitOf(seq: number): Command {
   const url = (path: string) => `http://127.0.0.1:8080/${path}`;
   return {
     kind: 'operation',
-    opId: { nodeId: NODE_ID, bootId: INCARNATION, seq },
+    opId: { nodeId: NODE_ID, bootId: BOOT_ID, seq },
     lowestOpenSeq: Math.max(1, seq - 64),
     request: {
       kind: 'submit',

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { Comparison, Measurement } from '../../../bench/lib/comparison.ts';
-import { renderTable, spreadOf, summarise } from '../../../bench/lib/comparison.ts';
+import { floorWarnings, renderTable, spreadOf, summarise } from '../../../bench/lib/comparison.ts';
 import { pictures, section, withSection } from '../../../bench/lib/page-section.ts';
 import { ROOT } from '../../helpers/pattern-pages.ts';
 
@@ -61,6 +61,27 @@ describe('the table of a comparison', () => {
       '| 64 clients | assent | 3,000 (2,000–4,000) | 0.50 | 2.00 | 20.0 (10.0–30.0) | leader 200, follower 60, follower 40 | 2.5 | 3 |',
       '| 64 clients | floor | 6,000 (5,000–8,000) | 1.00 | 2.00 | 20.0 (10.0–30.0) | leader 100, follower 12, follower 8 | 1.0 | 3 |',
     ]);
+  });
+
+  it('compares a single node with the floor of a single process', () => {
+    const single = [...measurementsOf('assent', 64), ...measurementsOf('floor', 64)].map((one) => ({
+      ...one,
+      system: `${one.system}-single`,
+      perSecond: one.system === 'floor' ? 10_000 : 7_000,
+    }));
+    const measurements = [...comparison.measurements, ...single];
+    const [summary] = summarise({
+      ...comparison,
+      systems: [{ name: 'assent-single' }],
+      measurements,
+    });
+    expect(summary?.toFloor?.perSecond).toBe(0.7);
+  });
+
+  it('comes with a warning if the floor was slower than it should be', () => {
+    expect(floorWarnings(comparison)).toEqual([]);
+    const measurements = measurementsOf('assent', 64).map((one) => ({ ...one, system: 'floor' }));
+    expect(floorWarnings({ ...comparison, measurements }).join()).toContain('leader 200');
   });
 
   it('leaves the ratios out where the floor was not measured', () => {
