@@ -156,6 +156,19 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     edits: [{ file: 'engine/store/state-layers.ts', replace: '    frozen.settle();\n', by: '' }],
   },
   {
+    name: 'loseEffectBetweenFlushes',
+    level: 'replica',
+    what: 'a record that changes while a flush runs is put among those that this flush has written already',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/store/state-layers.ts',
+        replace: '    this.#active.set(key, { value, absentBelow }, before);',
+        by: '    (this.#frozen ?? this.#active).set(key, { value, absentBelow }, before);',
+      },
+    ],
+  },
+  {
     name: 'forgetFirstMove',
     level: 'replica',
     what: 'of a name that moved several times between two flushes, the first place is forgotten',
