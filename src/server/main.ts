@@ -6,7 +6,7 @@ import { type CommandLine, parseCommandLine, USAGE, VERSION } from './command-li
 import { ConfigError, type LoadedConfig, loadConfig } from './config/index.ts';
 import { printConfig } from './config/text.ts';
 import { EXIT, exitCodeOf } from './exit.ts';
-import { createLog } from './log.ts';
+import { createLog } from './logger.ts';
 
 const THREADS_MIN = 16;
 

@@ -6,7 +6,7 @@ import { VERSION } from './command-line.ts';
 import type { LoadedConfig } from './config/index.ts';
 import { EXIT, exitCodeOf } from './exit.ts';
 import { keepSessionsForTheirStreams } from './http2-sessions.ts';
-import { nodeLog } from './log.ts';
+import { nodeLog } from './logger.ts';
 import { Node } from './node.ts';
 import { openFilesWarning, processLimits } from './open-files.ts';
 import { localReplicas } from './replica/local.ts';

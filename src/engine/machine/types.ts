@@ -31,7 +31,7 @@ export type OperationRequest =
       readonly gid: string;
       readonly by: string;
       readonly reason: string;
-      /** dtm's answer to a repeat (P6); absent = false. */
+      /** If true, a repeated request is answered as dtm answers it, and not as P6 promises. */
       readonly strict?: boolean;
     }
   | RegisterRequest

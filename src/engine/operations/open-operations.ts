@@ -193,7 +193,7 @@ export class OpenOperations {
 
   /** A command of a closed session was not executed. A later start of this node has closed the session. */
   #sessionRefused(seq: number): void {
-    this.#finish(seq, unknown('the session of this node has ended; another bootId runs'));
+    this.#finish(seq, unknown('the session of this node has ended, because it was started again'));
   }
 
   #lowestOpenSeq(): number {

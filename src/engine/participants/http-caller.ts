@@ -16,12 +16,13 @@ import type { ParticipantsConfig } from './config.ts';
 import { Deadlines } from './deadlines.ts';
 import { FairTurns, PacedReading } from './fair-turns.ts';
 import {
+  type DispatchedCall,
   HttpCall,
   type HttpCallOwner,
   type HttpConnections,
   type HttpTarget,
 } from './http-call.ts';
-import { branchForm, type HttpForm } from './http-form.ts';
+import { branchForm, type HttpForm, lengthOf } from './http-form.ts';
 import { PlainHttpPool } from './plain-http-pool.ts';
 import { QUEUE_FULL, TargetTable } from './target-table.ts';
 import { TlsConnections } from './tls-connections.ts';
@@ -32,7 +33,6 @@ import type {
   ParticipantCaller,
   TargetStatus,
 } from './types.ts';
-import { UndiciConnections } from './undici-connections.ts';
 
 export interface HttpCallerPorts {
   readonly clock: Clock;
@@ -254,4 +254,31 @@ function redirectUrl(location: string, from: URL): URL | string {
   return url.protocol === 'http:' || url.protocol === 'https:'
     ? url
     : `unsupported protocol scheme "${url.protocol.slice(0, -1)}"`;
+}
+
+// ------------------------------------------------------------------------------------------------
+// Connections to services with TLS. Those without have a cheaper client (plain-http-pool.ts).
+
+export class UndiciConnections implements HttpConnections {
+  readonly #pool: Pool;
+
+  constructor(pool: Pool) {
+    this.#pool = pool;
+  }
+
+  dispatch(call: DispatchedCall): void {
+    const { path, method, body } = call;
+    if (body === null || body instanceof Uint8Array) {
+      this.#pool.dispatch({ path, method, headers: call.headers, body }, call);
+      return;
+    }
+    const headers = [...call.headers, 'Content-Length', String(lengthOf(body))];
+    // undici takes anything that can be iterated, and its types do not say so.
+    const parts = body as unknown as Uint8Array;
+    this.#pool.dispatch({ path, method, headers, body: parts }, call);
+  }
+
+  async close(why?: string): Promise<void> {
+    await this.#pool.destroy(why === undefined ? null : new Error(why));
+  }
 }

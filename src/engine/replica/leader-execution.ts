@@ -112,7 +112,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
     return { content: [content], takenCount };
   }
 
-  /** The entry at `index`, if this leader made it; undefined: its bytes say what it does. */
+  /** Returns the entry if this leader executed it and still remembers it. Otherwise the caller must decode it. */
   find({ index, term }: Pick<EntryPosition, 'index' | 'term'>): ExecutedEntry | undefined {
     const [first] = this.#unapplied;
     return first?.applied.index === index && first.applied.term === term ? first : undefined;

@@ -119,7 +119,7 @@ export class ReplicatedMachine implements StateMachine {
     return executed.applied;
   }
 
-  /** Another leader made the entry, or this one before it was restarted. */
+  /** This node did not make the entry, or has stopped leading since. So the changes are read from its bytes. */
   #readChanges({ index, term, timeMs, commands: [content] }: CommandsEntry): AppliedEntry {
     if (content === undefined) throw new Error(`entry ${index} is empty`);
     const { apply } = this.#deps.store;

@@ -26,7 +26,7 @@ import type { Room } from './target-places.ts';
 import { WideTurns } from './wide-turns.ts';
 
 const PROPOSE_RETRY_MS_MAX = 1000;
-/** Of one command: each can have a kilobyte of text, and a command has a limit. */
+/** The most results in one command. Each can have a kilobyte of text, and the size of a command is limited. */
 const RESULTS_AT_ONCE_MAX = 512;
 
 /** What became of a run after it was driven. */
@@ -247,8 +247,8 @@ export class Driver {
 
   /** Returns when to try again, if not now. */
   #record(run: Run, record: ToRecord, nowMs: number): number | undefined {
-    // Right after a change of leader, the requests that clients have waiting come before decisions that only
-    // time has made. That includes the sending of a message whose client gave no URL to ask.
+    // A new leader delays decisions that come only from a timeout, so that a submit which waited during the election
+    // comes first. That includes the sending of a message whose client gave no URL to ask.
     const { branches } = run.transaction.definition;
     const asksNobody = ({ row }: BranchResult): boolean =>
       isOwnCall(branches[row]) && branches[row]?.url === '';

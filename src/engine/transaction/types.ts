@@ -225,7 +225,7 @@ export interface AbortRequest {
   /** The type that the request states. It is compared with the stored one (docs/protocol.md §12.12). */
   readonly type: string;
   readonly rollbackReason: string;
-  /** dtm's answer to a repeat (P6); absent = false. */
+  /** If true, a repeated request is answered as dtm answers it, and not as P6 promises. */
   readonly strict?: boolean;
 }
 

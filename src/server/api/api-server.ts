@@ -300,8 +300,8 @@ export class ApiServer {
   }
 
   /**
-   * When its turn comes. What is read before: by then the address may be gone with the client, and requests that arrived
-   * later would make the node look crowded.
+   * Answers the request when its turn comes. The address and `isCrowded` are read now: later the client may be gone, and
+   * newer requests would make the node look crowded.
    */
   #carryOut(
     route: Route,

@@ -95,7 +95,7 @@ export const SCHEMA = {
       20,
       0,
       100,
-      'Followers that a commit does not need get their entries up to this much later, several at a time, which saves processor time and flushes. A commit can take this much longer when the fastest follower falters. 0: all get every entry at once.',
+      'Followers that a commit does not need get their entries up to this much later, several at a time, which saves processor time and flushes. A commit can take this much longer when the fastest follower or the disk of the leader falters. 0: all get every entry at once.',
     ),
     pendingReadsMax: count(
       10_000,

@@ -3,8 +3,8 @@
 // Owns: the accepting side of the handshake, and handing the frames of an agreed connection to the
 // lane that it is for. Does not own: what is done with them, how many connections there may be.
 //
-// Invariants: a stranger gets one small frame and a deadline; a refusal says why; a message is
-// believed only when its sender, its addressee and its boot are those of the connection.
+// Invariants: until the handshake is done, the other side may send only one small frame, within a deadline. A refusal
+// says why. A message counts only if its sender, addressee and boot id match the handshake.
 
 import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';

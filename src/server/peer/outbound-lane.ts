@@ -33,7 +33,7 @@ export interface OutboundDeps {
 
 /** The first attempts after a loss; then the pause doubles up to the limit. */
 const FIRST_PAUSES_MS = [0, 4, 10, 20, 40] as const;
-/** A connection that lived shorter counts as a failed attempt: no tight loop of welcomes. */
+/** A connection that breaks sooner than this counts as a failed attempt, so that we do not reconnect without a pause. */
 const STABLE_MS = 50;
 
 export class OutboundLane {

@@ -35,8 +35,7 @@ import {
 } from './handshake.ts';
 import { InboundConnection } from './inbound.ts';
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from './limits.ts';
-import { NO_PEER_OBSERVER, type PeerObserver } from './observer.ts';
-import { Peer, type PeerAddress } from './peer.ts';
+import { NO_PEER_OBSERVER, Peer, type PeerAddress, type PeerObserver } from './peer.ts';
 import { type SnapshotSending, sendSnapshot } from './snapshot-sender.ts';
 
 export interface PeerNetworkDeps {
@@ -252,7 +251,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     for (const connection of [...this.#inbound]) {
       const other = connection.hello;
       if (connection === accepted || other?.nodeId !== hello.nodeId) continue;
-      // A kept lane has one connection; an older boot has none.
+      // A peer has one connection for each lane except snapshots. Connections from its earlier starts are closed.
       const replaced = other.lane === hello.lane && hello.lane !== 'snapshot';
       if (replaced || other.bootId < hello.bootId) connection.close();
     }

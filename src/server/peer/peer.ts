@@ -26,10 +26,10 @@ import {
   judgeWelcome,
   type KnownPeer,
   type Lane,
+  type RefusalCode,
   type SelfIdentity,
 } from './handshake.ts';
 import type { PeerLimits } from './limits.ts';
-import type { PeerObserver } from './observer.ts';
 import { OutboundLane } from './outbound-lane.ts';
 
 export interface PeerAddress {
@@ -228,3 +228,24 @@ export class Peer {
     });
   }
 }
+
+// ------------------------------------------------------------------------------------------------
+// What the peer network counts.
+
+export interface PeerObserver {
+  connected(peer: NodeId, lane: Lane): void;
+  disconnected(peer: NodeId, lane: Lane): void;
+  /** By either side. */
+  handshakeRefused(code: RefusalCode): void;
+  /** A message found no open connection or a full queue. */
+  dropped(peer: NodeId, lane: Lane): void;
+  protocolError(code: string): void;
+}
+
+export const NO_PEER_OBSERVER: PeerObserver = {
+  connected: () => undefined,
+  disconnected: () => undefined,
+  handshakeRefused: () => undefined,
+  dropped: () => undefined,
+  protocolError: () => undefined,
+};

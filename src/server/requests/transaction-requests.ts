@@ -128,7 +128,7 @@ export class TransactionRequests {
     if (reply.kind !== 'success') return reply;
     const found = readReply(await coordinator.readBack(gid));
     if (found.kind !== 'success') return found;
-    // Nothing unfinished is forgotten; a finished one may be, between the two.
+    // A finished workflow may have been deleted between the operation and this read.
     if (found.value === undefined) return unknownReply(gid, 'the workflow was forgotten meanwhile');
     return successReply(found.value);
   }

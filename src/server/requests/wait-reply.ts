@@ -41,7 +41,7 @@ function explained(reply: Reply, detail: string | undefined): Reply {
   return reply.kind === 'success' || detail === undefined ? reply : { ...reply, detail };
 }
 
-/** What went wrong so far, and that this is not the end, though dtm's codes read like one. */
+/** Says what has gone wrong so far, and that the transaction goes on, although dtm's status code sounds final. */
 function whatGoesOn(transaction: Transaction): string | undefined {
   const isAborting = transaction.state.status === 'aborting';
   const goesOn = isAborting

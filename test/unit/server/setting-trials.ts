@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { createGrpcServer } from '../../../src/server/grpc/index.ts';
 import { Health } from '../../../src/server/health.ts';
-import { nodeLog } from '../../../src/server/log.ts';
+import { nodeLog } from '../../../src/server/logger.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import { Node } from '../../../src/server/node.ts';
 import { alertWebHook } from '../../../src/server/replica/alert-web-hook.ts';

@@ -13,7 +13,7 @@
 // Invariants
 //   SP1. No entry is kept from a spare for longer than `spareDelayMsMax`. This is also the longest that a commit waits because
 //        the wrong follower was chosen.
-//   SP2. A node whose own clients wait for entries is no spare, and neither is anybody while leadership is handed over.
+//   SP2. A node that has just asked for a commit or a read is no spare, and neither is anybody while leadership is handed over.
 
 import type { LeaderState } from '../leader-state.ts';
 import { hasQuorum } from '../quorum.ts';

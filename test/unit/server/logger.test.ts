@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { createLog, LOG_FIELDS, logDestination } from '../../../src/server/log.ts';
+import { createLog, LOG_FIELDS, logDestination } from '../../../src/server/logger.ts';
 
 function recording(level: 'debug' | 'info' = 'info') {
   const lines: string[] = [];
