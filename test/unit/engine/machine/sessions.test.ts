@@ -36,6 +36,16 @@ describe('operation sessions', () => {
     expect(again.changes).toEqual([]);
   });
 
+  test('an operation that has overtaken an earlier one does not run again after it', () => {
+    const replica = new Replica();
+    const request = { kind: 'forceStop', gid: 'b', by: '', reason: '' } as const;
+    const opId = { nodeId: 1, bootId: 1, seq: 3 };
+    const stop: Command = { kind: 'operation', opId, lowestOpenSeq: 1, request };
+    const { operations } = replica.apply(stop);
+    replica.apply(prepare('b', 2, 1));
+    expect(replica.apply(stop)).toMatchObject({ operations, changes: [] });
+  });
+
   test('a repeated operation that was refused is told again in what it differs', () => {
     const replica = new Replica();
     replica.submit(sagaInput('a', 2));

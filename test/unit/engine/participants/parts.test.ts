@@ -128,6 +128,17 @@ describe('deadlines', () => {
     );
   });
 
+  it('still run when others of the same moment are removed out of order', async () => {
+    const clock = new ManualClock();
+    const deadlines = new Deadlines(clock);
+    const ended: number[] = [];
+    const all = [0, 1, 2, 3, 4].map((number) => deadlines.add(1000, () => ended.push(number)));
+    for (const number of [0, 4, 1]) deadlines.remove(all[number]!);
+    await clock.advance(1100);
+    expect(ended.sort()).toEqual([2, 3]);
+    expect([deadlines.size, clock.timerCount]).toEqual([0, 0]);
+  });
+
   it('ends a few calls at a time when many reach their limit together', async () => {
     const clock = new ManualClock();
     const deadlines = new Deadlines(clock);

@@ -60,6 +60,20 @@ describe('a Raft node', () => {
     expect(leader.log.lastIndex).toBe(before + 1);
   });
 
+  it('tells every follower whose clients wait for an entry of its commit before the next heartbeat', async () => {
+    const cluster = new MemoryCluster(IDS);
+    const leader = await cluster.elect();
+    await cluster.clock.advance(20);
+    const followers = others(cluster, leader);
+    for (const { nodeId } of followers) {
+      leader.node.propose(bytesOf('a'), 1, 'admission', (result) => {
+        if (result.accepted) leader.node.commitInterest(nodeId, result.index);
+      });
+    }
+    await cluster.clock.advance(20);
+    expect(followers.map(({ machine }) => machine.commands.length)).toEqual([2, 2]);
+  });
+
   it('that does not lead refuses, and says who does', async () => {
     const cluster = new MemoryCluster(IDS);
     const leader = await cluster.elect();
