@@ -43,6 +43,8 @@ export async function longestStandstill(
   await disturbed;
   stop = true;
   await Promise.all(clients);
+  // A standstill that has not ended by now counts, too.
+  answeredAt.push(performance.now());
   await pool.close();
   const after = answeredAt.filter((at) => at >= disturbedAt);
   // From the disturbance to the first commit of the next leader: the longest silence after it.
