@@ -39,6 +39,8 @@ class RaftSimulation {
   readonly #fates = new Map<string, Fate>();
   #nextCommand = 1;
   #faults = true;
+  /** Until then nothing is proposed. */
+  #quietUntilMs = 0;
   readonly stats = { committed: 0, reads: 0, kills: 0, partitions: 0, damaged: 0, pauses: 0 };
 
   constructor(request: RunRequest, trace: Trace) {
@@ -186,6 +188,8 @@ class RaftSimulation {
         this.#pause(this.#hosts[target - 1]!, () => timeouts * config.electionTimeoutMs);
       }
     });
+    const rivals = random.split('rivals');
+    if (rivals.chance(0.2)) this.#every(8_000, rivals, () => this.#makeRival(rivals));
     this.#every(200, random, () => {
       for (const host of this.#hosts) {
         if (random.chance(0.5)) {
@@ -249,6 +253,39 @@ class RaftSimulation {
     });
   }
 
+  /**
+   * A follower loses its link to the leader while nobody proposes anything. So its log stays complete, and only stickiness keeps it
+   * from being elected during the leader's lease. Sometimes it also reads a TimeoutNow after that transfer has expired.
+   */
+  #makeRival(random: Prng): void {
+    const leader = this.#leader();
+    const rival = random.pick(this.#hosts);
+    if (leader === undefined || rival === leader) return;
+    const { electionTimeoutMs } = this.#options.config;
+    const after = (timeouts: number, run: () => void): void => {
+      this.#time.after(timeouts * electionTimeoutMs, () => {
+        if (this.#faults) run();
+      });
+    };
+    const links = [
+      [leader.nodeId, rival.nodeId],
+      [rival.nodeId, leader.nodeId],
+    ] as const;
+    this.#trace.add(this.#time.nowMs, rival.nodeId, 'rival', `of n${leader.nodeId}`);
+    this.#quietUntilMs = this.#time.nowMs + 2 * electionTimeoutMs;
+    after(0.2, () => {
+      if (random.chance(0.5) || this.#leader() !== leader) return;
+      leader.step({ kind: 'transferLeadership', to: rival.nodeId });
+      this.#pause(rival, () => 1.3 * electionTimeoutMs);
+    });
+    after(0.3, () => {
+      for (const [from, to] of links) this.#network.cut(from, to);
+    });
+    after(2, () => {
+      for (const [from, to] of links) this.#network.mend(from, to);
+    });
+  }
+
   #partition(random: Prng): void {
     this.stats.partitions++;
     const ids = this.#hosts.map((host) => host.nodeId);
@@ -288,6 +325,7 @@ class RaftSimulation {
   #offerWork(): void {
     const random = this.#random.split('workload');
     this.#every(this.#options.proposeMeanMs, random, () => {
+      if (this.#time.nowMs < this.#quietUntilMs) return;
       const host = random.chance(0.8)
         ? (this.#leader() ?? random.pick(this.#hosts))
         : random.pick(this.#hosts);

@@ -42,7 +42,7 @@ export const CONSENSUS_MISTAKES: readonly Mistake[] = [
     name: 'dropOwnTermNoop',
     level: 'raft',
     what: 'a new leader appends no entry of its own term, and its reads do not wait for one',
-    knownSeed: 6,
+    knownSeed: 1,
     edits: [
       {
         file: 'raft/core/leader.ts',
@@ -129,7 +129,7 @@ export const CONSENSUS_MISTAKES: readonly Mistake[] = [
     name: 'readWithoutQuorum',
     level: 'raft',
     what: 'a leader answers reads without asking a quorum whether it still leads',
-    knownSeed: 2,
+    knownSeed: 12,
     edits: [
       {
         file: 'raft/core/read-index.ts',
@@ -142,7 +142,7 @@ export const CONSENSUS_MISTAKES: readonly Mistake[] = [
     name: 'noStickiness',
     level: 'raft',
     what: 'votes are granted although a leader was heard within the election timeout',
-    knownSeed: 6,
+    knownSeed: 3,
     edits: [
       {
         file: 'raft/core/election.ts',
@@ -155,7 +155,7 @@ export const CONSENSUS_MISTAKES: readonly Mistake[] = [
     name: 'lateTransferElects',
     level: 'raft',
     what: 'an election for a transfer overrides stickiness although the transfer is over',
-    knownSeed: 6,
+    knownSeed: 11,
     edits: [
       {
         file: 'raft/core/transfer.ts',

@@ -86,7 +86,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     name: 'appliedIndexNotInBatch',
     level: 'replica',
     what: 'the index up to which the state is written is written after it, not with it',
-    knownSeed: 56,
+    knownSeed: 18,
     edits: [
       {
         file: 'engine/store/flusher.ts',
@@ -99,7 +99,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     name: 'flushPastDurableLog',
     level: 'replica',
     what: 'the state on the disk gets ahead of the log on the disk',
-    knownSeed: 2,
+    knownSeed: 1,
     edits: [
       {
         file: 'engine/store/flusher.ts',
@@ -112,7 +112,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     name: 'skipValueChecksum',
     level: 'replica',
     what: 'values that the disk has changed are believed',
-    knownSeed: 73,
+    knownSeed: 55,
     edits: [
       {
         file: 'engine/store/sealed-reader.ts',
@@ -185,7 +185,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     name: 'executeBeforeNoop',
     level: 'replica',
     what: 'a new leader executes commands before it has applied what earlier leaders appended',
-    knownSeed: 2,
+    knownSeed: 1,
     edits: [
       {
         file: 'engine/replica/replica.ts',

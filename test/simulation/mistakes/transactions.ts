@@ -79,7 +79,7 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     name: 'ignoreLease',
     level: 'replica',
     what: 'calls are made without the dispatch lease',
-    knownSeed: 42,
+    knownSeed: 40,
     edits: [
       {
         file: 'engine/scheduler/calls.ts',
@@ -128,7 +128,7 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     name: 'startAfterOnePredecessor',
     level: 'replica',
     what: 'a step begins when one of the steps before it has succeeded, not all',
-    knownSeed: 8,
+    knownSeed: 12,
     edits: [
       {
         file: 'engine/patterns/saga-next.ts',
@@ -183,7 +183,7 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     name: 'registerAfterDecision',
     level: 'replica',
     what: 'branches are added in any status',
-    knownSeed: 6,
+    knownSeed: 5,
     edits: [
       {
         file: 'engine/patterns/two-phase-requests.ts',
@@ -351,7 +351,7 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     name: 'workflowRecordOverwritten',
     level: 'replica',
     what: 'the last result of a step stands, not the first',
-    knownSeed: 18,
+    knownSeed: 13,
     edits: [
       {
         file: 'engine/patterns/workflow-requests.ts',
