@@ -35,6 +35,8 @@ export interface PeerOptions {
   readonly limits?: Partial<PeerLimits>;
   readonly port?: number;
   readonly started?: boolean;
+  /** Whether a connection gets through, given how many were dialled before it. Otherwise it is refused. */
+  readonly reaches?: (count: number) => boolean;
 }
 
 export class PeerFixture {
@@ -50,7 +52,7 @@ export class PeerFixture {
     const sockets: SocketFactory = {
       ...plain,
       connect: (host, port) => {
-        const socket = plain.connect(host, port);
+        const socket = plain.connect(host, options.reaches?.(dialled.length) === false ? 1 : port);
         dialled.push(socket);
         return socket;
       },

@@ -232,7 +232,7 @@ export type RaftEvent =
   | { readonly kind: 'transferLeadership'; readonly to: NodeId | undefined }
   /** The connection to another node broke, or a message to it was dropped. */
   | { readonly kind: 'unreachable'; readonly peer: NodeId }
-  /** The peer port of `peer` refused a connection: no process listens there (not a reset). */
+  /** The process of `peer` is gone: its connections were closed, and its port refuses new ones. */
   | { readonly kind: 'refused'; readonly peer: NodeId }
   /** Another node has clients that wait for `index`. It is told at once when that is committed. */
   | { readonly kind: 'commitInterest'; readonly peer: NodeId; readonly index: LogIndex };

@@ -39,6 +39,12 @@ export interface InboundDeps {
   readonly takeSnapshot: (from: NodeId) => TakeSnapshot;
 }
 
+/**
+ * If a process dies with a ping unread, its system resets that connection, which proves nothing (peer.ts). So each lane is pinged
+ * at its own pace, and hardly ever all at the same moment.
+ */
+const KEEPALIVE_SHARES = { control: 1, append: 0.83, forward: 0.71, snapshot: 1 } as const;
+
 export class InboundConnection {
   readonly #socket: Socket;
   readonly #deps: InboundDeps;
@@ -74,6 +80,10 @@ export class InboundConnection {
     return this.#hello;
   }
 
+  get wasEndedByPeer(): boolean {
+    return this.#link?.wasEndedByPeer === true;
+  }
+
   close(): void {
     if (this.#link === undefined) this.#end(undefined);
     else this.#link.close();
@@ -107,7 +117,7 @@ export class InboundConnection {
     let handle: FrameHandler = () => undefined;
     const link = new Link(this.#socket, this.#parser, {
       clock,
-      limits,
+      limits: { ...limits, keepaliveMs: KEEPALIVE_SHARES[hello.lane] * limits.keepaliveMs },
       queueBytesMax: limits.forwardQueueBytesMax,
       frame: (type, payload) => handle(type, payload),
       closed: (error) => this.#end(error),

@@ -36,6 +36,7 @@ export class Link {
   #lastHeardMs: number;
   #cancelWatch: Cancel;
   #closed = false;
+  #wasEndedByPeer = false;
 
   constructor(socket: Socket, parser: FrameParser, deps: LinkDeps) {
     this.#socket = socket;
@@ -50,11 +51,19 @@ export class Link {
     // What the error was does not matter here: the close that follows is what counts.
     socket.on('error', () => undefined);
     socket.on('close', () => this.#end(undefined));
-    socket.on('end', () => this.#end(undefined));
+    socket.on('end', () => {
+      this.#wasEndedByPeer = !this.#closed;
+      this.#end(undefined);
+    });
   }
 
   get isOpen(): boolean {
     return !this.#closed;
+  }
+
+  /** The other machine has closed the connection in the orderly way. A firewall resets it, or lets it fall silent. */
+  get wasEndedByPeer(): boolean {
+    return this.#wasEndedByPeer;
   }
 
   get queuedBytes(): number {

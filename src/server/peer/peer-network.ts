@@ -255,11 +255,13 @@ export class PeerNetwork implements Transport, ForwardTransport {
       const replaced = other.lane === hello.lane && hello.lane !== 'snapshot';
       if (replaced || other.bootId < hello.bootId) connection.close();
     }
-    this.#peers.get(hello.nodeId)?.seen(hello.bootId);
+    this.#peers.get(hello.nodeId)?.inboundOpened(hello);
   }
 
   #ended(connection: InboundConnection, error: PeerError | undefined): void {
     this.#inbound.delete(connection);
+    const { hello, wasEndedByPeer } = connection;
+    if (hello !== undefined) this.#peers.get(hello.nodeId)?.inboundEnded(hello, wasEndedByPeer);
     if (error === undefined) return;
     this.#observer.protocolError(error.code);
     this.#warn(

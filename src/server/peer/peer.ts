@@ -3,6 +3,11 @@
 // Owns: which message travels in which lane, the newest boot seen, the bound on reports about the
 // peer. Does not own: connections from the peer (inbound.ts).
 //
+// A report of `refused` says that the process of the peer is gone. Consensus then elects another leader without waiting for the
+// dispatch lease of this one, so it must be true. A refused connection alone is no proof, because a firewall can refuse for a
+// living process. So the connections that the peer had opened to us must all be over, too, and its own machine must have closed
+// at least one of them. Without this proof, the election timeout decides.
+//
 // Invariant: reports are deferred and at most one per kind in `reportMs`, so that a driver which
 // answers a report with a message to the same dead peer does not loop.
 
@@ -23,6 +28,7 @@ import { ForwardClient } from './forwarding.ts';
 import { FRAME, FRAME_HEADER_BYTES, makeFrame, sealFrame } from './frames.ts';
 import {
   encodeHello,
+  type Hello,
   judgeWelcome,
   type KnownPeer,
   type Lane,
@@ -70,6 +76,10 @@ export class Peer {
     refused: Number.NEGATIVE_INFINITY,
   };
   #bootId: BootId | undefined;
+  /** Connections from the peer, without those for snapshots, which end whenever one is complete. */
+  #inboundCount = 0;
+  /** The peer has closed one of them, and has opened none since. */
+  #hasHungUp = false;
   #lastRefusal = '';
   #closed = false;
 
@@ -130,13 +140,21 @@ export class Peer {
   }
 
   /** A process of this peer has connected to this node: it lives. */
-  seen(bootId: BootId): void {
+  inboundOpened({ bootId, lane: opened }: Hello): void {
+    if (opened !== 'snapshot') this.#inboundCount += 1;
+    this.#hasHungUp = false;
     const renewed = this.#bootId !== undefined && bootId > this.#bootId;
     this.#bootId = Math.max(bootId, this.#bootId ?? bootId);
     for (const lane of Object.values(this.#lanes)) {
       if (renewed) lane.renew();
       lane.nudge();
     }
+  }
+
+  inboundEnded({ lane }: Hello, wasEndedByPeer: boolean): void {
+    if (lane === 'snapshot') return;
+    this.#inboundCount -= 1;
+    this.#hasHungUp ||= wasEndedByPeer;
   }
 
   /** How to reach this peer for a lane. */
@@ -191,7 +209,7 @@ export class Peer {
   #failed(failure: DialFailure): void {
     switch (failure.kind) {
       case 'refused':
-        this.#report('refused');
+        this.#report(this.#hasHungUp && this.#inboundCount === 0 ? 'refused' : 'unreachable');
         return;
       case 'unreachable':
         this.#report('unreachable');

@@ -63,6 +63,38 @@ describe('the peer network', () => {
     expect((refused?.atMs ?? Number.POSITIVE_INFINITY) - closedAtMs).toBeLessThan(1_000);
   });
 
+  describe('does not take a peer for gone whose port a firewall refuses', () => {
+    const closedPort = { port: 1 };
+
+    /** Node 2 reaches node 1, and all connections in the other direction are refused. */
+    async function behindFirewall() {
+      const a = await fixture.open(1);
+      // Once it has lost its connections, node 2 gets no new ones.
+      const b = await fixture.open(2, { reaches: (count) => count < 3 });
+      introduce(a, 2, closedPort);
+      introduce(b, 1, a);
+      await eventually(() => lanes(b, 1).length === 3);
+      const nextReports = async () => {
+        a.reports.length = 0;
+        await eventually(() => a.reports.length >= 3);
+        return a.reports.map(({ kind }) => kind);
+      };
+      return { b, nextReports };
+    }
+
+    it('while one of its connections stands', async () => {
+      const { b, nextReports } = await behindFirewall();
+      b.dialled[0]?.end();
+      expect(await nextReports()).not.toContain('refused');
+    });
+
+    it('when the firewall also resets its connections', async () => {
+      const { b, nextReports } = await behindFirewall();
+      for (const socket of b.dialled) socket.resetAndDestroy();
+      expect(await nextReports()).not.toContain('refused');
+    });
+  });
+
   it('reconnects to a peer that starts again, and refuses its older boot for ever', async () => {
     const { a, b } = await pair();
     await b.network.close();
