@@ -127,6 +127,23 @@ describe.skipIf(!mountable)('a full disk', () => {
     await expectSameEverywhere(cluster);
   });
 
+  it('of the leader makes it hand over to the node that has room', async () => {
+    const cluster = await makeCluster(3);
+    for (const { id } of cluster.nodes) cluster.mountSmallDisk(id, 24);
+    await cluster.startAll();
+    const leader = await cluster.leaderId();
+    const [alsoFull = 0, roomy = 0] = await cluster.followers();
+    await cluster.push(leader, 20);
+    const { term = 0 } = await cluster.view(leader);
+    for (const id of [alsoFull, leader]) fillDisk(cluster.data(id), 2 * 1024 * 1024);
+    await until('the node with room leads', 20_000, async () =>
+      (await cluster.view(roomy)).role === 'leader' ? true : undefined,
+    );
+    expect((await cluster.view(roomy)).term).toBe(term + 1);
+    await cluster.push(leader, 20);
+    await expectSameEverywhere(cluster);
+  });
+
   it('of every node closes admission, lets running work end, and loses nothing', async () => {
     const cluster = await makeCluster(3);
     for (const { id } of cluster.nodes) cluster.mountSmallDisk(id, 24);

@@ -364,6 +364,7 @@ export class MemoryCluster {
   readonly network = new MemoryNetwork(this.clock);
   readonly nodes = new Map<NodeId, MemoryNode>();
   readonly fatals: Error[] = [];
+  readonly warnings: string[] = [];
   /** How far the wall clock of a node is ahead. */
   readonly wallErrorMs = new Map<NodeId, number>();
   readonly #configuration: Configuration;
@@ -460,7 +461,7 @@ export class MemoryCluster {
         clock: this.#clockOf(nodeId),
         random: new SeededRandom(this.#seed++),
         fatal: (error) => this.fatals.push(error),
-        logger: SILENT,
+        logger: { ...SILENT, warn: (_fields, message) => this.warnings.push(message) },
         config: this.#config,
       }),
     };

@@ -120,7 +120,7 @@ export class LocalReplica {
   /** The term in which this node leads, by the last role change. */
   #leadingTerm: Term | undefined;
   #compactedTo: LogIndex = 0;
-  /** Attempts under way: a node whose clock is wrong can be asked to stop. */
+  /** Attempts under way: a node that hands over by itself can also be asked to stop. */
   #handOverCount = 0;
   #stopping: Promise<void> | undefined;
 
@@ -192,8 +192,9 @@ export class LocalReplica {
       config.coordinator,
     );
     this.raft.onRole((change) => this.#roleChanged(change));
-    this.raft.onHandOver((to) => {
-      void this.handOverLeadership(config.raft.electionTimeoutMs, to);
+    this.raft.onHandOver((to, reason) => {
+      // With a disk that hangs, it is no use to wait for calls: their results could not be recorded.
+      void this.handOverLeadership(reason === 'diskHangs' ? 0 : config.raft.electionTimeoutMs, to);
     });
     this.raft.onInstalled(() => this.coordinator.snapshotInstalled());
   }

@@ -1,7 +1,7 @@
 // Cluster time, which is written into the entries of the log, as the leader keeps it.
 //
 // Owns: the cluster time of the leader, and what it knows of the clocks of the other nodes. Does not own: the
-// last time in the log (state.ts), and handing over to another leader (leader.ts).
+// last time in the log (state.ts), and handing over to another leader (fitness.ts).
 //
 // Cluster time goes on from the last time in the log, by the monotonic clock of the leader. It is moved
 // towards the median of the voters' wall clocks (the lower one of two), by running at most a tenth faster or
@@ -10,7 +10,7 @@
 // can decide anything.
 //
 // Invariants: the time is an integer and never decreases. It never depends on one wall clock alone, except in
-// a cluster with one voter, and for the first time of a new cluster.
+// a cluster with one voter, and in a new cluster until a majority first agrees (`firstTimeMs` in leader.ts).
 
 import { voterIds } from './membership.ts';
 import { hasQuorum, majorityOf } from './quorum.ts';
@@ -38,14 +38,15 @@ export class ClusterClock {
   #atMs: MonotonicMs;
   /** How far cluster time is still from the agreed time. Positive: we are behind. */
   #errorMs = 0;
+  /** When a majority last agreed; at first, when this node became the leader. */
+  #agreedAtMs: MonotonicMs;
   #tookOver = false;
   #suspect = false;
   readonly #samples = new Map<NodeId, Sample>();
 
   constructor(lastTimeMs: LogTimeMs, now: Instant) {
-    // A new cluster has no time yet. Its first entries must not seem to be decades old when a majority
-    // agrees, because they would be deleted at once.
-    this.#timeMs = lastTimeMs === 0 ? now.wallMs : lastTimeMs;
+    this.#timeMs = lastTimeMs;
+    this.#agreedAtMs = now.monotonicMs;
     this.#atMs = now.monotonicMs;
   }
 
@@ -57,6 +58,11 @@ export class ClusterClock {
   /** A majority has agreed since this node became the leader. */
   get tookOver(): boolean {
     return this.#tookOver;
+  }
+
+  /** No majority has agreed for some seconds. Cluster time goes on, but nothing ties it to the real time. */
+  get isAdrift(): boolean {
+    return this.#atMs - this.#agreedAtMs > SAMPLE_AGE_MS_MAX;
   }
 
   /** Cluster time now. */
@@ -81,7 +87,7 @@ export class ClusterClock {
   /** Whether a peer's clock is known to be near `medianMs` now. */
   agrees(peer: NodeId, now: Instant, configuration: Configuration, self: NodeId): boolean {
     const walls = this.#walls(configuration, self, now);
-    const medianMs = lowerMedian(walls);
+    const medianMs = lowerMedian(walls.values());
     const wallMs = walls.get(peer);
     if (medianMs === undefined || wallMs === undefined) return false;
     return Math.abs(wallMs - medianMs) <= CLOCK_AGREEMENT_MS;
@@ -94,11 +100,12 @@ export class ClusterClock {
     this.#errorMs = 0;
     this.#suspect = false;
     const walls = this.#walls(configuration, self, now);
-    const medianMs = lowerMedian(walls);
+    const medianMs = lowerMedian(walls.values());
     if (medianMs === undefined) return;
     const near = (id: NodeId): boolean =>
       Math.abs((walls.get(id) ?? Number.POSITIVE_INFINITY) - medianMs) <= CLOCK_AGREEMENT_MS;
     if (!hasQuorum(configuration, near)) return;
+    this.#agreedAtMs = now.monotonicMs;
     if (!this.#tookOver) {
       this.#tookOver = true;
       this.#timeMs = Math.max(this.#timeMs, medianMs);
@@ -133,7 +140,7 @@ export class ClusterClock {
  * The median, or the lower one of the two in the middle: at least half of the clocks show this time or a
  * later one.
  */
-function lowerMedian(walls: ReadonlyMap<NodeId, WallMs>): WallMs | undefined {
-  const ascending = [...walls.values()].sort((left, right) => left - right);
+export function lowerMedian(walls: Iterable<WallMs>): WallMs | undefined {
+  const ascending = [...walls].sort((left, right) => left - right);
   return ascending[ascending.length - majorityOf(ascending.length)];
 }

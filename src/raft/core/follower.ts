@@ -70,6 +70,7 @@ function answerHeartbeat(state: CoreState, message: Heartbeat): void {
     ...state.header(message.from),
     round: message.round,
     wallMs: state.now.wallMs,
+    ...(state.lacksRoomSinceMs !== undefined && { lacksRoom: true }),
   });
 }
 

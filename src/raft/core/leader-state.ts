@@ -54,6 +54,8 @@ export interface LeaderState {
   leaseStartMs: MonotonicMs | undefined;
   /** Only this round and later ones give a lease. While leadership is handed over, no round does. */
   leaseFromRound: number;
+  /** The others have committed more than this node has on disk, and its disk has ended no write since (fitness.ts). */
+  overtaken: { readonly durableIndex: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
   race: Race | undefined;
   readonly reads: PendingReads;
   readonly uncommitted: UncommittedBytes;

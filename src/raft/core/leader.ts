@@ -12,7 +12,8 @@
 //   L4. Nothing is appended while leadership is handed over.
 
 import { assertThat } from './assert.ts';
-import { ClusterClock } from './cluster-time.ts';
+import { ClusterClock, lowerMedian } from './cluster-time.ts';
+import { handOverIfUnfit } from './fitness.ts';
 import { broadcastRound, confirmRounds } from './heartbeat.ts';
 import { type LeaderState, RoundTimes, UncommittedBytes } from './leader-state.ts';
 import { entryBytes } from './log/window.ts';
@@ -35,13 +36,7 @@ import {
   sparingDeadlineMs,
 } from './replication/spares.ts';
 import { becomeFollower, type CoreState } from './state.ts';
-import {
-  beginTransfer,
-  continueTransfer,
-  endTransfer,
-  expireTransfer,
-  mostCaughtUp,
-} from './transfer.ts';
+import { beginTransfer, continueTransfer, endTransfer, expireTransfer } from './transfer.ts';
 import type {
   AppendEntriesResponse,
   Entry,
@@ -56,8 +51,6 @@ import type {
 
 /** The part of the election timeout for which a confirmed round allows calls to services. */
 const LEASE_SHARE = 0.8;
-/** A leader with a bad clock tries to hand over at most this often. */
-const CLOCK_HANDOVER_INTERVAL_MS = 30_000;
 
 /** Becomes the leader of the current term, and appends the no-op (paper §8). */
 export function becomeLeader(state: CoreState): void {
@@ -103,9 +96,22 @@ function newLeaderState(state: CoreState): LeaderState {
     race: undefined,
     reads: new PendingReads(),
     uncommitted: new UncommittedBytes(state.lastIndex + 1),
-    clock: new ClusterClock(state.lastTimeMs, state.now),
+    clock: new ClusterClock(
+      state.lastTimeMs === 0 ? firstTimeMs(state) : state.lastTimeMs,
+      state.now,
+    ),
     suspectSinceMs: undefined,
+    overtaken: undefined,
   };
+}
+
+/**
+ * A new cluster begins with the median of the clocks of those who voted. Of two it takes the earlier one: cluster time can jump
+ * forward once a majority agrees, but a time that is hours ahead would take days to correct.
+ */
+function firstTimeMs({ ballot, now }: CoreState): LogTimeMs {
+  const others = [...(ballot?.clocks.values() ?? [])].map(({ wallMs }) => wallMs);
+  return lowerMedian([now.wallMs, ...others]) ?? now.wallMs;
 }
 
 /**
@@ -225,6 +231,7 @@ export function onHeartbeatResponse(
   const { round } = message;
   if (round >= leader.firstRound && round <= state.round) {
     if (round > peer.ackedRound) peer.ackedRound = round;
+    peer.lacksRoom = message.lacksRoom === true;
     const sentAtMs = leader.roundTimes.sentAt(round);
     if (sentAtMs !== undefined) {
       leader.clock.sample(peer.nodeId, message.wallMs, sentAtMs, state.now);
@@ -306,7 +313,7 @@ export function onLeaderTimeout(state: CoreState, leader: LeaderState): void {
   leader.heartbeatDeadlineMs += (missed + 1) * interval;
   evaluateClock(state, leader);
   broadcastRound(state, leader);
-  handOverForClock(state, leader);
+  handOverIfUnfit(state, leader);
 }
 
 /** Whether a majority has answered within an election timeout (L3). Also sets the time of the next check. */
@@ -330,24 +337,6 @@ function evaluateClock(state: CoreState, leader: LeaderState): void {
   leader.clock.evaluate(state.configuration, state.nodeId, state.now);
   if (!leader.clock.suspect) leader.suspectSinceMs = undefined;
   else leader.suspectSinceMs ??= state.nowMs;
-}
-
-/**
- * If the wall clock of the leader differs from those of a majority, it is to hand over to a node whose clock
- * does not. The transfer begins from outside, because the leader first lets its calls end.
- */
-function handOverForClock(state: CoreState, leader: LeaderState): void {
-  const sinceMs = leader.suspectSinceMs;
-  if (sinceMs === undefined || state.nowMs - sinceMs < state.config.electionTimeoutMs) return;
-  const triedAtMs = state.lastClockHandoverMs;
-  if (triedAtMs !== undefined && state.nowMs - triedAtMs < CLOCK_HANDOVER_INTERVAL_MS) return;
-  if (state.transfer !== undefined) return;
-  const accept = (id: NodeId): boolean =>
-    leader.clock.agrees(id, state.now, state.configuration, state.nodeId);
-  const target = mostCaughtUp(state, leader, accept);
-  if (target === undefined) return;
-  state.lastClockHandoverMs = state.nowMs;
-  state.outbox.emit({ kind: 'handOver', to: target.nodeId });
 }
 
 /** Hands leadership to `to`, or to the voter that has most of the log. Waiting reads fail. */

@@ -81,6 +81,7 @@ type SnapshotEvent = Extract<
   RaftEvent,
   { readonly kind: 'compacted' | 'snapshotReceived' | 'snapshotInstalled' }
 >;
+type ConditionEvent = Extract<RaftEvent, { readonly kind: 'room' | 'unreachable' | 'refused' }>;
 type LeaderEvent = Extract<
   RaftEvent,
   { readonly kind: 'fetched' | 'commitInterest' | 'snapshotSent' }
@@ -223,12 +224,20 @@ export class RaftCore {
       case 'transferLeadership':
         this.#onTransfer(event.to);
         return;
+      case 'room':
       case 'unreachable':
       case 'refused':
-        if (leader !== undefined) onPeerUnreachable(leader, event.peer);
-        else if (event.kind === 'refused') onRefused(state, event.peer);
+        this.#onCondition(event);
         return;
     }
+  }
+
+  /** News about the own disk or about a connection. */
+  #onCondition(event: ConditionEvent): void {
+    const state = this.#state;
+    if (event.kind === 'room') state.lacksRoomSinceMs = event.hasRoom ? undefined : state.nowMs;
+    else if (state.leader !== undefined) onPeerUnreachable(state.leader, event.peer);
+    else if (event.kind === 'refused') onRefused(state, event.peer);
   }
 
   /** Events for which only a leader waits. For others they come too late. */

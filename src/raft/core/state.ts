@@ -36,6 +36,7 @@ import type {
   Role,
   SnapshotMeta,
   Term,
+  Unfitness,
   WallMs,
 } from './types.ts';
 
@@ -148,7 +149,10 @@ export class CoreState {
   lastRequestId = 0;
   lastFetchId = 0;
   lastTransferId = 0;
-  lastClockHandoverMs: MonotonicMs | undefined;
+  /** When this node last asked for a hand-over, for each reason. */
+  readonly lastHandOverMs: Partial<Record<Unfitness, MonotonicMs>> = {};
+  /** Since when the log of this node has had no room for new work. */
+  lacksRoomSinceMs: MonotonicMs | undefined;
   #reported: { role: Role; term: Term; leaderId: NodeId | undefined };
 
   constructor(recovered: RecoveredState, deps: CoreDeps) {

@@ -85,19 +85,23 @@ export function expireTransfer(state: CoreState): void {
 
 /**
  * The voter that has most of the log, of those that were heard within an election timeout and that `accept`
- * allows. If several have the same, the one with the lowest id.
+ * allows. Those with room on their disks come first. If several have the same, the one with the lowest id.
  */
 export function mostCaughtUp(
   state: CoreState,
   leader: LeaderState,
-  accept: (id: NodeId) => boolean = () => true,
+  accept: (peer: Progress) => boolean = () => true,
 ): Progress | undefined {
   let best: Progress | undefined;
   for (const peer of leader.peers) {
-    if (!isVoter(state.configuration, peer.nodeId) || !accept(peer.nodeId)) continue;
+    if (!isVoter(state.configuration, peer.nodeId) || !accept(peer)) continue;
     if (!peer.hasAnswered) continue;
     if (state.nowMs - peer.lastContactMs >= state.config.electionTimeoutMs) continue;
-    if (best === undefined || peer.matchIndex > best.matchIndex) best = peer;
+    if (best === undefined || isBetter(peer, best)) best = peer;
   }
   return best;
+}
+
+function isBetter(peer: Progress, other: Progress): boolean {
+  return peer.lacksRoom === other.lacksRoom ? peer.matchIndex > other.matchIndex : other.lacksRoom;
 }

@@ -172,6 +172,8 @@ export interface HeartbeatResponse extends MessageBase {
   readonly round: number;
   /** The responder's wall clock, for cluster time. */
   readonly wallMs: WallMs;
+  /** The log of the responder has no room for new work, so it would be a poor leader. */
+  readonly lacksRoom?: true;
 }
 export interface TimeoutNow extends MessageBase {
   readonly kind: 'timeoutNow';
@@ -230,6 +232,8 @@ export type RaftEvent =
     }
   | { readonly kind: 'readIndex'; readonly readId: number }
   | { readonly kind: 'transferLeadership'; readonly to: NodeId | undefined }
+  /** The log of this node has room for new work again, or no longer. */
+  | { readonly kind: 'room'; readonly hasRoom: boolean }
   /** The connection to another node broke, or a message to it was dropped. */
   | { readonly kind: 'unreachable'; readonly peer: NodeId }
   /** The process of `peer` is gone: its connections were closed, and its port refuses new ones. */
@@ -314,10 +318,13 @@ export type RaftEffect =
       readonly term: Term;
       readonly leaderId: NodeId | undefined;
     }
-  /** Leadership should go to `to`, whose clock is right: prepare for it, then give `transferLeadership`. */
-  | { readonly kind: 'handOver'; readonly to: NodeId }
+  /** Leadership should go to `to`: prepare for it, then give `transferLeadership`. */
+  | { readonly kind: 'handOver'; readonly to: NodeId; readonly reason: Unfitness }
   /** A transfer ended: `ok` when another node has been seen to lead. */
   | { readonly kind: 'transferEnded'; readonly ok: boolean };
+
+/** Why a leader should not lead (fitness.ts). */
+export type Unfitness = 'diskHangs' | 'diskFull' | 'wrongClock';
 
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 
@@ -415,6 +422,8 @@ export interface RaftStatus {
   readonly uncommittedBytes: number;
   /** On this node, wall clock and cluster time differ by more than is allowed. */
   readonly clockSuspect: boolean;
+  /** Leader only: no majority of the clocks agrees, so cluster time may be far from the real time. */
+  readonly timeAdrift: boolean;
   readonly transferTo: NodeId | undefined;
   /** Last time anything of the current leader arrived; undefined when there is no leader. */
   readonly leaderContactMs: MonotonicMs | undefined;

@@ -72,7 +72,7 @@ function bodySize(message: Message): number {
     case 'heartbeat':
       return 4 * UINT_BYTES;
     case 'heartbeatResponse':
-      return 2 * UINT_BYTES;
+      return 2 * UINT_BYTES + (message.lacksRoom ? 1 : 0);
     case 'timeoutNow':
     case 'readIndexRequest':
       return UINT_BYTES;
@@ -124,6 +124,8 @@ function writeBody(writer: ByteWriter, message: Message): void {
     case 'heartbeatResponse':
       writer.uint(message.round);
       writer.uint(message.wallMs);
+      // Left out otherwise, so that version 0.3 can read the message.
+      if (message.lacksRoom) writer.u8(1);
       return;
     case 'timeoutNow':
       writer.uint(message.transferId);
@@ -216,7 +218,13 @@ function readBody(reader: ByteReader, kind: Message['kind'], envelope: Envelope)
         endedTransferId: reader.uint(),
       };
     case 'heartbeatResponse':
-      return { ...envelope, kind, round: reader.uint(), wallMs: reader.uint() };
+      return {
+        ...envelope,
+        kind,
+        round: reader.uint(),
+        wallMs: reader.uint(),
+        ...(reader.remaining > 0 && readLacksRoom(reader)),
+      };
     case 'timeoutNow':
       return { ...envelope, kind, transferId: reader.uint() };
     case 'readIndexRequest':
@@ -280,4 +288,10 @@ function readAppendResponse(reader: ByteReader, envelope: Envelope): Message {
           hintTerm: reader.uint(),
         },
   };
+}
+
+function readLacksRoom(reader: ByteReader): { readonly lacksRoom: true } {
+  if (!reader.bool())
+    throw new CodecError('malformed', 'a flag that is only written when it is set');
+  return { lacksRoom: true };
 }

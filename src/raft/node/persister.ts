@@ -42,6 +42,7 @@ export class Persister {
   #queue: QueueItem[] = [];
   #queuedBytes = 0;
   #busy = false;
+  #busySinceMs = 0;
   #stopped = false;
   #totalBytes = 0;
   #onIdle: (() => void) | undefined;
@@ -52,6 +53,11 @@ export class Persister {
 
   get busy(): boolean {
     return this.#busy;
+  }
+
+  /** How long the write under way has taken so far; 0 if there is none. */
+  get pendingMs(): number {
+    return this.#busy ? this.#deps.clock.monotonicMs() - this.#busySinceMs : 0;
   }
 
   get queuedBytes(): number {
@@ -85,6 +91,7 @@ export class Persister {
     const head = this.#queue[0];
     if (head === undefined) return;
     this.#busy = true;
+    this.#busySinceMs = this.#deps.clock.monotonicMs();
     if (head.kind === 'barrier') {
       this.#queue.shift();
       this.#runBarrier(head);
@@ -115,8 +122,7 @@ export class Persister {
   }
 
   #write(effects: readonly PersistEffect[]): void {
-    const { log, clock, fatal, observer } = this.#deps;
-    const startedAtMs = clock.monotonicMs();
+    const { log, fatal, observer } = this.#deps;
     let batch: LogBatch;
     try {
       batch = mergePersists(effects);
@@ -137,7 +143,7 @@ export class Persister {
         effects: effects.length,
         entries: batch.entries.length,
         bytes,
-        durationMs: clock.monotonicMs() - startedAtMs,
+        durationMs: this.pendingMs,
       });
       this.#complete(effects);
     });

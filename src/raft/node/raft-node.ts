@@ -23,6 +23,7 @@ import {
   type RaftEvent,
   type Role,
   type Term,
+  type Unfitness,
 } from '../core/index.ts';
 import { Applier } from './applier.ts';
 import type { RaftNodeConfig } from './config.ts';
@@ -42,6 +43,7 @@ import type {
 } from './ports.ts';
 import { type Appended, type Lane, Proposals, type ProposeDone } from './proposals.ts';
 import { Reads } from './reads.ts';
+import { HAND_OVER_MESSAGES, SelfCheck } from './self-check.ts';
 import { Snapshots } from './snapshots.ts';
 import {
   type Leadership,
@@ -85,6 +87,7 @@ export class RaftNode<Command = Uint8Array> {
   readonly #transfers: Transfers;
   readonly #timer: DeadlineTimer;
   readonly #lease: DispatchLease;
+  readonly #selfCheck: SelfCheck;
   #events: RaftEvent[] = [];
   #running = false;
   #stopped = false;
@@ -95,7 +98,7 @@ export class RaftNode<Command = Uint8Array> {
   /** Own appends that are not committed, oldest first: when each was made. */
   #uncommitted: { readonly index: LogIndex; readonly atMs: number }[] = [];
   readonly #roleListeners: ((change: RoleChange) => void)[] = [];
-  readonly #handOverListeners: ((to: NodeId) => void)[] = [];
+  readonly #handOverListeners: ((to: NodeId, reason: Unfitness) => void)[] = [];
   readonly #commitListeners: ((index: LogIndex) => void)[] = [];
   readonly #installListeners: ((index: LogIndex) => void)[] = [];
 
@@ -118,9 +121,12 @@ export class RaftNode<Command = Uint8Array> {
     this.#transfers = new Transfers(clock, 2 * config.electionTimeoutMs, (to) =>
       this.#dispatch({ kind: 'transferLeadership', to }),
     );
-    this.#timer = new DeadlineTimer(clock, this.#observer, () =>
-      this.#dispatch({ kind: 'timeout' }),
-    );
+    this.#selfCheck = new SelfCheck(deps, (event) => this.#dispatch(event));
+    this.#timer = new DeadlineTimer(clock, this.#observer, () => {
+      this.#selfCheck.lookAtRoom();
+      this.#dispatch({ kind: 'timeout' });
+      this.#selfCheck.lookAtTime(this.#core.status(this.#instant()));
+    });
     this.#lease = new DispatchLease(this.#reading(), {
       divergenceMsMax: config.clockDivergenceMsMax,
       leaseMsMax: LEASE_SHARE * config.electionTimeoutMs,
@@ -137,7 +143,10 @@ export class RaftNode<Command = Uint8Array> {
 
   start(): void {
     this.#deps.transport.start({
-      message: (message) => this.#dispatch({ kind: 'receive', message }),
+      message: (message) => {
+        if (message.kind === 'heartbeat') this.#selfCheck.lookAtRoom();
+        this.#dispatch({ kind: 'receive', message });
+      },
       unreachable: (peer) => this.#dispatch({ kind: 'unreachable', peer }),
       refused: (peer) => this.#dispatch({ kind: 'refused', peer }),
       snapshot: (from, meta, chunks) => this.#snapshots.receive(from, meta, chunks),
@@ -248,8 +257,8 @@ export class RaftNode<Command = Uint8Array> {
     this.#roleListeners.push(listener);
   }
 
-  /** The clock of this leader is wrong. The listener has leadership transferred to the node that is named. */
-  onHandOver(listener: (to: NodeId) => void): void {
+  /** This node should not lead. The listener has leadership transferred to the node that is named. */
+  onHandOver(listener: (to: NodeId, reason: Unfitness) => void): void {
     this.#handOverListeners.push(listener);
   }
 
@@ -273,6 +282,7 @@ export class RaftNode<Command = Uint8Array> {
         reads: this.#reads.count,
         waits: this.#waiters.count,
       },
+      writePendingMs: this.#persister.pendingMs,
       snapshot: { sendingTo: this.#snapshots.sendingTo, receiving: this.#snapshots.receiving },
       damage: this.#recovering ? this.#deps.opened.recovering : undefined,
     };
@@ -372,8 +382,8 @@ export class RaftNode<Command = Uint8Array> {
         this.#roleChanged(effect);
         return;
       case 'handOver':
-        this.#deps.logger.warn({ to: effect.to }, 'the clock of this leader is wrong');
-        for (const listener of this.#handOverListeners) listener(effect.to);
+        this.#deps.logger.warn({ to: effect.to }, HAND_OVER_MESSAGES[effect.reason]);
+        for (const listener of this.#handOverListeners) listener(effect.to, effect.reason);
         return;
       case 'transferEnded':
         this.#transfers.ended(effect.ok);

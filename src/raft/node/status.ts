@@ -18,6 +18,8 @@ export interface Leadership {
 }
 
 export interface RaftNodeStatus extends RaftStatus {
+  /** How long the write to the log that is under way has taken so far. */
+  readonly writePendingMs: number;
   readonly appliedIndex: LogIndex;
   readonly queues: {
     readonly admission: { readonly commands: number; readonly bytes: number };

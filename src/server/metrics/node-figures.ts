@@ -62,6 +62,11 @@ const RAFT: readonly Figure<RaftStatus>[] = [
     '1 when the clock of this node differs from the others.',
     (raft) => +raft.clockSuspect,
   ),
+  figure(
+    'raft_time_adrift',
+    '1 on a leader that finds no majority of clocks that agree.',
+    (raft) => +raft.timeAdrift,
+  ),
 ];
 const LOG: readonly Figure<LogStatus>[] = [
   figure('log_segments', 'Files of the log.', (log) => log.segments),

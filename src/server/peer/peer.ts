@@ -32,6 +32,7 @@ import {
   judgeWelcome,
   type KnownPeer,
   type Lane,
+  type PeerFeature,
   type RefusalCode,
   type SelfIdentity,
 } from './handshake.ts';
@@ -80,6 +81,7 @@ export class Peer {
   #inboundCount = 0;
   /** The peer has closed one of them, and has opened none since. */
   #hasHungUp = false;
+  #features: readonly PeerFeature[] = [];
   #lastRefusal = '';
   #closed = false;
 
@@ -121,7 +123,10 @@ export class Peer {
 
   send(message: Message): void {
     const lane = laneOf(message);
-    const frame = sealFrame(FRAME.message, encodeMessage(message, FRAME_HEADER_BYTES));
+    const frame = sealFrame(
+      FRAME.message,
+      encodeMessage(this.#readable(message), FRAME_HEADER_BYTES),
+    );
     if (frame.length > this.#deps.limits.frameBytesMax) {
       throw new PeerError('frameTooLarge', `a ${message.kind} of ${frame.length} bytes`);
     }
@@ -176,6 +181,14 @@ export class Peer {
     this.#forwarding.disconnected();
   }
 
+  /** The message without what the version of the peer does not know. */
+  #readable(message: Message): Message {
+    if (message.kind !== 'heartbeatResponse' || this.#features.includes('lacksRoom'))
+      return message;
+    const { kind, from, to, term, fromBoot, round, wallMs } = message;
+    return { kind, from, to, term, fromBoot, round, wallMs };
+  }
+
   #lane(name: KeptLane, queueBytesMax: number): OutboundLane {
     const { nodeId } = this.#address;
     const { observer } = this.#deps;
@@ -185,6 +198,7 @@ export class Peer {
       target: this.target(name),
       opened: (identity) => {
         this.#lastRefusal = '';
+        this.#features = identity.features ?? [];
         this.#bootId = Math.max(identity.bootId, this.#bootId ?? identity.bootId);
         observer.connected(nodeId, name);
       },

@@ -22,6 +22,8 @@ export interface LogStatus {
   readonly bytes: number;
   /** False: no space, new work is refused. */
   readonly admissionOpen: boolean;
+  /** How long the write that is under way has taken so far. */
+  readonly writePendingMs: number;
   readonly recovering: RecoveringInfo | undefined;
 }
 

@@ -69,12 +69,14 @@ export class ReplicaStatus implements NodeStatusSource {
     if (this.#opened === undefined) return undefined;
     const { log, raft } = this.#opened.replica;
     const stats = log.stats();
+    const { damage, writePendingMs } = raft.status();
     return {
       segments: stats.segments,
       segmentsAhead: stats.segmentsAhead,
       bytes: stats.liveBytes,
       admissionOpen: log.admissionOpen(),
-      recovering: raft.status().damage,
+      writePendingMs,
+      recovering: damage,
     };
   }
 

@@ -108,6 +108,7 @@ export function raftStatus(changes: Partial<RaftStatus> = {}): RaftStatus {
     leaseUntilMs: 0,
     uncommittedBytes: 0,
     clockSuspect: false,
+    timeAdrift: false,
     transferTo: undefined,
     leaderContactMs: undefined,
     peers: [
@@ -137,6 +138,7 @@ export function statusSource(changes: Partial<NodeStatusSource> = {}): NodeStatu
       segmentsAhead: 2,
       bytes: 1,
       admissionOpen: true,
+      writePendingMs: 0,
       recovering: undefined,
     }),
     store: () => ({

@@ -56,6 +56,12 @@ describe('health', () => {
     expect((await testApi({ status: full }).get('/readyz')).status).toBe(200);
   });
 
+  it('a node whose disk hangs is not ready', async () => {
+    const log = statusSource().log();
+    const status = statusSource({ log: () => log && { ...log, writePendingMs: 5_000 } });
+    expect((await testApi({ status }).get('/readyz')).status).toBe(503);
+  });
+
   it('/v1/node says what the cluster scripts read', async () => {
     const { json } = await testApi().get('/v1/node');
     expect(json).toMatchObject({

@@ -38,6 +38,8 @@ export class Progress {
   /** Last time anything of this term arrived; the start of the leadership before that. */
   lastContactMs: MonotonicMs;
   hasAnswered = false;
+  /** By its last answer to a heartbeat, its log has no room for new work. */
+  lacksRoom = false;
   /** The newest heartbeat round of this leadership that was answered; 0 for none. */
   ackedRound = 0;
   /** Clients of the peer wait for indexes within `[interestFrom, interestTo]`; 0 for none. */

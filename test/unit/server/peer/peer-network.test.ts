@@ -48,6 +48,25 @@ describe('the peer network', () => {
     expect(appends[499]?.kind === 'commands' && appends[499].commands[0]?.length).toBe(5000);
   });
 
+  it.each([
+    ['tells a peer that knows of it', { features: ['lacksRoom'] }, { lacksRoom: true }],
+    ['does not tell an older peer', {}, {}],
+  ] as const)('%s that this node lacks room', async (_, self, told) => {
+    const { a, b } = await pair({ self });
+    const answer = {
+      kind: 'heartbeatResponse',
+      from: 1,
+      to: 2,
+      term: 1,
+      fromBoot: 1,
+      round: 1,
+      wallMs: 5,
+    } as const;
+    a.network.send([{ ...answer, lacksRoom: true }]);
+    await eventually(() => b.messages.length === 1);
+    expect(b.messages).toEqual([{ ...answer, ...told }]);
+  });
+
   it('carries one entry as large as the largest body', async () => {
     const { a, b } = await pair();
     a.network.send([appendOf(1, 16 * 1024 * 1024)]);

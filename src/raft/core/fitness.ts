@@ -1,0 +1,87 @@
+// A leader that should not lead: its disk hangs, its disk is full, or its clock is wrong.
+//
+// Such a leader still sends heartbeats, so nobody would replace it. It has to notice by itself that another node would do better.
+//
+// Owns: when a leader asks for a hand-over, and to whom. Does not own: the transfer (transfer.ts). That begins from outside,
+// because the leader first lets its calls end. It needs no write on the old leader.
+//
+// Invariant: leadership only goes to a node that is known not to have the same trouble, so that it does not go round in a circle
+// when all disks are slow or full.
+//
+// A node whose disk hangs cannot be elected again, because its own vote has to be on that disk. A node with a full disk can, because
+// it may be the only one with the whole log. It then hands over again as soon as it hears of a node with room.
+
+import type { LeaderState } from './leader-state.ts';
+import type { Progress } from './replication/progress.ts';
+import type { CoreState } from './state.ts';
+import { mostCaughtUp } from './transfer.ts';
+import type { MonotonicMs, Unfitness } from './types.ts';
+
+/**
+ * In election timeouts: how long a trouble must last, and the pause between two attempts. A log may lack room for a moment while
+ * its next file is made, and a wrong clock harms nobody soon.
+ */
+const PATIENCE: Readonly<Record<Unfitness, { readonly lasts: number; readonly pause: number }>> = {
+  diskHangs: { lasts: 1, pause: 3 },
+  diskFull: { lasts: 2, pause: 5 },
+  wrongClock: { lasts: 1, pause: 30 },
+};
+
+/** Called with every round of heartbeats. */
+export function handOverIfUnfit(state: CoreState, leader: LeaderState): void {
+  watchOwnDisk(state, leader);
+  if (state.transfer !== undefined) return;
+  const { configuration, nodeId, now, writes } = state;
+  const troubles: readonly Trouble[] = [
+    {
+      reason: 'diskHangs',
+      sinceMs: leader.overtaken?.sinceMs,
+      isFreeOfIt: (peer) => peer.matchIndex > writes.durableIndex,
+    },
+    { reason: 'diskFull', sinceMs: state.lacksRoomSinceMs, isFreeOfIt: hasRoom },
+    {
+      reason: 'wrongClock',
+      sinceMs: leader.suspectSinceMs,
+      isFreeOfIt: (peer) =>
+        hasRoom(peer) && leader.clock.agrees(peer.nodeId, now, configuration, nodeId),
+    },
+  ];
+  for (const trouble of troubles) {
+    const target = isDue(state, trouble)
+      ? mostCaughtUp(state, leader, trouble.isFreeOfIt)
+      : undefined;
+    if (target === undefined) continue;
+    state.lastHandOverMs[trouble.reason] = state.nowMs;
+    state.outbox.emit({ kind: 'handOver', to: target.nodeId, reason: trouble.reason });
+    return;
+  }
+}
+
+interface Trouble {
+  readonly reason: Unfitness;
+  /** Undefined if this node does not have it. */
+  readonly sinceMs: MonotonicMs | undefined;
+  readonly isFreeOfIt: (peer: Progress) => boolean;
+}
+
+function isDue(state: CoreState, { reason, sinceMs }: Trouble): boolean {
+  const { lasts, pause } = PATIENCE[reason];
+  const { electionTimeoutMs } = state.config;
+  if (sinceMs === undefined || state.nowMs - sinceMs < lasts * electionTimeoutMs) return false;
+  const triedAtMs = state.lastHandOverMs[reason];
+  return triedAtMs === undefined || state.nowMs - triedAtMs >= pause * electionTimeoutMs;
+}
+
+/** Only the answer to a heartbeat says so. */
+function hasRoom(peer: Progress): boolean {
+  return peer.ackedRound > 0 && !peer.lacksRoom;
+}
+
+/** The time counts from when the others have committed an entry without this node. That proves that they can do without it. */
+function watchOwnDisk(state: CoreState, leader: LeaderState): void {
+  const { durableIndex } = state.writes;
+  if (state.commitIndex <= durableIndex) leader.overtaken = undefined;
+  else if (leader.overtaken?.durableIndex !== durableIndex) {
+    leader.overtaken = { durableIndex, sinceMs: state.nowMs };
+  }
+}

@@ -1,0 +1,46 @@
+// What a node looks at in itself with every heartbeat: whether its log has room, and whether cluster time follows the real time.
+//
+// Owns: noticing changes of both, and the words in which an operator reads of a node's troubles. Does not own: what a leader does
+// about them (core/fitness.ts).
+
+import type { RaftEvent, RaftStatus, Unfitness } from '../core/index.ts';
+import type { Logger, LogStorage } from './ports.ts';
+
+export const HAND_OVER_MESSAGES: Readonly<Record<Unfitness, string>> = {
+  diskHangs: 'the disk of this leader does not answer, so it hands over to another node',
+  diskFull:
+    'the disk of this leader has no room for new transactions, so it hands over to another node',
+  wrongClock: 'the clock of this leader is wrong, so it hands over to another node',
+};
+
+export class SelfCheck {
+  readonly #ports: { readonly log: LogStorage; readonly logger: Logger };
+  readonly #dispatch: (event: RaftEvent) => void;
+  #hasRoom = true;
+  #isTimeAdrift = false;
+
+  constructor(
+    ports: { readonly log: LogStorage; readonly logger: Logger },
+    dispatch: (event: RaftEvent) => void,
+  ) {
+    this.#ports = ports;
+    this.#dispatch = dispatch;
+  }
+
+  lookAtRoom(): void {
+    const hasRoom = this.#ports.log.admissionOpen();
+    if (hasRoom === this.#hasRoom) return;
+    this.#hasRoom = hasRoom;
+    this.#dispatch({ kind: 'room', hasRoom });
+  }
+
+  lookAtTime({ timeAdrift, term }: RaftStatus): void {
+    if (timeAdrift && !this.#isTimeAdrift) {
+      this.#ports.logger.warn(
+        { term },
+        'no majority of the nodes agrees on the time, so timeouts and delivery times follow the last time in the log: check the clocks',
+      );
+    }
+    this.#isTimeAdrift = timeAdrift;
+  }
+}
