@@ -121,6 +121,11 @@ export class SegmentedLog implements LogStorage {
     return { flushMark, installed, generation };
   }
 
+  /** Undefined if `index` is neither in the log nor its base. */
+  termAt(index: LogIndex): Term | undefined {
+    return this.#parts.writer.state.termAt(index);
+  }
+
   stats(): LogStats {
     const { writer, supply, space } = this.#parts;
     return {

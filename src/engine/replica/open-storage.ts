@@ -112,14 +112,14 @@ export async function openStorage(
 }
 
 /**
- * If an old part of the log is damaged, the log can end before the index that the state has reached. The
- * state is committed and checked, so the log may begin behind it, as behind a snapshot. It stays
- * `recovering`.
+ * If an old part of the log is damaged, the log can end before the index that the state has reached. Or it
+ * has another entry there, because the record that took this one back is lost. The state is committed and
+ * checked, so the log may begin behind it, as behind a snapshot. It stays `recovering`.
  */
 async function liftLog({ log }: OpenedSegmentedLog, store: Store, logger: Logger): Promise<void> {
   const { appliedIndex: index, appliedTerm: term, appliedTimeMs: timeMs } = store.apply;
   const { lastIndex } = log.stats();
-  if (index <= lastIndex) return;
+  if (log.termAt(index) === term) return;
   logger.warn({ appliedIndex: index, lastIndex }, 'the log begins anew behind the state');
   await log.installed(
     { index, term, timeMs, configuration: store.apply.configuration },
