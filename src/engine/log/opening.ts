@@ -199,7 +199,10 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   const { state } = writer;
   state.adoptHardState(slots.fields.hardState);
   state.generation = Math.max(state.generation, slots.fields.generation);
+  const active = writer.segments.at(-1)?.sequence ?? 0;
   await slots.writeBoth({
+    // A crash may have come between the header of this segment and its place in the slots (log-writer.ts W2).
+    activeSegment: active,
     bootId: slots.fields.bootId + 1,
     hardState: newerHardState(state.hardState, slots.fields.hardState),
     generation: state.generation,
@@ -210,7 +213,6 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   await putAside(writerContext, voided);
   if (state.recovering === undefined) await dropOldAside(writerContext);
   else if (wasRecovering) await dropLaterAside(writerContext, voided);
-  const active = writer.segments.at(-1)?.sequence ?? 0;
   const blanks = await usableBlanks(opening, found, active);
   await files.syncDirectory(directory);
   const next = Math.max(active, found.highestSequence) + 1;

@@ -4,11 +4,12 @@
 // continues, and the exact place. So a segment that was begun after damage makes everything void that it does
 // not continue. Does not own: the batches (replay.ts).
 //
-// If the number of a file is above the newest one in the slots, it never had a batch (log-writer.ts W2), so
+// If the number of a file is above the newest one in the slots (log-writer.ts W2), and it has no batch,
 // its header may be unfinished. Every other file must have a complete header.
 
 import type { Logger } from '../../raft/index.ts';
-import type { Identity } from './identity.ts';
+import { parseBatchHeader } from './batch.ts';
+import { type Identity, identitySeed } from './identity.ts';
 import { isThinSector, SECTOR_BYTES, segmentName, segmentSequence } from './layout.ts';
 import type { FileHandle, Files } from './ports.ts';
 import { Segment } from './segment.ts';
@@ -48,15 +49,31 @@ export interface SurveyInput {
   readonly logger: Logger;
 }
 
-async function readFile(input: SurveyInput, sequence: number): Promise<SurveyedFile> {
+interface FoundFile extends SurveyedFile {
+  readonly isBlank: boolean;
+}
+
+/** The slots are not proof enough that there is none: the newer of them may be lost. */
+function hasBatch(head: Uint8Array, segment: number, identity: Identity): boolean {
+  const seed = identitySeed(identity);
+  for (let offset = SECTOR_BYTES; offset + SECTOR_BYTES <= head.length; offset += SECTOR_BYTES) {
+    const sector = head.subarray(offset, offset + SECTOR_BYTES);
+    if (parseBatchHeader(sector, { segment, offset }, seed) !== undefined) return true;
+  }
+  return false;
+}
+
+async function readFile(input: SurveyInput, sequence: number): Promise<FoundFile> {
   const path = `${input.directory}/${segmentName(sequence)}`;
   const handle = await input.files.open(path, 'write');
   const head = await handle.readAt(0, SEGMENT_HEADER_BYTES_MAX);
   const parsed = parseSegmentHeader(head, sequence, input.identity);
-  if (parsed === undefined && sequence > input.facts.activeSegment) {
-    await eraseTornHeader(handle, head, input.logger);
-  }
-  return { sequence, handle, parsed };
+  const isBlank =
+    parsed === undefined &&
+    sequence > input.facts.activeSegment &&
+    !hasBatch(head, sequence, input.identity);
+  if (isBlank) await eraseTornHeader(handle, head, input.logger);
+  return { sequence, handle, parsed, isBlank };
 }
 
 async function eraseTornHeader(
@@ -115,21 +132,19 @@ export async function survey(input: SurveyInput): Promise<Survey> {
     if (sequence < facts.firstSegment) await files.remove(`${directory}/${name}`);
     else sequences.push(sequence);
   }
-  const found: SurveyedFile[] = [];
+  const found: FoundFile[] = [];
   for (const sequence of sequences.sort((a, b) => a - b)) {
     found.push(await readFile(input, sequence));
   }
   const path = linkPath(found, facts.firstSegment);
   const linked = new Set(path.map((segment) => segment.sequence));
   const rest = found.filter((file) => !linked.has(file.sequence));
-  const isBlank = (file: SurveyedFile): boolean =>
-    file.parsed === undefined && file.sequence > facts.activeSegment;
   const last = path.at(-1)?.sequence;
-  const unlinked = rest.filter((file) => !isBlank(file));
+  const unlinked = rest.filter((file) => !file.isBlank);
   return {
     path,
     unlinked,
-    blanks: rest.filter(isBlank),
+    blanks: rest.filter((file) => file.isBlank),
     brokenAt: findBreak(
       last,
       unlinked.filter((file) => file.sequence > (last ?? 0)),
