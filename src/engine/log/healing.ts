@@ -33,13 +33,7 @@ export interface HealingContext {
 function behind(found: Survey, replay: Replay | undefined): readonly SurveyedFile[] {
   const stopped = replay?.stop.segment.sequence ?? 0;
   const last = found.path.at(-1)?.sequence ?? 0;
-  const cutOff = found.path
-    .filter((segment) => segment.sequence > stopped)
-    .map(({ sequence, handle, header, headerBytes, headerChain }) => ({
-      sequence,
-      handle,
-      parsed: { header, extentBytes: headerBytes, chain: headerChain },
-    }));
+  const cutOff = found.path.filter((segment) => segment.sequence > stopped);
   return [...cutOff, ...found.unlinked.filter((file) => file.sequence > last)];
 }
 

@@ -72,6 +72,11 @@ export class LogState {
     return { index: this.lastIndex, term: this.lastTerm, timeMs: this.lastTimeMs, configuration };
   }
 
+  /** Up to here the state on disk has everything, as a flush mark or an installed snapshot says. */
+  get provenIndex(): LogIndex {
+    return Math.max(this.flushMark?.appliedIndex ?? 0, this.installed?.meta.index ?? 0);
+  }
+
   /** The term at `index`; undefined outside `[base, last]`. */
   termAt(index: LogIndex): Term | undefined {
     if (index === this.base.index) return this.base.term;

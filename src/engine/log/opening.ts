@@ -2,7 +2,7 @@
 //
 // Owns: the order of the steps: identity, slots, the chain of segments, the judgement of its end, what is
 // done about it, a new boot id. Does not own: the steps themselves (identity.ts, slots.ts, survey.ts,
-// replay.ts, tail.ts, healing.ts).
+// reading.ts, healing.ts).
 //
 // Invariants
 //   O1. Everything that this node has confirmed is in the opened log. Otherwise the node is `recovering`, and
@@ -21,13 +21,14 @@ import { type Identity, identitySeed, readIdentity, writeIdentity } from './iden
 import { BALLAST_NAME, FORMATTING_NAME, IDENTITY_NAME, SLOTS_NAME, segmentName } from './layout.ts';
 import { LogWriter } from './log-writer.ts';
 import type { Files } from './ports.ts';
-import { type Replay, Replayer, TailWindow } from './replay.ts';
+import { type Reading, readBehindDamage, readLog } from './reading.ts';
+import type { Replay } from './replay.ts';
 import { type BlankSegment, fillWithZeroes, SegmentSupply } from './segment-supply.ts';
 import { type LogMarks, SegmentedLog } from './segmented-log.ts';
 import { newerHardState, SlotFile } from './slots.ts';
 import { SpaceWatch } from './space.ts';
 import { type Survey, survey } from './survey.ts';
-import { judge, type Verdict } from './tail.ts';
+import type { Verdict } from './tail.ts';
 
 export interface OpenLogOptions {
   readonly files: Files;
@@ -130,6 +131,21 @@ async function begin(options: OpenLogOptions): Promise<Opening> {
   return opening;
 }
 
+async function read({ options, config, seed, writer }: Opening): Promise<Reading> {
+  const { files, directory, identity, slots, logger } = writer;
+  const facts = slots.fields;
+  const context = { seed, tailBytesMax: config.tailBytesMax, activeSegment: facts.activeSegment };
+  const all = await readLog(await survey({ files, directory, identity, facts, logger }), context);
+  if (all.verdict.kind !== 'damage' || slots.damaged || options.startOver === true) return all;
+  const rest = await readBehindDamage(all, context);
+  if (rest === undefined) return all;
+  logger.warn(
+    { ...all.verdict.damage },
+    'an old log file is damaged; the state has its entries, so the log now begins behind it',
+  );
+  return rest;
+}
+
 async function continueLog(
   opening: Opening,
   verdict: Verdict,
@@ -184,14 +200,9 @@ async function usableBlanks(
 export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedLog> {
   const { files, directory, clock, fatal, logger } = options;
   const opening = await begin(options);
-  const { config, seed, space, writer: writerContext } = opening;
+  const { config, space, writer: writerContext } = opening;
   const { slots, identity } = writerContext;
-  const found = await survey({ files, directory, identity, facts: slots.fields, logger });
-  const tail = new TailWindow(config.tailBytesMax);
-  const first = found.path[0];
-  const replay =
-    first === undefined ? undefined : await new Replayer(first, seed, tail).run(found.path);
-  const verdict = await judge(found, replay, seed);
+  const { found, replay, tail, verdict } = await read(opening);
   const wasRecovering =
     replay?.state.recovering !== undefined ||
     found.unlinked.some(({ parsed }) => parsed?.header.recovering !== undefined);
@@ -203,6 +214,7 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   await slots.writeBoth({
     // A crash may have come between the header of this segment and its place in the slots (log-writer.ts W2).
     activeSegment: active,
+    firstSegment: writer.segments[0]?.sequence ?? slots.fields.firstSegment,
     bootId: slots.fields.bootId + 1,
     hardState: newerHardState(state.hardState, slots.fields.hardState),
     generation: state.generation,

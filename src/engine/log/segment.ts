@@ -12,6 +12,7 @@ const CHUNK_BYTES = 1024 * 1024;
 
 export class Segment {
   readonly handle: FileHandle;
+  readonly parsed: ParsedSegmentHeader;
   readonly header: SegmentHeader;
   readonly headerBytes: number;
   /** The chain that the first batch continues. */
@@ -28,6 +29,7 @@ export class Segment {
 
   constructor(handle: FileHandle, parsed: ParsedSegmentHeader) {
     this.handle = handle;
+    this.parsed = parsed;
     this.header = parsed.header;
     this.headerBytes = parsed.extentBytes;
     this.headerChain = parsed.chain;

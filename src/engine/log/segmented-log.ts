@@ -157,7 +157,7 @@ export class SegmentedLog implements LogStorage {
     return this.#job(async () => {
       const { writer } = this.#parts;
       const { state } = writer;
-      const proven = Math.max(state.flushMark?.appliedIndex ?? 0, state.installed?.meta.index ?? 0);
+      const proven = state.provenIndex;
       if (index > proven) {
         throw new LogError('LOG_INVARIANT', `compaction to ${index}, state proven to ${proven}`);
       }

@@ -1,0 +1,86 @@
+// Reads the segments that were found, and leaves out damaged ones that nobody needs any more.
+//
+// Owns: with which segment the log begins. Does not own: the reading itself (replay.ts), the judgement
+// (tail.ts), and what is done about damage that matters (healing.ts). Nothing is written here.
+//
+// Invariant: segments are left out only if a compaction could have deleted them (segmented-log.ts L3), and
+// everything behind them is whole. So the node has lost nothing that it has confirmed, and keeps its vote.
+
+import { errorCode } from './errors.ts';
+import { type Replay, Replayer, TailWindow } from './replay.ts';
+import { Segment } from './segment.ts';
+import type { Survey, SurveyedFile } from './survey.ts';
+import { judge, type Verdict } from './tail.ts';
+
+export interface Reading {
+  readonly found: Survey;
+  /** Undefined when the first segment cannot be read. */
+  readonly replay: Replay | undefined;
+  readonly tail: TailWindow;
+  readonly verdict: Verdict;
+}
+
+interface ReadingContext {
+  readonly seed: number;
+  readonly tailBytesMax: number;
+  /** As the slots have it. */
+  readonly activeSegment: number;
+}
+
+/** @throws {UNKNOWN_FORMAT} or {LOG_INVARIANT} */
+export async function readLog(found: Survey, context: ReadingContext): Promise<Reading> {
+  const { seed, tailBytesMax } = context;
+  const tail = new TailWindow(tailBytesMax);
+  const first = found.path[0];
+  const replay =
+    first === undefined ? undefined : await new Replayer(first, seed, tail).run(found.path);
+  return { found, replay, tail, verdict: await judge(found, replay, seed) };
+}
+
+/** The longest whole log behind the damage. Undefined if the state needs more than that. */
+export async function readBehindDamage(
+  damaged: Reading,
+  context: ReadingContext,
+): Promise<Reading | undefined> {
+  const { found } = damaged;
+  const files = [...found.path, ...found.unlinked].sort((a, b) => a.sequence - b.sequence);
+  if ((files.at(-1)?.sequence ?? 0) < context.activeSegment) return undefined;
+  let stoppedIn = damaged.replay?.stop.segment.sequence ?? 0;
+  for (;;) {
+    const path = newestChain(files, stoppedIn);
+    const first = path[0];
+    if (first === undefined) return undefined;
+    const kept = new Set(path.map((segment) => segment.sequence));
+    const unlinked = files.filter((file) => !kept.has(file.sequence));
+    const reading = await tryToRead({ ...found, path, unlinked, brokenAt: undefined }, context);
+    if (reading?.replay !== undefined && reading.verdict.kind !== 'damage') {
+      const { provenIndex, recovering } = reading.replay.state;
+      // A node that is recovering has no vote to keep, and its marks may speak of entries that it has lost.
+      return recovering === undefined && first.base.index <= provenIndex ? reading : undefined;
+    }
+    stoppedIn = reading?.replay?.stop.segment.sequence ?? first.sequence;
+  }
+}
+
+/** The newest segment and those that lead to it, as far as they come after `sequence`; oldest first. */
+function newestChain(files: readonly SurveyedFile[], sequence: number): readonly Segment[] {
+  const chain: Segment[] = [];
+  let wanted = files.at(-1)?.sequence;
+  for (const file of [...files].reverse()) {
+    if (file.sequence !== wanted) continue;
+    if (file.parsed === undefined || file.sequence <= sequence) break;
+    chain.unshift(new Segment(file.handle, file.parsed));
+    wanted = file.parsed.header.previous?.sequence;
+  }
+  return chain;
+}
+
+/** Undefined if the log cannot begin there, because a later record takes back the base of the first segment. */
+async function tryToRead(found: Survey, context: ReadingContext): Promise<Reading | undefined> {
+  try {
+    return await readLog(found, context);
+  } catch (error) {
+    if (errorCode(error) === 'LOG_INVARIANT') return undefined;
+    throw error;
+  }
+}
