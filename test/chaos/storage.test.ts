@@ -193,6 +193,30 @@ describe.skipIf(!mountable)('a full disk', () => {
     await expectSameEverywhere(cluster);
   });
 
+  it('that the log itself has filled, on every node, is emptied without a person', async () => {
+    const cluster = await makeCluster(
+      3,
+      SMALL_FILES.replace('trailingEntries: 100', 'trailingEntries: 100000'),
+    );
+    for (const { id } of cluster.nodes) cluster.mountSmallDisk(id, 64);
+    await cluster.startAll();
+    await cluster.push(await cluster.leaderId(), 200, { payloadBytes: 30_000 });
+    for (const { id } of cluster.nodes) {
+      await cluster.caughtUp(id);
+      await cluster.flushed(id);
+    }
+    for (const { id } of cluster.nodes) fillDisk(cluster.data(id), 3 * 1024 * 1024);
+    for (const { id } of cluster.nodes) {
+      await until(`node ${id} has made room`, 10_000, async () => {
+        const { firstIndex = 0, admissionOpen } = await cluster.view(id);
+        return firstIndex > 1 && admissionOpen === true ? true : undefined;
+      });
+    }
+    await cluster.push(await cluster.leaderId(), 20);
+    for (const { id } of cluster.nodes) expect(cluster.supervised(id).exits).toEqual([]);
+    await expectSameEverywhere(cluster);
+  });
+
   it('that a node meets with work in flight, killed and full, gives everything back', async () => {
     const cluster = await makeCluster(3);
     for (const { id } of cluster.nodes) cluster.mountSmallDisk(id, 24);

@@ -9,6 +9,8 @@ export interface LogConfig {
   readonly markIdleMs: number;
   /** Bytes of the newest entries that are in memory after opening. */
   readonly tailBytesMax: number;
+  /** Old segments are kept for followers only until the newer ones have so many bytes. */
+  readonly trailingBytesMax: number;
   /** Segments are zero-filled in slices of this size, so that appends pass in between. */
   readonly zeroFillSliceBytes: number;
   /** When less space than this is free, new transactions are refused. */
@@ -28,6 +30,7 @@ export const DEFAULT_LOG_CONFIG: LogConfig = {
   segmentBytes: 64 * MIB,
   markIdleMs: 50,
   tailBytesMax: 16 * MIB,
+  trailingBytesMax: 1024 * MIB,
   zeroFillSliceBytes: 256 * 1024,
   freeBytesMin: 256 * MIB,
   ballastBytes: 64 * MIB,

@@ -101,8 +101,6 @@ async function openIdentity({ files, directory, logger }: OpenLogOptions): Promi
 interface Opening extends HealingContext {
   readonly options: OpenLogOptions;
   readonly config: LogConfig;
-  /** Set once the log exists: lets a space check repeat what failed for want of space. */
-  afterSpaceCheck: () => void;
 }
 
 async function begin(options: OpenLogOptions): Promise<Opening> {
@@ -122,8 +120,7 @@ async function begin(options: OpenLogOptions): Promise<Opening> {
     writer: { files, directory, identity, config, slots, logger },
     supply,
     seed,
-    space: new SpaceWatch(supply, config, hasBallast, () => opening.afterSpaceCheck()),
-    afterSpaceCheck: () => undefined,
+    space: new SpaceWatch(supply, config, hasBallast),
   };
   await opening.space.start();
   // On a full disk the state needs room to open and to compact.
@@ -230,7 +227,7 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   const next = Math.max(active, found.highestSequence) + 1;
   const supply = new SegmentSupply(opening.supply, blanks, next);
   writer.useSupply(supply);
-  opening.afterSpaceCheck = () => void supply.refill();
+  space.onCheck(() => void supply.refill());
   void supply.refill();
   const log = new SegmentedLog({
     writer,

@@ -96,6 +96,11 @@ export class SegmentSupply {
     return this.#filling !== undefined && this.#failure === undefined;
   }
 
+  /** What the segments will take that are still to be made. */
+  get missingBytes(): number {
+    return Math.max(0, SEGMENTS_AHEAD - this.#ready.length) * this.#options.segmentBytes;
+  }
+
   get ahead(): number {
     return this.#ready.length;
   }

@@ -204,6 +204,32 @@ export class SegmentedLog implements LogStorage {
     return !this.#parts.supply.available;
   }
 
+  /** What was free at the last check, without what the log is about to take. */
+  spareBytes(): number {
+    return this.#parts.space.freeBytes - this.#parts.supply.missingBytes;
+  }
+
+  onSpaceCheck(listener: () => void): void {
+    this.#parts.space.onCheck(listener);
+  }
+
+  /** How far to compact so that the log is within its bytes. Undefined if no segment should and can go. */
+  surplusIndex(indexMax: LogIndex): LogIndex | undefined {
+    const { writer, config, space } = this.#parts;
+    const { trailingBytesMax, segmentBytes } = config;
+    // Some is kept even below the floor, so that a follower that is a moment behind needs no snapshot.
+    const keptBytes = space.belowFloor
+      ? Math.min(segmentBytes, trailingBytesMax)
+      : trailingBytesMax;
+    const upTo = Math.min(indexMax, writer.state.provenIndex);
+    let bytes = 0;
+    for (const { endOffset, base, baseIsLive } of writer.segments.slice(1).reverse()) {
+      bytes += endOffset;
+      if (bytes >= keptBytes && baseIsLive && base.index <= upTo) return base.index;
+    }
+    return undefined;
+  }
+
   /** Frees the reserve of space, to clean up on a full disk. */
   releaseBallast(): Promise<void> {
     return this.#parts.space.releaseBallast();

@@ -12,28 +12,31 @@ import { createZeroed, type SupplyOptions } from './segment-supply.ts';
 export class SpaceWatch {
   readonly #options: SupplyOptions;
   readonly #config: LogConfig;
-  readonly #onCheck: () => void;
-  #belowFloor = false;
+  readonly #listeners: (() => void)[] = [];
+  #freeBytes = Number.POSITIVE_INFINITY;
   #hasBallast: boolean;
   #checking: Promise<void> | undefined;
   #cancel: Cancel | undefined;
   #closed = false;
 
-  constructor(
-    options: SupplyOptions,
-    config: LogConfig,
-    hasBallast: boolean,
-    /** Called after each check; the place to try again what failed for want of space. */
-    onCheck: () => void,
-  ) {
+  constructor(options: SupplyOptions, config: LogConfig, hasBallast: boolean) {
     this.#options = options;
     this.#config = config;
     this.#hasBallast = hasBallast;
-    this.#onCheck = onCheck;
   }
 
   get belowFloor(): boolean {
-    return this.#belowFloor;
+    return this.#freeBytes < this.#config.freeBytesMin;
+  }
+
+  /** As of the last check. */
+  get freeBytes(): number {
+    return this.#freeBytes;
+  }
+
+  /** `listener` runs after each check: the place to free space, and to repeat what failed for want of it. */
+  onCheck(listener: () => void): void {
+    this.#listeners.push(listener);
   }
 
   /** Checks now, and from now on every `spaceCheckMs`. */
@@ -77,10 +80,10 @@ export class SpaceWatch {
     try {
       const freeBytes = await files.freeBytes(directory);
       const below = freeBytes < freeBytesMin;
-      if (below !== this.#belowFloor) {
+      if (below !== this.belowFloor) {
         logger.warn({ freeBytes, freeBytesMin }, below ? 'the disk is nearly full' : 'space again');
       }
-      this.#belowFloor = below;
+      this.#freeBytes = freeBytes;
       // Twice its size must remain, so that making it never brings the floor back.
       const plenty = freeBytes > freeBytesMin + 2 * ballastBytes;
       if (mayMakeBallast && plenty && !this.#hasBallast && ballastBytes > 0) {
@@ -89,7 +92,7 @@ export class SpaceWatch {
     } catch (error) {
       if (!this.#closed) logger.warn({ code: errorCode(error), err: error }, 'space check failed');
     }
-    if (!this.#closed) this.#onCheck();
+    if (!this.#closed) for (const listener of this.#listeners) listener();
   }
 
   async #makeBallast(): Promise<void> {

@@ -22,6 +22,7 @@ import {
   StoreError,
   type StorePorts,
 } from '../store/index.ts';
+import { hasRoomToFlush } from './disk-room.ts';
 
 export interface StoragePorts {
   readonly files: Files;
@@ -80,14 +81,18 @@ export async function openStorage(
     });
   let opened = await open(false);
   const marked = await isRebuildMarked(files, directory);
+  let result: Awaited<ReturnType<typeof openStore>> | undefined;
+  const spaceLow = (): boolean =>
+    result?.kind !== 'open' ||
+    !hasRoomToFlush({ log: opened.log, store: result.store }, config.store);
   const tryStore = (rebuild: boolean) =>
     openStore(
       { directory, generation: opened.marks.generation },
-      { lastMark: opened.marks.flushMark, logBase: opened.opened.recovered.base, rebuild },
-      storePorts(ports, directory, () => opened, node),
+      { lastMark: opened.marks.flushMark, logBase: opened.log.opened().recovered.base, rebuild },
+      { ...storePorts(ports, directory, () => opened, node), spaceLow },
       config.store,
     );
-  let result = marked ? undefined : await tryStore(false);
+  if (!marked) result = await makingRoom(opened, () => tryStore(false));
   if (result?.kind !== 'open') {
     const why = result ?? { reason: 'damaged', detail: 'found while it ran' };
     const holdsAll = opened.opened.recovered.base.index === 0;
@@ -112,6 +117,23 @@ export async function openStorage(
 }
 
 /**
+ * If the state has no room to open, old log files go. But a log that has every entry is kept: the state is not
+ * checked yet, and may have to be rebuilt from it.
+ */
+async function makingRoom<T>({ log }: OpenedSegmentedLog, open: () => Promise<T>): Promise<T> {
+  try {
+    return await open();
+  } catch (error) {
+    const { firstIndex, lastIndex } = log.stats();
+    const index = log.surplusIndex(lastIndex);
+    const isFull = error instanceof StoreError && error.code === 'STATE_NO_SPACE';
+    if (!isFull || firstIndex === 1 || index === undefined) throw error;
+    await log.compact(index);
+    return open();
+  }
+}
+
+/**
  * If an old part of the log is damaged, the log can end before the index that the state has reached. Or it
  * has another entry there, because the record that took this one back is lost. The state is committed and
  * checked, so the log may begin behind it, as behind a snapshot. It stays `recovering`.
@@ -132,7 +154,7 @@ function storePorts(
   directory: string,
   opened: () => OpenedSegmentedLog,
   node: StorageOwner,
-): StorePorts {
+): Omit<StorePorts, 'spaceLow'> {
   const { files, kvOpener, clock, fatal, logger } = ports;
   let damaged = false;
   return {
@@ -142,7 +164,6 @@ function storePorts(
     logger: logger,
     fatal,
     durableIndex: () => Math.min(opened().log.stats().lastIndex, node.durableIndex()),
-    spaceLow: () => opened().log.stats().belowFloor,
     recordFlushMark: async (mark: FlushMark) => {
       await opened().log.flushMark(mark);
       node.flushed(mark.appliedIndex);

@@ -9,7 +9,8 @@
 //       term (the no-op) is applied, until it stops leading.
 //   C2. Whoever is told of an applied entry can already see its changes in the state.
 //   C3. Old log entries are deleted only when the state on disk contains them and a flush mark on disk says
-//       so. The last `trailingEntries` of them are kept for followers that are behind.
+//       so. The last `trailingEntries` of them are kept for followers that are behind, if there is room
+//       (disk-room.ts).
 
 import type { Random } from '../../raft/index.ts';
 import {
@@ -56,6 +57,7 @@ import {
   type TransactionSource,
 } from '../scheduler/index.ts';
 import { isStateLost, type Store } from '../store/index.ts';
+import { keepRoom } from './disk-room.ts';
 import { LeaderExecution } from './leader-execution.ts';
 import {
   openStorage,
@@ -200,6 +202,7 @@ export class LocalReplica {
   }
 
   start(): void {
+    keepRoom(this, this.#config.store, (index) => this.raft.compact(index), this.#ports.logger);
     this.raft.start();
     this.coordinator.start();
   }

@@ -39,7 +39,7 @@ export interface StorePorts {
   readonly fatal: Fatal;
   /** Last index that this node's own log holds durably. */
   durableIndex(): number;
-  /** True below the free-space floor: flushes wait. */
+  /** True while the disk has no room for a flush: flushes wait. */
   spaceLow(): boolean;
   /** Puts a flush mark into the log; resolves when it is durable. */
   recordFlushMark(mark: FlushMark): Promise<void>;

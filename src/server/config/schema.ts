@@ -109,6 +109,12 @@ export const SCHEMA = {
       100_000_000,
       'How many old log entries are kept, for nodes that are behind. A node that is further behind gets a copy of the whole state.',
     ),
+    trailingBytesMax: bytes(
+      1 * GIB,
+      1 * MIB,
+      1_024 * GIB,
+      'How many bytes of the log are kept at most for nodes that are behind, rounded up to whole files.',
+    ),
   },
   log: {
     segmentBytes: bytes(

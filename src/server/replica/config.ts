@@ -46,6 +46,7 @@ export function replicaConfig(config: Config): ReplicaConfig {
     ),
     log: {
       segmentBytes: log.segmentBytes,
+      trailingBytesMax: raft.trailingBytesMax,
       markIdleMs: log.markIdleMs,
       freeBytesMin: log.freeSpaceFloorBytes,
       ballastBytes: log.ballastBytes,

@@ -138,6 +138,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'raft.spareDelayMsMax': number(21, 'replica.raft.spareDelayMsMax'),
   'raft.pendingReadsMax': number(9_001, 'replica.raft.pendingReadsMax'),
   'raft.trailingEntries': number(50_001, 'replica.trailingEntries'),
+  'raft.trailingBytesMax': number(900_000_001, 'replica.log.trailingBytesMax'),
   'log.segmentBytes': number(64_000_001, 'replica.log.segmentBytes'),
   'log.freeSpaceFloorBytes': number(512_000_001, 'replica.log.freeBytesMin'),
   'log.ballastBytes': number(65_000_001, 'replica.log.ballastBytes'),

@@ -18,6 +18,8 @@ export class StorageFixture {
 
   constructor(files: MemoryFiles, log: Partial<LogConfig> = {}) {
     this.files = files;
+    // The only directories are those of the state.
+    files.removeDirectory = (path) => this.#kv.removeDirectory(path);
     const store = { ...DEFAULT_STORE_CONFIG, writeBufferBytes: 1_024 };
     this.config = { directory: DIRECTORY, log: { ...CONFIG, ...log }, store };
   }

@@ -1,0 +1,55 @@
+// Keeps the log from filling the disk, and finds room when the disk fills all the same.
+//
+// Owns: deleting old log files because of their size, whether the state may be flushed below the floor, and
+// when a running node gives up its ballast. Does not own: measuring (log/space.ts), refusing new transactions
+// (the log), and deleting old entries because of their number (replica.ts).
+//
+// Only a flush lets log files and finished transactions go. So flushes go on below the floor for as long as
+// they fit.
+
+import type { Logger, LogIndex } from '../../raft/index.ts';
+import type { SegmentedLog } from '../log/index.ts';
+import type { Store, StoreConfig } from '../store/index.ts';
+
+/** LevelDB merges four write buffers with what lies below them, before it deletes any of it. */
+const MERGED_WRITE_BUFFERS = 6;
+
+interface OnDisk {
+  readonly log: SegmentedLog;
+  readonly store: Store;
+}
+
+/** An estimate. If a flush meets a full disk after all, the process ends, and nothing is lost. */
+export function hasRoomToFlush({ log, store }: OnDisk, config: StoreConfig): boolean {
+  if (!log.stats().belowFloor) return true;
+  const { overlayBytes, flushingBytes } = store.metrics();
+  // A change is written twice: to LevelDB's own log, and then to a table.
+  const changesBytes = 2 * (overlayBytes + flushingBytes);
+  return log.spareBytes() >= changesBytes + MERGED_WRITE_BUFFERS * config.writeBufferBytes;
+}
+
+/** Tidies up after every check of the free space. This does not wait for a flush, because none may come. */
+export function keepRoom(
+  { log, store }: OnDisk,
+  config: StoreConfig,
+  compact: (index: LogIndex) => Promise<unknown>,
+  logger: Logger,
+): void {
+  const tidyUp = async (): Promise<void> => {
+    // While a state is rebuilt, the last flush mark is still that of the one before it.
+    const index = log.surplusIndex(store.flushedIndex);
+    const isDirty = store.appliedIndex > store.flushedIndex;
+    if (index !== undefined) await compact(index);
+    else if (isDirty && !hasRoomToFlush({ log, store }, config)) await log.releaseBallast();
+  };
+  let isTidying = false;
+  log.onSpaceCheck(() => {
+    if (isTidying) return;
+    isTidying = true;
+    void tidyUp()
+      .catch((error: unknown) => logger.warn({ error: String(error) }, 'no space could be freed'))
+      .finally(() => {
+        isTidying = false;
+      });
+  });
+}
