@@ -189,6 +189,10 @@ export class MemoryLog implements LogStorage {
     return this.admission;
   }
 
+  isSpaceLow(): boolean {
+    return !this.admission;
+  }
+
   isPreparingRoom(): boolean {
     return false;
   }
@@ -273,6 +277,8 @@ export class MemoryNetwork {
   latencyMs = 1;
   readonly sent: Message[] = [];
   snapshotCount = 0;
+  /** How long each chunk of a snapshot takes. */
+  chunkMs = 0;
   /** Snapshots start to stream when this resolves. */
   snapshotGate: Promise<void> = Promise.resolve();
 
@@ -293,7 +299,7 @@ export class MemoryNetwork {
         if (receiver === undefined) throw new Error('unreachable');
         this.snapshotCount += 1;
         await this.snapshotGate;
-        await receiver.snapshot(nodeId, source.meta, source.chunks());
+        await receiver.snapshot(nodeId, source.meta, this.#paced(source.chunks()));
       },
     };
   }
@@ -311,6 +317,14 @@ export class MemoryNetwork {
 
   heal(): void {
     this.#cut.clear();
+  }
+
+  async *#paced(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+    for await (const chunk of chunks) {
+      if (this.chunkMs > 0)
+        await new Promise<void>((done) => this.#clock.after(this.chunkMs, done));
+      yield chunk;
+    }
   }
 
   #reach(from: NodeId, to: NodeId): TransportReceiver | undefined {

@@ -200,6 +200,10 @@ export class SegmentedLog implements LogStorage {
     return supply.available || (supply.isFilling && writer.hasMuchRoom);
   }
 
+  isSpaceLow(): boolean {
+    return this.#parts.space.belowFloor;
+  }
+
   isPreparingRoom(): boolean {
     return !this.#parts.supply.available;
   }

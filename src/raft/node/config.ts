@@ -35,13 +35,13 @@ export interface RaftNodeConfig extends RaftConfig {
   /** An unconfirmed read is asked again after this long, until its caller's timeout. */
   readonly readRetryMs: number;
   /**
-   * How much of the log is kept for a node that receives a snapshot. When it is more, the node must do
-   * without.
+   * How much of the log is kept for a node that receives a snapshot, besides a share that grows with the snapshot
+   * (log-pin.ts LP1). When it is more, the node must do without.
    */
   readonly pinBytesMax: number;
   readonly snapshotSendsMax: number;
-  /** A snapshot that takes longer to send is given up; its transport bounds stalls. */
-  readonly snapshotSendMsMax: number;
+  /** A node that takes nothing of its snapshot for this long, or of the entries behind it, is given up. */
+  readonly snapshotStallMsMax: number;
   /**
    * The longest time for which `stop` waits for the write under way and for entries that are being applied.
    */
@@ -73,7 +73,7 @@ export function raftNodeConfig(
     readRetryMs: 25,
     pinBytesMax: 256 * MIB,
     snapshotSendsMax: 2,
-    snapshotSendMsMax: 600_000,
+    snapshotStallMsMax: 600_000,
     stopMsMax: 2_000,
     clockDivergenceMsMax: 500,
     ...raft,

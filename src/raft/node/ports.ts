@@ -69,6 +69,8 @@ export interface LogStorage {
   admissionOpen(): boolean;
   /** True while the next file is still being made: large new commands wait, so that small ones have room. */
   isPreparingRoom(): boolean;
+  /** True if too little space is free. Then no entries are kept for receivers of snapshots. */
+  isSpaceLow(): boolean;
 }
 
 /** A snapshot being sent. `chunks` are checksummed by their producer. */

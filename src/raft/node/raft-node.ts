@@ -432,7 +432,8 @@ export class RaftNode<Command = Uint8Array> {
 
   async #compact(index: LogIndex): Promise<void> {
     if (this.#stopped) return;
-    const upTo = Math.min(index, this.#applier.appliedIndex, this.#snapshots.compactableIndex);
+    const pinnedIndex = this.#snapshots.movePins(this.status().peers);
+    const upTo = Math.min(index, this.#applier.appliedIndex, pinnedIndex);
     if (upTo <= 0) return;
     const base = await this.#deps.log.compact(upTo);
     // A snapshot that is being installed may have moved the beginning of the log further. The core hears of

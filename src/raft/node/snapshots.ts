@@ -1,6 +1,6 @@
 // Sends snapshots to nodes that need deleted entries, and receives them.
 //
-// Owns: which snapshots are being sent, how much log is kept for their receivers, and what becomes of a
+// Owns: which snapshots are being sent, for whom the log is kept (log-pin.ts), and what becomes of a
 // received one: it is offered to the core, which has it installed or deleted.
 // Does not own: the image (the machine), the connection (the transport), the decision (the core).
 //
@@ -8,9 +8,17 @@
 // While it is being installed, nothing is applied or written, and the `Installed` record is in the log before
 // the machine switches (docs/architecture.md §Storage). A node that cannot be reached delays nobody else.
 
-import type { BootId, LogIndex, NodeId, RaftEvent, SnapshotMeta } from '../core/index.ts';
+import type {
+  BootId,
+  LogIndex,
+  NodeId,
+  PeerStatus,
+  RaftEvent,
+  SnapshotMeta,
+} from '../core/index.ts';
 import type { Applier } from './applier.ts';
 import { asError, RaftNodeError } from './errors.ts';
+import { LogPin, type LogReading, type PinLimits } from './log-pin.ts';
 import type { Persister } from './persister.ts';
 import type {
   Cancel,
@@ -34,18 +42,12 @@ export interface SnapshotsDeps {
   readonly applier: Applier;
   readonly dispatch: (event: RaftEvent) => void;
   readonly installed: (index: LogIndex) => void;
-  readonly limits: {
-    readonly pinBytesMax: number;
-    readonly snapshotSendsMax: number;
-    readonly snapshotSendMsMax: number;
-  };
+  readonly limits: PinLimits & { readonly snapshotSendsMax: number };
 }
 
 interface Sending {
   readonly toBoot: BootId;
-  /** Entries above this index must stay in the log for the receiver. */
-  pinIndex: LogIndex;
-  readonly bytesAtStart: number;
+  readonly pin: LogPin;
   /** Ends the wait for the stream; the transport ends it when its source is closed. */
   giveUp: (reason: RaftNodeError) => void;
 }
@@ -59,6 +61,7 @@ interface Received {
 export class Snapshots {
   readonly #deps: SnapshotsDeps;
   readonly #sending = new Map<NodeId, Sending>();
+  readonly #pins = new Map<NodeId, LogPin>();
   #receiving = false;
   #received: Received | undefined;
   #stopped = false;
@@ -75,12 +78,16 @@ export class Snapshots {
     return this.#receiving || this.#received !== undefined;
   }
 
-  /** The highest index up to which the log can be deleted although snapshots are being sent. */
-  get compactableIndex(): LogIndex {
+  /** Returns the highest index up to which the log can be deleted without harm to receivers of snapshots. */
+  movePins(peers: readonly PeerStatus[]): LogIndex {
+    // To send another snapshot is better than to refuse transactions for want of space.
+    if (this.#deps.log.isSpaceLow()) this.#pins.clear();
     let index = Number.MAX_SAFE_INTEGER;
-    for (const sending of this.#sending.values()) {
-      const heldBytes = this.#deps.persister.totalBytes - sending.bytesAtStart;
-      if (heldBytes <= this.#deps.limits.pinBytesMax) index = Math.min(index, sending.pinIndex);
+    for (const [to, pin] of this.#pins) {
+      const peer = peers.find(({ nodeId }) => nodeId === to);
+      const isKept = peer !== undefined && pin.follow(peer.matchIndex, this.#logReading());
+      if (isKept) index = Math.min(index, pin.index);
+      else this.#pins.delete(to);
     }
     return index;
   }
@@ -99,11 +106,11 @@ export class Snapshots {
     }
     const sending: Sending = {
       toBoot,
-      pinIndex: this.#deps.applier.appliedIndex,
-      bytesAtStart: this.#deps.persister.totalBytes,
+      pin: new LogPin(this.#logReading(), limits),
       giveUp: () => undefined,
     };
     this.#sending.set(to, sending);
+    this.#pins.set(to, sending.pin);
     logger.info({ to }, 'sending a snapshot');
     this.#stream(to, sending).then(
       (meta) => this.#sent(to, sending, meta, undefined),
@@ -192,20 +199,37 @@ export class Snapshots {
     if (this.#received === received) this.#received = undefined;
   }
 
+  #logReading(): LogReading {
+    const { applier, persister, clock } = this.#deps;
+    return {
+      appliedIndex: applier.appliedIndex,
+      totalBytes: persister.totalBytes,
+      nowMs: clock.monotonicMs(),
+    };
+  }
+
   async #stream(to: NodeId, sending: Sending): Promise<SnapshotMeta> {
     const { clock, limits, machine, transport } = this.#deps;
     const source = await machine.snapshot();
-    sending.pinIndex = source.meta.index;
+    sending.pin.index = source.meta.index;
+    let progressAtMs = clock.monotonicMs();
+    const watched = watchChunks(source, (bytes) => {
+      progressAtMs = clock.monotonicMs();
+      sending.pin.chunkSent(bytes);
+    });
     let cancel: Cancel | undefined;
+    const watchStall = (): void => {
+      const leftMs = progressAtMs + limits.snapshotStallMsMax - clock.monotonicMs();
+      if (leftMs >= 1) cancel = clock.after(leftMs, watchStall);
+      else sending.giveUp(new RaftNodeError('timeout', 'the snapshot makes no progress'));
+    };
     try {
       if (this.#sending.get(to) !== sending) throw receiverRestarted();
       await Promise.race([
-        transport.sendSnapshot(to, source),
+        transport.sendSnapshot(to, watched),
         new Promise<never>((_resolve, reject) => {
           sending.giveUp = reject;
-          cancel = clock.after(limits.snapshotSendMsMax, () => {
-            reject(new RaftNodeError('timeout', 'the snapshot took too long to send'));
-          });
+          watchStall();
         }),
       ]);
       return source.meta;
@@ -228,9 +252,24 @@ export class Snapshots {
     if (error === undefined) this.#deps.logger.info({ to, index: meta?.index }, 'snapshot sent');
     else this.#deps.logger.warn({ to, error: error.message }, 'snapshot not sent');
     if (!isCurrent) return;
+    if (error === undefined) sending.pin.snapshotSent(this.#deps.clock.monotonicMs());
+    else this.#pins.delete(to);
     const { toBoot } = sending;
     this.#deps.dispatch({ kind: 'snapshotSent', to, toBoot, meta, ok: meta !== undefined });
   }
+}
+
+function watchChunks(source: SnapshotSource, taken: (bytes: number) => void): SnapshotSource {
+  return {
+    meta: source.meta,
+    close: () => source.close(),
+    async *chunks() {
+      for await (const chunk of source.chunks()) {
+        taken(chunk.length);
+        yield chunk;
+      }
+    },
+  };
 }
 
 function receiverRestarted(): RaftNodeError {

@@ -1,0 +1,74 @@
+// Keeps the log for a node that gets a snapshot, until it has caught up. Without it, the entries that follow a large
+// snapshot are deleted while it is installed, and its receiver needs the next one at once.
+//
+// Owns: which entries are kept, and when they are given up. Does not own: deleting them.
+//
+// Invariants
+//   LP1. What is kept for a node is at most `pinBytesMax`, and twice what was sent of its snapshot. The bound grows with the
+//        snapshot, because a larger one takes longer, and so more is written meanwhile.
+//   LP2. What the node has confirmed no longer counts. So one that is faster than the log grows can always finish.
+//   LP3. Nothing is kept for a node that has its snapshot and confirms nothing for `snapshotStallMsMax`.
+
+import type { LogIndex, MonotonicMs } from '../core/index.ts';
+
+/** The log of this node at one moment. */
+export interface LogReading {
+  readonly appliedIndex: LogIndex;
+  /** Of all entries that were written since the start. */
+  readonly totalBytes: number;
+  readonly nowMs: MonotonicMs;
+}
+
+export interface PinLimits {
+  readonly pinBytesMax: number;
+  readonly snapshotStallMsMax: number;
+}
+
+const LOG_BYTES_PER_SNAPSHOT_BYTE = 2;
+/** Readings are remembered this many times within the bound. */
+const READINGS_PER_BOUND = 32;
+
+export class LogPin {
+  /** Entries above this index are kept. */
+  index: LogIndex;
+  readonly #limits: PinLimits;
+  #bytesMax: number;
+  /** The newest reading that the node has reached, and later ones. They say about how many bytes it lacks. */
+  #reached: LogReading;
+  #ahead: LogReading[] = [];
+  /** Undefined while the snapshot is being sent. */
+  #progressAtMs: MonotonicMs | undefined;
+
+  constructor(start: LogReading, limits: PinLimits) {
+    this.index = start.appliedIndex;
+    this.#limits = limits;
+    this.#bytesMax = limits.pinBytesMax;
+    this.#reached = start;
+  }
+
+  chunkSent(bytes: number): void {
+    this.#bytesMax += LOG_BYTES_PER_SNAPSHOT_BYTE * bytes;
+  }
+
+  snapshotSent(nowMs: MonotonicMs): void {
+    this.#progressAtMs = nowMs;
+  }
+
+  /** Moves behind what the node has confirmed. False: nothing is to be kept for it any more. */
+  follow(matchIndex: LogIndex, log: LogReading): boolean {
+    if (this.#progressAtMs !== undefined) {
+      if (matchIndex >= log.appliedIndex) return false;
+      if (matchIndex > this.index) {
+        this.index = matchIndex;
+        this.#progressAtMs = log.nowMs;
+      }
+      if (log.nowMs - this.#progressAtMs > this.#limits.snapshotStallMsMax) return false;
+    }
+    const isReached = ({ appliedIndex }: LogReading): boolean => appliedIndex <= this.index;
+    this.#reached = this.#ahead.findLast(isReached) ?? this.#reached;
+    this.#ahead = this.#ahead.filter((reading) => !isReached(reading));
+    const newBytes = log.totalBytes - (this.#ahead.at(-1) ?? this.#reached).totalBytes;
+    if (newBytes > this.#bytesMax / READINGS_PER_BOUND) this.#ahead.push(log);
+    return log.totalBytes - this.#reached.totalBytes <= this.#bytesMax;
+  }
+}
