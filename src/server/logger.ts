@@ -20,9 +20,11 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'bootId',
   'branchId',
   'bytes',
+  'checksums',
   'clusterId',
   'code',
   'commitIndex',
+  'comparedIndex',
   'count',
   'delayMs',
   'digest',
@@ -70,6 +72,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'type',
   'version',
   'warning',
+  'wrongNodeId',
 ]);
 const TEXT_LENGTH_MAX = 2_048;
 

@@ -204,6 +204,14 @@ export class MemoryKvDisk implements Directories {
     return fromText(chosen);
   }
 
+  /** The key vanishes without a trace, as when LevelDB rewrites a damaged block. False: it was not there. */
+  loseKey(path: string, key: string): boolean {
+    const directory = this.#directories.get(path);
+    if (directory === undefined) return false;
+    fold(directory);
+    return directory.base.delete(key);
+  }
+
   /** Everything a reader of an open handle sees in a directory now; for checks. */
   contents(path: string): ReadonlyMap<string, Uint8Array> {
     const directory = this.#directories.get(path);

@@ -5,6 +5,7 @@
 //
 // Sources: raft simulators' published ranges (TigerBeetle, openraft); Groce et al. 2012 (swarm).
 
+import type { StoreConfig } from '../../src/engine/store/index.ts';
 import type { RaftConfig } from '../../src/raft/index.ts';
 import type { Prng } from './prng.ts';
 import type { NetworkOptions } from './sim-network.ts';
@@ -115,6 +116,7 @@ export interface ReplicaOptions {
   readonly entryCommandsMax: number;
   readonly trailingEntries: number;
   readonly flushIntervalMs: number;
+  readonly comparison: Pick<StoreConfig, 'compareIntervalMs' | 'compareKeysMax' | 'scrubBytesMax'>;
   readonly commitEachResult: boolean;
   readonly participants: ParticipantOptions;
   readonly workload: WorkloadOptions;
@@ -170,6 +172,7 @@ export function drawReplicaOptions(random: Prng, nodes: number | undefined): Rep
     entryCommandsMax: random.pick([8, 1_024]),
     trailingEntries: random.pick([10, 50, 1_000]),
     flushIntervalMs: random.pick([50, 200, 500, 5_000]),
+    comparison: drawComparisonOptions(random.split('comparison')),
     commitEachResult: random.chance(0.2),
     participants: {
       accounts,
@@ -198,6 +201,15 @@ export function drawReplicaOptions(random: Prng, nodes: number | undefined): Rep
       clientTimeoutMs: random.pick([4_000, 10_000]),
       requestTimeoutMs: random.pick([1_000, 3_000]),
     },
+  };
+}
+
+function drawComparisonOptions(random: Prng): ReplicaOptions['comparison'] {
+  return {
+    // Some runs have none, because its entries would wake a cluster that is stuck.
+    compareIntervalMs: random.pick([270, 270, 730, 1e9]),
+    compareKeysMax: random.pick([20, 2_000]),
+    scrubBytesMax: random.pick([4_000, 1_000_000]),
   };
 }
 

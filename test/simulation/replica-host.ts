@@ -273,6 +273,7 @@ export class ReplicaHost {
         chunkBytesMax: 2 * 1024,
         receiveBatchBytes: 8 * 1024,
         scrubRestMs: 5_000,
+        ...options.comparison,
       },
       scheduler: {
         ...DEFAULT_SCHEDULER_CONFIG,
@@ -297,12 +298,7 @@ export class ReplicaHost {
     }
     const cause = error instanceof Error ? error : new Error(String(error));
     this.#trace('fatal', `${cause.message} ${describeFields(context)}`);
-    if ('expected' in context) {
-      // A rebuild heals damage; a state that differs from the leader's was computed wrongly.
-      this.#world.fail(
-        new InvariantViolated('P3', `n${this.nodeId} diverged: ${describeFields(context)}`),
-      );
-    } else if (!asksForRestart(cause)) {
+    if (!asksForRestart(cause)) {
       this.#world.fail(cause);
     }
     this.kill(false);
@@ -314,6 +310,7 @@ export class ReplicaHost {
       if (this.process.alive) {
         this.#trace(level, `${message} ${describeFields(fields)}`);
         this.#checkRebuild(message, fields);
+        this.#checkComparison(message, fields);
       }
     };
     return {
@@ -331,6 +328,21 @@ export class ReplicaHost {
         new InvariantViolated(
           'STATE',
           `n${this.nodeId} must rebuild a state that nothing happened to: ${describeFields(fields)}`,
+        ),
+      );
+    }
+  }
+
+  /**
+   * Every harm that is done here is one that a node notices by itself. So if a comparison finds a difference, or has a
+   * node rebuild, either a state or the comparison is wrong.
+   */
+  #checkComparison(message: string, fields: object): void {
+    if ('comparedIndex' in fields) {
+      this.#world.fail(
+        new InvariantViolated(
+          'STATE',
+          `n${this.nodeId} says: ${message}: ${describeFields(fields)}`,
         ),
       );
     }

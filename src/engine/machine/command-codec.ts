@@ -7,6 +7,7 @@ import {
   type Registration,
   TRANSACTION_STATUSES,
 } from '../transaction/index.ts';
+import { packComparison, unpackComparison } from './comparison-codec.ts';
 import { absent, codeOf, FormatError, packVersioned, unpackVersioned, wordOf } from './format.ts';
 import { packDefaults, packInput, unpackDefaults, unpackInput } from './input-codec.ts';
 import type { Command, OperationRequest } from './types.ts';
@@ -18,7 +19,8 @@ const COMMAND_KINDS = [
   'operation',
   'advance',
   'purge',
-  'digest',
+  // It never leaves the leader. In notifications, its number marks the answers (comparison-codec.ts).
+  'compare',
   'park',
   'postpone',
 ] as const satisfies readonly Command['kind'][];
@@ -74,14 +76,8 @@ function commandFields(command: Command): readonly unknown[] {
       return [command.gid, codeOf(TRANSACTION_STATUSES, command.expectStatus), command.untilMs];
     case 'purge':
       return [command.gids];
-    case 'digest':
-      // Written as two halves, because msgpack libraries for JavaScript differ in how they read integers of
-      // 64 bits.
-      return [
-        command.index,
-        Number(BigInt.asUintN(32, command.digest >> 32n)),
-        Number(BigInt.asUintN(32, command.digest)),
-      ];
+    case 'compare':
+      return packComparison(command.comparison);
   }
 }
 
@@ -103,7 +99,7 @@ export function sizeOfCommand(command: Command): number {
     case 'openSession':
     case 'park':
     case 'postpone':
-    case 'digest':
+    case 'compare':
       return COMMAND_BYTES;
   }
 }
@@ -189,10 +185,8 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
     }
     case 'purge':
       return { kind, gids: fields[1] as readonly string[] };
-    case 'digest': {
-      const [, index, high, low] = fields as readonly [number, number, number, number];
-      return { kind, index, digest: (BigInt(high) << 32n) | BigInt(low) };
-    }
+    case 'compare':
+      return { kind, comparison: unpackComparison(fields.slice(1)) };
   }
 }
 

@@ -1,6 +1,7 @@
 // The door of executing commands, which only the leader does.
 
 export { decodeCommand, encodeCommand, sizeOfCommand } from './command-codec.ts';
+export { decodeAnswer, encodeAnswer } from './comparison-codec.ts';
 export { validateInput } from './creation.ts';
 export type { BranchDescription, TransactionDescription } from './describe.ts';
 export { describeTransaction, holdsUp, lastError, rowError } from './describe.ts';
@@ -17,6 +18,7 @@ export {
   gidOfExpiryKey,
   gidOfStateKey,
   recordRange,
+  restOfKind,
   stateKey,
   stuckOfKey,
   stuckRange,

@@ -50,6 +50,7 @@ const TOPIC = '\x09';
 const ROWS = '\x0a';
 const PROGRESS = '\x0b';
 const PAYLOAD = '\x0c';
+const END = '\xff';
 
 /** Times and counters in keys are below this: 48 bits, some 8,900 years in milliseconds. */
 const U48_MAX = 2 ** 48 - 1;
@@ -60,6 +61,15 @@ const LISTING_TIME_AT = 3;
 export interface KeyRange {
   readonly gte: Key;
   readonly lt: Key;
+}
+
+/**
+ * For a walk through all keys that begins again at its end: those from `from` on that are of the same kind. A range over
+ * several kinds would have all recent changes sorted. The last kind includes whatever lies behind it.
+ */
+export function restOfKind(from: Key): KeyRange {
+  const gte = from < DEFINITION || from >= END ? DEFINITION : from;
+  return { gte, lt: gte >= PAYLOAD ? END : String.fromCharCode(gte.charCodeAt(0) + 1) };
 }
 
 // ---------------------------------------------------------------------------------------- gids

@@ -88,7 +88,7 @@ export class Execution {
   readonly #refusedOperations: OperationId[] = [];
   readonly #sessionsOpened: { readonly nodeId: number; readonly bootId: number }[] = [];
   readonly #faults: { readonly gid: string; readonly fault: Error }[] = [];
-  #digest: AppliedEntry['digest'];
+  #comparison: AppliedEntry['comparison'];
 
   constructor(position: EntryPosition, state: MutableState, basis: TableBasis) {
     this.#position = position;
@@ -123,8 +123,8 @@ export class Execution {
       case 'purge':
         this.#purge(command.gids);
         return;
-      case 'digest':
-        this.#digest ??= { index: command.index, digest: command.digest };
+      case 'compare':
+        this.#comparison ??= command.comparison;
         return;
     }
   }
@@ -141,7 +141,7 @@ export class Execution {
       operations: this.#operations,
       refusedOperations: this.#refusedOperations,
       sessionsOpened: this.#sessionsOpened,
-      digest: this.#digest,
+      comparison: this.#comparison,
       faults: this.#faults,
     };
   }

@@ -1,14 +1,15 @@
 // What an entry tells every node besides the changes of the state: the results of operations, for the clients
-// that wait for them, and the digest of its leader. Part of the log's format.
+// that wait for them, and the leader's question for a checksum. Part of the log's format.
 
 import type { OperationResult } from '../transaction/index.ts';
+import { isComparison, packComparison, unpackComparison } from './comparison-codec.ts';
 import { FormatError, packVersioned, unpackVersioned } from './format.ts';
 import { decodeResult, encodeResult } from './sessions.ts';
 import type { AppliedEntry, AppliedOperation, OperationId } from './types.ts';
 
 export type Outcomes = Pick<
   AppliedEntry,
-  'operations' | 'refusedOperations' | 'sessionsOpened' | 'digest'
+  'operations' | 'refusedOperations' | 'sessionsOpened' | 'comparison'
 >;
 
 const OUTCOMES_VERSION = 1;
@@ -17,11 +18,11 @@ type Fields = readonly [
   readonly (readonly [number, number, number, Uint8Array])[],
   readonly (readonly [number, number, number])[],
   readonly (readonly [number, number])[],
-  (readonly [number, number, number])?,
+  (readonly unknown[])?,
 ];
 
 export function encodeOutcomes(outcomes: Outcomes): Uint8Array {
-  const { operations, refusedOperations, sessionsOpened, digest } = outcomes;
+  const { operations, refusedOperations, sessionsOpened, comparison } = outcomes;
   const fields: Fields = [
     operations.map(({ opId, result }) => [
       opId.nodeId,
@@ -32,12 +33,8 @@ export function encodeOutcomes(outcomes: Outcomes): Uint8Array {
     refusedOperations.map(({ nodeId, bootId, seq }) => [nodeId, bootId, seq]),
     sessionsOpened.map(({ nodeId, bootId }) => [nodeId, bootId]),
   ];
-  if (digest === undefined) return packVersioned(OUTCOMES_VERSION, fields);
-  // Written as two halves, because msgpack libraries for JavaScript differ in how they read integers of 64
-  // bits.
-  const high = Number(BigInt.asUintN(32, digest.digest >> 32n));
-  const low = Number(BigInt.asUintN(32, digest.digest));
-  return packVersioned(OUTCOMES_VERSION, [...fields, [digest.index, high, low]]);
+  if (comparison === undefined) return packVersioned(OUTCOMES_VERSION, fields);
+  return packVersioned(OUTCOMES_VERSION, [...fields, packComparison(comparison)]);
 }
 
 /** Only the node that received an operation looks at its result, so nobody else decodes it. */
@@ -59,7 +56,7 @@ class ReadOperation implements AppliedOperation {
 export function decodeOutcomes(bytes: Uint8Array): Outcomes {
   const fields = unpackVersioned('outcomes of an entry', OUTCOMES_VERSION, bytes);
   try {
-    const [operations, refusedOperations, sessionsOpened, digest] = fields as unknown as Fields;
+    const [operations, refusedOperations, sessionsOpened, question] = fields as unknown as Fields;
     return {
       operations: operations.map(
         ([nodeId, bootId, seq, result]) => new ReadOperation({ nodeId, bootId, seq }, result),
@@ -70,10 +67,7 @@ export function decodeOutcomes(bytes: Uint8Array): Outcomes {
         seq,
       })),
       sessionsOpened: sessionsOpened.map(([nodeId, bootId]) => ({ nodeId, bootId })),
-      digest:
-        digest === undefined
-          ? undefined
-          : { index: digest[0], digest: (BigInt(digest[1]) << 32n) | BigInt(digest[2]) },
+      comparison: isComparison(question) ? unpackComparison(question) : undefined,
     };
   } catch (error) {
     if (error instanceof FormatError) throw error;

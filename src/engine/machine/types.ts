@@ -110,8 +110,30 @@ export type Command =
     }
   /** Deletes those of `gids` that have ended and whose retention is over. */
   | { readonly kind: 'purge'; readonly gids: readonly string[] }
-  /** Every replica compares its own digest at `index`. */
-  | { readonly kind: 'digest'; readonly index: number; readonly digest: bigint };
+  /** Changes nothing. Every replica answers when it has applied the entry. */
+  | { readonly kind: 'compare'; readonly comparison: Comparison };
+
+/** The leader asks for a checksum of the state (replica/state-comparison.ts). */
+export interface Comparison {
+  /** The bounds travel with the question, because the nodes may have different settings. */
+  readonly range: {
+    readonly gte: Key;
+    readonly lt: Key;
+    readonly limit: number;
+    readonly bytesMax: number;
+  };
+  /** This start of this node gave a wrong answer to the question at `index`. */
+  readonly rebuild:
+    | { readonly nodeId: number; readonly bootId: number; readonly index: number }
+    | undefined;
+}
+
+export interface ComparisonAnswer {
+  /** Of the entry that asked. */
+  readonly index: number;
+  readonly bootId: number;
+  readonly checksum: bigint;
+}
 
 /** How one command has changed a transaction, for those who listen: scheduler, waits, metrics. */
 export interface TransactionChange {
@@ -150,8 +172,8 @@ export interface AppliedEntry {
   readonly refusedOperations: readonly OperationId[];
   /** Sessions that `openSession` commands of this entry opened. */
   readonly sessionsOpened: readonly { readonly nodeId: number; readonly bootId: number }[];
-  /** The digest of the leader that executed it, for every replica to compare with its own. */
-  readonly digest: { readonly index: number; readonly digest: bigint } | undefined;
+  /** What the first `compare` command of this entry asks. */
+  readonly comparison: Comparison | undefined;
   /** Commands that threw an error, for the log file of the node that has executed them. */
   readonly faults: readonly { readonly gid: string; readonly fault: Error }[];
 }
@@ -185,5 +207,7 @@ export interface StateReader {
     readonly lt: Key;
     readonly reverse?: boolean;
     readonly limit: number;
+    /** Ends after the pair that reaches this many bytes of keys and values. */
+    readonly bytesMax?: number;
   }): Promise<readonly (readonly [Key, Uint8Array])[]>;
 }

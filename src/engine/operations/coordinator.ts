@@ -7,7 +7,12 @@ import type { Clock } from '../../raft/index.ts';
 import type { AppliedEntry, OperationRequest, TopicPage } from '../machine/index.ts';
 import { isStateLost, StoreError } from '../store/index.ts';
 import type { Transaction } from '../transaction/index.ts';
-import { type ForwardTransport, type LateResult, serveForwarding } from './forwarding.ts';
+import {
+  type AnswerHandler,
+  type ForwardTransport,
+  type LateResult,
+  serveForwarding,
+} from './forwarding.ts';
 import { OpenOperations } from './open-operations.ts';
 import type {
   Consensus,
@@ -50,6 +55,7 @@ export interface CoordinatorDeps {
   readonly clock: Clock;
   readonly logTimeNowMs: () => number;
   readonly onLateResult: LateResult;
+  readonly onAnswer: AnswerHandler;
 }
 
 export class LocalCoordinator implements Coordinator {
@@ -72,7 +78,7 @@ export class LocalCoordinator implements Coordinator {
       deps.logTimeNowMs,
       self.nodeId,
     );
-    serveForwarding(deps.forward, deps.consensus, deps.onLateResult);
+    serveForwarding(deps.forward, deps.consensus, deps.onLateResult, deps.onAnswer);
   }
 
   start(): void {

@@ -10,7 +10,13 @@
 import { Buffer } from 'node:buffer';
 import type { DropReason, NodeId, ProposeResult } from '../../raft/index.ts';
 import { apart } from '../apart.ts';
-import { decodeCommand, encodeCommand } from '../machine/index.ts';
+import {
+  type ComparisonAnswer,
+  decodeAnswer,
+  decodeCommand,
+  encodeAnswer,
+  encodeCommand,
+} from '../machine/index.ts';
 import type { BranchResult } from '../transaction/index.ts';
 import type { Consensus } from './types.ts';
 
@@ -109,18 +115,21 @@ export function decodeForwardReply(bytes: Uint8Array): ProposeResult {
 }
 
 // ------------------------------------------------------------------------------------------------
-// The leader's side: commands that other nodes have received, and results of calls that a former leader has
-// made.
+// The leader's side: commands that other nodes have received, results of calls that a former leader has
+// made, and checksums of the state.
 //
 // If a node that does not lead gets such a command, it refuses it and says who leads. It never sends it on.
 
 /** Takes a result that a former leader has sent: the scheduler. */
 export type LateResult = (gid: string, result: BranchResult) => void;
 
+export type AnswerHandler = (from: NodeId, answer: ComparisonAnswer) => void;
+
 export function serveForwarding(
   forward: ForwardTransport,
   consensus: Consensus,
   onLateResult: LateResult,
+  onAnswer: AnswerHandler,
 ): void {
   forward.onForward((from, request, reply) => {
     const { command, lane } = decodeForward(request);
@@ -129,11 +138,25 @@ export function serveForwarding(
       reply(encodeForwardReply(result));
     });
   });
-  forward.onNotify((_from, bytes) => {
-    const command = decodeCommand(decodeForward(bytes).command);
+  forward.onNotify((from, bytes) => {
+    const content = decodeForward(bytes).command;
+    const answer = decodeAnswer(content);
+    if (answer !== undefined) {
+      onAnswer(from, answer);
+      return;
+    }
+    const command = decodeCommand(content);
     if (command.kind !== 'advance') return;
     for (const result of command.results) onLateResult(command.gid, result);
   });
+}
+
+export function forwardAnswer(
+  forward: ForwardTransport,
+  leaderId: NodeId,
+  answer: ComparisonAnswer,
+): void {
+  forward.notify(leaderId, encodeForward(encodeAnswer(answer), 'progress'));
 }
 
 /** What gets lost here is called again (P5). */

@@ -199,7 +199,7 @@ function hex(key: string): string {
 // A note that a replica leaves for its next start: the state must be rebuilt.
 //
 // Owns: one empty file. It is written before the process ends because a value of the state is damaged, or
-// because the state differs from the leader's. It is removed when a new state has been opened.
+// because the state differs from the majority's. It is removed when a new state has been opened.
 
 const MARK_NAME = 'rebuild-state';
 

@@ -42,6 +42,7 @@ import {
   type Consensus,
   type CoordinatorConfig,
   type ForwardTransport,
+  forwardAnswer,
   forwardLateResult,
   LocalCoordinator,
   RemoteWaits,
@@ -66,6 +67,7 @@ import {
   stopToRebuild,
 } from './open-storage.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
+import { StateComparison } from './state-comparison.ts';
 import { StateQueries } from './state-queries.ts';
 
 /**
@@ -115,6 +117,7 @@ export class LocalReplica {
   readonly scheduler: Scheduler;
   readonly alerts: AlertDesk | undefined;
   readonly coordinator: LocalCoordinator;
+  readonly comparison: StateComparison;
   readonly #ports: ReplicaPorts;
   readonly #config: ReplicaConfig;
   readonly #execution: LeaderExecution;
@@ -181,6 +184,7 @@ export class LocalReplica {
     const source = new StateTransactionSource(() => store.reader);
     this.alerts = this.#makeAlertDesk();
     this.scheduler = this.#makeScheduler(source, forward);
+    this.comparison = this.#makeComparison(forward);
     this.coordinator = new LocalCoordinator(
       { nodeId: identity.nodeId, bootId: opened.bootId },
       {
@@ -190,6 +194,7 @@ export class LocalReplica {
         clock,
         logTimeNowMs: () => this.raft.logTimeNowMs(),
         onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
+        onAnswer: (from, answer) => this.comparison.answered(from, answer),
       },
       config.coordinator,
     );
@@ -205,6 +210,7 @@ export class LocalReplica {
     keepRoom(this, this.#config.store, (index) => this.raft.compact(index), this.#ports.logger);
     this.raft.start();
     this.coordinator.start();
+    this.comparison.start();
   }
 
   /**
@@ -226,6 +232,7 @@ export class LocalReplica {
     this.#stopping ??= (async () => {
       this.scheduler.close();
       this.coordinator.stop();
+      this.comparison.stop();
       await this.raft.stop();
       await this.store.close();
       await this.log.close();
@@ -267,6 +274,7 @@ export class LocalReplica {
         if (this.#leadingTerm !== undefined) this.#remoteWaits.applied(entry);
         this.scheduler.onApplied(entry);
         this.coordinator.applied(entry);
+        this.comparison.applied(entry);
         this.#ports.onApplied?.(entry);
       },
       onNoop: (term) => {
@@ -274,10 +282,6 @@ export class LocalReplica {
         this.#execution.lead(term);
         this.scheduler.becomeLeader(term);
       },
-      onDigest: (index, digest) => {
-        if (this.#leadingTerm !== undefined) this.#propose({ kind: 'digest', index, digest });
-      },
-      onDivergence: (context) => stopToRebuild(this.#ports, this.#config.directory, context),
     });
   }
 
@@ -290,6 +294,25 @@ export class LocalReplica {
       commitInterest: (peer, index) => raft.commitInterest(peer, index),
       leadership: () => raft.leadership(),
     };
+  }
+
+  #makeComparison(forward: ForwardTransport): StateComparison {
+    const { clock, logger, fatal } = this.#ports;
+    return new StateComparison(
+      {
+        nodeId: this.identity.nodeId,
+        bootId: this.bootId,
+        store: this.store,
+        consensus: this.#consensus(),
+        clock,
+        logger,
+        fatal,
+        hasRoom: () => !this.log.isSpaceLow(),
+        send: (to, answer) => forwardAnswer(forward, to, answer),
+        rebuild: (context) => stopToRebuild(this.#ports, this.#config.directory, context),
+      },
+      this.#config.store,
+    );
   }
 
   #makeAlertDesk(): AlertDesk | undefined {
@@ -333,7 +356,7 @@ export class LocalReplica {
     );
   }
 
-  #propose(command: Command, done: (outcome: ProposeOutcome) => void = () => undefined): void {
+  #propose(command: Command, done: (outcome: ProposeOutcome) => void): void {
     this.raft.propose(command, sizeOfCommand(command), 'progress', (result) => {
       if (result.accepted) this.#remoteWaits.appended(command, result.index);
       done(result.accepted ? { kind: 'appended', index: result.index } : { kind: 'rejected' });

@@ -1,6 +1,6 @@
 // Applies committed entries: it makes their changes in the store, and tells those who listen.
 //
-// Owns: making the changes that an entry contains, telling the listeners, and comparing digests.
+// Owns: making the changes that an entry contains, and telling the listeners.
 // Does not own: what a command does (machine), who executed it (leader-execution.ts), where the state is kept
 // (store).
 //
@@ -8,7 +8,6 @@
 //   R1. An entry is applied within one turn of the event loop. Many entries are spread over several turns, so
 //       that heartbeats and clients are served in between.
 //   R2. Listeners hear of an entry when its changes can be seen, and before the next entry is applied.
-//   R3. If the digest of this node differs from the leader's, the node stops, and its state is rebuilt.
 
 import type {
   Clock,
@@ -21,7 +20,7 @@ import type {
   Term,
 } from '../../raft/index.ts';
 import { type AppliedEntry, gidOfStateKey } from '../machine/index.ts';
-import { DIGEST_INTERVAL, type Store } from '../store/index.ts';
+import type { Store } from '../store/index.ts';
 import { applyEffects, makeChange } from './effects.ts';
 import type { LeaderExecution } from './leader-execution.ts';
 
@@ -35,9 +34,6 @@ export interface ReplicatedMachineDeps {
   readonly onApplied: (entry: AppliedEntry) => void;
   /** The first entry of a leader has been applied. So everything that was committed before is applied, too. */
   readonly onNoop: (term: Term) => void;
-  /** The applied index has reached a multiple of DIGEST_INTERVAL. */
-  readonly onDigest: (index: number, digest: bigint) => void;
-  readonly onDivergence: (context: Readonly<Record<string, unknown>>) => void;
 }
 
 export class ReplicatedMachine implements StateMachine {
@@ -89,7 +85,7 @@ export class ReplicatedMachine implements StateMachine {
   }
 
   #applyOne(entry: Entry): void {
-    const { store, onApplied, onNoop, onDigest, onDivergence } = this.#deps;
+    const { store, onApplied, onNoop } = this.#deps;
     const { index, term, timeMs } = entry;
     const applied = entry.kind === 'commands' ? this.#makeChanges(entry) : undefined;
     store.apply.commitBatch({
@@ -98,16 +94,8 @@ export class ReplicatedMachine implements StateMachine {
       timeMs,
       ...(entry.kind === 'configuration' ? { configuration: entry.configuration } : {}),
     });
-    const expected = applied?.digest;
-    const own = expected === undefined ? undefined : store.apply.digestAt(expected.index);
-    if (expected !== undefined && own !== undefined && own !== expected.digest) {
-      const reason = 'the state differs from the leader’s';
-      onDivergence({ reason, index: expected.index, expected: expected.digest });
-      return;
-    }
     if (applied !== undefined) onApplied(applied);
     if (entry.kind === 'noop') onNoop(term);
-    if (index % DIGEST_INTERVAL === 0) onDigest(index, store.apply.digest());
   }
 
   #makeChanges(entry: CommandsEntry): AppliedEntry {
@@ -129,7 +117,7 @@ export class ReplicatedMachine implements StateMachine {
       const gid = gidOfStateKey(key);
       if (gid !== undefined) changedGids.push(gid);
     });
-    const { operations, refusedOperations, sessionsOpened, digest } = outcomes;
+    const { operations, refusedOperations, sessionsOpened, comparison } = outcomes;
     return {
       index,
       term,
@@ -139,7 +127,7 @@ export class ReplicatedMachine implements StateMachine {
       operations,
       refusedOperations,
       sessionsOpened,
-      digest,
+      comparison,
       faults: [],
     };
   }

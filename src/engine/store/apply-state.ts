@@ -1,6 +1,6 @@
 // The state for whoever executes or applies: all reads and writes are synchronous.
 //
-// Owns: where an entry begins and ends, the digest and its last values, the configuration at the applied
+// Owns: where an entry begins and ends, the digest, the configuration at the applied
 // index, and the pause in applying when memory is full.
 // Does not own: when the layers are flushed (flusher.ts).
 //
@@ -18,10 +18,6 @@ import type { RecordFilter } from './record-filter.ts';
 import type { SealedReader } from './sealed-reader.ts';
 import { StateDigest } from './state-digest.ts';
 import type { StateLayers } from './state-layers.ts';
-
-/** Digests are remembered at multiples of this index. */
-export const DIGEST_INTERVAL = 1_000;
-const DIGESTS_KEPT = 64;
 
 /** What entries are applied to: for each entry its changes, and then `commitBatch`. */
 export interface ApplyTarget extends MutableState {
@@ -49,8 +45,6 @@ export interface ApplyTarget extends MutableState {
   readonly configuration: Configuration;
   /** Digest at the applied index. */
   digest(): bigint;
-  /** Digest at a recent multiple of 1,000; undefined when it is not known (any more). */
-  digestAt(index: number): bigint | undefined;
 }
 
 export interface ApplyStart {
@@ -65,7 +59,6 @@ export class ApplyState implements ApplyTarget {
   readonly #records: Pick<RecordFilter, 'mayHave'>;
   readonly #overlayBytesMax: number;
   readonly #digest: StateDigest;
-  readonly #digests = new Map<number, bigint>();
   #applied: Omit<Applied, 'digest'>;
   #configuration: Configuration;
   #isEntryOpen = false;
@@ -92,7 +85,6 @@ export class ApplyState implements ApplyTarget {
     this.#applied = start.applied;
     this.#configuration = start.configuration;
     this.#digest = new StateDigest(start.applied.digest);
-    this.#rememberDigest();
   }
 
   get appliedIndex(): number {
@@ -155,7 +147,6 @@ export class ApplyState implements ApplyTarget {
     });
     this.#applied = { index: applied.index, term: applied.term, timeMs: applied.timeMs };
     if (applied.configuration !== undefined) this.#configuration = applied.configuration;
-    this.#rememberDigest();
     this.#isEntryOpen = false;
     this.#layers.sortSome();
     this.onCommit();
@@ -187,11 +178,6 @@ export class ApplyState implements ApplyTarget {
     return this.#digest.value();
   }
 
-  digestAt(index: number): bigint | undefined {
-    // The present digest is never returned, because it may contain changes of the entry that asks.
-    return this.#digests.get(index);
-  }
-
   /** What the layers contain now, for a flush. */
   applied(): Applied {
     return { ...this.#applied, digest: this.#digest.value() };
@@ -204,13 +190,6 @@ export class ApplyState implements ApplyTarget {
       { key },
     );
     this.#isEntryOpen = true;
-  }
-
-  #rememberDigest(): void {
-    const { index } = this.#applied;
-    if (index === 0 || index % DIGEST_INTERVAL !== 0) return;
-    this.#digests.set(index, this.#digest.value());
-    this.#digests.delete(index - DIGESTS_KEPT * DIGEST_INTERVAL);
   }
 
   #read(key: Key): Uint8Array | undefined {

@@ -25,6 +25,9 @@ export interface StoreConfig {
   readonly scrubKeysMax: number;
   readonly scrubBytesMax: number;
   readonly scrubRestMs: number;
+  /** So often the nodes compare their digests and a range of so many keys, with `scrubBytesMax` bytes at most. */
+  readonly compareIntervalMs: number;
+  readonly compareKeysMax: number;
   /** Payload bytes of one snapshot chunk. */
   readonly chunkBytesMax: number;
   /** Bytes gathered before a received snapshot is written and synced. */
@@ -50,6 +53,8 @@ export const DEFAULT_STORE_CONFIG: StoreConfig = {
   scrubKeysMax: 250,
   scrubBytesMax: MIB,
   scrubRestMs: 3_600_000,
+  compareIntervalMs: 5_000,
+  compareKeysMax: 2_000,
   chunkBytesMax: 256 * KIB,
   receiveBatchBytes: MIB,
   recordBytesMax: 64 * MIB,

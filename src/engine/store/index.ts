@@ -1,6 +1,5 @@
 // The door of the state store.
 export type { ApplyTarget } from './apply-state.ts';
-export { DIGEST_INTERVAL } from './apply-state.ts';
 export type { Stale, StaleReason } from './audit.ts';
 export { DEFAULT_STORE_CONFIG, type StoreConfig } from './config.ts';
 export { isStateLost, StoreError, type StoreErrorCode, StoreInvariantError } from './errors.ts';
@@ -17,6 +16,7 @@ export type {
   KvSnapshot,
   OrderedKv,
 } from './ports.ts';
+export { checksumOfRange } from './range-checksum.ts';
 export { readTransaction } from './state-reader.ts';
 export {
   generationPath,

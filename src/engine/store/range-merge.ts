@@ -13,6 +13,7 @@ export interface KeyRange {
   readonly lt: Key;
   readonly reverse?: boolean;
   readonly limit: number;
+  readonly bytesMax?: number;
 }
 
 export interface PageBounds {
@@ -37,18 +38,24 @@ export async function mergeRange(
   if (range.limit <= 0 || range.gte >= range.lt) return results;
   const overlay = mergeOverlays(layers.overlays, range);
   const disk = new DiskCursor(layers.snapshot, range, bounds);
+  let bytesLeft = range.bytesMax ?? Number.POSITIVE_INFINITY;
+  const add = (key: Key, value: Uint8Array): void => {
+    results.push([key, value]);
+    bytesLeft -= key.length + value.length;
+  };
+  const hasRoom = (): boolean => results.length < range.limit && bytesLeft > 0;
   let above = nextOf(overlay);
   let below = await disk.next();
-  while (results.length < range.limit && (above !== undefined || below !== undefined)) {
+  while (hasRoom() && (above !== undefined || below !== undefined)) {
     const order = compareHeads(above?.[0], below?.key, range.reverse === true);
     if (order <= 0 && above !== undefined) {
       const { value } = above[1];
-      if (value !== undefined) results.push([above[0], value]);
+      if (value !== undefined) add(above[0], value);
       above = nextOf(overlay);
       if (order === 0) below = disk.nextInPage() ?? (await disk.next());
     } else if (below !== undefined) {
-      results.push([below.key, layers.open(below.pair)]);
-      if (results.length < range.limit) below = disk.nextInPage() ?? (await disk.next());
+      add(below.key, layers.open(below.pair));
+      if (hasRoom()) below = disk.nextInPage() ?? (await disk.next());
     }
   }
   return results;

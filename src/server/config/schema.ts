@@ -165,7 +165,7 @@ export const SCHEMA = {
       1 * MIB,
       0,
       1 * GIB,
-      'How fast the stored data is checked for damage in the background. 0 turns the check off.',
+      'How fast the stored data is checked for damage in the background. 0 turns the check off, and on the leader also the comparison of stored data between the nodes.',
     ),
   },
   transactions: {

@@ -126,6 +126,21 @@ const STORE_TOTALS: readonly Figure<StoreStatus>[] = [
     'Damaged values that were found.',
     (store) => store.damagedValuesTotal,
   ),
+  figure(
+    'store_comparisons_total',
+    'Comparisons of the state that every node has answered. The leader counts them.',
+    (store) => store.comparisonsTotal,
+  ),
+  figure(
+    'store_differences_total',
+    'Comparisons in which the states of the nodes differed.',
+    (store) => store.differencesTotal,
+  ),
+  figure(
+    'store_undecided_differences_total',
+    'Differences for which no node could be told to rebuild its state.',
+    (store) => store.undecidedDifferencesTotal,
+  ),
 ];
 const SCHEDULER: readonly Figure<SchedulerStatus>[] = [
   figure(

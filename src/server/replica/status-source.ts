@@ -38,6 +38,9 @@ export interface StoreStatus {
   readonly diskReadsTotal: number;
   readonly scrubPassesTotal: number;
   readonly damagedValuesTotal: number;
+  readonly comparisonsTotal: number;
+  readonly differencesTotal: number;
+  readonly undecidedDifferencesTotal: number;
 }
 
 export interface SchedulerStatus {

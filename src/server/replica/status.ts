@@ -82,7 +82,7 @@ export class ReplicaStatus implements NodeStatusSource {
 
   store(): StoreStatus | undefined {
     if (this.#opened === undefined) return undefined;
-    const { store } = this.#opened.replica;
+    const { store, comparison } = this.#opened.replica;
     const metrics = store.metrics();
     return {
       appliedIndex: store.appliedIndex,
@@ -94,6 +94,9 @@ export class ReplicaStatus implements NodeStatusSource {
       diskReadsTotal: metrics.diskReadCount,
       scrubPassesTotal: metrics.scrub.passCount,
       damagedValuesTotal: metrics.damagedCount,
+      comparisonsTotal: comparison.stats.completeCount,
+      differencesTotal: comparison.stats.differentCount,
+      undecidedDifferencesTotal: comparison.stats.undecidedCount,
     };
   }
 

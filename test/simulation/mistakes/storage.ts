@@ -182,6 +182,19 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     ],
   },
   {
+    name: 'compareAtAnotherIndex',
+    level: 'replica',
+    what: 'a node makes the checksum of its state a moment after the entry that asks for it',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/replica/state-comparison.ts',
+        replace: '    this.#isReading = true;\n',
+        by: '    this.#isReading = true;\n    await Promise.resolve();\n',
+      },
+    ],
+  },
+  {
     name: 'executeBeforeNoop',
     level: 'replica',
     what: 'a new leader executes commands before it has applied what earlier leaders appended',

@@ -150,6 +150,9 @@ export function statusSource(changes: Partial<NodeStatusSource> = {}): NodeStatu
       flushedBytesTotal: 1,
       diskReadsTotal: 1,
       scrubPassesTotal: 1,
+      comparisonsTotal: 0,
+      differencesTotal: 0,
+      undecidedDifferencesTotal: 0,
       damagedValuesTotal: 0,
     }),
     scheduler: () => ({

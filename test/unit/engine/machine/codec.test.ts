@@ -117,9 +117,11 @@ const command: fc.Arbitrary<Command> = fc.oneof(
   fc.record({ kind: fc.constant('park' as const), gid: text, reason: text, untilMs: timeMs }),
   fc.record({ kind: fc.constant('purge' as const), gids: fc.array(text) }),
   fc.record({
-    kind: fc.constant('digest' as const),
-    index: whole,
-    digest: fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
+    kind: fc.constant('compare' as const),
+    comparison: fc.record({
+      range: fc.record({ gte: text, lt: text, limit: whole, bytesMax: whole }),
+      rebuild: maybe(fc.record({ nodeId: whole, bootId: whole, index: whole })),
+    }),
   }),
 );
 

@@ -113,8 +113,3 @@ describe('operation sessions', () => {
     expect(replica.apply(prepare('a', 2 ** 40, 1)).refusedOperations).toHaveLength(1);
   });
 });
-
-test('the digest of a leader is told to every replica', () => {
-  const applied = new Replica().apply({ kind: 'digest', index: 5, digest: 7n });
-  expect(applied.digest).toEqual({ index: 5, digest: 7n });
-});

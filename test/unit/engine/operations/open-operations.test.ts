@@ -114,7 +114,7 @@ class Harness {
       refusedOperations: [],
       sessionsOpened: [],
       changedGids: [],
-      digest: undefined,
+      comparison: undefined,
       faults: [],
     };
     this.log.applied(entry);

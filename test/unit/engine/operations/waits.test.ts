@@ -16,7 +16,7 @@ const NOTHING: AppliedEntry = {
   operations: [],
   refusedOperations: [],
   sessionsOpened: [],
-  digest: undefined,
+  comparison: undefined,
   faults: [],
 };
 const NEWS: AppliedEntry = { ...NOTHING, changedGids: ['g'] };

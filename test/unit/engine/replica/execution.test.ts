@@ -11,7 +11,7 @@ import {
 } from '../../../../src/engine/machine/index.ts';
 import { LeaderExecution } from '../../../../src/engine/replica/leader-execution.ts';
 import { ReplicatedMachine } from '../../../../src/engine/replica/replicated-machine.ts';
-import { DIGEST_INTERVAL, type Store } from '../../../../src/engine/store/index.ts';
+import type { Store } from '../../../../src/engine/store/index.ts';
 import type { OperationResult } from '../../../../src/engine/transaction/index.ts';
 import type { CommandsEntry } from '../../../../src/raft/index.ts';
 import { DEFAULTS, result, START_MS, sagaInput } from '../machine/fixtures.ts';
@@ -26,7 +26,6 @@ class Node {
   readonly execution: LeaderExecution;
   readonly applied: AppliedEntry[] = [];
   readonly fatals: Error[] = [];
-  readonly divergences: unknown[] = [];
   readonly #machine: ReplicatedMachine;
   /** What each look at the clock takes. */
   tickMs = 0;
@@ -51,8 +50,6 @@ class Node {
       fatal: (error) => void this.fatals.push(error),
       onApplied: (entry) => void this.applied.push(entry),
       onNoop: never,
-      onDigest: () => undefined,
-      onDivergence: (context) => void this.divergences.push(context),
     });
   }
 
@@ -216,18 +213,6 @@ describe('a leader', () => {
 });
 
 describe('a follower', () => {
-  it('notices when the digest of its leader is not its own', async () => {
-    const log = new Log(await Node.open());
-    const follower = await Node.open();
-    const index = DIGEST_INTERVAL;
-    await follower.apply(...Array.from({ length: index }, () => log.append(SESSION)));
-    const digest = follower.store.apply.digest();
-    await follower.apply(log.append({ kind: 'digest', index, digest }));
-    expect(follower.divergences).toEqual([]);
-    await follower.apply(log.append({ kind: 'digest', index, digest: digest ^ 1n }));
-    expect(follower.divergences).toMatchObject([{ index, expected: digest ^ 1n }]);
-  });
-
   it('tells its clients what came out, and which transactions to look at', async () => {
     const leader = await Node.open();
     const follower = await Node.open();

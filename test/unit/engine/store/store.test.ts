@@ -115,21 +115,6 @@ describe('digest', () => {
     expect(one.apply.digest()).toBe(two.apply.digest());
     expect(one.apply.digest()).not.toBe(three.apply.digest());
   });
-
-  test('is remembered at recent multiples of 1,000', async () => {
-    const store = await new StoreFixture(1).open();
-    const digests = new Map<number, bigint>();
-    for (let index = 1; index <= 70_000; index += 1) {
-      store.apply.put('a', bytes(String(index)));
-      store.apply.commitBatch({ index, term: 1, timeMs: 0 });
-      if (index % 1_000 === 0) digests.set(index, store.apply.digest());
-    }
-    expect(store.apply.digestAt(69_000)).toBe(digests.get(69_000));
-    expect(store.apply.digestAt(7_000)).toBe(digests.get(7_000));
-    expect(store.apply.digestAt(6_000)).toBeUndefined();
-    expect(store.apply.digestAt(69_500)).toBeUndefined();
-    expect(new Set(digests.values()).size).toBe(70);
-  });
 });
 
 describe('flush', () => {

@@ -1,0 +1,65 @@
+// The bytes of a comparison of the states: the leader's question, and the answer of a node.
+//
+// Version 0.3.0 stops at whatever it does not know. So both look like a digest that it has no use for, and what is new
+// stands behind the fields that it reads.
+
+import { packVersioned, unpackVersioned } from './format.ts';
+import type { Comparison, ComparisonAnswer } from './types.ts';
+
+/** Version 0.3.0 reads these as an index and two halves of a digest. It compares nothing at index 0. */
+const NO_DIGEST = [0, 0, 0] as const;
+
+/** Version 0.3.0 reads an answer as a command of this version and kind, and drops it if it comes as a notification. */
+const ANSWER_VERSION = 1;
+const ANSWER_KIND = 4;
+
+type ComparisonFields = readonly [
+  string,
+  string,
+  number,
+  number,
+  (readonly [number, number, number])?,
+];
+
+export function packComparison({ range, rebuild }: Comparison): readonly unknown[] {
+  const fields = [...NO_DIGEST, range.gte, range.lt, range.limit, range.bytesMax];
+  return rebuild === undefined
+    ? fields
+    : [...fields, [rebuild.nodeId, rebuild.bootId, rebuild.index]];
+}
+
+/** False for the digest of a leader of version 0.3.0, which alone does not say who is wrong. */
+export function isComparison(fields: readonly unknown[] | undefined): fields is readonly unknown[] {
+  return fields !== undefined && fields.length > NO_DIGEST.length;
+}
+
+export function unpackComparison(fields: readonly unknown[]): Comparison {
+  const [gte, lt, limit, bytesMax, order] = fields.slice(
+    NO_DIGEST.length,
+  ) as unknown as ComparisonFields;
+  return {
+    range: { gte, lt, limit, bytesMax },
+    rebuild: order && { nodeId: order[0], bootId: order[1], index: order[2] },
+  };
+}
+
+export function encodeAnswer({ index, checksum, bootId }: ComparisonAnswer): Uint8Array {
+  // Written as two halves, because msgpack libraries for JavaScript differ in how they read integers of 64 bits.
+  const high = Number(BigInt.asUintN(32, checksum >> 32n));
+  const low = Number(BigInt.asUintN(32, checksum));
+  return packVersioned(ANSWER_VERSION, [ANSWER_KIND, index, high, low, bootId]);
+}
+
+/** Undefined: the notification is of another kind. @throws {FormatError} */
+export function decodeAnswer(bytes: Uint8Array): ComparisonAnswer | undefined {
+  const fields = unpackVersioned('notification', ANSWER_VERSION, bytes);
+  const [kind, index, high, low, bootId] = fields as readonly [
+    number,
+    number,
+    number,
+    number,
+    number,
+  ];
+  if (kind !== ANSWER_KIND) return undefined;
+  return { index, bootId, checksum: (BigInt(high) << 32n) | BigInt(low) };
+}

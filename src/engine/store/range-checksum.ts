@@ -1,0 +1,35 @@
+// One number for what a node has applied so far, and for what it holds in a range of keys.
+//
+// It must be equal on all sound nodes at the same index, whatever each has flushed. So it is made of what a reader is
+// given, and ends where the keys and values say, not where a page of LevelDB does. Nodes of different versions compare it:
+// whoever changes how it is made must give the question another format.
+
+import type { Comparison, Key } from '../machine/index.ts';
+import { StateDigest } from './state-digest.ts';
+import type { Store } from './store.ts';
+
+export interface RangeChecksum {
+  readonly checksum: bigint;
+  /** Where the keys begin that it does not cover. */
+  readonly next: Key;
+}
+
+/**
+ * Of the state as it is at the call. Entries may be applied while it is read.
+ * @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED}
+ */
+export async function checksumOfRange(
+  store: Store,
+  range: Comparison['range'],
+): Promise<RangeChecksum> {
+  const digest = new StateDigest(store.apply.digest());
+  const pairs = range.bytesMax === 0 ? [] : await store.reader.range(range);
+  let bytes = 0;
+  for (const [key, value] of pairs) {
+    digest.put(key, value);
+    bytes += key.length + value.length;
+  }
+  const last = pairs.at(-1);
+  const isCut = last !== undefined && (pairs.length >= range.limit || bytes >= range.bytesMax);
+  return { checksum: digest.value(), next: isCut ? `${last[0]}\x00` : range.lt };
+}
