@@ -208,10 +208,14 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   state.adoptHardState(slots.fields.hardState);
   state.generation = Math.max(state.generation, slots.fields.generation);
   const active = writer.segments.at(-1)?.sequence ?? 0;
+  const firstSegment = writer.segments[0]?.sequence ?? slots.fields.firstSegment;
+  // The state has not been checked yet. If it is damaged too, these may be the last copy, so this opening deletes none of them.
+  const leftBehind = found.unlinked.filter(({ sequence }) => sequence < firstSegment);
+  await putAside(writerContext, leftBehind);
   await slots.writeBoth({
     // A crash may have come between the header of this segment and its place in the slots (log-writer.ts W2).
     activeSegment: active,
-    firstSegment: writer.segments[0]?.sequence ?? slots.fields.firstSegment,
+    firstSegment,
     bootId: slots.fields.bootId + 1,
     hardState: newerHardState(state.hardState, slots.fields.hardState),
     generation: state.generation,
@@ -220,8 +224,9 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   const cutOff = found.path.filter((segment) => !kept.has(segment.sequence));
   const voided = [...cutOff, ...found.unlinked];
   await putAside(writerContext, voided);
-  if (state.recovering === undefined) await dropOldAside(writerContext);
-  else if (wasRecovering) await dropLaterAside(writerContext, voided);
+  if (state.recovering === undefined) {
+    if (leftBehind.length === 0) await dropOldAside(writerContext);
+  } else if (wasRecovering) await dropLaterAside(writerContext, voided);
   const blanks = await usableBlanks(opening, found, active);
   await files.syncDirectory(directory);
   const next = Math.max(active, found.highestSequence) + 1;

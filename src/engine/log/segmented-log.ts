@@ -213,6 +213,10 @@ export class SegmentedLog implements LogStorage {
     return this.#parts.space.freeBytes - this.#parts.supply.missingBytes;
   }
 
+  get ballastBytes(): number {
+    return this.#parts.config.ballastBytes;
+  }
+
   onSpaceCheck(listener: () => void): void {
     this.#parts.space.onCheck(listener);
   }

@@ -20,12 +20,16 @@ interface OnDisk {
 }
 
 /** An estimate. If a flush meets a full disk after all, the process ends, and nothing is lost. */
-export function hasRoomToFlush({ log, store }: OnDisk, config: StoreConfig): boolean {
-  if (!log.stats().belowFloor) return true;
+export function hasRoomToFlush(disk: OnDisk, config: StoreConfig): boolean {
+  return bytesLackingToFlush(disk, config) <= 0;
+}
+
+function bytesLackingToFlush({ log, store }: OnDisk, config: StoreConfig): number {
+  if (!log.isSpaceLow()) return 0;
   const { overlayBytes, flushingBytes } = store.metrics();
   // A change is written twice: to LevelDB's own log, and then to a table.
   const changesBytes = 2 * (overlayBytes + flushingBytes);
-  return log.spareBytes() >= changesBytes + MERGED_WRITE_BUFFERS * config.writeBufferBytes;
+  return changesBytes + MERGED_WRITE_BUFFERS * config.writeBufferBytes - log.spareBytes();
 }
 
 /** Tidies up after every check of the free space. This does not wait for a flush, because none may come. */
@@ -37,10 +41,15 @@ export function keepRoom(
 ): void {
   const tidyUp = async (): Promise<void> => {
     // While a state is rebuilt, the last flush mark is still that of the one before it.
-    const index = log.surplusIndex(store.flushedIndex);
-    const isDirty = store.appliedIndex > store.flushedIndex;
-    if (index !== undefined) await compact(index);
-    else if (isDirty && !hasRoomToFlush({ log, store }, config)) await log.releaseBallast();
+    const isMarked = (log.marks().flushMark?.appliedIndex ?? 0) <= store.flushedIndex;
+    const index = isMarked ? log.surplusIndex(store.flushedIndex) : undefined;
+    if (index !== undefined) {
+      await compact(index);
+    } else if (store.appliedIndex > store.flushedIndex) {
+      // If the ballast is not enough for a flush, it is kept: without it the node might not be able to start again.
+      const lackingBytes = bytesLackingToFlush({ log, store }, config);
+      if (lackingBytes > 0 && lackingBytes <= log.ballastBytes) await log.releaseBallast();
+    }
   };
   let isTidying = false;
   log.onSpaceCheck(() => {

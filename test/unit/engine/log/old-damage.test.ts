@@ -4,7 +4,17 @@ import { describe, expect, it } from 'vitest';
 import type { SegmentedLog } from '../../../../src/engine/log/index.ts';
 import { segmentName } from '../../../../src/engine/log/layout.ts';
 import type { MemoryFiles } from '../../../helpers/memory-files.ts';
-import { append, DIRECTORY, entry, formatted, hard, open, readAll, settle } from './fixture.ts';
+import {
+  append,
+  CONFIG,
+  DIRECTORY,
+  entry,
+  formatted,
+  hard,
+  open,
+  readAll,
+  settle,
+} from './fixture.ts';
 
 const path = (sequence: number): string => `${DIRECTORY}/${segmentName(sequence)}`;
 const flip = (files: MemoryFiles, sequence: number): void =>
@@ -67,6 +77,13 @@ describe('damage in an old segment', () => {
     files.crash();
     await expectWhole(files, 2);
     expect(files.paths()).toContain(`${path(2)}.damaged`);
+  });
+
+  it('costs none of the files before it, because the state may turn out to be damaged too', async () => {
+    const files = await fiveSegments(flushed(4));
+    flip(files, 4);
+    await open(files, { ...CONFIG, damagedFilesMax: 1 });
+    expect(files.paths().filter((name) => name.endsWith('.damaged'))).toHaveLength(4);
   });
 
   it('is left behind although the node crashes at any operation of the opening', async () => {

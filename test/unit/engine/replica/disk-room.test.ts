@@ -71,6 +71,15 @@ describe('a node below its floor', () => {
     expect(node.files.paths().includes(`${DIRECTORY}/ballast`)).toBe(hasBallast);
   });
 
+  it('keeps its ballast for the next start if a flush would not fit without it either', async () => {
+    const { node, storage } = await twelveSegments(0, { ballastBytes: 45_000 });
+    await leaveFree(node, 0);
+    storage.store.apply.put('\x01large', new Uint8Array(30_000));
+    apply(storage, ENTRIES);
+    await tidy(node, storage);
+    expect(node.files.paths()).toContain(`${DIRECTORY}/ballast`);
+  });
+
   it('begins no flush that does not fit', async () => {
     const { node, storage } = await twelveSegments(0);
     await leaveFree(node, 20_000);
