@@ -30,7 +30,11 @@ const PATIENCE: Readonly<Record<Unfitness, { readonly lasts: number; readonly pa
 /** Called with every round of heartbeats. */
 export function handOverIfUnfit(state: CoreState, leader: LeaderState): void {
   watchOwnDisk(state, leader);
+  const earlierCommitIndex = leader.commitIndexAtHeartbeat;
+  leader.commitIndexAtHeartbeat = state.commitIndex;
   if (state.transfer !== undefined) return;
+  // Nothing is appended while a transfer waits for its target, so it must be one that keeps up.
+  const isFit = (peer: Progress): boolean => hasRoom(peer) && peer.matchIndex >= earlierCommitIndex;
   const { configuration, nodeId, now, writes } = state;
   const troubles: readonly Trouble[] = [
     {
@@ -38,12 +42,12 @@ export function handOverIfUnfit(state: CoreState, leader: LeaderState): void {
       sinceMs: leader.overtaken?.sinceMs,
       isFreeOfIt: (peer) => peer.matchIndex > writes.durableIndex,
     },
-    { reason: 'diskFull', sinceMs: state.lacksRoomSinceMs, isFreeOfIt: hasRoom },
+    { reason: 'diskFull', sinceMs: state.lacksRoomSinceMs, isFreeOfIt: isFit },
     {
       reason: 'wrongClock',
       sinceMs: leader.suspectSinceMs,
       isFreeOfIt: (peer) =>
-        hasRoom(peer) && leader.clock.agrees(peer.nodeId, now, configuration, nodeId),
+        isFit(peer) && leader.clock.agrees(peer.nodeId, now, configuration, nodeId),
     },
   ];
   for (const trouble of troubles) {

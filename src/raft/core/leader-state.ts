@@ -56,6 +56,8 @@ export interface LeaderState {
   leaseFromRound: number;
   /** The others have committed more than this node has on disk, and its disk has ended no write since (fitness.ts). */
   overtaken: { readonly durableIndex: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
+  /** The commit index when the last heartbeats were due. A follower that has less is not keeping up. */
+  commitIndexAtHeartbeat: LogIndex;
   race: Race | undefined;
   readonly reads: PendingReads;
   readonly uncommitted: UncommittedBytes;

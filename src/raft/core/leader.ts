@@ -102,6 +102,7 @@ function newLeaderState(state: CoreState): LeaderState {
     ),
     suspectSinceMs: undefined,
     overtaken: undefined,
+    commitIndexAtHeartbeat: state.commitIndex,
   };
 }
 

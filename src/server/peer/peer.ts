@@ -160,6 +160,8 @@ export class Peer {
     if (lane === 'snapshot') return;
     this.#inboundCount -= 1;
     this.#hasHungUp ||= wasEndedByPeer;
+    // Refusals that came before this moment were no proof. The next one is.
+    if (this.#hasHungUp && this.#inboundCount === 0) this.#lanes.control.nudge();
   }
 
   /** How to reach this peer for a lane. */

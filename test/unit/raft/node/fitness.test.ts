@@ -70,6 +70,15 @@ describe('a leader without room on its disk', () => {
     expect(cluster.leader()?.nodeId).toBe(second.nodeId);
   });
 
+  it('stays if the only node with room does not keep up', async () => {
+    const { cluster, reasons, leader, first, second } = await running();
+    second.log.writeMs = HOUR_MS;
+    await cluster.propose('a');
+    for (const { log } of [leader, first]) log.admission = false;
+    await cluster.clock.advance(10_000);
+    expect(reasons).toEqual([]);
+  });
+
   it('stays if there is room again soon', async () => {
     const { cluster, reasons, leader } = await running();
     leader.log.admission = false;
