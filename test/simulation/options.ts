@@ -37,7 +37,19 @@ export interface DiskOptions {
   readonly survivesCrashProbability: number;
 }
 
+export interface MemberOptions {
+  readonly changeMeanMs: number;
+  /** The operator does not go below so many voters. */
+  readonly votersMin: number;
+  /** Probability that a fault strikes right after a node has appended a configuration. */
+  readonly strikeProbability: number;
+  /** Probability that a leader is cut off with a configuration that only it has. */
+  readonly cutOffProbability: number;
+}
+
 export interface RaftOptions {
+  /** Undefined: the members never change. */
+  readonly members: MemberOptions | undefined;
   readonly nodes: number;
   readonly learners: number;
   readonly durationMs: number;
@@ -63,6 +75,8 @@ export function drawRaftOptions(random: Prng, nodes: number | undefined): RaftOp
   const calm = random.chance(0.05);
   return {
     nodes: nodes ?? random.pick([1, 2, 3, 3, 3, 3, 3, 5, 5, 5]),
+    // With this name, no members change in the older seeds of regressions.ts, so they keep their runs.
+    members: drawMemberOptions(random.split('members0')),
     learners: random.chance(0.1) ? 1 : 0,
     durationMs: Math.round(random.between(20_000, 60_000)),
     clockSkewMax: random.pick([0, 0.01, 0.05]),
@@ -89,6 +103,18 @@ export function drawRaftOptions(random: Prng, nodes: number | undefined): RaftOp
     compactEveryEntries: random.pick([20, 100, 1_000_000]),
     trailingEntries: random.pick([0, 5, 50]),
     applyMeanMs: random.pick([0.05, 1, 10]),
+  };
+}
+
+function drawMemberOptions(random: Prng): MemberOptions | undefined {
+  if (!random.chance(0.25)) {
+    return undefined;
+  }
+  return {
+    changeMeanMs: random.pick([200, 700, 2_500]),
+    votersMin: random.pick([1, 3]),
+    strikeProbability: random.pick([0, 0.05, 0.15]),
+    cutOffProbability: random.pick([0.2, 0]),
   };
 }
 

@@ -8,9 +8,17 @@
 // Sources: the invariants of openraft's, Kafka's, LogCabin's and TigerBeetle's checkers; Ongaro &
 // Ousterhout 2014, Fig. 3; Ongaro's thesis §3–§6.
 
-import type { Entry, Message, RaftConfig, RaftStatus, SnapshotMeta } from '../../src/raft/index.ts';
+import type {
+  Configuration,
+  Entry,
+  Message,
+  RaftConfig,
+  RaftStatus,
+  SnapshotMeta,
+} from '../../src/raft/index.ts';
 import type { RaftHost } from './raft-host.ts';
 import { entryHash, type MachineState } from './raft-machine.ts';
+import { MemberCheckers } from './raft-member-checkers.ts';
 import { InvariantViolated } from './violation.ts';
 
 interface NodeMemory {
@@ -27,7 +35,7 @@ interface Recorded {
 
 export class RaftCheckers {
   readonly #config: RaftConfig;
-  readonly #voters: readonly number[];
+  readonly members: MemberCheckers;
   readonly #hosts: () => readonly RaftHost[];
   readonly #leaders = new Map<number, number>();
   /** (index, term) → what the entry says and the term before it: I2 by induction. */
@@ -41,9 +49,9 @@ export class RaftCheckers {
   #highestCommitted = 0;
   elections = 0;
 
-  constructor(config: RaftConfig, voters: readonly number[], hosts: () => readonly RaftHost[]) {
+  constructor(config: RaftConfig, first: Configuration, hosts: () => readonly RaftHost[]) {
     this.#config = config;
-    this.#voters = voters;
+    this.members = new MemberCheckers(first);
     this.#hosts = hosts;
   }
 
@@ -57,6 +65,7 @@ export class RaftCheckers {
     memory.commitIndex = host.commitIndex;
     memory.appliedIndex = host.machine.appliedIndex;
     this.durable(host);
+    this.members.started(host);
   }
 
   /** I7, on the disk: neither the term nor the vote within a term ever goes back. */
@@ -118,6 +127,7 @@ export class RaftCheckers {
       () => `n${host.nodeId} leads term ${term} without a durable vote for itself`,
     );
     this.#checkLeases(host, term);
+    this.members.elected(host, term);
   }
 
   /** No two dispatch leases overlap: whoever leads now outlasts every older leader's lease. */
@@ -150,6 +160,7 @@ export class RaftCheckers {
       'I8',
       () => `n${host.nodeId} appends ${entry.index}/${entry.term} after term ${previousTerm}`,
     );
+    this.members.appended(host, entry);
     const key = `${entry.index}/${entry.term}`;
     const known = this.#entries.get(key);
     const hash = entryHash(entry);
@@ -214,19 +225,19 @@ export class RaftCheckers {
       );
       this.#requireQuorum(host, index, status.term);
     }
+    this.members.committed(host, index);
     this.#highestCommitted = Math.max(this.#highestCommitted, index);
   }
 
   /** I5, against the disks. */
   #requireQuorum(host: RaftHost, index: number, term: number): void {
-    const holders = this.#hosts().filter(
-      (other) => this.#voters.includes(other.nodeId) && other.disk.holds(index, term),
-    );
+    const holders = this.#hosts()
+      .filter((other) => other.disk.holds(index, term))
+      .map((other) => other.nodeId);
     this.#require(
-      holders.length > this.#voters.length / 2,
+      this.members.mayCommit(host, holders),
       'I5',
-      () =>
-        `n${host.nodeId} commits ${index}/${term}, durable only on ${holders.map((other) => `n${other.nodeId}`).join(' ')}`,
+      () => `n${host.nodeId} commits ${index}/${term}, durable only on nodes ${holders.join(' ')}`,
     );
   }
 
@@ -277,6 +288,9 @@ export class RaftCheckers {
     switch (message.kind) {
       case 'requestVoteResponse':
         durableTerm();
+        if (message.granted) {
+          this.members.voted(message);
+        }
         if (message.granted && term === message.term) {
           this.#require(
             vote === message.to,
@@ -342,11 +356,7 @@ export class RaftCheckers {
       'I8',
       () => `last ${host.lastIndex}, durable ${host.disk.lastIndex}: ${at()}`,
     );
-    this.#require(
-      status.configuration.voters.length === this.#voters.length,
-      'I10',
-      () => `configuration changed: ${at()}`,
-    );
+    this.members.stepped(host, status);
     this.#checkLeader(host, status, at);
   }
 

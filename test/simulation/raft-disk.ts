@@ -15,6 +15,16 @@ import type {
 } from '../../src/raft/index.ts';
 import type { MachineState } from './raft-machine.ts';
 
+/** The configuration that counts at `index`, in a log of `entries` behind `base`. */
+export function configurationAt(
+  base: SnapshotMeta,
+  entries: readonly Entry[],
+  index: number,
+): Configuration {
+  const changes = entries.filter((entry) => entry.kind === 'configuration');
+  return (changes.findLast((entry) => entry.index <= index) ?? base).configuration;
+}
+
 export class RaftDisk {
   hardState: HardState = { term: 0, vote: undefined };
   base: SnapshotMeta;
@@ -82,11 +92,12 @@ export class RaftDisk {
     this.base = meta;
   }
 
-  compact(index: number, configuration: Configuration): void {
+  compact(index: number): void {
     const last = this.entries[index - this.base.index - 1];
     if (last === undefined) {
       return;
     }
+    const configuration = configurationAt(this.base, this.entries, index);
     this.entries = this.entries.slice(index - this.base.index);
     this.base = { index, term: last.term, timeMs: last.timeMs, configuration };
   }
@@ -116,7 +127,7 @@ export class RaftDisk {
       lastIndex: this.lastIndex,
       lastTimeMs: this.entries[this.entries.length - 1]?.timeMs ?? this.base.timeMs,
       tail,
-      configurations: [],
+      configurations: this.entries.filter((entry) => entry.kind === 'configuration'),
       recovering: this.recovering,
       appliedIndex: this.flushed.appliedIndex,
     };

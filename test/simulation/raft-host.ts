@@ -8,6 +8,7 @@
 import {
   type Entry,
   type Instant,
+  type MembersChange,
   type Message,
   type PersistEffect,
   type RaftConfig,
@@ -21,8 +22,9 @@ import { describeMessage, laneOf } from './describe-message.ts';
 import type { DiskOptions } from './options.ts';
 import type { Prng } from './prng.ts';
 import type { RaftCheckers } from './raft-checkers.ts';
-import type { RaftDisk } from './raft-disk.ts';
+import { configurationAt, type RaftDisk } from './raft-disk.ts';
 import { applyEntry, type MachineState } from './raft-machine.ts';
+import { describeConfiguration } from './raft-member-checkers.ts';
 import type { SimProcess } from './sim-clock.ts';
 import type { SimNetwork } from './sim-network.ts';
 import type { Trace } from './trace.ts';
@@ -37,6 +39,9 @@ export interface HostWorld {
   readonly disk: DiskOptions;
   readonly applyMeanMs: number;
   host(nodeId: number): RaftHost | undefined;
+  /** These two are called in the middle of a step. */
+  appendedConfiguration(host: RaftHost): void;
+  removed(host: RaftHost): void;
 }
 
 export type ProposalFate = 'committed' | 'lost' | 'unknown';
@@ -167,6 +172,18 @@ export class RaftHost {
     return result.accepted ? result.index : undefined;
   }
 
+  changeMembers(change: MembersChange): void {
+    if (this.core === undefined) {
+      return;
+    }
+    const result = this.core.changeMembers(change, this.now);
+    this.#trace('change', `${JSON.stringify(change)} ${JSON.stringify(result)}`);
+    if (result.accepted) {
+      this.#world.checkers.members.accepted(this, change);
+    }
+    this.#carryOut();
+  }
+
   read(done: (index: number | undefined) => void): void {
     const readId = this.#nextReadId++;
     this.#reads.set(readId, done);
@@ -179,7 +196,7 @@ export class RaftHost {
     if (this.core === undefined || index <= this.disk.base.index) {
       return;
     }
-    this.disk.compact(index, this.base.configuration);
+    this.disk.compact(index);
     this.log = this.log.slice(index - this.base.index);
     this.base = this.disk.base;
     this.#trace('compact', `base=${index}`);
@@ -263,6 +280,15 @@ export class RaftHost {
       case 'discardSnapshot':
         this.#finishReceived(effect.meta, true);
         return;
+      case 'changeEnded':
+        this.#trace('change', effect.outcome);
+        this.#world.checkers.members.ended(this, effect.outcome);
+        return;
+      case 'removed':
+        this.#trace('removed', '');
+        this.#world.checkers.members.removed(this);
+        this.#world.removed(this);
+        return;
       case 'readReady':
         this.#settleReads(effect.readIds, effect.index);
         return;
@@ -296,6 +322,10 @@ export class RaftHost {
     for (const entry of effect.entries) {
       this.#world.checkers.appended(this, entry);
       this.log.push(entry);
+      if (entry.kind === 'configuration') {
+        this.#trace('members', `${entry.index} ${describeConfiguration(entry.configuration)}`);
+        this.#world.appendedConfiguration(this);
+      }
     }
   }
 
@@ -410,7 +440,7 @@ export class RaftHost {
       index: machine.appliedIndex,
       term: machine.appliedTerm,
       timeMs: machine.appliedTimeMs,
-      configuration: this.base.configuration,
+      configuration: configurationAt(this.base, this.log, machine.appliedIndex),
     };
     this.#trace('snapshot', `to=n${to} index=${meta.index}`);
     const connected = this.#world.network.connectionToken(this.nodeId, to);

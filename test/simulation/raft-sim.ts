@@ -7,12 +7,13 @@
 
 import type { Configuration } from '../../src/raft/core/index.ts';
 import { describeOptions, drawRaftOptions, type RaftOptions } from './options.ts';
-import { randomPartition } from './partitions.ts';
+import { type Partition, randomPartition } from './partitions.ts';
 import { Prng } from './prng.ts';
 import { RaftCheckers } from './raft-checkers.ts';
 import { RaftDisk } from './raft-disk.ts';
 import { RaftHost } from './raft-host.ts';
 import { EMPTY_MACHINE, encodeCommand } from './raft-machine.ts';
+import { drawChange } from './raft-operator.ts';
 import type { RunRequest, RunResult } from './run-result.ts';
 import { SimProcess } from './sim-clock.ts';
 import { SimNetwork } from './sim-network.ts';
@@ -36,12 +37,22 @@ class RaftSimulation {
   readonly #hosts: RaftHost[] = [];
   readonly #checkers: RaftCheckers;
   readonly #voters: readonly number[];
+  readonly #firstConfiguration: Configuration;
+  readonly #memberRandom: Prng;
   readonly #fates = new Map<string, Fate>();
   #nextCommand = 1;
   #faults = true;
   /** Until then nothing is proposed. */
   #quietUntilMs = 0;
-  readonly stats = { committed: 0, reads: 0, kills: 0, partitions: 0, damaged: 0, pauses: 0 };
+  readonly stats = {
+    committed: 0,
+    reads: 0,
+    kills: 0,
+    partitions: 0,
+    damaged: 0,
+    pauses: 0,
+    configurations: 0,
+  };
 
   constructor(request: RunRequest, trace: Trace) {
     this.#random = new Prng(request.seed);
@@ -64,9 +75,11 @@ class RaftSimulation {
       learnersNext: [],
       members: ids.map((nodeId) => ({ nodeId, birthId: `birth${nodeId}` })),
     };
-    this.#checkers = new RaftCheckers(this.#options.config, this.#voters, () => this.#hosts);
+    this.#checkers = new RaftCheckers(this.#options.config, configuration, () => this.#hosts);
+    this.#firstConfiguration = configuration;
+    this.#memberRandom = this.#random.split('members');
     for (const nodeId of ids) {
-      this.#addHost(nodeId, configuration);
+      this.#addHost(nodeId);
     }
   }
 
@@ -88,9 +101,11 @@ class RaftSimulation {
     }
     this.#injectFaults();
     this.#offerWork();
+    this.#changeMembers();
     this.#time.runUntil(this.#options.durationMs);
     this.#heal();
     this.#awaitLiveness();
+    this.stats.configurations = this.#checkers.members.committedCount;
   }
 
   /** One line per node, for the report of a failure. */
@@ -106,7 +121,7 @@ class RaftSimulation {
     });
   }
 
-  #addHost(nodeId: number, configuration: Configuration): void {
+  #addHost(nodeId: number): RaftHost {
     const process = new SimProcess(
       nodeId,
       this.#time,
@@ -123,9 +138,11 @@ class RaftSimulation {
         disk: this.#options.disk,
         applyMeanMs: this.#options.applyMeanMs,
         host: (id) => this.#hosts[id - 1],
+        appendedConfiguration: (by) => this.#maybeStrike(by),
+        removed: (removed) => this.#maybeStop(removed),
       },
       process,
-      new RaftDisk(configuration, EMPTY_MACHINE),
+      new RaftDisk(this.#firstConfiguration, EMPTY_MACHINE),
       this.#random.split(`host${nodeId}`),
     );
     this.#hosts.push(host);
@@ -136,6 +153,70 @@ class RaftSimulation {
         host.step({ kind: 'refused', peer });
       },
     });
+    return host;
+  }
+
+  // ----------------------------------------------------------------------------------- members
+
+  #changeMembers(): void {
+    const { members } = this.#options;
+    if (members === undefined) {
+      return;
+    }
+    const random = this.#memberRandom;
+    this.#every(members.changeMeanMs, random, () => {
+      const host = random.chance(0.8) ? this.#leader() : random.pick(this.#hosts);
+      if (host?.core === undefined || host.process.paused) {
+        return;
+      }
+      const { configuration } = host.core.status(host.now);
+      const change = drawChange(random, configuration, members.votersMin);
+      for (const { nodeId } of change.add) {
+        if (nodeId > this.#hosts.length) {
+          this.#addHost(nodeId).start();
+        }
+      }
+      host.changeMembers(change);
+    });
+  }
+
+  /** A change is over in milliseconds, so faults at random times would seldom meet one. */
+  #maybeStrike(host: RaftHost): void {
+    const random = this.#memberRandom;
+    const { cutOffProbability, strikeProbability } = this.#options.members!;
+    const mayCutOff = cutOffProbability > 0 && this.#faults && host === this.#leader();
+    if (mayCutOff && random.chance(cutOffProbability)) {
+      const cuts = this.#hosts.map((other) => [host.nodeId, other.nodeId] as const);
+      this.#cut({ kind: 'cutOff', cuts }, 2 * this.#options.config.electionTimeoutMs);
+    }
+    if (!random.chance(strikeProbability)) {
+      return;
+    }
+    this.#time.after(random.pick([0, 1, 3]) * this.#options.network.latencyMeanMs, () => {
+      if (!this.#faults) {
+        return;
+      }
+      const leader = this.#leader() ?? host;
+      random.pick([
+        () => this.#kill(random.pick([host, leader]), random.chance(0.5), random),
+        () => this.#partition(random),
+        () => this.#partition(random),
+        () => leader.process.paused || leader.step({ kind: 'transferLeadership', to: undefined }),
+      ])();
+    });
+  }
+
+  /** Most removed nodes stop for good. The others run on, and must do no harm. */
+  #maybeStop(host: RaftHost): void {
+    if (this.#memberRandom.chance(0.7)) {
+      host.process.afterTrue(0, () => host.kill(false));
+    }
+  }
+
+  /** How many nodes may fail in every configuration of this run. */
+  get #tolerance(): number {
+    const { nodes, members } = this.#options;
+    return Math.floor((Math.min(nodes, members?.votersMin ?? nodes) - 1) / 2);
   }
 
   // ------------------------------------------------------------------------------------ faults
@@ -221,7 +302,7 @@ class RaftSimulation {
   /** Damage is confined to fewer nodes than could hold every copy of a committed entry. */
   #maybeDamage(host: RaftHost, random: Prng): void {
     const damaged = this.#hosts.filter((other) => other.disk.recovering).length;
-    const bound = Math.floor((this.#voters.length - 1) / 2);
+    const bound = this.#tolerance;
     const first = Math.max(host.disk.base.index, host.disk.flushed.appliedIndex) + 1;
     const { disk } = host;
     if (
@@ -278,18 +359,17 @@ class RaftSimulation {
       leader.step({ kind: 'transferLeadership', to: rival.nodeId });
       this.#pause(rival, () => 1.3 * electionTimeoutMs);
     });
-    after(0.3, () => {
-      for (const [from, to] of links) this.#network.cut(from, to);
-    });
-    after(2, () => {
-      for (const [from, to] of links) this.#network.mend(from, to);
-    });
+    after(0.3, () => this.#cut({ kind: 'link', cuts: links }, 1.7 * electionTimeoutMs));
   }
 
   #partition(random: Prng): void {
-    this.stats.partitions++;
     const ids = this.#hosts.map((host) => host.nodeId);
-    const { kind, cuts } = randomPartition(random, ids, this.#leader()?.nodeId);
+    const partition = randomPartition(random, ids, this.#leader()?.nodeId);
+    this.#cut(partition, random.between(50, this.#options.faults.partitionMaxMs));
+  }
+
+  #cut({ kind, cuts }: Partition, durationMs: number): void {
+    this.stats.partitions++;
     this.#trace.add(
       this.#time.nowMs,
       0,
@@ -299,7 +379,7 @@ class RaftSimulation {
     for (const [from, to] of cuts) {
       this.#network.cut(from, to);
     }
-    this.#time.after(random.between(50, this.#options.faults.partitionMaxMs), () => {
+    this.#time.after(durationMs, () => {
       for (const [from, to] of cuts) {
         this.#network.mend(from, to);
       }
@@ -381,13 +461,13 @@ class RaftSimulation {
     this.#trace.add(this.#time.nowMs, 0, 'heal', '');
     const random = this.#random.split('heal');
     // S164: a minority may stay away for ever, unless a quorum needs it to heal damage.
-    let spare = random.chance(0.3) ? Math.floor((this.#voters.length - 1) / 2) : 0;
+    let spare = random.chance(0.3) ? this.#tolerance : 0;
     if (this.#hosts.some((host) => host.disk.recovering)) {
       spare = 0;
     }
     for (const host of this.#hosts) {
       host.process.resume();
-      if (host.process.alive) {
+      if (host.process.alive || this.#checkers.members.wasRemoved(host.nodeId)) {
         continue;
       }
       if (spare > 0 && this.#voters.includes(host.nodeId)) {
@@ -445,8 +525,10 @@ class RaftSimulation {
     return entries * entryMs * ENTRY_PATIENCE;
   }
 
+  /** The members that run. */
   #alive(): RaftHost[] {
-    return this.#hosts.filter((host) => host.process.alive);
+    const { members } = this.#checkers;
+    return this.#hosts.filter((host) => host.process.alive && members.isMember(host.nodeId));
   }
 
   #converged(): boolean {
@@ -455,6 +537,9 @@ class RaftSimulation {
     const leader = statuses.find((status) => status.role === 'leader');
     return (
       leader !== undefined &&
+      leader.configuration.outgoing.length === 0 &&
+      leader.configuration.voters.includes(leader.nodeId) &&
+      !this.#checkers.members.isChanging(leader.nodeId) &&
       alive.every((host, i) => {
         const status = statuses[i]!;
         return (

@@ -17,6 +17,11 @@ export const REGRESSIONS: readonly Regression[] = [
     found: 'a compaction that ends during an install left the core behind the base of its log',
   })),
   {
+    seed: 1_046,
+    level: 'raft',
+    found: 'a leader did not report that its own removal was done, because it was handing over',
+  },
+  {
     seed: 204_725,
     level: 'raft',
     found: 'a follower that died with a snapshot on its way to it was never sent another one',

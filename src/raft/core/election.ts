@@ -14,7 +14,8 @@
 //   E4. After a restart, a node may have forgotten such a promise. So it keeps quiet for one election
 //       timeout.
 //   E5. A node that recovers, installs a snapshot or has no vote never tries to become the leader. One that
-//       recovers never votes.
+//       recovers never votes. But an outgoing voter tries until it knows that the end of the joint
+//       configuration is committed, because it may be the only one with that entry (thesis §4.2.2).
 
 import { becomeLeader } from './leader.ts';
 import { isSoleVoter, isVoter, voterIds } from './membership.ts';
@@ -39,13 +40,18 @@ import type {
 export function openElections(state: CoreState): void {
   state.drawElectionTimeout();
   state.armElectionTimer();
-  if (isSoleVoter(state.configuration, state.nodeId)) {
+  if (isSoleVoter(state.configuration, state.nodeId) && !mayHaveFollowed(state)) {
     // This is the only voter, so there is no leader to wait for.
     state.electionDeadlineMs = state.nowMs;
   } else if (state.bootId > 1 && state.term > 0) {
     // In its first boot, or before any term, a node has promised nothing (E4).
     state.promisedAtMs = state.nowMs;
   }
+}
+
+/** A node that is a learner in this log may lead, by a promotion that has not reached this disk. */
+function mayHaveFollowed(state: CoreState): boolean {
+  return state.configuration.learners.length > 0 && state.term > 0 && state.vote !== state.nodeId;
 }
 
 export function onElectionTimeout(state: CoreState): void {
@@ -79,7 +85,9 @@ function mayVote(state: CoreState): boolean {
 
 function mayCampaign(state: CoreState): boolean {
   if (state.installing !== undefined || !mayVote(state)) return false;
-  return isVoter(state.configuration, state.nodeId);
+  const { current, currentIndex, previous } = state.configurations;
+  if (isVoter(current, state.nodeId)) return true;
+  return currentIndex > state.commitIndex && previous?.outgoing.includes(state.nodeId) === true;
 }
 
 // ---------------------------------------------------------------------------------- campaigning

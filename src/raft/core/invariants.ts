@@ -81,6 +81,12 @@ function checkWindow(state: CoreState): void {
 function checkProgress(state: CoreState): void {
   const { leader, config } = state;
   if (leader === undefined) return;
+  const expected = [...memberIds(state.configuration), ...leader.farewells.keys()];
+  const others = expected.filter((id) => id !== state.nodeId);
+  assertThat(
+    others.length === leader.peers.length && others.every((id) => leader.progress.has(id)),
+    'the log goes to the members and to those that are leaving',
+  );
   for (const peer of leader.peers) {
     assertThat(peer.matchIndex < peer.nextIndex, 'matchIndex < nextIndex');
     assertThat(peer.nextIndex <= state.lastIndex + 1, 'nextIndex ≤ lastIndex + 1');

@@ -38,9 +38,13 @@ interface Race {
 }
 
 export interface LeaderState {
-  /** Peers of the configuration in force, ascending by node id. */
+  /** Peers of the configuration in force and of `farewells`, ascending by node id. */
   peers: readonly Progress[];
   readonly progress: Map<NodeId, Progress>;
+  /** Removed nodes that still get the log, and until when (members/peers.ts). */
+  readonly farewells: Map<NodeId, MonotonicMs>;
+  /** Set when it is committed that this leader has no vote (members/departure.ts). */
+  resignsAtMs: MonotonicMs | undefined;
   /** Index of the first entry of this leader (the no-op). Reads wait until it is committed. */
   readonly ownTermIndex: LogIndex;
   /** Rounds before this one are from an earlier time as the leader. Answers to them do not count. */

@@ -17,10 +17,11 @@ import { handOverIfUnfit } from './fitness.ts';
 import { broadcastRound, confirmRounds } from './heartbeat.ts';
 import { type LeaderState, RoundTimes, UncommittedBytes } from './leader-state.ts';
 import { entryBytes } from './log/window.ts';
-import { memberIds } from './membership.ts';
+import { expireFarewells, trackMembers } from './members/peers.ts';
+import { isVoter } from './membership.ts';
 import { quorumValue } from './quorum.ts';
 import { addRead, failReads, PendingReads, wantsRound } from './read-index.ts';
-import { Progress } from './replication/progress.ts';
+import type { Progress } from './replication/progress.ts';
 import {
   pushCommit,
   replicateTo,
@@ -60,6 +61,7 @@ export function becomeLeader(state: CoreState): void {
   state.leaderId = state.nodeId;
   state.failedElections = 0;
   const leader = newLeaderState(state);
+  trackMembers(state, leader);
   learnVotersClocks(state, leader);
   state.ballot = undefined;
   state.leader = leader;
@@ -77,14 +79,11 @@ export function becomeLeader(state: CoreState): void {
 }
 
 function newLeaderState(state: CoreState): LeaderState {
-  const progress = new Map<NodeId, Progress>();
-  const at = { lastIndex: state.lastIndex, nowMs: state.nowMs };
-  for (const id of memberIds(state.configuration)) {
-    if (id !== state.nodeId) progress.set(id, new Progress(id, state.boots.get(id), at));
-  }
   return {
-    peers: [...progress.values()],
-    progress,
+    peers: [],
+    progress: new Map(),
+    farewells: new Map(),
+    resignsAtMs: undefined,
     ownTermIndex: state.lastIndex + 1,
     firstRound: state.round + 1,
     confirmedRound: 0,
@@ -149,14 +148,14 @@ export function propose(state: CoreState, offer: EntryOffer): ProposeResult {
   return { accepted: true, term, index: at.index };
 }
 
-function appendOwn(state: CoreState, leader: LeaderState, entry: Entry): void {
+export function appendOwn(state: CoreState, leader: LeaderState, entry: Entry): void {
   const bytes = entryBytes(entry);
   state.append(entry, bytes);
   // The limit is for commands. Entries that the leader appends for itself are never refused or counted.
   leader.uncommitted.append(entry.index, entry.kind === 'commands' ? bytes : 0);
 }
 
-function nextTimeMs(state: CoreState, leader: LeaderState): LogTimeMs {
+export function nextTimeMs(state: CoreState, leader: LeaderState): LogTimeMs {
   return Math.max(state.lastTimeMs, leader.clock.read(state.now));
 }
 
@@ -312,6 +311,7 @@ export function onLeaderTimeout(state: CoreState, leader: LeaderState): void {
   const interval = state.config.heartbeatIntervalMs;
   const missed = Math.floor((state.nowMs - leader.heartbeatDeadlineMs) / interval);
   leader.heartbeatDeadlineMs += (missed + 1) * interval;
+  expireFarewells(state, leader);
   evaluateClock(state, leader);
   broadcastRound(state, leader);
   handOverIfUnfit(state, leader);
@@ -330,6 +330,8 @@ function hasQuorumContact(state: CoreState, leader: LeaderState): boolean {
 
 /** Before this moment services may be called. 0: they may not. */
 export function leaseUntilMs(state: CoreState): number {
+  // This leader may leave a single voter behind, which can elect itself at once after a restart.
+  if (!isVoter(state.configuration, state.nodeId)) return 0;
   const startMs = state.leader?.leaseStartMs;
   return startMs === undefined ? 0 : startMs + LEASE_SHARE * state.config.electionTimeoutMs;
 }

@@ -2,7 +2,7 @@
 //
 // Owns: the configurations in the log, and the one with which the log begins. A configuration counts from the
 // moment in which it is appended, until it is taken back (thesis §4.1). So older ones are remembered as long
-// as an entry can be taken back. Does not own: counting (quorum.ts), proposing changes.
+// as an entry can be taken back. Does not own: counting (quorum.ts), making changes (members/).
 //
 // Invariants: indexes increase. The first configuration is the one with which the log begins, and is never
 // taken back.
@@ -17,6 +17,20 @@ export function isVoter(configuration: Configuration, id: NodeId): boolean {
 
 export function isMember(configuration: Configuration, id: NodeId): boolean {
   return memberIds(configuration).includes(id);
+}
+
+export function isJoint(configuration: Configuration): boolean {
+  return configuration.outgoing.length > 0;
+}
+
+/** The highest id that a member has ever had (members/plan.ts N2). */
+export function highestId(configuration: Configuration): NodeId {
+  return configuration.members.at(-1)?.nodeId ?? 0;
+}
+
+/** Whether `id` is out for good. A new node is not, in the configurations from before it joined. */
+export function wasRemoved(configuration: Configuration, id: NodeId): boolean {
+  return id <= highestId(configuration) && !isMember(configuration, id);
 }
 
 /** Whether `id` alone is a quorum. */
@@ -36,7 +50,7 @@ export function memberIds(configuration: Configuration): readonly NodeId[] {
   return ascending([...voters, ...outgoing, ...learners, ...learnersNext]);
 }
 
-function ascending(ids: readonly NodeId[]): readonly NodeId[] {
+export function ascending(ids: readonly NodeId[]): readonly NodeId[] {
   return [...new Set(ids)].sort((left, right) => left - right);
 }
 
@@ -62,6 +76,17 @@ export class ConfigurationHistory {
 
   get currentIndex(): LogIndex {
     return this.#last().index;
+  }
+
+  /** The configuration before the current one. It is known at least until the current one is committed. */
+  get previous(): Configuration | undefined {
+    return this.#items.at(-2)?.configuration;
+  }
+
+  /** The configuration that counted at `index`, or else the oldest one that is known. */
+  at(index: LogIndex): Configuration {
+    const item = this.#items.findLast((each) => each.index <= index) ?? this.#items[0];
+    return defined(item, 'the configuration of the base').configuration;
   }
 
   append(index: LogIndex, configuration: Configuration): void {

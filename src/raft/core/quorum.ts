@@ -18,6 +18,11 @@ export function hasQuorum(configuration: Configuration, has: (id: NodeId) => boo
   return halfHas(configuration.voters, has) && halfHas(configuration.outgoing, has);
 }
 
+/** How many of the voters that are well may fail, so that a majority is left. */
+export function toleranceOf(voters: readonly NodeId[], isWell: (id: NodeId) => boolean): number {
+  return voters.filter(isWell).length - majorityOf(voters.length);
+}
+
 /** Whether an election is won, lost or open. Every node answers at most once. */
 export function tally(
   configuration: Configuration,

@@ -49,6 +49,9 @@ import {
   startTransfer,
 } from './leader.ts';
 import type { LeaderState } from './leader-state.ts';
+import { beginChange, continueChange } from './members/change.ts';
+import { continueDeparture } from './members/departure.ts';
+import { bidFarewell } from './members/peers.ts';
 import {
   expireForwardedReads,
   forwardRead,
@@ -61,11 +64,13 @@ import { CoreState } from './state.ts';
 import { statusOf } from './status.ts';
 import { endTransfer } from './transfer.ts';
 import type {
+  ChangeResult,
   Entry,
   EntryOffer,
   Instant,
   LogIndex,
   LogTimeMs,
+  MembersChange,
   Message,
   MonotonicMs,
   NodeId,
@@ -112,6 +117,14 @@ export class RaftCore {
   propose(offer: EntryOffer, now: Instant): ProposeResult {
     this.#begin(now);
     const result = propose(this.#state, offer);
+    this.#end();
+    return result;
+  }
+
+  /** Begins a change of the members, or says why not. One that is accepted ends with `changeEnded`. */
+  changeMembers(change: MembersChange, now: Instant): ChangeResult {
+    this.#begin(now);
+    const result = beginChange(this.#state, change);
     this.#end();
     return result;
   }
@@ -186,6 +199,8 @@ export class RaftCore {
 
   #end(): void {
     const state = this.#state;
+    continueChange(state);
+    continueDeparture(state);
     state.flush();
     state.window.evict(state.writes.durableIndex);
     checkAlways(state, this.#marks);
@@ -279,6 +294,8 @@ export class RaftCore {
     switch (message.kind) {
       case 'preVote':
         onPreVote(state, message);
+        // A removed node that asks for votes has missed its removal.
+        if (leader !== undefined) bidFarewell(state, leader, message.from);
         return;
       case 'preVoteResponse':
         onPreVoteResponse(state, message);

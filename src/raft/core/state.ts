@@ -28,6 +28,7 @@ import type {
   Instant,
   LogIndex,
   LogTimeMs,
+  MembersChange,
   Message,
   MonotonicMs,
   NodeId,
@@ -74,6 +75,19 @@ export interface Transfer {
 export interface EndedTransfers {
   readonly term: Term;
   readonly transferId: number;
+}
+
+/** A change of members that this node has accepted as the leader (members/change.ts). */
+export interface PendingChange {
+  readonly request: MembersChange;
+  /** The failure tolerance that the new voters must have. */
+  readonly toleranceMin: number;
+  readonly deadlineMs: MonotonicMs;
+  /** The entry that promotes, demotes and removes is still to be appended. */
+  hasRolesToChange: boolean;
+  rollCall:
+    | { readonly round: number; readonly index: LogIndex; readonly untilMs: MonotonicMs }
+    | undefined;
 }
 
 export interface CoreDeps {
@@ -137,6 +151,9 @@ export class CoreState {
 
   /** Present exactly while `role` is leader. */
   leader: LeaderState | undefined;
+  change: PendingChange | undefined;
+  /** The effect `removed` has been given. */
+  isRemoved = false;
   transfer: Transfer | undefined;
   /**
    * Transfers that are over: the node's own ones if it leads, or else those in the newest heartbeat.

@@ -41,7 +41,10 @@ export interface Configuration {
   readonly learners: readonly NodeId[];
   /** Voters of `outgoing` that become learners when the joint phase ends. */
   readonly learnersNext: readonly NodeId[];
-  /** Everyone named above, with birth ids; sorted by node id. */
+  /**
+   * Everyone named above, with birth ids; sorted by node id. The last one stays here after its removal, until
+   * a node with a higher id joins. So to be listed here does not make a node a member.
+   */
   readonly members: readonly Member[];
 }
 
@@ -257,6 +260,69 @@ export interface EntryOffer {
   readonly build: (at: EntryPosition) => readonly Uint8Array[];
 }
 
+// ------------------------------------------------------------------------ changes of members
+
+/** First `add` takes effect, and then all the rest at once. */
+export interface MembersChange {
+  /** They join as learners. Their ids are higher than any that the cluster has had. */
+  readonly add: readonly Member[];
+  /** Learners, also those of `add`, that become voters when they have caught up. */
+  readonly promote: readonly NodeId[];
+  /** Voters that become learners. */
+  readonly demote: readonly NodeId[];
+  readonly remove: readonly NodeId[];
+  /** How long a change of the voters may wait for the nodes that it needs. */
+  readonly catchUpMsMax: number;
+  /** A cluster that survives a failure may become one that does not. */
+  readonly acceptsNoTolerance: boolean;
+}
+
+/** How many more voters may fail, besides those that do not follow now. Negative: so many are missing. */
+export interface FailureTolerance {
+  readonly before: number;
+  readonly after: number;
+}
+
+export type ChangeRefusal =
+  | 'notLeader'
+  | 'transferring'
+  /** The leader has not committed an entry of its own term yet. */
+  | 'leaderNotReady'
+  | 'changeUnderWay'
+  | 'empty'
+  /** A node is named twice, or an id or the time is not a positive integer. */
+  | 'malformed'
+  /** The id or the birth id of a new node is in use. */
+  | 'alreadyMember'
+  /** The id of a new node may have been used before. */
+  | 'idTooLow'
+  | 'notMember'
+  | 'notLearner'
+  | 'notVoter'
+  | 'noVoters'
+  | 'tooMany'
+  /** The voters that follow are no majority, before the change or after it. */
+  | 'noQuorum'
+  /** The cluster survives a failure now, and would not afterwards. */
+  | 'noTolerance';
+
+export type ChangeResult =
+  | { readonly accepted: true; readonly tolerance: FailureTolerance }
+  | {
+      readonly accepted: false;
+      readonly reason: ChangeRefusal;
+      /** Present for `noQuorum` and `noTolerance`. */
+      readonly tolerance: FailureTolerance | undefined;
+    };
+
+export type ChangeOutcome =
+  /** The last configuration of the change is committed. */
+  | 'done'
+  /** `catchUpMsMax` has passed. The nodes of `add` stay as learners, and nothing else has changed. */
+  | 'notCaughtUp'
+  /** This node has stopped leading. The configuration of the next leader shows how far the change came. */
+  | 'unknown';
+
 // ----------------------------------------------------------------------------------- effects
 
 export type DropReason =
@@ -308,6 +374,10 @@ export type RaftEffect =
   | { readonly kind: 'installSnapshot'; readonly meta: SnapshotMeta }
   /** A received snapshot is stale or wrong: delete its generation. */
   | { readonly kind: 'discardSnapshot'; readonly meta: SnapshotMeta }
+  /** The change of members that this node has accepted is over. */
+  | { readonly kind: 'changeEnded'; readonly outcome: ChangeOutcome }
+  /** The removal of this node is committed. Nobody needs it any more, and it should stop. */
+  | { readonly kind: 'removed' }
   /** Reads may be served once `index` is applied here. */
   | { readonly kind: 'readReady'; readonly readIds: readonly number[]; readonly index: LogIndex }
   /** Reads that could not be confirmed; nothing happened. */

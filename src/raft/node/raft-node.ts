@@ -372,6 +372,10 @@ export class RaftNode<Command = Uint8Array> {
       case 'discardSnapshot':
         this.#snapshots.discard(effect.meta);
         return;
+      case 'changeEnded':
+      case 'removed':
+        // No node asks its core for a change of members yet (docs/roadmap.md).
+        return;
       case 'readReady':
         this.#reads.ready(effect.readIds, effect.index);
         return;

@@ -6,9 +6,12 @@
 // Node n's random number is fixed (0 for node 1, rising), so node 1 times out first.
 
 import {
+  type ChangeOutcome,
+  type ChangeResult,
   type Configuration,
   type Entry,
   type Instant,
+  type MembersChange,
   type Message,
   type PersistEffect,
   type ProposeResult,
@@ -20,7 +23,7 @@ import {
   type SnapshotMeta,
 } from '../../../src/raft/core/index.ts';
 import { offerOf } from '../../helpers/entry-offer.ts';
-import { RaftDisk } from '../../simulation/raft-disk.ts';
+import { configurationAt, RaftDisk } from '../../simulation/raft-disk.ts';
 import { applyEntry, EMPTY_MACHINE, type MachineState } from '../../simulation/raft-machine.ts';
 
 export const ET = 1_000;
@@ -45,6 +48,8 @@ export const CONFIG: RaftConfig = {
 export interface ScenarioOptions {
   readonly nodes: number;
   readonly learners?: number;
+  /** Further nodes that run, and that no configuration names yet. */
+  readonly newcomers?: number;
   readonly config?: Partial<RaftConfig>;
   /** Terms of the entries each node starts with; node 1 first. */
   readonly logs?: readonly (readonly number[])[];
@@ -89,6 +94,9 @@ export class ScenarioNode {
   readonly snapshotsAsked: number[] = [];
   readonly #streamedTo = new Map<number, number>();
   readonly transfers: boolean[] = [];
+  readonly changes: ChangeOutcome[] = [];
+  /** How often the node has said that it is removed. */
+  removals = 0;
   fetches: { fetchId: number; from: number; to: number; bytesMax: number }[] = [];
   manualFetch = false;
   /** First index of every range that was asked for from the disk. */
@@ -206,6 +214,16 @@ export class ScenarioNode {
     return result;
   }
 
+  change(change: Partial<MembersChange>): ChangeResult {
+    const nothing = { add: [], promote: [], demote: [], remove: [] };
+    const result = this.core.changeMembers(
+      { ...nothing, catchUpMsMax: 5 * ET, acceptsNoTolerance: false, ...change },
+      this.now,
+    );
+    this.#carryOut();
+    return result;
+  }
+
   read(): number {
     const readId = this.#nextRead++;
     this.step({ kind: 'readIndex', readId });
@@ -243,7 +261,7 @@ export class ScenarioNode {
   /** Gives up the log up to `index`, as after a flush of the state at or above it. */
   compact(index: number): void {
     this.disk.flushed = this.machine;
-    this.disk.compact(index, this.base.configuration);
+    this.disk.compact(index);
     this.log = this.log.slice(index - this.base.index);
     this.base = this.disk.base;
     this.step({ kind: 'compacted', index, term: this.base.term });
@@ -254,7 +272,7 @@ export class ScenarioNode {
       index: this.machine.appliedIndex,
       term: this.machine.appliedTerm,
       timeMs: this.machine.appliedTimeMs,
-      configuration: this.base.configuration,
+      configuration: configurationAt(this.base, this.log, this.machine.appliedIndex),
     };
   }
 
@@ -364,6 +382,12 @@ export class ScenarioNode {
       case 'discardSnapshot':
         this.discarded.push(effect.meta);
         return;
+      case 'changeEnded':
+        this.changes.push(effect.outcome);
+        return;
+      case 'removed':
+        this.removals++;
+        return;
       case 'readReady':
         for (const id of effect.readIds) {
           this.reads.set(id, effect.index);
@@ -413,7 +437,7 @@ export class ScenarioCluster {
       members: ids.map((nodeId) => ({ nodeId, birthId: `birth${nodeId}` })),
     };
     const random = options.random ?? ((id: number) => () => ((id - 1) * 0.2) % 1);
-    for (const id of ids) {
+    for (let id = 1; id <= count + (options.newcomers ?? 0); id++) {
       const disk = new RaftDisk(this.configuration, EMPTY_MACHINE);
       const terms = options.logs?.[id - 1] ?? [];
       disk.entries = entriesOf(terms);

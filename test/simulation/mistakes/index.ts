@@ -5,6 +5,7 @@
 // docs/testing.md.
 
 import { CONSENSUS_MISTAKES } from './consensus.ts';
+import { MEMBER_MISTAKES } from './members.ts';
 import { STORAGE_MISTAKES } from './storage.ts';
 import { TRANSACTION_MISTAKES } from './transactions.ts';
 import type { Mistake, Variation } from './types.ts';
@@ -14,6 +15,7 @@ export type { Mistake } from './types.ts';
 
 export const MISTAKES: readonly Mistake[] = [
   ...CONSENSUS_MISTAKES,
+  ...MEMBER_MISTAKES,
   ...STORAGE_MISTAKES,
   ...TRANSACTION_MISTAKES,
 ];

@@ -14,6 +14,7 @@
 import { assertThat } from '../assert.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { entryBytes } from '../log/window.ts';
+import { isMember } from '../membership.ts';
 import type { CoreState } from '../state.ts';
 import type { Entry, LogIndex, SnapshotMeta } from '../types.ts';
 import type { Progress } from './progress.ts';
@@ -220,6 +221,14 @@ function fetchFor(state: CoreState, peer: Progress): void {
 }
 
 function needSnapshot(state: CoreState, peer: Progress): void {
+  // A node discards a snapshot that does not name it. So a new one waits until its entry is applied here, and
+  // a removed one gets none.
+  const applied = state.configurations.at(state.appliedIndex);
+  if (!isMember(applied, peer.nodeId) || !isMember(state.configuration, peer.nodeId)) {
+    peer.becomeProbe(peer.nextIndex);
+    peer.paused = true;
+    return;
+  }
   peer.becomeSnapshot();
   if (peer.streamingTo !== undefined) return;
   const { bootId, nodeId } = peer;

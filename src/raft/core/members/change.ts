@@ -1,0 +1,176 @@
+// A leader changes the members, step by step (thesis §4.2.1, §4.3).
+//
+// To replace node 3 by node 4, it appends a configuration in which 4 is a learner, waits until 4 has caught
+// up, appends the joint configuration of {1, 2, 3} and {1, 2, 4}, and then that of {1, 2, 4} alone.
+//
+// Owns: accepting a change, and when each of its configurations is appended. Does not own: what they contain
+// (plan.ts), the nodes that leave (departure.ts, peers.ts).
+//
+// Invariants
+//   M1. A configuration is appended only when the one before it and an entry of this term are committed, and
+//       never while leadership is handed over.
+//   M2. Whoever leads ends a joint configuration, also if another leader has begun it. The steps before it
+//       are known only to the leader that was asked.
+//   M3. The voters change only when the new ones, and enough of the others, have answered a roll call. So
+//       commits do not wait for a node that is far behind, or that was dead when the change was asked for.
+//   M4. The dispatch lease outlasts a change. The new voters can elect on their own only when a majority of
+//       them has the joint entry. That was sent after every round that the old voters alone have confirmed,
+//       so these nodes keep to the leader for longer than its lease. From the roll call, a majority of them
+//       knows which transfers are over (transfer.ts T2).
+//   M5. Every accepted change ends with exactly one `changeEnded`.
+
+import { broadcastRound } from '../heartbeat.ts';
+import { advanceCommit, appendOwn, nextTimeMs } from '../leader.ts';
+import type { LeaderState } from '../leader-state.ts';
+import { isJoint, isVoter } from '../membership.ts';
+import { pushCommit } from '../replication/replicate.ts';
+import { endSparing } from '../replication/spares.ts';
+import type { CoreState, PendingChange } from '../state.ts';
+import type {
+  ChangeOutcome,
+  ChangeRefusal,
+  ChangeResult,
+  Configuration,
+  MembersChange,
+  NodeId,
+} from '../types.ts';
+import { trackMembers } from './peers.ts';
+import {
+  afterJoint,
+  changesVoters,
+  flawOf,
+  toleranceAround,
+  toleranceNeeded,
+  withLearners,
+  withNewRoles,
+} from './plan.ts';
+
+/** Begins a change, or says why not. A change that is refused leaves no trace. */
+export function beginChange(state: CoreState, request: MembersChange): ChangeResult {
+  const { leader, configuration } = state;
+  if (leader === undefined) return { accepted: false, reason: 'notLeader', tolerance: undefined };
+  const reason = obstacleOf(state, leader) ?? flawOf(configuration, request);
+  if (reason !== undefined) return { accepted: false, reason, tolerance: undefined };
+  // The nodes to be promoted count as well, because the change waits until they are (M3).
+  const isWell = (id: NodeId): boolean =>
+    request.promote.includes(id) || isFollowing(state, leader, id);
+  const tolerance = toleranceAround(configuration, request, isWell);
+  const { before, after } = tolerance;
+  if (before < 0 || after < 0) return { accepted: false, reason: 'noQuorum', tolerance };
+  const toleranceMin = toleranceNeeded(request, before);
+  if (after < toleranceMin) return { accepted: false, reason: 'noTolerance', tolerance };
+  const { add, promote, demote, remove } = request;
+  state.change = {
+    request,
+    toleranceMin,
+    deadlineMs: state.nowMs + request.catchUpMsMax,
+    hasRolesToChange: promote.length + demote.length + remove.length > 0,
+    rollCall: undefined,
+  };
+  if (add.length > 0) appendConfiguration(state, leader, withLearners(configuration, add));
+  return { accepted: true, tolerance };
+}
+
+function obstacleOf(state: CoreState, leader: LeaderState): ChangeRefusal | undefined {
+  const { configuration } = state;
+  if (state.transfer !== undefined) return 'transferring';
+  if (state.commitIndex < leader.ownTermIndex) return 'leaderNotReady';
+  const isChanging =
+    state.change !== undefined ||
+    !isSettled(state, leader) ||
+    isJoint(configuration) ||
+    !isVoter(configuration, state.nodeId);
+  return isChanging ? 'changeUnderWay' : undefined;
+}
+
+function isFollowing(state: CoreState, leader: LeaderState, id: NodeId): boolean {
+  if (id === state.nodeId) return true;
+  const peer = leader.progress.get(id);
+  if (peer?.state !== 'replicate') return false;
+  return state.nowMs < peer.lastContactMs + state.config.electionTimeoutMs;
+}
+
+/** Whether the configuration and an entry of this term are committed (M1). */
+function isSettled(state: CoreState, leader: LeaderState): boolean {
+  return state.commitIndex >= Math.max(leader.ownTermIndex, state.configurations.currentIndex);
+}
+
+/** Takes the next step, if one is due. Called after every event, so heartbeats serve as its timer. */
+export function continueChange(state: CoreState): void {
+  const { leader, change, configuration } = state;
+  if (change === undefined && !isJoint(configuration)) return;
+  if (leader === undefined) {
+    if (change !== undefined) endChange(state, 'unknown');
+    return;
+  }
+  if (!isSettled(state, leader)) return;
+  if (change?.hasRolesToChange === false && !isJoint(configuration)) {
+    endChange(state, 'done');
+    return;
+  }
+  if (state.transfer !== undefined) return;
+  if (isJoint(configuration)) appendConfiguration(state, leader, afterJoint(configuration));
+  else if (change !== undefined) changeRoles(state, leader, change);
+}
+
+function changeRoles(state: CoreState, leader: LeaderState, change: PendingChange): void {
+  const { configuration } = state;
+  if (changesVoters(configuration, change.request)) {
+    if (state.nowMs >= change.deadlineMs) {
+      endChange(state, 'notCaughtUp');
+      return;
+    }
+    if (!callRoll(state, leader, change)) return;
+  }
+  change.hasRolesToChange = false;
+  appendConfiguration(state, leader, withNewRoles(configuration, change.request));
+}
+
+/**
+ * Returns whether enough nodes are there (M3). A node is there if, within an election timeout, it answers a
+ * new round and has all that was committed when the round was sent. After that time the roll is called again.
+ */
+function callRoll(state: CoreState, leader: LeaderState, change: PendingChange): boolean {
+  if (change.rollCall === undefined || state.nowMs >= change.rollCall.untilMs) {
+    broadcastRound(state, leader);
+    // A transfer that fails takes as long, so no roll call from before it counts afterwards (M4).
+    const untilMs = state.nowMs + state.config.electionTimeoutMs;
+    change.rollCall = { round: state.round, index: state.commitIndex, untilMs };
+  }
+  const { request } = change;
+  const { round, index } = change.rollCall;
+  const isThere = (id: NodeId): boolean => {
+    if (id === state.nodeId) return true;
+    const peer = leader.progress.get(id);
+    return peer !== undefined && peer.ackedRound >= round && peer.matchIndex >= index;
+  };
+  if (!request.promote.every(isThere)) return false;
+  const { before, after } = toleranceAround(state.configuration, request, isThere);
+  return before >= 0 && after >= change.toleranceMin;
+}
+
+function appendConfiguration(
+  state: CoreState,
+  leader: LeaderState,
+  configuration: Configuration,
+): void {
+  appendOwn(state, leader, {
+    kind: 'configuration',
+    index: state.lastIndex + 1,
+    term: state.term,
+    timeMs: nextTimeMs(state, leader),
+    configuration,
+  });
+  trackMembers(state, leader);
+  // The spares were chosen for another majority.
+  endSparing(state, leader);
+  // Entries and reads that wait may have the new majority already.
+  advanceCommit(state, leader);
+  pushCommit(state, leader);
+  broadcastRound(state, leader);
+}
+
+function endChange(state: CoreState, outcome: ChangeOutcome): void {
+  state.change = undefined;
+  state.outbox.emit({ kind: 'changeEnded', outcome });
+}

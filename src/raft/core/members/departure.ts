@@ -1,0 +1,38 @@
+// What a node does when it has lost its vote, or its place in the cluster (thesis §4.2.2).
+//
+// Owns: the end of a leader that has no vote, and the effect `removed`. Does not own: how the news reaches a
+// removed node (peers.ts).
+//
+// Invariants
+//   X1. A leader without a vote leads until this configuration is committed. Then it hands over, and stops
+//       leading after an election timeout even if nobody has taken over.
+//   X2. A node says that it is removed only when that is committed, because until then the others may need
+//       it. It says so once after each start, and not while it leads.
+
+import { broadcastRound } from '../heartbeat.ts';
+import { startTransfer } from '../leader.ts';
+import type { LeaderState } from '../leader-state.ts';
+import { isVoter, wasRemoved } from '../membership.ts';
+import { becomeFollower, type CoreState } from '../state.ts';
+
+/** Called after every event. */
+export function continueDeparture(state: CoreState): void {
+  if (isVoter(state.configuration, state.nodeId)) return;
+  if (state.leader !== undefined) resign(state, state.leader);
+  if (state.leader !== undefined || state.isRemoved) return;
+  if (!wasRemoved(state.configurations.at(state.commitIndex), state.nodeId)) return;
+  state.isRemoved = true;
+  state.outbox.emit({ kind: 'removed' });
+}
+
+function resign(state: CoreState, leader: LeaderState): void {
+  if (state.commitIndex < state.configurations.currentIndex) return;
+  if (leader.resignsAtMs === undefined) {
+    leader.resignsAtMs = state.nowMs + state.config.electionTimeoutMs;
+    // The others learn of the commit while there is a leader to tell them.
+    broadcastRound(state, leader);
+    if (state.transfer === undefined) startTransfer(state, leader, undefined);
+  } else if (state.nowMs >= leader.resignsAtMs) {
+    becomeFollower(state, state.term, undefined);
+  }
+}

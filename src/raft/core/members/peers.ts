@@ -1,0 +1,54 @@
+// To whom a leader sends its log: to the members, and for a while to those that were removed.
+//
+// A node learns of its removal from the log, like everything else. So it goes on getting entries and
+// heartbeats, which we call its farewell. It counts for nothing meanwhile, because only the nodes of the
+// configuration are counted (quorum.ts).
+//
+// Owns: which nodes have a Progress. Does not own: what a removed node does (departure.ts).
+
+import type { LeaderState } from '../leader-state.ts';
+import { memberIds, wasRemoved } from '../membership.ts';
+import { Progress } from '../replication/progress.ts';
+import type { CoreState } from '../state.ts';
+import type { NodeId } from '../types.ts';
+import { MEMBERS_MAX } from './plan.ts';
+
+/** A farewell lasts for so many election timeouts. No message says that it has arrived. */
+const FAREWELL_TIMEOUTS = 10;
+
+/** Called by a new leader, and for a new configuration. */
+export function trackMembers(state: CoreState, leader: LeaderState): void {
+  const { current, previous } = state.configurations;
+  for (const id of memberIds(current)) track(state, leader, id);
+  for (const id of memberIds(previous ?? current)) bidFarewell(state, leader, id);
+}
+
+/** Begins a farewell, if the node was removed. */
+export function bidFarewell(state: CoreState, leader: LeaderState, id: NodeId): void {
+  if (id === state.nodeId || !wasRemoved(state.configuration, id)) return;
+  const { farewells } = leader;
+  if (farewells.has(id)) return;
+  if (farewells.size >= MEMBERS_MAX) {
+    forget(leader, id);
+    return;
+  }
+  farewells.set(id, state.nowMs + FAREWELL_TIMEOUTS * state.config.electionTimeoutMs);
+  track(state, leader, id);
+}
+
+export function expireFarewells(state: CoreState, leader: LeaderState): void {
+  for (const [id, untilMs] of leader.farewells) if (state.nowMs >= untilMs) forget(leader, id);
+}
+
+function track(state: CoreState, leader: LeaderState, id: NodeId): void {
+  if (id === state.nodeId || leader.progress.has(id)) return;
+  const peer = new Progress(id, state.boots.get(id), state);
+  leader.progress.set(id, peer);
+  leader.peers = [...leader.peers, peer].sort((left, right) => left.nodeId - right.nodeId);
+}
+
+function forget(leader: LeaderState, id: NodeId): void {
+  leader.farewells.delete(id);
+  leader.progress.delete(id);
+  leader.peers = leader.peers.filter((peer) => peer.nodeId !== id);
+}

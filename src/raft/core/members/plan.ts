@@ -1,0 +1,119 @@
+// What a change of the members leads to, and whether it may be made.
+//
+// Owns: the configurations that a change passes through, and the reasons for a refusal that lie in the change
+// itself. Pure. Does not own: when they are appended (change.ts).
+//
+// Invariants
+//   N1. A node joins as a learner. The voters change only through a joint configuration (thesis §4.3).
+//   N2. Every new node has a higher id than all before it, so no id is used twice. For that, `members` keeps
+//       the node with the highest id also after its removal.
+
+import { ascending, highestId, isMember, memberIds } from '../membership.ts';
+import { toleranceOf } from '../quorum.ts';
+import type {
+  ChangeRefusal,
+  Configuration,
+  FailureTolerance,
+  Member,
+  MembersChange,
+  NodeId,
+} from '../types.ts';
+
+const VOTERS_MAX = 9;
+export const MEMBERS_MAX = 16;
+
+/** What is wrong with the change, whichever nodes are up. `current` is not joint. */
+export function flawOf(current: Configuration, change: MembersChange): ChangeRefusal | undefined {
+  const { add, promote, demote, remove } = change;
+  const added = add.map((member) => member.nodeId);
+  const moved = [...promote, ...demote, ...remove];
+  if (added.length + moved.length === 0) return 'empty';
+  if (hasDuplicates(moved) || hasDuplicates([...added, ...demote, ...remove])) return 'malformed';
+  if (!added.every(isCount) || !isCount(change.catchUpMsMax)) return 'malformed';
+  if (added.some((id) => isMember(current, id))) return 'alreadyMember';
+  if (added.some((id) => id <= highestId(current))) return 'idTooLow';
+  const grown = withLearners(current, add);
+  if (hasDuplicates(grown.members.map((member) => member.birthId))) return 'alreadyMember';
+  if (!moved.every((id) => isMember(grown, id))) return 'notMember';
+  if (!promote.every((id) => grown.learners.includes(id))) return 'notLearner';
+  if (!demote.every((id) => current.voters.includes(id))) return 'notVoter';
+  const voters = votersAfter(current, change);
+  if (voters.length === 0) return 'noVoters';
+  if (voters.length > VOTERS_MAX || memberIds(grown).length > MEMBERS_MAX) return 'tooMany';
+  return undefined;
+}
+
+export function toleranceAround(
+  current: Configuration,
+  change: MembersChange,
+  isWell: (id: NodeId) => boolean,
+): FailureTolerance {
+  return {
+    before: toleranceOf(current.voters, isWell),
+    after: toleranceOf(votersAfter(current, change), isWell),
+  };
+}
+
+/** The least tolerance that a change may leave: a cluster that survives a failure is to go on doing so. */
+export function toleranceNeeded(change: MembersChange, before: number): number {
+  return before > 0 && !change.acceptsNoTolerance ? 1 : 0;
+}
+
+export function changesVoters(current: Configuration, change: MembersChange): boolean {
+  const { promote, demote, remove } = change;
+  return promote.length + demote.length > 0 || remove.some((id) => current.voters.includes(id));
+}
+
+export function withLearners(current: Configuration, add: readonly Member[]): Configuration {
+  const added = [...add].sort((left, right) => left.nodeId - right.nodeId);
+  return withoutFormerMembers({
+    ...current,
+    learners: [...current.learners, ...added.map((member) => member.nodeId)],
+    members: [...current.members, ...added],
+  });
+}
+
+/** Promotes, demotes and removes. The result is joint if the voters change (N1). */
+export function withNewRoles(current: Configuration, change: MembersChange): Configuration {
+  return withoutFormerMembers({
+    voters: votersAfter(current, change),
+    outgoing: changesVoters(current, change) ? current.voters : [],
+    learners: without(current.learners, [...change.promote, ...change.remove]),
+    learnersNext: [...change.demote],
+    members: current.members,
+  });
+}
+
+export function afterJoint(joint: Configuration): Configuration {
+  return withoutFormerMembers({
+    voters: joint.voters,
+    outgoing: [],
+    learners: ascending([...joint.learners, ...joint.learnersNext]),
+    learnersNext: [],
+    members: joint.members,
+  });
+}
+
+function votersAfter(current: Configuration, change: MembersChange): readonly NodeId[] {
+  const staying = without(current.voters, [...change.demote, ...change.remove]);
+  return ascending([...staying, ...change.promote]);
+}
+
+/** Forgets the nodes that have no role, except the one with the highest id (N2). */
+function withoutFormerMembers(configuration: Configuration): Configuration {
+  const kept = [...memberIds(configuration), highestId(configuration)];
+  const members = configuration.members.filter((member) => kept.includes(member.nodeId));
+  return { ...configuration, members };
+}
+
+function without(ids: readonly NodeId[], others: readonly NodeId[]): readonly NodeId[] {
+  return ids.filter((id) => !others.includes(id));
+}
+
+function hasDuplicates(values: readonly unknown[]): boolean {
+  return new Set(values).size < values.length;
+}
+
+function isCount(value: number): boolean {
+  return Number.isSafeInteger(value) && value > 0;
+}
