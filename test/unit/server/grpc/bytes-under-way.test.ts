@@ -214,7 +214,8 @@ describe('what the gRPC library would do with it', () => {
   );
 
   it('is bounded: beyond 4,096 calls without a message, the client with the most of them is disconnected', async () => {
-    const { port, session } = await fixture({});
+    // On a busy machine, the innocent call must not run out of time meanwhile.
+    const { port, session } = await fixture({ 'api.receiveTimeoutMs': '600000' });
     const few = begin(session, 10);
     await once(session, 'localSettings');
     const ended: number[] = [];
