@@ -54,7 +54,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     name: 'treatDamageAsTorn',
     level: 'replica',
     what: 'a node forgets that its log was damaged, and votes as if it had lost nothing',
-    knownSeed: 15,
+    knownSeed: 28,
     edits: [
       { file: 'engine/log/healing.ts', replace: '  state.recovering = info;\n', by: '' },
       {
@@ -86,7 +86,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     name: 'appliedIndexNotInBatch',
     level: 'replica',
     what: 'the index up to which the state is written is written after it, not with it',
-    knownSeed: 18,
+    knownSeed: 15,
     edits: [
       {
         file: 'engine/store/flusher.ts',
@@ -99,7 +99,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     name: 'flushPastDurableLog',
     level: 'replica',
     what: 'the state on the disk gets ahead of the log on the disk',
-    knownSeed: 1,
+    knownSeed: 2,
     edits: [
       {
         file: 'engine/store/flusher.ts',
@@ -112,7 +112,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     name: 'skipValueChecksum',
     level: 'replica',
     what: 'values that the disk has changed are believed',
-    knownSeed: 55,
+    knownSeed: 96,
     edits: [
       {
         file: 'engine/store/sealed-reader.ts',
@@ -125,7 +125,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     name: 'noLedgerCheck',
     level: 'replica',
     what: 'a state is opened although flushes are missing in it',
-    knownSeed: 15,
+    knownSeed: 54,
     edits: [
       {
         file: 'engine/store/audit.ts',
@@ -198,7 +198,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     name: 'executeBeforeNoop',
     level: 'replica',
     what: 'a new leader executes commands before it has applied what earlier leaders appended',
-    knownSeed: 1,
+    knownSeed: 2,
     edits: [
       {
         file: 'engine/replica/replica.ts',

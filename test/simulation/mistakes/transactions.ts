@@ -79,7 +79,7 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     name: 'ignoreLease',
     level: 'replica',
     what: 'calls are made without the dispatch lease',
-    knownSeed: 40,
+    knownSeed: 42,
     edits: [
       {
         file: 'engine/scheduler/calls.ts',
@@ -92,7 +92,7 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     name: 'compensateOnlyRecorded',
     level: 'replica',
     what: 'after a takeover, what the old leader may have started is forgotten',
-    knownSeed: 3,
+    knownSeed: 21,
     edits: [
       {
         file: 'engine/patterns/saga-compensation.ts',
@@ -128,7 +128,7 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     name: 'startAfterOnePredecessor',
     level: 'replica',
     what: 'a step begins when one of the steps before it has succeeded, not all',
-    knownSeed: 12,
+    knownSeed: 8,
     edits: [
       {
         file: 'engine/patterns/saga-next.ts',
@@ -141,7 +141,7 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     name: 'resubmitReruns',
     level: 'replica',
     what: 'a repeated submit starts the rows from the beginning',
-    knownSeed: 1,
+    knownSeed: 4,
     edits: [
       {
         file: 'engine/machine/operations.ts',
@@ -159,7 +159,7 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     name: 'timeoutAfterSubmit',
     level: 'replica',
     what: 'a TCC or XA that is submitted still times out, though some branches are confirmed',
-    knownSeed: 5,
+    knownSeed: 3,
     edits: [
       {
         file: 'engine/patterns/two-phase-next.ts',
@@ -183,7 +183,7 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     name: 'registerAfterDecision',
     level: 'replica',
     what: 'branches are added in any status',
-    knownSeed: 5,
+    knownSeed: 3,
     edits: [
       {
         file: 'engine/patterns/two-phase-requests.ts',
@@ -196,7 +196,7 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     name: 'cancelAfterTakeover',
     level: 'replica',
     what: 'a TCC or XA that is submitted is rolled back by the next leader',
-    knownSeed: 5,
+    knownSeed: 3,
     edits: [
       {
         file: 'engine/patterns/two-phase-next.ts',
