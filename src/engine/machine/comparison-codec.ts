@@ -1,15 +1,15 @@
 // The bytes of a comparison of the states: the leader's question, and the answer of a node.
 //
-// Version 0.3.0 stops at whatever it does not know. So both look like a digest that it has no use for, and what is new
+// Versions 0.3 and 0.4 stop at whatever they do not know. So both look like a digest that they have no use for, and what is new
 // stands behind the fields that it reads.
 
 import { packVersioned, unpackVersioned } from './format.ts';
 import type { Comparison, ComparisonAnswer } from './types.ts';
 
-/** Version 0.3.0 reads these as an index and two halves of a digest. It compares nothing at index 0. */
+/** Versions 0.3 and 0.4 read these as an index and two halves of a digest. They compare nothing at index 0. */
 const NO_DIGEST = [0, 0, 0] as const;
 
-/** Version 0.3.0 reads an answer as a command of this version and kind, and drops it if it comes as a notification. */
+/** Versions 0.3 and 0.4 read an answer as a command of this version and kind, and drop it if it comes as a notification. */
 const ANSWER_VERSION = 1;
 const ANSWER_KIND = 4;
 
@@ -28,7 +28,7 @@ export function packComparison({ range, rebuild }: Comparison): readonly unknown
     : [...fields, [rebuild.nodeId, rebuild.bootId, rebuild.index]];
 }
 
-/** False for the digest of a leader of version 0.3.0, which alone does not say who is wrong. */
+/** False for the digest of a leader of version 0.3 or 0.4, which alone does not say who is wrong. */
 export function isComparison(fields: readonly unknown[] | undefined): fields is readonly unknown[] {
   return fields !== undefined && fields.length > NO_DIGEST.length;
 }

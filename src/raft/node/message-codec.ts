@@ -124,7 +124,7 @@ function writeBody(writer: ByteWriter, message: Message): void {
     case 'heartbeatResponse':
       writer.uint(message.round);
       writer.uint(message.wallMs);
-      // Left out otherwise, so that version 0.3 can read the message.
+      // Left out otherwise, so that versions 0.3 and 0.4 can read the message.
       if (message.lacksRoom) writer.u8(1);
       return;
     case 'timeoutNow':

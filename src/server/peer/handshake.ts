@@ -21,7 +21,7 @@ export const LANES = ['control', 'append', 'forward', 'snapshot'] as const;
 export type Lane = (typeof LANES)[number];
 
 /**
- * What was added to the protocol after version 0.3, which closes a connection at the first byte that it does not know. Each is only
+ * What was added to the protocol after version 0.4, which closes a connection at the first byte that it does not know. Each is only
  * sent to a node that has named it in its handshake.
  */
 export const PEER_FEATURES = ['lacksRoom'] as const;
