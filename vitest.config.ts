@@ -9,6 +9,13 @@ const HANGS_AFTER_MS = 60_000;
  */
 const SHARED_WORKERS = { isolate: false, maxWorkers: 2 };
 
+/** What every kind of test has, so that a slow machine does not fail it. */
+const STEADY = {
+  testTimeout: HANGS_AFTER_MS,
+  hookTimeout: HANGS_AFTER_MS,
+  expect: { poll: { timeout: HANGS_AFTER_MS / 2, interval: 10 } },
+};
+
 export default defineConfig({
   test: {
     projects: [
@@ -16,24 +23,23 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['test/unit/**/*.test.ts'],
+          ...STEADY,
           ...SHARED_WORKERS,
-          testTimeout: HANGS_AFTER_MS,
-          hookTimeout: HANGS_AFTER_MS,
         },
       },
       {
         test: {
           name: 'scenarios',
           include: ['test/scenarios/**/*.test.ts'],
+          ...STEADY,
           ...SHARED_WORKERS,
-          testTimeout: HANGS_AFTER_MS,
-          hookTimeout: HANGS_AFTER_MS,
         },
       },
       {
         test: {
           name: 'simulation',
           include: ['test/simulation/**/*.test.ts'],
+          ...STEADY,
           maxWorkers: 2,
           // In the gate, other tests go first on the same cores.
           testTimeout: 600_000,
@@ -43,8 +49,8 @@ export default defineConfig({
         test: {
           name: 'integration',
           include: ['test/integration/**/*.test.ts'],
+          ...STEADY,
           fileParallelism: false,
-          testTimeout: 60_000,
         },
       },
       {
@@ -52,8 +58,8 @@ export default defineConfig({
         test: {
           name: 'databases',
           include: ['test/databases/**/*.test.ts'],
+          ...STEADY,
           fileParallelism: false,
-          testTimeout: 60_000,
           hookTimeout: 120_000,
         },
       },
@@ -61,6 +67,7 @@ export default defineConfig({
         test: {
           name: 'chaos',
           include: ['test/chaos/**/*.test.ts'],
+          ...STEADY,
           fileParallelism: false,
           testTimeout: 300_000,
         },

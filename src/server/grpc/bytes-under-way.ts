@@ -11,7 +11,7 @@
 // call's HTTP/2 stream, which the library keeps in a private field: a test fails if an upgrade renames it.
 
 import assert from 'node:assert';
-import { constants, type Http2Session, type ServerHttp2Stream } from 'node:http2';
+import { constants, type ServerHttp2Stream } from 'node:http2';
 import {
   ServerInterceptingCall,
   type ServerInterceptingCallInterface,
@@ -19,6 +19,8 @@ import {
   type ServerListener,
 } from '@grpc/grpc-js';
 import type { Admission, Lane } from '../api/index.ts';
+import { systemClock } from '../system-ports.ts';
+import { UnfinishedCalls } from './unfinished-calls.ts';
 
 export interface TransferLimits {
   /** From the call's headers to its half-close; calls that stream their requests may take longer. */
@@ -30,12 +32,6 @@ export interface TransferLimits {
 /** Shorter answers of all streams of a connection fit into what the library may hold for one. */
 const LONG_ANSWER_BYTES = 16 * 1024;
 
-/**
- * Calls whose message has not arrived completely. Each takes some 20 KiB of memory, and a client can begin hundreds
- * with a few bytes. Beyond this, one client is disconnected: messages arrive within milliseconds.
- */
-const UNFINISHED_MAX = 4_096;
-
 /** Resets a stream (`ENHANCE_YOUR_CALM`, `CANCEL`) rather than answering it: an answer would not stop its sender. */
 export function countBytesUnderWay(
   limits: TransferLimits,
@@ -43,7 +39,7 @@ export function countBytesUnderWay(
   laneOf: (path: string) => Lane,
   began: (stream: ServerHttp2Stream) => (contentBytes: number) => void,
 ): ServerInterceptor {
-  const unfinished = new UnfinishedCalls();
+  const unfinished = new UnfinishedCalls(systemClock);
   return ({ path, requestStream }, call) => {
     const stream = streamOf(call);
     const lane = laneOf(path);
@@ -60,9 +56,13 @@ export function countBytesUnderWay(
       taken = 0;
     };
     const answerWaits = limitWaiting(stream, limits.sendTimeoutMs, end);
-    const finished = unfinished.began(stream, end, requestStream ? undefined : limits);
+    const finished = stream.session && unfinished.began(stream.session);
+    const timer = requestStream
+      ? undefined
+      : setTimeout(end, limits.receiveTimeoutMs, constants.NGHTTP2_CANCEL);
     const arrived = (): void => {
-      finished();
+      clearTimeout(timer);
+      finished?.();
       give();
     };
     // Ahead of the library's own listener, which may hand over a message at once.
@@ -124,68 +124,6 @@ function limitWaiting(
       if (stream.writableLength > 0) end(constants.NGHTTP2_CANCEL);
     }, timeoutMs);
   };
-}
-
-const STILL_MS = 1_000;
-
-/** Of one connection. */
-interface Unfinished {
-  count: number;
-  /** When a message last arrived whole, or the first of these calls began. */
-  movedAtMs: number;
-}
-
-/** Ends calls whose message takes too long to arrive, and connections with many of them when there are too many. */
-class UnfinishedCalls {
-  readonly #connections = new Map<Http2Session, Unfinished>();
-  #total = 0;
-
-  /** Returns what is to be called when the message has arrived, or never will. */
-  began(
-    { session }: ServerHttp2Stream,
-    end: (code: number) => void,
-    limits: TransferLimits | undefined,
-  ): () => void {
-    if (session === undefined) return () => undefined;
-    const own = this.#connections.get(session) ?? { count: 0, movedAtMs: performance.now() };
-    this.#connections.set(session, own);
-    own.count += 1;
-    this.#total += 1;
-    if (this.#total > UNFINISHED_MAX) this.#endWorst();
-    const timer =
-      limits && setTimeout(() => end(constants.NGHTTP2_CANCEL), limits.receiveTimeoutMs);
-    let isFinished = false;
-    return () => {
-      clearTimeout(timer);
-      if (isFinished || this.#connections.get(session) !== own) return;
-      isFinished = true;
-      own.count -= 1;
-      own.movedAtMs = performance.now();
-      this.#total -= 1;
-      if (own.count === 0) this.#connections.delete(session);
-    };
-  }
-
-  /** Of those that have stood still for a while, or else of all, the one with the most calls. */
-  #endWorst(): void {
-    const stillSinceMs = performance.now() - STILL_MS;
-    let worst: readonly [Http2Session, Unfinished] | undefined;
-    for (const one of this.#connections) {
-      if (worst === undefined || isWorse(one[1], worst[1], stillSinceMs)) worst = one;
-    }
-    if (worst === undefined) return;
-    const [session, { count }] = worst;
-    // Its calls are told of later, one by one.
-    this.#connections.delete(session);
-    this.#total -= count;
-    // Not from inside an event of a stream, which Node 20 does not always survive.
-    setImmediate(() => session.destroy());
-  }
-}
-
-function isWorse(one: Unfinished, other: Unfinished, stillSinceMs: number): boolean {
-  const isStill = one.movedAtMs <= stillSinceMs;
-  return isStill === other.movedAtMs <= stillSinceMs ? one.count > other.count : isStill;
 }
 
 function streamOf(call: ServerInterceptingCallInterface): ServerHttp2Stream {

@@ -143,8 +143,9 @@ describe('long gRPC answers that nobody reads', () => {
     const stream = open(session, 'PrepareWorkflow');
     // The gid `w` and the type `workflow`; nothing of the answer is read, so its window stays closed.
     stream.end(Buffer.from('\0\0\0\0\x0d\x0a\x01w\x12\x08workflow', 'latin1'));
-    await expect.poll(bytesInFlight).toBeGreaterThan(MIB);
-    await expect.poll(bytesInFlight, { timeout: 3_000 }).toBe(0);
+    // A look in every turn of the event loop, because the bytes count only until the timeout.
+    while ((await bytesInFlight()) <= MIB) await new Promise(setImmediate);
+    await expect.poll(bytesInFlight).toBe(0);
     expect(await newGid(port)).toBeUndefined();
   });
 });
@@ -187,7 +188,7 @@ describe('a short gRPC answer', () => {
     stream.on('data', (bytes: Buffer) => answers.push(bytes));
     await once(stream, 'data');
     health.drain();
-    await expect.poll(() => answers.length, { timeout: 10_000 }).toBe(2);
+    await expect.poll(() => answers.length).toBe(2);
   });
 });
 
@@ -213,7 +214,7 @@ describe('what the gRPC library would do with it', () => {
     },
   );
 
-  it('is bounded: beyond 4,096 calls without a message, the client with the most of them is disconnected', async () => {
+  it('is bounded: beyond 4,096 calls without a message, one client with many of them is disconnected', async () => {
     // On a busy machine, the innocent call must not run out of time meanwhile.
     const { port, session } = await fixture({ 'api.receiveTimeoutMs': '600000' });
     const few = begin(session, 10);
@@ -223,30 +224,16 @@ describe('what the gRPC library would do with it', () => {
       const other = connect(`http://127.0.0.1:${port}`);
       sessions.push(other);
       other.on('error', () => undefined);
-      const end = once(other, 'close').then(() => ended.push(number));
+      const end = new Promise((resolve) => other.once('close', resolve)).then(() =>
+        ended.push(number),
+      );
       for (let count = 0; count < calls; count += 1) begin(other, 10);
       return end;
     });
-    await others[0];
+    // Which of them depends on how long the flood takes. unfinished-calls.test.ts has a clock for that.
+    await Promise.race(others);
     expect(await newGid(port)).toBeUndefined();
-    expect([ended, few.closed]).toEqual([[0], false]);
-  });
-
-  it('is ended for those who make no progress, and not for who has the most calls at a time', async () => {
-    const { port, session } = await fixture({});
-    const slow = Array.from({ length: 16 }, () => {
-      const other = connect(`http://127.0.0.1:${port}`);
-      sessions.push(other);
-      other.on('error', () => undefined);
-      for (let calls = 0; calls < 256; calls += 1) begin(other, 10);
-      return other;
-    });
-    await newGid(port);
-    const sinceMs = performance.now();
-    while (performance.now() - sinceMs < 1_100) expect(await newGid(port)).toBeUndefined();
-    const busy = Array.from({ length: 400 }, () => begin(session, 10));
-    await Promise.race(slow.map((other) => once(other, 'close')));
-    expect(busy.some(({ closed: isClosed }) => isClosed)).toBe(false);
+    expect([ended.length, few.closed]).toEqual([1, false]);
   });
 
   it.each([

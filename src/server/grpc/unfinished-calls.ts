@@ -1,0 +1,81 @@
+// gRPC calls whose message has not arrived completely: how many there may be, and whose connection is ended when
+// there are more (P8).
+
+import type { Clock } from '../../raft/index.ts';
+
+/**
+ * Each takes some 20 KiB of memory, and a client can begin hundreds with a few bytes. Beyond this, one client is
+ * disconnected: messages arrive within milliseconds.
+ */
+const UNFINISHED_MAX = 4_096;
+const STILL_MS = 1_000;
+
+interface Connection {
+  destroy(): void;
+}
+
+interface Unfinished {
+  readonly connection: Connection;
+  count: number;
+  /** When a message last arrived whole, or the first of these calls began. */
+  movedAtMs: number;
+}
+
+export class UnfinishedCalls {
+  readonly #clock: Clock;
+  readonly #connections = new Map<Connection, Unfinished>();
+  #total = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Returns what is to be called when the message has arrived, or never will. */
+  began(connection: Connection): () => void {
+    const own = this.#connections.get(connection) ?? {
+      connection,
+      count: 0,
+      movedAtMs: this.#clock.monotonicMs(),
+    };
+    this.#connections.set(connection, own);
+    own.count += 1;
+    this.#total += 1;
+    if (this.#total > UNFINISHED_MAX) this.#endWorst();
+    let isFinished = false;
+    return () => {
+      if (isFinished || this.#connections.get(connection) !== own) return;
+      isFinished = true;
+      own.count -= 1;
+      own.movedAtMs = this.#clock.monotonicMs();
+      this.#total -= 1;
+      if (own.count === 0) this.#connections.delete(connection);
+    };
+  }
+
+  #endWorst(): void {
+    const worst = worstOf(this.#connections.values(), this.#clock.monotonicMs() - STILL_MS);
+    if (worst === undefined) return;
+    // Its calls are told of later, one by one.
+    this.#connections.delete(worst.connection);
+    this.#total -= worst.count;
+    // Not from inside an event of a stream, which Node 20 does not always survive.
+    this.#clock.defer(() => worst.connection.destroy());
+  }
+}
+
+/**
+ * Of those that have stood still for a while, the one with the most calls. But if all of these together have fewer
+ * than one other connection, they are not the cause, and that one goes.
+ */
+function worstOf(all: Iterable<Unfinished>, stillSinceMs: number): Unfinished | undefined {
+  let largest: Unfinished | undefined;
+  let largestStill: Unfinished | undefined;
+  let stillCount = 0;
+  for (const one of all) {
+    if (one.count > (largest?.count ?? 0)) largest = one;
+    if (one.movedAtMs > stillSinceMs) continue;
+    stillCount += one.count;
+    if (one.count > (largestStill?.count ?? 0)) largestStill = one;
+  }
+  return stillCount >= (largest?.count ?? 0) ? largestStill : largest;
+}
