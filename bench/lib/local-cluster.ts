@@ -1,5 +1,5 @@
 // A cluster of real processes in a temporary folder, for load and for chaos: format, start, kill,
-// pause, stop. Ports are free ones; nothing is shared with the cluster of cluster/up.sh.
+// pause, stop, wipe, add. Ports are free ones; nothing is shared with the cluster of cluster/up.sh.
 
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
@@ -21,11 +21,18 @@ import { freePorts } from '../../test/helpers/free-ports.ts';
 import { stopProcess } from './processes.ts';
 
 export interface LocalNode {
-  readonly id: number;
+  /** Below 0 for a new node, until `admitted` is told the id that the cluster has given it. */
+  id: number;
   readonly url: string;
   /** host:port of its gRPC API. */
   readonly grpcAddress: string;
+  /** host:port where the other nodes reach it. */
+  readonly peerAddress: string;
   readonly directory: string;
+  /** The program of its next start. */
+  main: string;
+  /** Settings for its next start, by their paths. They override its configuration file. */
+  readonly settings: Record<string, string>;
   child: ChildProcess | undefined;
 }
 
@@ -51,6 +58,12 @@ function lastLines(node: LocalNode): string {
   return readFileSync(join(node.directory, 'node.log'), 'utf8').split('\n').slice(-60).join('\n');
 }
 
+async function stopNode(node: LocalNode): Promise<void> {
+  const child = node.child;
+  node.child = undefined;
+  if (child !== undefined) await stopProcess(child);
+}
+
 /** Polls until `probe` yields a value; the condition is the synchronisation, not the pause. */
 export async function until<T>(
   what: string,
@@ -67,52 +80,33 @@ export async function until<T>(
 }
 
 export class LocalCluster {
-  readonly nodes: readonly LocalNode[];
-  readonly directory: string;
+  readonly directory = mkdtempSync(join(tmpdir(), 'assent-cluster-'));
+  readonly #options: LocalClusterOptions;
   readonly #main: string;
+  /** Forgotten ones too: they may still run when the cluster is destroyed. */
+  readonly #everMade: LocalNode[] = [];
+  #nodes: readonly LocalNode[] = [];
   /** For profiles, for example --cpu-prof. */
   readonly #nodeFlags: readonly string[] = (process.env['ASSENT_BENCH_NODE_FLAGS'] ?? '')
     .split(' ')
     .filter((flag) => flag !== '');
 
-  private constructor(directory: string, nodes: readonly LocalNode[], main: string) {
-    this.directory = directory;
-    this.nodes = nodes;
+  private constructor(options: LocalClusterOptions, main: string) {
+    this.#options = options;
     this.#main = main;
   }
 
   static async create(options: LocalClusterOptions): Promise<LocalCluster> {
     const { main = join(import.meta.dirname, '../../dist/server/main.js') } = options;
     if (!existsSync(main)) throw new Error(`${main} is missing: run npm run build first`);
-    const directory = mkdtempSync(join(tmpdir(), 'assent-cluster-'));
+    const cluster = new LocalCluster(options, main);
     const ports = await freePorts(options.nodes * 3);
-    const port = (id: number, kind: number) => ports[(id - 1) * 3 + kind] ?? 0;
+    const portsOf = (id: number) => ports.slice((id - 1) * 3, id * 3);
     const ids = Array.from({ length: options.nodes }, (_, i) => i + 1);
-    const peers = ids.map((id) => `    - { id: ${id}, host: 127.0.0.1, port: ${port(id, 2)} }`);
-    const nodes = ids.map((id): LocalNode => {
-      const nodeDirectory = join(directory, `node-${id}`);
-      mkdirSync(nodeDirectory, { recursive: true });
-      const config = [
-        `HttpPort: ${port(id, 0)}`,
-        `GrpcPort: ${port(id, 1)}`,
-        `node: { id: ${id}, dataDir: "${nodeDirectory}/data" }`,
-        `listen: { host: 127.0.0.1, peerPort: ${port(id, 2)} }`,
-        'cluster:',
-        '  peers:',
-        ...peers,
-        ...(options.flushDelayMs ? [`log: { injectedFlushDelayMs: ${options.flushDelayMs} }`] : []),
-        options.extraConfig ?? '',
-      ];
-      writeFileSync(join(nodeDirectory, 'node.yaml'), config.join('\n'));
-      return {
-        id,
-        url: `http://127.0.0.1:${port(id, 0)}`,
-        grpcAddress: `127.0.0.1:${port(id, 1)}`,
-        directory: nodeDirectory,
-        child: undefined,
-      };
-    });
-    const cluster = new LocalCluster(directory, nodes, main);
+    const peers = ids.map(
+      (id) => `    - { id: ${id}, host: 127.0.0.1, port: ${portsOf(id)[2] ?? 0} }`,
+    );
+    const nodes = ids.map((id) => cluster.#make(portsOf(id), { id, peers }));
     const voters = ids.map((id) => `${id}=${randomBytes(8).toString('hex')}`).join(',');
     const clusterId = randomBytes(8).toString('hex');
     await Promise.all(
@@ -121,6 +115,40 @@ export class LocalCluster {
       ),
     );
     return cluster;
+  }
+
+  get nodes(): readonly LocalNode[] {
+    return this.#nodes;
+  }
+
+  /** Makes a node with an empty directory. After `start(node.id)` it waits for a cluster to admit it. */
+  async makeWaiting(): Promise<LocalNode> {
+    const node = this.#make(await freePorts(3));
+    node.settings['cluster.join'] = 'true';
+    return node;
+  }
+
+  /** Kills a node and deletes its data. After `start(id)` it waits, on the same ports, to be admitted again. */
+  async wipe(id: number): Promise<LocalNode> {
+    const node = this.node(id);
+    const exited = node.child === undefined ? undefined : once(node.child, 'exit');
+    this.signal(id, 'SIGKILL');
+    await exited;
+    rmSync(join(node.directory, 'data'), { recursive: true, force: true, maxRetries: 5 });
+    node.settings['cluster.join'] = 'true';
+    return node;
+  }
+
+  /** From now on a node that waited goes by the id that the cluster has given it. */
+  admitted(node: LocalNode, id: number): void {
+    node.id = id;
+  }
+
+  /** Takes a node out of `nodes`. Call it before the removal: then it is no surprise when its process ends. */
+  forget(id: number): LocalNode {
+    const node = this.node(id);
+    this.#nodes = this.#nodes.filter((other) => other !== node);
+    return node;
   }
 
   node(id: number): LocalNode {
@@ -138,8 +166,8 @@ export class LocalCluster {
         // Whoever stops or kills a node lets go of it first: this one ended by itself.
         if (node.child !== child) return;
         node.child = undefined;
-        const what = `node ${id} ended by itself, exit ${String(code ?? signal)}`;
-        console.error(`${what}:\n${lastLines(node)}`);
+        const what = `node ${node.id} ended by itself, exit ${String(code ?? signal)}`;
+        if (this.#nodes.includes(node)) console.error(`${what}:\n${lastLines(node)}`);
         reject(new Error(what));
       });
     });
@@ -157,11 +185,11 @@ export class LocalCluster {
     await this.whole();
   }
 
-  /** Resolves once every node is ready and has applied what the leader had committed at the call. */
+  /** Resolves once every member is ready and has applied what the leader had committed at the call. */
   async whole(): Promise<void> {
     const leader = await this.leader();
     const { commitIndex } = await this.report(leader.id);
-    for (const node of this.nodes) {
+    for (const node of this.nodes.filter(({ id }) => id > 0)) {
       await until(`node ${node.id} is ready`, 30_000, async () => {
         if ((await fetch(`${node.url}/readyz`)).status !== 200) return undefined;
         return (await this.report(node.id)).appliedIndex >= commitIndex ? true : undefined;
@@ -202,28 +230,58 @@ export class LocalCluster {
 
   /** Graceful: SIGTERM, and the time it took. */
   async stop(id: number): Promise<void> {
-    const node = this.node(id);
-    const child = node.child;
-    node.child = undefined;
-    if (child !== undefined) await stopProcess(child);
+    await stopNode(this.node(id));
   }
 
   async destroy(): Promise<void> {
-    for (const node of this.nodes) node.child?.kill('SIGCONT');
-    await Promise.all(this.nodes.map((node) => this.stop(node.id)));
+    for (const node of this.#everMade) node.child?.kill('SIGCONT');
+    await Promise.all(this.#everMade.map(stopNode));
     rmSync(this.directory, { recursive: true, force: true });
   }
 
+  #make(
+    [httpPort = 0, grpcPort = 0, peerPort = 0]: readonly number[],
+    founder?: { readonly id: number; readonly peers: readonly string[] },
+  ): LocalNode {
+    const { flushDelayMs, extraConfig = '' } = this.#options;
+    const number = this.#everMade.length + 1;
+    const directory = join(this.directory, `node-${number}`);
+    mkdirSync(directory);
+    const config = [
+      `HttpPort: ${httpPort}`,
+      `GrpcPort: ${grpcPort}`,
+      `node: { ${founder ? `id: ${founder.id}, ` : ''}dataDir: "${directory}/data" }`,
+      `listen: { host: 127.0.0.1, peerPort: ${peerPort} }`,
+      ...(founder ? ['cluster:', '  peers:', ...founder.peers] : []),
+      ...(flushDelayMs ? [`log: { injectedFlushDelayMs: ${flushDelayMs} }`] : []),
+      extraConfig,
+    ];
+    writeFileSync(join(directory, 'node.yaml'), config.join('\n'));
+    const node = {
+      id: founder?.id ?? -number,
+      url: `http://127.0.0.1:${httpPort}`,
+      grpcAddress: `127.0.0.1:${grpcPort}`,
+      peerAddress: `127.0.0.1:${peerPort}`,
+      directory,
+      main: this.#main,
+      settings: {},
+      child: undefined,
+    };
+    this.#everMade.push(node);
+    this.#nodes = [...this.#nodes, node];
+    return node;
+  }
+
   #spawn(node: LocalNode, args: readonly string[]): ChildProcess {
+    const config = [
+      `--config=${join(node.directory, 'node.yaml')}`,
+      ...Object.entries(node.settings).map(([path, value]) => `--${path}=${value}`),
+    ];
     const log = openSync(join(node.directory, 'node.log'), 'a');
-    const child = spawn(
-      process.execPath,
-      [...this.#nodeFlags, this.#main, '--config', join(node.directory, 'node.yaml'), ...args],
-      {
-        stdio: ['ignore', log, log],
-        env: { ...process.env, UV_THREADPOOL_SIZE: process.env['UV_THREADPOOL_SIZE'] ?? '16' },
-      },
-    );
+    const child = spawn(process.execPath, [...this.#nodeFlags, node.main, ...config, ...args], {
+      stdio: ['ignore', log, log],
+      env: { ...process.env, UV_THREADPOOL_SIZE: process.env['UV_THREADPOOL_SIZE'] ?? '16' },
+    });
     closeSync(log);
     return child;
   }
