@@ -38,3 +38,14 @@ export async function freePorts(wanted: number): Promise<readonly number[]> {
   while (ports.length < wanted) ports.push(await freePort());
   return ports;
 }
+
+/** The first of `wanted` free ports that follow each other. */
+export async function freePortRange(wanted: number): Promise<number> {
+  let first = await freePort();
+  for (let previous = first; previous < first + wanted - 1; ) {
+    const port = await freePort();
+    if (port !== previous + 1) first = port;
+    previous = port;
+  }
+  return first;
+}

@@ -1,0 +1,58 @@
+// Runs a page of docs/operations against a cluster of cluster/up.sh.
+//
+// All `sh` blocks of the page run in one shell, in their order, and each command must succeed. So does the command
+// in a comment `<!-- test: … -->`, which does what the page asks of a person in words. The lines of a `text` block
+// must appear, in their order, in what the commands before it printed; "…" stands for any part of a line.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { ROOT } from '../../helpers/pattern-pages.ts';
+import { PORTS, type ScriptCluster } from './script-cluster.ts';
+
+const PAGES = join(ROOT, 'docs/operations');
+const DEFAULT_BASE_PORT = 36_789;
+const PART = /<!-- test:\s(?<hidden>.*?)\s-->|^ *```(?<language>\w+)\n(?<text>.*?)^ *```$/gms;
+const END_OF_PART = '--- end of a part ---';
+
+export function operationsPages(): readonly string[] {
+  return readdirSync(PAGES).filter((name) => name.endsWith('.md'));
+}
+
+/** The machine 10.0.0.N becomes the Nth node of this machine, and ports and folders become those of the test. */
+function movedTo(cluster: ScriptCluster, text: string): string {
+  return text
+    .replace(/\b10\.0\.0\.(\d+):(\d+)/g, (_all, machine: string, port: string) => {
+      return `127.0.0.1:${Number(port) + 10 * (Number(machine) - 1)}`;
+    })
+    .replace(/\b36\d{3}\b/g, (port) => {
+      const offset = Number(port) - DEFAULT_BASE_PORT;
+      return offset >= 0 && offset < PORTS ? String(cluster.basePort + offset) : port;
+    })
+    .replaceAll('/tmp/', `${cluster.folder}/`)
+    .replaceAll('cluster/data', cluster.data);
+}
+
+function patternOf(shown: string): RegExp {
+  const lines = shown.trim().split(/\s*\n\s*/);
+  const literal = lines.map((line) => line.replace(/[.*+?^${}()|[\]\\]/g, '\\$&'));
+  return new RegExp(literal.join('[^]*?').replaceAll('…', '.*').replace(/ +/g, ' +'));
+}
+
+export async function runPage(cluster: ScriptCluster, page: string): Promise<void> {
+  const source = movedTo(cluster, readFileSync(join(PAGES, page), 'utf8'));
+  const parts: { readonly commands: string; shown: string }[] = [];
+  for (const { groups: { hidden, language, text = '' } = {} } of source.matchAll(PART)) {
+    if (hidden !== undefined || language === 'sh') {
+      parts.push({ commands: hidden ?? text, shown: '' });
+    } else if (language === 'text') {
+      parts.at(-1)!.shown += text;
+    }
+  }
+  expect(parts, `the commands of ${page}`).not.toEqual([]);
+  const script = parts.map(({ commands }) => `${commands}\necho '${END_OF_PART}'\n`).join('');
+  const outputs = (await cluster.run(script)).split(END_OF_PART);
+  for (const [at, { commands, shown }] of parts.entries()) {
+    expect(outputs[at], `${page}: ${commands}`).toMatch(patternOf(shown));
+  }
+}

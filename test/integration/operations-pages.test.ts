@@ -1,0 +1,23 @@
+// Every command of docs/operations works as it is written (lib/operations-page.ts says how a page is run).
+
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { operationsPages, runPage } from './lib/operations-page.ts';
+import { HANGS_AFTER_MS, ScriptCluster } from './lib/script-cluster.ts';
+
+/** They share a cluster of three nodes, so each finds it as the one before has left it. */
+const PAGES = ['README.md'];
+
+it('no page of docs/operations is left out', () => {
+  expect(PAGES.toSorted()).toEqual(operationsPages().toSorted());
+});
+
+describe('the commands of docs/operations', { timeout: HANGS_AFTER_MS }, () => {
+  let cluster: ScriptCluster;
+  beforeAll(async () => {
+    cluster = await ScriptCluster.create();
+    await cluster.run('cluster/up.sh');
+  }, HANGS_AFTER_MS);
+  afterAll(() => cluster.destroy(), HANGS_AFTER_MS);
+
+  it.each(PAGES)('work as %s shows them', (page) => runPage(cluster, page));
+});
