@@ -86,7 +86,7 @@ describe('a new node', () => {
     expect([cluster.sent, cluster.node(2).removals]).toEqual([[], 0]);
   });
 
-  test('is sent a snapshot only when the snapshot names it (paper §7)', () => {
+  test('S106: is sent a snapshot only when the snapshot names it (paper §7)', () => {
     const { cluster, leader } = serving({ nodes: 3, newcomers: 1 });
     leader.compact(leader.commitIndex);
     leader.manualApply = true;

@@ -436,6 +436,15 @@ describe('flow control', () => {
     expect(leader.peer(2).state).toBe('replicate');
   });
 
+  test('S61: a follower that is reported unreachable is probed again behind what it has acknowledged (thesis §10.2.1)', () => {
+    const { leader } = leaderOf(3);
+    const { matchIndex } = leader.peer(2);
+    leader.propose('lost');
+    expect(leader.peer(2).nextIndex).toBe(matchIndex + 2);
+    leader.step({ kind: 'unreachable', peer: 2 });
+    expect(leader.peer(2)).toMatchObject({ state: 'probe', matchIndex, nextIndex: matchIndex + 1 });
+  });
+
   test('S62: proposals beyond the bound of uncommitted bytes are refused, and accepted when it is free again (thesis §10.2.1)', () => {
     const { cluster, leader } = leaderOf(3, { uncommittedBytesMax: 1_000 });
     let accepted = 0;

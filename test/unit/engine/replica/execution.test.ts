@@ -227,6 +227,17 @@ describe('a follower', () => {
     expect(follower.resultOf(2)).toMatchObject({ kind: 'success' });
   });
 
+  it('S158, S160: stops at an entry that it cannot read, and applies none behind it', async () => {
+    const follower = await Node.open();
+    const log = new Log(await Node.open());
+    const first = log.append(SESSION);
+    const unreadable = { ...log.append(log.submit('a')), commands: [Uint8Array.of(200, 0)] };
+    void follower.apply(first, unreadable, log.append(log.submit('b')));
+    await settle();
+    expect(follower.fatals.map(String)).toEqual([expect.stringContaining('200')]);
+    expect(follower.store.appliedIndex).toBe(1);
+  });
+
   it('applies many entries over several turns, each of them whole', async () => {
     const leader = await Node.open();
     const follower = await Node.open();
