@@ -41,8 +41,8 @@ export default defineConfig({
           include: ['test/simulation/**/*.test.ts'],
           ...STEADY,
           maxWorkers: 2,
-          // In the gate, other tests go first on the same cores.
-          testTimeout: 600_000,
+          // In the gate, other tests go first on the same cores, and a test has hundreds of seeds.
+          testTimeout: 1_800_000,
         },
       },
       {

@@ -113,7 +113,7 @@ export class MemoryFiles implements Files {
     return [...this.#inode(path).dirty].sort((a, b) => a - b);
   }
 
-  /** The cached bytes of a file, live: changing them is silent corruption (made durable too). */
+  /** The cached bytes of a file, live. Use `corrupt` to change them. */
   content(path: string): Uint8Array {
     return this.#inode(path).cached;
   }
@@ -225,8 +225,7 @@ export class MemoryFiles implements Files {
       },
       datasync: async () => {
         await this.#begin('datasync', path, epoch);
-        inode.durable = inode.cached.slice();
-        inode.dirty.clear();
+        makeDurable(inode);
       },
       size: async () => {
         await this.#alive(epoch);
@@ -282,6 +281,16 @@ export class MemoryFiles implements Files {
 
 function directoryOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')));
+}
+
+/** Copies only what has changed, because the simulator flushes thousands of times in a run. */
+function makeDurable(inode: Inode): void {
+  if (inode.durable.length !== inode.cached.length) inode.durable = inode.cached.slice();
+  for (const sector of inode.dirty) {
+    const at = sector * SECTOR;
+    inode.durable.set(inode.cached.subarray(at, at + SECTOR), at);
+  }
+  inode.dirty.clear();
 }
 
 function settle(inode: Inode, path: string, choices: CrashChoices): void {

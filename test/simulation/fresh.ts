@@ -7,18 +7,20 @@
 // told as loudly as possible, with the line that repeats it, and is no failure of the gate: it may be
 // as old as the program, and has to be understood first. Then its seed joins regressions.ts.
 //
+// `npm run sim:forever` goes on, round after round, until it is interrupted. The time draws its seeds, so that
+// two searches do not try the same ones.
+//
 // Owns: which seeds, the time, what is said at the end. Each level runs in a process of its own
 // (run.ts). Exit code 0, also when seeds fail; 1 when the seeds could not be run.
 
 import { execFileSync, spawn } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import type { Level } from './run-result.ts';
+import { LEVELS, type Level } from './run-result.ts';
 
 const RUN = fileURLToPath(new URL('run.ts', import.meta.url));
-const LEVELS: readonly Level[] = ['raft', 'replica'];
 /** Above every seed that the gate or a search runs. */
 const FIRST_SEED = 1_000_000;
 const SEEDS_MAX = 1_000_000;
@@ -111,17 +113,21 @@ async function main(): Promise<void> {
       seconds: { type: 'string', default: '90' },
       commit: { type: 'string' },
       report: { type: 'string' },
+      forever: { type: 'boolean', default: false },
     },
   });
   const seconds = Number(values.seconds);
   if (!(seconds > 0)) throw new Error(`--seconds is a number above 0, not ${values.seconds}`);
-  const firstSeed = firstSeedOf(values.commit ?? commitHere());
-  const tried = await Promise.all(LEVELS.map((level) => tryLevel(level, firstSeed, seconds)));
-  const report = describe(tried);
-  process.stdout.write(report);
-  if (values.report !== undefined && tried.some(({ failures }) => failures.length > 0)) {
-    writeFileSync(values.report, report);
-  }
+  let firstSeed = values.forever ? Date.now() : firstSeedOf(values.commit ?? commitHere());
+  do {
+    const tried = await Promise.all(LEVELS.map((level) => tryLevel(level, firstSeed, seconds)));
+    const report = describe(tried);
+    process.stdout.write(report);
+    if (values.report !== undefined && tried.some(({ failures }) => failures.length > 0)) {
+      appendFileSync(values.report, report);
+    }
+    firstSeed += SEEDS_MAX;
+  } while (values.forever);
 }
 
 await main();

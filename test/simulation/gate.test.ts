@@ -3,21 +3,17 @@
 // A mistake is tried with the seed that is known to find it, which is over at once. When
 // the code has changed so much that this seed no longer does, the search goes through all.
 
-import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { expectToPass, expectToPassAs } from './expect-to-pass.ts';
+import { expectToPass } from './expect-to-pass.ts';
 import { MISTAKES } from './mistakes/index.ts';
+import { withPlanted } from './planting.ts';
 import { REGRESSIONS } from './regressions.ts';
 import { findMistake, GATE_SEEDS, requestOf, runLevel, SEARCH_SEEDS } from './run-level.ts';
-import type { Level } from './run-result.ts';
+import { LEVELS, type Level } from './run-result.ts';
 
-const LEVELS: readonly Level[] = ['raft', 'replica'];
-
-/** The other tests of the gate (raft-seeds, replica-seeds) run the first ones anyway. */
-function mustBeTried(seed: number): boolean {
-  return seed > GATE_SEEDS;
+/** The other tests of the gate run the first ones anyway. */
+function mustBeTried(level: Level, seed: number): boolean {
+  return seed > GATE_SEEDS[level];
 }
 
 describe('planted mistakes', () => {
@@ -28,21 +24,22 @@ describe('planted mistakes', () => {
     ]);
     if (mistake === undefined) throw new Error(`no seed of ${SEARCH_SEEDS} finds ${name}`);
     // It would prove nothing if it failed without the mistake, too.
-    if (mustBeTried(mistake.seed)) await expectToPass(level, [mistake.seed]);
+    if (mustBeTried(level, mistake.seed)) {
+      await expectToPass(level, [{ first: mistake.seed, count: 1 }]);
+    }
   });
 });
 
 describe('determinism', () => {
   test.each(LEVELS)(
-    'the same seed gives the same trace, twice and in a new process (%s)',
+    'the same seed gives the same trace, twice and in a bundled copy in a new process (%s)',
     async (level) => {
       const seed = 7;
       const { hash } = await runLevel(level, requestOf(seed));
       expect((await runLevel(level, requestOf(seed))).hash).toBe(hash);
-      const run = fileURLToPath(new URL('run.ts', import.meta.url));
-      const words = ['--import', 'tsx', run, '--level', level, '--seed', String(seed), '--hash'];
-      const { stdout } = await promisify(execFile)(process.execPath, words);
-      expect(stdout.trim()).toBe(`${seed} ${hash}`);
+      const words = ['--level', level, '--seed', String(seed), '--hash'];
+      const { output } = await withPlanted(undefined, (program) => program.run(words));
+      expect(output.trim()).toBe(`${seed} ${hash}`);
     },
   );
 });
@@ -56,15 +53,19 @@ describe('variations of the program', () => {
     ],
     ['executeInSlices', 'each command has an entry of its own'],
   ])('%s: %s', async (variation) => {
-    await expectToPassAs(variation, [3, 11, 12, 13]);
+    const ranges = [
+      { first: 3, count: 1 },
+      { first: 11, count: 3 },
+    ];
+    await expectToPass('replica', ranges, variation);
   });
 });
 
 describe('regressions', () => {
-  test.each(REGRESSIONS.filter(({ seed }) => mustBeTried(seed)))(
+  test.each(REGRESSIONS.filter(({ level, seed }) => mustBeTried(level, seed)))(
     'seed $seed ($level) passes: $found',
     async ({ seed, level }) => {
-      await expectToPass(level, [seed]);
+      await expectToPass(level, [{ first: seed, count: 1 }]);
     },
   );
 });

@@ -1,25 +1,20 @@
 // Runs the simulator on a copy of the program with a mistake planted in it.
 //
+// A copy is one bundled file. That starts and runs much faster than modules which tsx or Vitest load, so the
+// seeds of the gate run in such a copy too, with nothing planted.
+//
 // Owns: the copies, below .planted/ where git does not look, and their processes. Does not own: what the
 // mistakes are (mistakes/).
 
 import { execFile } from 'node:child_process';
-import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { build, type Plugin } from 'esbuild';
 import { variationOf } from './mistakes/index.ts';
 import type { Edit } from './mistakes/types.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** What the simulator and the random tests need of the project. */
-const COPIED = [
-  'src/raft',
-  'src/engine',
-  'test/helpers',
-  'test/simulation',
-  'test/unit/engine',
-  'test/unit/raft',
-];
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface PlantedRun {
@@ -37,28 +32,53 @@ export interface Planted {
 }
 
 export async function withPlanted<T>(
-  name: string,
+  name: string | undefined,
   use: (planted: Planted) => Promise<T>,
 ): Promise<T> {
-  const { edits } = variationOf(name);
+  const plugin = await planter(name === undefined ? [] : variationOf(name).edits);
   const parent = join(ROOT, '.planted');
   await mkdir(parent, { recursive: true });
-  const directory = await mkdtemp(join(parent, `${name}-`));
+  const directory = await mkdtemp(join(parent, `${name ?? 'nothing'}-`));
+  const bundle = async (file: string): Promise<string> => {
+    const outfile = join(directory, `${basename(file, '.ts')}.mjs`);
+    await build({
+      entryPoints: [join(ROOT, 'test', file)],
+      outfile,
+      bundle: true,
+      packages: 'external',
+      format: 'esm',
+      platform: 'node',
+      plugins: [plugin],
+      // A mistake may well look suspicious.
+      logLevel: 'error',
+    });
+    return outfile;
+  };
+  const named = name === undefined ? [] : ['--planted', name];
   try {
-    for (const part of COPIED)
-      await cp(join(ROOT, part), join(directory, part), { recursive: true });
-    for (const edit of edits) {
-      const path = join(directory, 'src', edit.file);
-      await writeFile(path, plantedIn(await readFile(path, 'utf8'), edit));
-    }
     return await use({
-      load: async <T>(file: string) =>
-        (await import(pathToFileURL(join(directory, 'test', file)).href)) as T,
-      run: (words) => runSimulator(directory, ['--planted', name, ...words]),
+      load: async <T>(file: string) => (await import(pathToFileURL(await bundle(file)).href)) as T,
+      run: async (words) => runSimulator(await bundle('simulation/run.ts'), [...named, ...words]),
     });
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
+}
+
+async function planter(edits: readonly Edit[]): Promise<Plugin> {
+  const texts = new Map<string, string>();
+  for (const edit of edits) {
+    const path = join(ROOT, 'src', edit.file);
+    texts.set(path, plantedIn(texts.get(path) ?? (await readFile(path, 'utf8')), edit));
+  }
+  return {
+    name: 'planter',
+    setup: (bundler) =>
+      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+        const contents = texts.get(path);
+        return contents === undefined ? undefined : { contents, loader: 'ts' };
+      }),
+  };
 }
 
 /** `text` with the edit. @throws when what it replaces does not stand there exactly once. */
@@ -70,12 +90,11 @@ export function plantedIn(text: string, { file, replace, by }: Edit): string {
   return `${before}${by}${after}`;
 }
 
-function runSimulator(directory: string, words: readonly string[]): Promise<PlantedRun> {
-  const run = join(directory, 'test/simulation/run.ts');
+function runSimulator(run: string, words: readonly string[]): Promise<PlantedRun> {
   return new Promise((resolve) => {
     const child = execFile(
       process.execPath,
-      ['--import', 'tsx', run, ...words],
+      [run, ...words],
       { cwd: ROOT, maxBuffer: OUTPUT_BYTES_MAX },
       (_error, stdout, stderr) => {
         resolve({ output: stdout + stderr, exitCode: child.exitCode ?? 1 });

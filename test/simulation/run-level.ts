@@ -6,7 +6,7 @@ import { runReplicaSimulation } from './replica-sim.ts';
 import type { Level, RunRequest, RunResult } from './run-result.ts';
 
 /** The gate runs the seeds from 1 to this one, at each level. */
-export const GATE_SEEDS = 500;
+export const GATE_SEEDS: Readonly<Record<Level, number>> = { raft: 500, replica: 500 };
 /** Every mistake must be found within this many seeds. */
 export const SEARCH_SEEDS = 200;
 
@@ -16,6 +16,16 @@ export async function runLevel(level: Level, request: RunRequest): Promise<RunRe
 
 export function requestOf(seed: number): RunRequest {
   return { seed: String(seed), nodes: undefined, print: undefined };
+}
+
+export interface Seeds {
+  readonly first: number;
+  readonly count: number;
+}
+
+/** The arguments of run.ts. */
+export function wordsFor(level: Level, { first, count }: Seeds): string[] {
+  return ['--level', level, '--seed', String(first), '--seeds', String(count)];
 }
 
 export interface MistakeFound {
@@ -28,12 +38,11 @@ export interface MistakeFound {
 export async function findMistake(
   level: Level,
   name: string,
-  ranges: readonly { readonly first: number; readonly count: number }[],
+  ranges: readonly Seeds[],
 ): Promise<MistakeFound | undefined> {
   return withPlanted(name, async (planted) => {
-    for (const { first, count } of ranges) {
-      const words = ['--level', level, '--seed', String(first), '--seeds', String(count)];
-      const { output, exitCode } = await planted.run(words);
+    for (const seeds of ranges) {
+      const { output, exitCode } = await planted.run(wordsFor(level, seeds));
       const violated = /^violated (.+) by seed (\d+)$/m.exec(output);
       if (violated !== null) return { invariant: violated[1] ?? '', seed: Number(violated[2]) };
       // A program that cannot be run at all shows nothing.

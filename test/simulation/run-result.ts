@@ -1,7 +1,8 @@
 // What a run is asked, and what it answers: the contract between the simulations and their callers.
 
 /** Cores of consensus alone, or whole replicas. */
-export type Level = 'raft' | 'replica';
+export const LEVELS = ['raft', 'replica'] as const;
+export type Level = (typeof LEVELS)[number];
 
 export interface RunRequest {
   readonly seed: string;

@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { withPlanted } from './planting.ts';
 import { describeFailure } from './report.ts';
 import { findMistake, requestOf, runLevel, SEARCH_SEEDS, seedRange } from './run-level.ts';
-import type { Level, RunResult } from './run-result.ts';
+import { LEVELS, type Level, type RunResult } from './run-result.ts';
 
 const USAGE = `Runs a cluster in a simulated world, from a seed.
 
@@ -63,9 +63,9 @@ function readArguments(): Arguments | undefined {
   if (values.help) {
     return undefined;
   }
-  const { level } = values;
-  if (level !== 'raft' && level !== 'replica') {
-    throw new Error(`--level is raft or replica, not ${level}`);
+  const level = LEVELS.find((known) => known === values.level);
+  if (level === undefined) {
+    throw new Error(`--level is one of ${LEVELS.join(', ')}, not ${values.level}`);
   }
   const count = values.seeds === undefined ? undefined : readCount('seeds', values.seeds);
   const isSearch = values.plant !== undefined && (count !== undefined || !wasGiven('--seed'));

@@ -5,6 +5,9 @@
 
 export type CancelEvent = () => void;
 
+/** Each turn of the real event loop costs a system call. */
+const EVENTS_PER_TURN = 64;
+
 interface Scheduled {
   readonly atMs: number;
   readonly seq: number;
@@ -69,24 +72,24 @@ export class VirtualTime {
   }
 
   /**
-   * For worlds with promises: between two events every promise that can settle does. One turn of
-   * the event loop per event drains the microtasks completely; no real I/O exists to interfere.
+   * For worlds with promises: between two events every promise that can settle does, because Node
+   * drains the microtasks completely after each immediate. No real I/O exists to interfere.
    */
   runUntilAsync(untilMs: number, stop: () => boolean): Promise<void> {
     return new Promise((resolve, reject) => {
+      let isOver = false;
       const turn = (): void => {
+        if (isOver) return;
         try {
-          if (stop() || !this.step(untilMs)) {
-            resolve();
-            return;
-          }
+          isOver = stop() || !this.step(untilMs);
+          if (isOver) resolve();
+          else setImmediate(turn);
         } catch (error) {
+          isOver = true;
           reject(error instanceof Error ? error : new Error(String(error)));
-          return;
         }
-        setImmediate(turn);
       };
-      setImmediate(turn);
+      for (let i = 0; i < EVENTS_PER_TURN; i++) setImmediate(turn);
     });
   }
 

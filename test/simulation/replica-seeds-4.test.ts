@@ -1,9 +1,0 @@
-// The fourth quarter of the gate's seeds of whole replicas: a process of its own.
-
-import { test } from 'vitest';
-import { expectToPass, quarter } from './expect-to-pass.ts';
-import { seedRange } from './run-level.ts';
-
-test.each(quarter(4))('seeds %i to %i keep every promise', async (first, last) => {
-  await expectToPass('replica', seedRange(first, last - first + 1));
-});
