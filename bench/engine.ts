@@ -101,6 +101,7 @@ async function openReplica(directory: string): Promise<LocalReplica> {
           onForward: () => undefined,
           notify: () => undefined,
           onNotify: () => undefined,
+          clusterVersionMaxOf: () => undefined,
         },
       }),
       caller: new ReadyServices(),

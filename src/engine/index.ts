@@ -31,6 +31,7 @@ export {
   SUBSCRIBER_URL_BYTES_MAX,
   validateInput,
 } from './machine/index.ts';
+export { type Members, noSuchMember, type Wish, type WishOutcome } from './members/index.ts';
 export type {
   Coordinator,
   ForwardHandler,
@@ -50,6 +51,7 @@ export {
   DEFAULT_PARTICIPANTS_CONFIG,
   GrpcCaller,
   HttpCaller,
+  isCallOfNode,
   isToItself,
   type JsonLimits,
   JsonRpcCaller,

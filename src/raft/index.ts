@@ -1,5 +1,17 @@
 // The door of consensus.
-export { RaftCore } from './core/index.ts';
+export {
+  CLUSTER_VERSION_MAX,
+  clusterVersionOf,
+  highestId,
+  isJoint,
+  isMember,
+  isVoter,
+  memberIds,
+  membersOf,
+  RaftCore,
+  toleranceOf,
+  wasRemoved,
+} from './core/index.ts';
 export type * from './core/types.ts';
 export type { CodecErrorCode } from './node/bytes.ts';
 export { CodecError } from './node/bytes.ts';

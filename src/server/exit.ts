@@ -28,6 +28,9 @@ const BY_CODE: ReadonlyMap<unknown, ExitCode> = new Map<unknown, ExitCode>([
   ['IDENTITY_MISMATCH', EXIT.dataRefused],
   ['UNKNOWN_FORMAT', EXIT.dataRefused],
   ['STATE_FORMAT_UNKNOWN', EXIT.dataRefused],
+  // A newer program has written the log.
+  ['unknownVersion', EXIT.dataRefused],
+  ['unknownKind', EXIT.dataRefused],
   ['DATA_IN_USE', EXIT.inUse],
   ['STATE_LOCKED', EXIT.inUse],
   ['ADDRESS_IN_USE', EXIT.inUse],

@@ -208,6 +208,10 @@ export class SimTransport implements Transport, ForwardTransport {
     this.#onNotify?.(from, bytes);
   }
 
+  clusterVersionMaxOf(): number {
+    return 2;
+  }
+
   onNotify(handler: (from: NodeId, bytes: Uint8Array) => void): void {
     this.#onNotify = handler;
   }

@@ -19,6 +19,10 @@ export interface Identity {
   readonly birthId: string;
   /** The voters that the cluster starts with, this node among them or not, with birth ids. */
   readonly voters: readonly Member[];
+  /** The cluster version that it starts with. Absent: 1. */
+  readonly version?: number;
+  /** The cluster has chosen `nodeId`, so the settings of the node need not know it. */
+  readonly isIdAssigned?: true;
 }
 
 const MAGIC = 0x41534944;
@@ -42,6 +46,7 @@ export function initialConfiguration(identity: Identity): Configuration {
     learners: [],
     learnersNext: [],
     members,
+    ...(identity.version === undefined ? {} : { version: identity.version }),
   };
 }
 

@@ -9,6 +9,7 @@ import { isStateLost, StoreError } from '../store/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import {
   type AnswerHandler,
+  type ForwardHandler,
   type ForwardTransport,
   type LateResult,
   serveForwarding,
@@ -56,6 +57,7 @@ export interface CoordinatorDeps {
   readonly logTimeNowMs: () => number;
   readonly onLateResult: LateResult;
   readonly onAnswer: AnswerHandler;
+  readonly onMembersQuestion: ForwardHandler;
 }
 
 export class LocalCoordinator implements Coordinator {
@@ -78,7 +80,13 @@ export class LocalCoordinator implements Coordinator {
       deps.logTimeNowMs,
       self.nodeId,
     );
-    serveForwarding(deps.forward, deps.consensus, deps.onLateResult, deps.onAnswer);
+    serveForwarding(
+      deps.forward,
+      deps.consensus,
+      deps.onLateResult,
+      deps.onAnswer,
+      deps.onMembersQuestion,
+    );
   }
 
   start(): void {

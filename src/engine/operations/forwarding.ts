@@ -44,6 +44,8 @@ export interface ForwardTransport {
    */
   notify(to: NodeId, bytes: Uint8Array): void;
   onNotify(handler: (from: NodeId, bytes: Uint8Array) => void): void;
+  /** The highest cluster version that the process knows to which `forward` would send now. Undefined: there is no connection. */
+  clusterVersionMaxOf(to: NodeId): number | undefined;
 }
 
 // ------------------------------------------------------------------------------------------------
@@ -52,6 +54,8 @@ export interface ForwardTransport {
 // A command is sent, not the request of the client, which has already been read and checked.
 
 const FORWARD_FORMAT = 1;
+/** The first byte of a request that is no command (members/questions.ts). */
+export const MEMBERS_QUESTION_FORMAT = 2;
 const REPLY_BYTES = 1 + 1 + 8 + 8 + 8;
 const REASONS = [
   'notLeader',
@@ -130,8 +134,13 @@ export function serveForwarding(
   consensus: Consensus,
   onLateResult: LateResult,
   onAnswer: AnswerHandler,
+  onMembersQuestion: ForwardHandler,
 ): void {
   forward.onForward((from, request, reply) => {
+    if (request[0] === MEMBERS_QUESTION_FORMAT) {
+      onMembersQuestion(from, request, reply);
+      return;
+    }
     const { command, lane } = decodeForward(request);
     consensus.propose(decodeCommand(command), lane, (result) => {
       if (result.accepted) consensus.commitInterest(from, result.index);

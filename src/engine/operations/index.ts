@@ -3,7 +3,7 @@
 export type { CoordinatorConfig, TransactionReads } from './coordinator.ts';
 export { LocalCoordinator } from './coordinator.ts';
 export type { ForwardHandler, ForwardResult, ForwardTransport } from './forwarding.ts';
-export { forwardAnswer, forwardLateResult } from './forwarding.ts';
+export { forwardAnswer, forwardLateResult, MEMBERS_QUESTION_FORMAT } from './forwarding.ts';
 export type * from './types.ts';
 export type { Consensus, Leadership } from './types.ts';
 export { RemoteWaits } from './waits.ts';

@@ -2,6 +2,8 @@
 // the transaction say otherwise, and our own User-Agent. There is never an Accept-Encoding, so that answers are
 // not compressed: unpacking them costs the leader time.
 
+import { DEFAULT_PARTICIPANTS_CONFIG } from './config.ts';
+
 const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
   'connection',
   'content-length',
@@ -17,6 +19,16 @@ const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
 
 const AUTHORIZATION: ReadonlySet<string> = new Set(['authorization']);
 const SECRET_HEADERS: ReadonlySet<string> = new Set(['authorization', 'cookie', 'cookie2']);
+
+const CALL_MARK = 'Assent-Call';
+
+/** Whether a node has sent this request as the call of a service. No option of a transaction can hide that. */
+export function isCallOfNode(headers: Readonly<Record<string, unknown>>): boolean {
+  return (
+    headers['user-agent'] === DEFAULT_PARTICIPANTS_CONFIG.userAgent ||
+    headers[CALL_MARK.toLowerCase()] !== undefined
+  );
+}
 
 /** Names and values, alternating. */
 export class CallHeaders {
@@ -57,7 +69,9 @@ export class CallHeaders {
         headers.set(key, [name, headerBytes(value)]);
       }
     }
-    return [...headers.values()].flat();
+    const isDisguised = headers.get('user-agent')?.[1] !== this.#userAgent;
+    // The mark is the first, because servers ignore the last headers when there are too many.
+    return [...(isDisguised ? [CALL_MARK, '1'] : []), ...[...headers.values()].flat()];
   }
 }
 

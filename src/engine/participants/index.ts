@@ -1,4 +1,6 @@
 // The door of calling participants.
+
+export { isCallOfNode } from './call-headers.ts';
 export { ProtocolCaller, type Transports } from './caller.ts';
 export { DEFAULT_PARTICIPANTS_CONFIG, type ParticipantsConfig } from './config.ts';
 export { GrpcCaller, type GrpcCallerPorts } from './grpc-caller.ts';

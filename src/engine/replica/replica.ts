@@ -12,14 +12,15 @@
 //       so. The last `trailingEntries` of them are kept for followers that are behind, if there is room
 //       (disk-room.ts).
 
-import type { Random } from '../../raft/index.ts';
 import {
+  CLUSTER_VERSION_MAX,
   type Fatal,
   type LogIndex,
   type NodeId,
   RaftNode,
   type RaftNodeConfig,
   type RaftObserver,
+  type Random,
   type RoleChange,
   type Term,
   type Transport,
@@ -38,6 +39,7 @@ import {
   Machine,
   sizeOfCommand,
 } from '../machine/index.ts';
+import { Members } from '../members/index.ts';
 import {
   type Consensus,
   type CoordinatorConfig,
@@ -106,6 +108,8 @@ export interface ReplicaConfig extends StorageConfig {
   /** Absent: the defaults. */
   readonly alerts?: AlertsConfig;
   readonly coordinator: CoordinatorConfig;
+  /** Where the nodes are by the settings. A cluster of version 1 records them when its upgrade is finalized. */
+  readonly addresses?: ReadonlyMap<NodeId, string>;
 }
 
 export class LocalReplica {
@@ -118,6 +122,7 @@ export class LocalReplica {
   readonly alerts: AlertDesk | undefined;
   readonly coordinator: LocalCoordinator;
   readonly comparison: StateComparison;
+  readonly members: Members;
   readonly #ports: ReplicaPorts;
   readonly #config: ReplicaConfig;
   readonly #execution: LeaderExecution;
@@ -185,6 +190,7 @@ export class LocalReplica {
     this.alerts = this.#makeAlertDesk();
     this.scheduler = this.#makeScheduler(source, forward);
     this.comparison = this.#makeComparison(forward);
+    this.members = this.#makeMembers(forward);
     this.coordinator = new LocalCoordinator(
       { nodeId: identity.nodeId, bootId: opened.bootId },
       {
@@ -195,6 +201,7 @@ export class LocalReplica {
         logTimeNowMs: () => this.raft.logTimeNowMs(),
         onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
         onAnswer: (from, answer) => this.comparison.answered(from, answer),
+        onMembersQuestion: (_from, request, reply) => void this.members.serve(request, reply),
       },
       config.coordinator,
     );
@@ -233,6 +240,7 @@ export class LocalReplica {
       this.scheduler.close();
       this.coordinator.stop();
       this.comparison.stop();
+      this.members.stop();
       await this.raft.stop();
       await this.store.close();
       await this.log.close();
@@ -313,6 +321,20 @@ export class LocalReplica {
       },
       this.#config.store,
     );
+  }
+
+  #makeMembers(forward: ForwardTransport): Members {
+    const { electionTimeoutMs } = this.#config.raft;
+    return new Members({
+      nodeId: this.identity.nodeId,
+      raft: this.raft,
+      forward,
+      clock: this.#ports.clock,
+      electionTimeoutMs,
+      clusterVersionMax: CLUSTER_VERSION_MAX,
+      addresses: this.#config.addresses ?? new Map(),
+      handOver: (to) => this.handOverLeadership(electionTimeoutMs / 2, to),
+    });
   }
 
   #makeAlertDesk(): AlertDesk | undefined {

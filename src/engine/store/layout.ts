@@ -193,7 +193,7 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration {
 export function configurationFromJson(value: unknown): Configuration {
   if (typeof value !== 'object' || value === null) throw notAConfiguration();
   const fields = value as Record<string, unknown>;
-  const members = fields['members'];
+  const { members, version } = fields;
   if (!Array.isArray(members)) throw notAConfiguration();
   return {
     voters: nodeIds(fields['voters']),
@@ -201,10 +201,11 @@ export function configurationFromJson(value: unknown): Configuration {
     learners: nodeIds(fields['learners']),
     learnersNext: nodeIds(fields['learnersNext']),
     members: members.map((member: unknown) => {
-      const { nodeId, birthId } = (member ?? {}) as Record<string, unknown>;
+      const { nodeId, birthId, address } = (member ?? {}) as Record<string, unknown>;
       if (typeof nodeId !== 'number' || typeof birthId !== 'string') throw notAConfiguration();
-      return { nodeId, birthId };
+      return typeof address === 'string' ? { nodeId, birthId, address } : { nodeId, birthId };
     }),
+    ...(typeof version === 'number' ? { version } : {}),
   };
 }
 

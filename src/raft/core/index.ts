@@ -1,3 +1,15 @@
 // The door of the consensus core.
+export {
+  CLUSTER_VERSION_MAX,
+  clusterVersionOf,
+  highestId,
+  isJoint,
+  isMember,
+  isVoter,
+  memberIds,
+  membersOf,
+  wasRemoved,
+} from './membership.ts';
+export { toleranceOf } from './quorum.ts';
 export { RaftCore } from './raft.ts';
 export type * from './types.ts';

@@ -8,7 +8,25 @@
 // taken back.
 
 import { assertThat, defined } from './assert.ts';
-import type { Configuration, LogIndex, NodeId } from './types.ts';
+import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
+
+/**
+ * The highest cluster version that this program knows. Nothing is written to disk that is newer than the version in the
+ * configuration, so nodes can go back to an older program until that is raised.
+ *
+ *   1  releases 0.3 and 0.4
+ *   2  release 0.5: addresses in the configuration, changes of members, the quarantine
+ */
+export const CLUSTER_VERSION_MAX = 2;
+
+export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
+  return version;
+}
+
+/** Those of `members` that have a role. */
+export function membersOf(configuration: Configuration): readonly Member[] {
+  return configuration.members.filter(({ nodeId }) => isMember(configuration, nodeId));
+}
 
 /** Whether `id` has a vote, in either half of a joint configuration. */
 export function isVoter(configuration: Configuration, id: NodeId): boolean {

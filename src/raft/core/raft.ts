@@ -49,7 +49,7 @@ import {
   startTransfer,
 } from './leader.ts';
 import type { LeaderState } from './leader-state.ts';
-import { beginChange, continueChange } from './members/change.ts';
+import { amend, assessChange, beginChange, continueChange } from './members/change.ts';
 import { continueDeparture } from './members/departure.ts';
 import { bidFarewell } from './members/peers.ts';
 import {
@@ -64,6 +64,8 @@ import { CoreState } from './state.ts';
 import { statusOf } from './status.ts';
 import { endTransfer } from './transfer.ts';
 import type {
+  Amendment,
+  ChangeRefusal,
   ChangeResult,
   Entry,
   EntryOffer,
@@ -71,6 +73,7 @@ import type {
   LogIndex,
   LogTimeMs,
   MembersChange,
+  MembersView,
   Message,
   MonotonicMs,
   NodeId,
@@ -127,6 +130,24 @@ export class RaftCore {
     const result = beginChange(this.#state, change);
     this.#end();
     return result;
+  }
+
+  /** What `changeMembers` would answer. */
+  assessChange(change: MembersChange): ChangeResult {
+    return assessChange(this.#state, change);
+  }
+
+  /** Appends a configuration with the same roles, or says why not. */
+  amendConfiguration(amendment: Amendment, now: Instant): ChangeRefusal | undefined {
+    this.#begin(now);
+    const refusal = amend(this.#state, amendment);
+    this.#end();
+    return refusal;
+  }
+
+  membersView(): MembersView {
+    const { configurations, commitIndex } = this.#state;
+    return { current: configurations.current, committed: configurations.at(commitIndex) };
   }
 
   /** The effects since the last call, in order. */

@@ -32,6 +32,8 @@ export interface Member {
   readonly nodeId: NodeId;
   /** Random text made when the data directory was formatted. A wiped directory has another one. */
   readonly birthId: string;
+  /** Where the others reach it, as `host:port`. Under cluster version 1 only their settings say so. */
+  readonly address?: string;
 }
 
 /** A joint configuration (thesis §4.3). `outgoing` is empty unless a change is under way. */
@@ -46,6 +48,15 @@ export interface Configuration {
    * a node with a higher id joins. So to be listed here does not make a node a member.
    */
   readonly members: readonly Member[];
+  /** The cluster version, which decides what may be written (membership.ts). Absent: 1. */
+  readonly version?: number;
+}
+
+export interface MembersView {
+  /** The last configuration in the log. It counts, but may still be taken back. */
+  readonly current: Configuration;
+  /** The last one that this node knows to be committed. */
+  readonly committed: Configuration;
 }
 
 export interface HardState {
@@ -275,6 +286,13 @@ export interface MembersChange {
   readonly catchUpMsMax: number;
   /** A cluster that survives a failure may become one that does not. */
   readonly acceptsNoTolerance: boolean;
+}
+
+/** A change of the configuration that leaves every role as it is. */
+export interface Amendment {
+  /** The cluster version only rises. */
+  readonly version?: number;
+  readonly addresses: ReadonlyMap<NodeId, string>;
 }
 
 /** How many more voters may fail, besides those that do not follow now. Negative: so many are missing. */

@@ -3,16 +3,24 @@
 // Owns: the bytes that describe a configuration (thesis §4) inside entries, segment headers,
 // `Installed` records and snapshot streams. Does not own: entries (entry-codec.ts).
 //
-// Invariants: version byte first; a reader refuses what it does not know, it never guesses.
+// Invariants: version byte first; a reader refuses what it does not know, it never guesses. The version of a configuration
+// is its cluster version, so a program that is too old for a cluster can read neither its log nor its snapshots.
 
 import { Buffer } from 'node:buffer';
-import type { Configuration, Member, NodeId, SnapshotMeta } from '../core/index.ts';
+import {
+  CLUSTER_VERSION_MAX,
+  type Configuration,
+  clusterVersionOf,
+  type Member,
+  type NodeId,
+  type SnapshotMeta,
+} from '../core/index.ts';
 import { ByteReader, ByteWriter, CodecError } from './bytes.ts';
 
-const CONFIGURATION_VERSION = 1;
+const ADDRESSES_VERSION = 2;
 const SNAPSHOT_META_VERSION = 1;
 const UINT_BYTES = 8;
-const BIRTH_ID_BYTES_MAX = 0xffff;
+const TEXT_BYTES_MAX = 0xffff;
 
 function idsSize(ids: readonly NodeId[]): number {
   return 4 + ids.length * UINT_BYTES;
@@ -30,25 +38,35 @@ function readIds(reader: ByteReader): NodeId[] {
   return ids;
 }
 
-export function encodeConfiguration(configuration: Configuration): Uint8Array {
-  const births = configuration.members.map((member) => Buffer.from(member.birthId, 'utf8'));
-  let size = 1 + 4;
-  const { voters, outgoing, learners, learnersNext } = configuration;
-  for (const ids of [voters, outgoing, learners, learnersNext]) size += idsSize(ids);
-  for (const birth of births) {
-    if (birth.length > BIRTH_ID_BYTES_MAX) throw new CodecError('malformed', 'birth id too long');
-    size += UINT_BYTES + 2 + birth.length;
-  }
-  const writer = new ByteWriter(size);
-  writer.u8(CONFIGURATION_VERSION);
-  for (const ids of [voters, outgoing, learners, learnersNext]) writeIds(writer, ids);
-  writer.u32(configuration.members.length);
-  configuration.members.forEach((member, position) => {
-    const birth = births[position] ?? Buffer.alloc(0);
-    writer.uint(member.nodeId);
-    writer.u16(birth.length);
-    writer.raw(birth);
+function textsOf({ birthId, address = '' }: Member, version: number): readonly Buffer[] {
+  return (version < ADDRESSES_VERSION ? [birthId] : [birthId, address]).map((text) => {
+    const bytes = Buffer.from(text, 'utf8');
+    if (bytes.length <= TEXT_BYTES_MAX) return bytes;
+    throw new CodecError('malformed', 'a birth id or an address is too long');
   });
+}
+
+function readText(reader: ByteReader): string {
+  return Buffer.from(reader.raw(reader.u16())).toString('utf8');
+}
+
+export function encodeConfiguration(configuration: Configuration): Uint8Array {
+  const version = clusterVersionOf(configuration);
+  const { voters, outgoing, learners, learnersNext, members } = configuration;
+  let size = 1 + 4 + members.length * UINT_BYTES;
+  for (const ids of [voters, outgoing, learners, learnersNext]) size += idsSize(ids);
+  for (const text of members.flatMap((member) => textsOf(member, version))) size += 2 + text.length;
+  const writer = new ByteWriter(size);
+  writer.u8(version);
+  for (const ids of [voters, outgoing, learners, learnersNext]) writeIds(writer, ids);
+  writer.u32(members.length);
+  for (const member of members) {
+    writer.uint(member.nodeId);
+    for (const text of textsOf(member, version)) {
+      writer.u16(text.length);
+      writer.raw(text);
+    }
+  }
   return writer.finish();
 }
 
@@ -56,8 +74,11 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
 export function decodeConfiguration(bytes: Uint8Array): Configuration {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
-  if (version !== CONFIGURATION_VERSION) {
-    throw new CodecError('unknownVersion', `configuration of version ${version}`);
+  if (version < 1 || version > CLUSTER_VERSION_MAX) {
+    throw new CodecError(
+      'unknownVersion',
+      `the cluster has version ${version}, and this program knows versions up to ${CLUSTER_VERSION_MAX}`,
+    );
   }
   const voters = readIds(reader);
   const outgoing = readIds(reader);
@@ -67,11 +88,12 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration {
   const members: Member[] = [];
   for (let i = 0; i < count; i++) {
     const nodeId = reader.uint();
-    const birthId = Buffer.from(reader.raw(reader.u16())).toString('utf8');
-    members.push({ nodeId, birthId });
+    const birthId = readText(reader);
+    const address = version < ADDRESSES_VERSION ? '' : readText(reader);
+    members.push(address === '' ? { nodeId, birthId } : { nodeId, birthId, address });
   }
   reader.end();
-  return { voters, outgoing, learners, learnersNext, members };
+  return { voters, outgoing, learners, learnersNext, members, ...(version > 1 ? { version } : {}) };
 }
 
 export function encodeSnapshotMeta(meta: SnapshotMeta): Uint8Array {

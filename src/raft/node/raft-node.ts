@@ -29,6 +29,7 @@ import { Applier } from './applier.ts';
 import type { RaftNodeConfig } from './config.ts';
 import { asError } from './errors.ts';
 import { DispatchLease } from './lease.ts';
+import { RaftMembers } from './members.ts';
 import { Persister } from './persister.ts';
 import type {
   Clock,
@@ -75,6 +76,7 @@ export interface RaftNodeDeps<Command> {
 const LEASE_SHARE = 0.8;
 
 export class RaftNode<Command = Uint8Array> {
+  readonly members: RaftMembers;
   readonly #deps: RaftNodeDeps<Command>;
   readonly #observer: RaftObserver;
   readonly #core: RaftCore;
@@ -111,6 +113,11 @@ export class RaftNode<Command = Uint8Array> {
       config,
       () => random.next(),
     );
+    this.members = new RaftMembers({
+      core: this.#core,
+      now: () => this.#instant(),
+      run: () => this.#dispatch({ kind: 'timeout' }),
+    });
     this.#recovering = opened.recovered.recovering;
     this.#role = { role: 'follower', term: opened.recovered.hardState.term, leaderId: undefined };
     this.#waiters = new AppliedWaiters(clock, config.waitersMax);
@@ -310,6 +317,7 @@ export class RaftNode<Command = Uint8Array> {
         // A write without content ends at once, and causes further events.
         this.#persister.kick();
       } while (this.#events.length > 0 || this.#flushDue());
+      this.members.stepped();
       this.#timer.arm(this.#core.nextDeadlineMs());
     } catch (cause) {
       this.#stopped = true;
@@ -373,8 +381,10 @@ export class RaftNode<Command = Uint8Array> {
         this.#snapshots.discard(effect.meta);
         return;
       case 'changeEnded':
+        this.#deps.logger.debug({ outcome: effect.outcome }, 'a change of the members has ended');
+        return;
       case 'removed':
-        // No node asks its core for a change of members yet (docs/roadmap.md).
+        this.members.removed();
         return;
       case 'readReady':
         this.#reads.ready(effect.readIds, effect.index);

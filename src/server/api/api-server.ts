@@ -21,6 +21,7 @@ import { Admission, CrowdedError, type Lane } from './admission.ts';
 import { type Answer, errorAnswer, invalidAnswer, overloadedAnswer } from './answer.ts';
 import { closeCheaply, endInTurn } from './connection-ends.ts';
 import { DirectExchange, type Exchange, RoutedExchange } from './exchange.ts';
+import { refusalOfStranger } from './local-only.ts';
 import { answerClientError, clientErrorCode, registerUnknownRoutes } from './not-served.ts';
 import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-routes.ts';
 import { Parameters, readRequestBody } from './request-body.ts';
@@ -322,6 +323,8 @@ export class ApiServer {
     exchange: Exchange,
     { body, hold, remoteAddress, isCrowded }: Arrived,
   ): Promise<Answer> {
+    const refusal = route.isLocalOnly === true ? refusalOfStranger(exchange.request) : undefined;
+    if (refusal !== undefined) return refusal;
     const coordinator = this.#deps.coordinator() ?? (route.standalone ? NOT_NEEDED : undefined);
     if (coordinator === undefined) {
       const more = { retryAfterMs: STARTING_RETRY_MS };

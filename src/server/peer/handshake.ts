@@ -20,19 +20,13 @@ const PREFIX_BYTES = 6;
 export const LANES = ['control', 'append', 'forward', 'snapshot'] as const;
 export type Lane = (typeof LANES)[number];
 
-/**
- * What was added to the protocol after version 0.4, which closes a connection at the first byte that it does not know. Each is only
- * sent to a node that has named it in its handshake.
- */
-export const PEER_FEATURES = ['lacksRoom'] as const;
-export type PeerFeature = (typeof PEER_FEATURES)[number];
-
 export interface SelfIdentity {
   readonly nodeId: NodeId;
   readonly birthId: string;
   readonly clusterId: string;
   readonly bootId: BootId;
-  readonly features?: readonly PeerFeature[];
+  /** The highest cluster version that it knows. Nothing newer is sent to it. Absent: 1. */
+  readonly clusterVersionMax?: number;
 }
 
 export interface Hello extends SelfIdentity {
@@ -214,9 +208,9 @@ function readIdentity(content: Fields): SelfIdentity | undefined {
   if (typeof nodeId !== 'number' || !Number.isSafeInteger(nodeId)) return undefined;
   if (typeof bootId !== 'number' || !Number.isSafeInteger(bootId)) return undefined;
   if (typeof birthId !== 'string' || typeof clusterId !== 'string') return undefined;
-  const named = content['features'];
-  const features = PEER_FEATURES.filter((known) => Array.isArray(named) && named.includes(known));
-  return { nodeId, birthId, clusterId, bootId, features };
+  const named = content['clusterVersionMax'];
+  const clusterVersionMax = typeof named === 'number' ? named : 1;
+  return { nodeId, birthId, clusterId, bootId, clusterVersionMax };
 }
 
 function parseObject(bytes: Buffer): Fields | undefined {

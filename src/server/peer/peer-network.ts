@@ -158,6 +158,10 @@ export class PeerNetwork implements Transport, ForwardTransport {
     this.#notifyHandler = handler;
   }
 
+  clusterVersionMaxOf(to: NodeId): number | undefined {
+    return this.#peers.get(to)?.clusterVersionMax;
+  }
+
   connectivity(): readonly PeerConnectivity[] {
     return [...this.#peers].map(([nodeId, peer]) => ({
       nodeId,

@@ -32,7 +32,6 @@ import {
   judgeWelcome,
   type KnownPeer,
   type Lane,
-  type PeerFeature,
   type RefusalCode,
   type SelfIdentity,
 } from './handshake.ts';
@@ -81,7 +80,8 @@ export class Peer {
   #inboundCount = 0;
   /** The peer has closed one of them, and has opened none since. */
   #hasHungUp = false;
-  #features: readonly PeerFeature[] = [];
+  /** By lane, because after a restart of the peer they lead to different programs for a moment. */
+  readonly #versionMax = { control: 1, append: 1, forward: 1 };
   #lastRefusal = '';
   #closed = false;
 
@@ -115,6 +115,10 @@ export class Peer {
 
   get forwardsInflight(): number {
     return this.#forwarding.inflight;
+  }
+
+  get clusterVersionMax(): number | undefined {
+    return this.#lanes.forward.isOpen ? this.#versionMax.forward : undefined;
   }
 
   start(): void {
@@ -185,8 +189,7 @@ export class Peer {
 
   /** The message without what the version of the peer does not know. */
   #readable(message: Message): Message {
-    if (message.kind !== 'heartbeatResponse' || this.#features.includes('lacksRoom'))
-      return message;
+    if (message.kind !== 'heartbeatResponse' || this.#versionMax.control > 1) return message;
     const { kind, from, to, term, fromBoot, round, wallMs } = message;
     return { kind, from, to, term, fromBoot, round, wallMs };
   }
@@ -200,7 +203,7 @@ export class Peer {
       target: this.target(name),
       opened: (identity) => {
         this.#lastRefusal = '';
-        this.#features = identity.features ?? [];
+        this.#versionMax[name] = identity.clusterVersionMax ?? 1;
         this.#bootId = Math.max(identity.bootId, this.#bootId ?? identity.bootId);
         observer.connected(nodeId, name);
       },

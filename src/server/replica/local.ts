@@ -18,12 +18,12 @@ import {
   ProtocolCaller,
   type ReplicaSelf,
 } from '../../engine/index.ts';
-import type { RaftObserver } from '../../raft/index.ts';
+import { CLUSTER_VERSION_MAX, type RaftObserver } from '../../raft/index.ts';
 import { type Config, ConfigError } from '../config/index.ts';
 import { listening } from '../listening.ts';
 import type { Metrics } from '../metrics/index.ts';
 import { ObservedCaller } from '../metrics/observed-caller.ts';
-import { PEER_FEATURES, PeerNetwork, type PeerObserver } from '../peer/index.ts';
+import { PeerNetwork, type PeerObserver } from '../peer/index.ts';
 import { systemClock, systemRandom, withFlushDelay } from '../system-ports.ts';
 import { type AlertWebHook, alertWebHook } from './alert-web-hook.ts';
 import { participantsConfig, replicaConfig } from './config.ts';
@@ -139,7 +139,7 @@ class ProcessReplica implements Replica {
         birthId: identity.birthId,
         clusterId: identity.clusterId,
         bootId,
-        features: PEER_FEATURES,
+        clusterVersionMax: CLUSTER_VERSION_MAX,
       },
       peers: config.cluster.peers
         .filter(({ id }) => id !== identity.nodeId)

@@ -116,6 +116,52 @@ export const ERROR_CODES = {
     meaning:
       'The request may have been carried out, or may still be. Repeat it with the same gid, or query the gid.',
   },
+  BAD_REQUEST: {
+    http: 400,
+    grpc: 3,
+    retryable: false,
+    outcome: 'none',
+    meaning:
+      'The body or a parameter of a request to /v1 is wrong. The message names the field, its value and what is allowed.',
+  },
+  LOCAL_ONLY: {
+    http: 403,
+    grpc: 7,
+    retryable: false,
+    outcome: 'none',
+    meaning: 'This route of /v1 only answers programs on the machine of the node.',
+  },
+  NO_SUCH_MEMBER: {
+    http: 404,
+    grpc: 5,
+    retryable: false,
+    outcome: 'none',
+    meaning: 'The cluster has no member with this id.',
+  },
+  CHANGE_REFUSED: {
+    http: 422,
+    grpc: 3,
+    retryable: false,
+    outcome: 'none',
+    meaning:
+      'This change of the members, the leader or the cluster version is not possible. The message says why.',
+  },
+  CHANGE_UNSAFE: {
+    http: 422,
+    grpc: 3,
+    retryable: false,
+    outcome: 'none',
+    meaning:
+      'After this change the cluster would stop, or would not survive a failure. `tolerance` says how many voters may fail before and after it.',
+  },
+  CHANGE_UNFINISHED: {
+    http: 504,
+    grpc: 4,
+    retryable: true,
+    outcome: 'unknown',
+    meaning:
+      'The change did not end in time, and a part of it may be made. The message says what it waits for. Repeat the request to go on.',
+  },
   INTERNAL: {
     http: 500,
     grpc: 13,

@@ -27,6 +27,7 @@ import { pushCommit } from '../replication/replicate.ts';
 import { endSparing } from '../replication/spares.ts';
 import type { CoreState, PendingChange } from '../state.ts';
 import type {
+  Amendment,
   ChangeOutcome,
   ChangeRefusal,
   ChangeResult,
@@ -37,6 +38,7 @@ import type {
 import { trackMembers } from './peers.ts';
 import {
   afterJoint,
+  amended,
   changesVoters,
   flawOf,
   toleranceAround,
@@ -45,8 +47,8 @@ import {
   withNewRoles,
 } from './plan.ts';
 
-/** Begins a change, or says why not. A change that is refused leaves no trace. */
-export function beginChange(state: CoreState, request: MembersChange): ChangeResult {
+/** Whether a change could begin now. */
+export function assessChange(state: CoreState, request: MembersChange): ChangeResult {
   const { leader, configuration } = state;
   if (leader === undefined) return { accepted: false, reason: 'notLeader', tolerance: undefined };
   const reason = obstacleOf(state, leader) ?? flawOf(configuration, request);
@@ -59,16 +61,33 @@ export function beginChange(state: CoreState, request: MembersChange): ChangeRes
   if (before < 0 || after < 0) return { accepted: false, reason: 'noQuorum', tolerance };
   const toleranceMin = toleranceNeeded(request, before);
   if (after < toleranceMin) return { accepted: false, reason: 'noTolerance', tolerance };
+  return { accepted: true, tolerance };
+}
+
+/** Begins a change, or says why not. A change that is refused leaves no trace. */
+export function beginChange(state: CoreState, request: MembersChange): ChangeResult {
+  const { leader, configuration } = state;
+  const result = assessChange(state, request);
+  if (!result.accepted || leader === undefined) return result;
   const { add, promote, demote, remove } = request;
   state.change = {
     request,
-    toleranceMin,
+    toleranceMin: toleranceNeeded(request, result.tolerance.before),
     deadlineMs: state.nowMs + request.catchUpMsMax,
     hasRolesToChange: promote.length + demote.length + remove.length > 0,
     rollCall: undefined,
   };
   if (add.length > 0) appendConfiguration(state, leader, withLearners(configuration, add));
-  return { accepted: true, tolerance };
+  return result;
+}
+
+/** Appends the configuration with other addresses or a higher cluster version, or says why not. */
+export function amend(state: CoreState, amendment: Amendment): ChangeRefusal | undefined {
+  const { leader, configuration } = state;
+  if (leader === undefined) return 'notLeader';
+  const obstacle = obstacleOf(state, leader);
+  if (obstacle === undefined) appendConfiguration(state, leader, amended(configuration, amendment));
+  return obstacle;
 }
 
 function obstacleOf(state: CoreState, leader: LeaderState): ChangeRefusal | undefined {

@@ -8,9 +8,10 @@
 //   N2. Every new node has a higher id than all before it, so no id is used twice. For that, `members` keeps
 //       the node with the highest id also after its removal.
 
-import { ascending, highestId, isMember, memberIds } from '../membership.ts';
+import { ascending, clusterVersionOf, highestId, isMember, memberIds } from '../membership.ts';
 import { toleranceOf } from '../quorum.ts';
 import type {
+  Amendment,
   ChangeRefusal,
   Configuration,
   FailureTolerance,
@@ -76,22 +77,29 @@ export function withLearners(current: Configuration, add: readonly Member[]): Co
 /** Promotes, demotes and removes. The result is joint if the voters change (N1). */
 export function withNewRoles(current: Configuration, change: MembersChange): Configuration {
   return withoutFormerMembers({
+    ...current,
     voters: votersAfter(current, change),
     outgoing: changesVoters(current, change) ? current.voters : [],
     learners: without(current.learners, [...change.promote, ...change.remove]),
     learnersNext: [...change.demote],
-    members: current.members,
   });
 }
 
 export function afterJoint(joint: Configuration): Configuration {
   return withoutFormerMembers({
-    voters: joint.voters,
+    ...joint,
     outgoing: [],
     learners: ascending([...joint.learners, ...joint.learnersNext]),
     learnersNext: [],
-    members: joint.members,
   });
+}
+
+export function amended(current: Configuration, { version, addresses }: Amendment): Configuration {
+  const members = current.members.map((member) => {
+    const address = addresses.get(member.nodeId);
+    return address === undefined ? member : { ...member, address };
+  });
+  return { ...current, members, version: Math.max(version ?? 1, clusterVersionOf(current)) };
 }
 
 function votersAfter(current: Configuration, change: MembersChange): readonly NodeId[] {

@@ -89,6 +89,7 @@ class Harness {
       onForward: () => undefined,
       notify: () => undefined,
       onNotify: () => undefined,
+      clusterVersionMaxOf: () => undefined,
     };
     this.log = new OpenOperations(
       { nodeId: 1, bootId: 7 },

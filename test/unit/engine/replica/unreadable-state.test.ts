@@ -69,6 +69,7 @@ class OneNode {
             onForward: () => undefined,
             notify: () => undefined,
             onNotify: () => undefined,
+            clusterVersionMaxOf: () => undefined,
           },
         }),
         caller: {

@@ -49,7 +49,7 @@ describe('the peer network', () => {
   });
 
   it.each([
-    ['tells a peer that knows of it', { features: ['lacksRoom'] }, { lacksRoom: true }],
+    ['tells a peer that knows of it', { clusterVersionMax: 2 }, { lacksRoom: true }],
     ['does not tell an older peer', {}, {}],
   ] as const)('%s that this node lacks room', async (_, self, told) => {
     const { a, b } = await pair({ self });

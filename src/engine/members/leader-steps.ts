@@ -1,0 +1,174 @@
+// The leader's part of a wish: it looks at what is missing, and begins the next step.
+//
+// It remembers nothing between two questions, so the next leader can go on from the configuration alone.
+//
+// Invariants
+//   L1. A wish is judged only against a configuration that is committed, by a leader that a majority has just confirmed.
+//   L2. The voters do not change while one that stays is recovering. It would be counted, but could not elect anybody.
+//   L3. The cluster version rises only when every member has just said that it knows the new one.
+//   L4. A leader that is to lose its vote hands over first if it can, so that its running calls are not repeated.
+
+import {
+  type Configuration,
+  clusterVersionOf,
+  isJoint,
+  memberIds,
+  type NodeId,
+  type RaftNode,
+  RaftNodeError,
+} from '../../raft/index.ts';
+import { nextStep, type RolesChange, refusalOf, refused, subjectOf } from './next-step.ts';
+import type { MemberDescription, Unfinished, Wish, WishOutcome } from './types.ts';
+
+export type MembersConsensus = Pick<
+  RaftNode,
+  'members' | 'leadership' | 'readIndex' | 'appliedIndex'
+>;
+
+export interface LeaderStepsDeps {
+  readonly nodeId: NodeId;
+  readonly raft: MembersConsensus;
+  readonly electionTimeoutMs: number;
+  /** Asks these members how they are. */
+  readonly survey: (ids: readonly NodeId[]) => Promise<readonly MemberDescription[]>;
+  readonly handOver: (to: NodeId | undefined) => Promise<boolean>;
+  readonly isStopped: () => boolean;
+}
+
+/**
+ * For so many election timeouts the core waits for a node to catch up. Then the wish must be repeated, so that other changes get a
+ * turn, and nothing happens long after the operator has given up.
+ */
+const CATCH_UP_TIMEOUTS = 3;
+
+const ELECTION = unfinished('no majority of the voters follows a leader');
+const COMMIT = unfinished('a change of the members is not committed yet');
+
+/** The committed configuration, not older than this call. Undefined: no majority confirmed that in time. */
+export async function confirmedConfiguration(
+  raft: MembersConsensus,
+  timeoutMs: number,
+): Promise<Configuration | undefined> {
+  try {
+    await raft.readIndex(timeoutMs);
+    return raft.members.view().committed;
+  } catch (error) {
+    if (error instanceof RaftNodeError) return undefined;
+    throw error;
+  }
+}
+
+export class LeaderSteps {
+  readonly #deps: LeaderStepsDeps;
+
+  constructor(deps: LeaderStepsDeps) {
+    this.#deps = deps;
+  }
+
+  async step(wish: Wish, leftMs: number): Promise<WishOutcome> {
+    const { raft, electionTimeoutMs } = this.#deps;
+    const configuration = await confirmedConfiguration(raft, 2 * electionTimeoutMs);
+    if (configuration === undefined || !raft.leadership().isLeader) return ELECTION;
+    if (isJoint(configuration) || !this.#stillCounts(configuration)) return COMMIT;
+    const outcome = await this.#take(wish, configuration, leftMs);
+    if (outcome.kind === 'refused') return outcome;
+    return { ...outcome, id: subjectOf(wish, configuration) };
+  }
+
+  async #take(wish: Wish, configuration: Configuration, leftMs: number): Promise<WishOutcome> {
+    const { raft, nodeId: leaderId } = this.#deps;
+    const step = nextStep(wish, configuration, leaderId);
+    switch (step.kind) {
+      case 'refused':
+        return step;
+      case 'none': {
+        const { voters, learners } = configuration;
+        const clusterVersion = clusterVersionOf(configuration);
+        return { kind: 'done', leaderId, clusterVersion, voters, learners };
+      }
+      case 'change':
+        return this.#change(step.change, configuration, leftMs);
+      case 'amend':
+        raft.members.amend(step.amendment);
+        return COMMIT;
+      case 'finalize':
+        return this.#finalize(step.clusterVersion, configuration);
+      case 'handOver':
+        return this.#handOver(step.to, configuration);
+    }
+  }
+
+  async #change(
+    roles: RolesChange,
+    configuration: Configuration,
+    leftMs: number,
+  ): Promise<WishOutcome> {
+    const { raft, nodeId, electionTimeoutMs, survey, handOver } = this.#deps;
+    const catchUpMsMax = Math.ceil(Math.min(leftMs, CATCH_UP_TIMEOUTS * electionTimeoutMs));
+    const change = { ...roles, catchUpMsMax };
+    const waiting =
+      roles.promote.length > 0
+        ? unfinished(`node ${roles.promote.join()} has not caught up, and is still a learner`)
+        : unfinished('the voters have not all answered, or another change is under way');
+    const assessed = raft.members.assess(change);
+    if (!assessed.accepted) return refusalOf(assessed.reason, assessed.tolerance) ?? waiting;
+    const leaving = [...roles.demote, ...roles.remove];
+    const staying = configuration.voters.filter((id) => !leaving.includes(id));
+    if (roles.promote.length > 0 || staying.length < configuration.voters.length) {
+      const members = await survey([...staying, ...roles.promote]);
+      const recovering = members.find(({ state }) => state === 'recovering');
+      if (recovering !== undefined) return unfinished(`node ${recovering.id} is recovering`);
+      const heir = leaving.includes(nodeId) ? members.find(canLead) : undefined;
+      if (heir !== undefined && (await handOver(heir.id))) return ELECTION;
+    }
+    if (!this.#stillCounts(configuration)) return COMMIT;
+    const result = raft.members.change(change);
+    if (result.accepted) return { ...waiting, tolerance: result.tolerance };
+    return refusalOf(result.reason, result.tolerance) ?? waiting;
+  }
+
+  async #finalize(version: number, configuration: Configuration): Promise<WishOutcome> {
+    const addresses = new Map<NodeId, string>();
+    for (const member of await this.#deps.survey(memberIds(configuration))) {
+      const { id, address, clusterVersionMax } = member;
+      if (clusterVersionMax === undefined) {
+        return refused(`node ${id} does not answer, so it is not known whether it is upgraded`);
+      }
+      if (clusterVersionMax < version) {
+        return refused(`node ${id} does not know cluster version ${version}: upgrade it first`);
+      }
+      if (address !== undefined) addresses.set(id, address);
+    }
+    if (this.#stillCounts(configuration)) this.#deps.raft.members.amend({ version, addresses });
+    return COMMIT;
+  }
+
+  /** An attempt holds up all transactions for a moment. So none is made in vain, and one that fails is not repeated. */
+  async #handOver(to: NodeId | undefined, { voters }: Configuration): Promise<WishOutcome> {
+    const { nodeId, survey, handOver } = this.#deps;
+    const members = await survey(to === undefined ? voters.filter((id) => id !== nodeId) : [to]);
+    const able = members.filter(canLead);
+    if (able.length === 0) {
+      const states = members.map(({ id, state }) => `node ${id} is ${state}`).join(', ');
+      return refused(`nobody can take over: ${states}`);
+    }
+    // If all are able, the core knows best who should.
+    const heir = able.length === members.length ? to : able[0]?.id;
+    if (await handOver(heir)) return ELECTION;
+    return refused('no other node has taken over within an election timeout');
+  }
+
+  /** Time has passed since the step was planned. */
+  #stillCounts(configuration: Configuration): boolean {
+    const { raft, isStopped } = this.#deps;
+    return !isStopped() && raft.members.view().current === configuration;
+  }
+}
+
+function canLead({ role, state }: MemberDescription): boolean {
+  return role === 'voter' && (state === 'well' || state === 'older');
+}
+
+function unfinished(message: string): Unfinished {
+  return { kind: 'unfinished', message };
+}

@@ -1,0 +1,180 @@
+// The members of the cluster, as any node offers them to an operator: how they are, and wishes for a change.
+//
+// Owns: repeating a wish to whoever leads, until it is fulfilled, refused, or its time is up.
+// Does not own: what a leader does about it (leader-steps.ts).
+
+import {
+  type Clock,
+  type Configuration,
+  clusterVersionOf,
+  type FailureTolerance,
+  isVoter,
+  memberIds,
+  membersOf,
+  type NodeId,
+  toleranceOf,
+} from '../../raft/index.ts';
+import type { ForwardTransport } from '../operations/index.ts';
+import { confirmedConfiguration, LeaderSteps, type MembersConsensus } from './leader-steps.ts';
+import { refused } from './next-step.ts';
+import { Questions } from './questions.ts';
+import type {
+  ClusterDescription,
+  MemberDescription,
+  SelfReport,
+  Wish,
+  WishOutcome,
+} from './types.ts';
+
+export interface MembersDeps {
+  readonly nodeId: NodeId;
+  readonly raft: MembersConsensus;
+  readonly forward: ForwardTransport;
+  readonly clock: Clock;
+  readonly electionTimeoutMs: number;
+  readonly clusterVersionMax: number;
+  /** From the settings. They count until the configuration has addresses. */
+  readonly addresses: ReadonlyMap<NodeId, string>;
+  readonly handOver: (to: NodeId | undefined) => Promise<boolean>;
+}
+
+/** A wish is repeated so often within one election timeout. */
+const REPEATS_PER_TIMEOUT = 20;
+/** A step confirms the leader, asks the members, and may hand over. This takes at most so many election timeouts. */
+const STEP_TIMEOUTS = 6;
+/** A member that has applied so many entries fewer than another one is called behind. */
+const LAG_ENTRIES_MAX = 1_000;
+
+export class Members {
+  readonly #deps: MembersDeps;
+  readonly #questions: Questions;
+  #isStopped = false;
+
+  constructor(deps: MembersDeps) {
+    this.#deps = deps;
+    const steps = new LeaderSteps({
+      ...deps,
+      survey: (ids) => this.#survey(ids),
+      isStopped: () => this.#isStopped,
+    });
+    this.#questions = new Questions(deps, {
+      report: () => this.#report(),
+      step: (wish, leftMs) => steps.step(wish, leftMs),
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Answers a question of another node. */
+  serve(request: Uint8Array, reply: (bytes: Uint8Array) => void): Promise<void> {
+    return this.#questions.serve(request, reply);
+  }
+
+  /** Undefined: no majority has confirmed it in time. */
+  configuration(timeoutMs: number): Promise<Configuration | undefined> {
+    return confirmedConfiguration(this.#deps.raft, timeoutMs);
+  }
+
+  /** Needs no majority, because it is wanted most when there is none. It then shows what this node knows. */
+  async describe(): Promise<ClusterDescription> {
+    const { raft, electionTimeoutMs } = this.#deps;
+    const configuration =
+      (await this.configuration(electionTimeoutMs)) ?? raft.members.view().current;
+    const members = await this.#survey(memberIds(configuration));
+    const works = (id: NodeId): boolean =>
+      members.some((one) => one.id === id && (one.state === 'well' || one.state === 'older'));
+    const halves = [configuration.voters, configuration.outgoing].filter((ids) => ids.length > 0);
+    return {
+      clusterVersion: clusterVersionOf(configuration),
+      leaderId: raft.leadership().leaderId,
+      tolerance: Math.min(...halves.map((voters) => toleranceOf(voters, works))),
+      members,
+    };
+  }
+
+  async change(first: Wish, timeoutMs: number): Promise<WishOutcome> {
+    const { clock, electionTimeoutMs } = this.#deps;
+    const untilMs = clock.monotonicMs() + timeoutMs;
+    let wish = first;
+    let tolerance: FailureTolerance | undefined;
+    let unsafeSinceMs: number | undefined;
+    for (;;) {
+      const outcome = await this.#askLeader(wish, Math.max(1, untilMs - clock.monotonicMs()));
+      const nowMs = clock.monotonicMs();
+      if (outcome.kind === 'done') return { ...outcome, tolerance };
+      if (nowMs >= untilMs || this.#isStopped) return outcome;
+      if (outcome.kind === 'refused') {
+        if (outcome.code !== 'CHANGE_UNSAFE') return outcome;
+        // A new leader has not heard from all its followers yet, and takes them for dead.
+        unsafeSinceMs ??= nowMs;
+        if (nowMs - unsafeSinceMs >= electionTimeoutMs) return outcome;
+      } else {
+        unsafeSinceMs = undefined;
+        tolerance = outcome.tolerance ?? tolerance;
+        if (wish.kind === 'add' && outcome.id !== undefined) wish = { ...wish, id: outcome.id };
+      }
+      await new Promise<void>((resolve) => {
+        clock.after(electionTimeoutMs / REPEATS_PER_TIMEOUT, resolve);
+      });
+    }
+  }
+
+  async #askLeader(wish: Wish, leftMs: number): Promise<WishOutcome> {
+    const { raft, electionTimeoutMs } = this.#deps;
+    const { leaderId } = raft.leadership();
+    if (leaderId === undefined) return { kind: 'unfinished', message: 'no leader is known' };
+    if (this.#questions.isOlder(leaderId)) {
+      const isFulfilled =
+        wish.kind === 'lead'
+          ? wish.id === leaderId
+          : wish.kind === 'resign' && wish.id !== leaderId;
+      if (!isFulfilled) {
+        return refused(`node ${leaderId} leads, and its version cannot do this: upgrade it first`);
+      }
+      const { voters, learners } = raft.members.view().committed;
+      return { kind: 'done', leaderId, clusterVersion: 1, voters, learners };
+    }
+    const timeoutMs = STEP_TIMEOUTS * electionTimeoutMs;
+    const outcome = await this.#questions.step(leaderId, { wish, leftMs }, timeoutMs);
+    return (
+      outcome ?? { kind: 'unfinished', message: `node ${leaderId} leads, but does not answer` }
+    );
+  }
+
+  #report(): SelfReport {
+    const { raft, clusterVersionMax } = this.#deps;
+    const isRecovering = raft.leadership().recovering;
+    return { clusterVersionMax, appliedIndex: raft.appliedIndex, isRecovering };
+  }
+
+  async #survey(ids: readonly NodeId[]): Promise<readonly MemberDescription[]> {
+    const { raft, addresses, electionTimeoutMs } = this.#deps;
+    const { current } = raft.members.view();
+    const ownIndex = raft.appliedIndex;
+    const members = membersOf(current).filter(({ nodeId }) => ids.includes(nodeId));
+    const reports = await Promise.all(
+      members.map(({ nodeId }) => this.#questions.report(nodeId, electionTimeoutMs)),
+    );
+    const newestIndex = Math.max(ownIndex, ...reports.map((report) => report?.appliedIndex ?? 0));
+    return members.map(({ nodeId: id, address }, at): MemberDescription => {
+      const report = reports[at];
+      const isOlder = this.#questions.isOlder(id);
+      return {
+        id,
+        address: address ?? addresses.get(id),
+        role: isVoter(current, id) ? 'voter' : 'learner',
+        state: isOlder ? 'older' : stateOf(report, newestIndex),
+        clusterVersionMax: isOlder ? 1 : report?.clusterVersionMax,
+        appliedIndex: report?.appliedIndex,
+      };
+    });
+  }
+}
+
+function stateOf(report: SelfReport | undefined, newestIndex: number): MemberDescription['state'] {
+  if (report === undefined) return 'unreachable';
+  if (report.isRecovering) return 'recovering';
+  return newestIndex - report.appliedIndex > LAG_ENTRIES_MAX ? 'behind' : 'well';
+}

@@ -1,0 +1,197 @@
+// What is missing between a configuration and a wish. Pure.
+//
+// Owns: the next step towards a wish, and the words of refusals. Does not own: whether a change of the voters is
+// safe at this moment (raft/core/members).
+
+import {
+  type Amendment,
+  type ChangeRefusal,
+  type Configuration,
+  clusterVersionOf,
+  type FailureTolerance,
+  highestId,
+  isMember,
+  type MembersChange,
+  memberIds,
+  membersOf,
+  type NodeId,
+  wasRemoved,
+} from '../../raft/index.ts';
+import type { Refused, Wish } from './types.ts';
+
+export type RolesChange = Omit<MembersChange, 'catchUpMsMax'>;
+
+export type Step =
+  | { readonly kind: 'none' }
+  | { readonly kind: 'change'; readonly change: RolesChange }
+  | { readonly kind: 'amend'; readonly amendment: Amendment }
+  | { readonly kind: 'finalize'; readonly clusterVersion: number }
+  | { readonly kind: 'handOver'; readonly to: NodeId | undefined }
+  | Refused;
+
+/** From this cluster version on, the members can change, and nodes can be asked how they are. */
+export const MEMBERS_VERSION = 2;
+
+const NONE: Step = { kind: 'none' };
+
+/** `configuration` is committed and not joint. */
+export function nextStep(wish: Wish, configuration: Configuration, leaderId: NodeId): Step {
+  const version = clusterVersionOf(configuration);
+  if (wish.kind === 'finalize') return version >= wish.clusterVersion ? NONE : wish;
+  if (wish.kind === 'lead' || wish.kind === 'resign') return lead(wish, configuration, leaderId);
+  if (version < MEMBERS_VERSION) {
+    return refused(
+      `the members cannot change while the cluster has version ${version}: upgrade all nodes, and then finalize the upgrade (POST /v1/upgrade/finalize)`,
+    );
+  }
+  if (wish.kind === 'add') return add(wish, configuration);
+  const { id } = wish;
+  if (wish.kind === 'remove' && wasRemoved(configuration, id)) return NONE;
+  if (!isMember(configuration, id)) return noSuchMember(configuration, id);
+  const isVoter = configuration.voters.includes(id);
+  switch (wish.kind) {
+    case 'promote':
+      return isVoter ? NONE : change({ promote: [id] });
+    case 'demote':
+      return isVoter ? change({ demote: [id], acceptsNoTolerance: wish.acceptsNoTolerance }) : NONE;
+    case 'remove':
+      return change({ remove: [id], acceptsNoTolerance: wish.acceptsNoTolerance });
+    case 'move':
+      return move(id, wish.address, configuration);
+  }
+}
+
+/** The node that a wish is about, if it has an id already. */
+export function subjectOf(wish: Wish, configuration: Configuration): NodeId | undefined {
+  if (wish.kind === 'finalize') return undefined;
+  if (wish.kind !== 'add') return wish.id;
+  const isIt = membersOf(configuration).find(
+    ({ birthId, address }) => birthId === wish.birthId && address === wish.address,
+  );
+  return wish.id ?? isIt?.nodeId;
+}
+
+function add(wish: Extract<Wish, { readonly kind: 'add' }>, configuration: Configuration): Step {
+  const { address, birthId, replaces } = wish;
+  const { voters } = configuration;
+  const knownId = subjectOf(wish, configuration);
+  if (knownId !== undefined && !isMember(configuration, knownId)) {
+    return noSuchMember(configuration, knownId);
+  }
+  if (replaces !== undefined && !isMember(configuration, replaces)) {
+    const isDone = knownId !== undefined && wasRemoved(configuration, replaces);
+    return isDone ? NONE : noSuchMember(configuration, replaces);
+  }
+  const id = knownId ?? highestId(configuration) + 1;
+  const taken = addressTaken(configuration, address, [id, replaces]);
+  if (taken !== undefined) return taken;
+  const getsVote = replaces === undefined ? !wish.asLearner : voters.includes(replaces);
+  if (voters.includes(id)) {
+    const isDone = getsVote && replaces === undefined;
+    return isDone ? NONE : refused(`node ${id} at ${address} is a voter already`);
+  }
+  return change({
+    add: knownId === undefined ? [{ nodeId: id, birthId, address }] : [],
+    promote: getsVote ? [id] : [],
+    remove: replaces === undefined ? [] : [replaces],
+  });
+}
+
+function move(id: NodeId, address: string, configuration: Configuration): Step {
+  if (configuration.members.some((one) => one.nodeId === id && one.address === address)) {
+    return NONE;
+  }
+  const amendment = { addresses: new Map([[id, address]]) };
+  return addressTaken(configuration, address, [id]) ?? { kind: 'amend', amendment };
+}
+
+function lead(
+  { kind, id }: Extract<Wish, { readonly kind: 'lead' | 'resign' }>,
+  configuration: Configuration,
+  leaderId: NodeId,
+): Step {
+  const { voters } = configuration;
+  if (kind === 'resign') {
+    if (id !== leaderId) return NONE;
+    if (voters.length > 1) return { kind: 'handOver', to: undefined };
+    return refused(`node ${id} is the only voter, so no other node can lead`);
+  }
+  if (id === leaderId) return NONE;
+  if (!isMember(configuration, id)) return noSuchMember(configuration, id);
+  if (voters.includes(id)) return { kind: 'handOver', to: id };
+  return refused(`node ${id} is a learner, and only the voters ${voters.join(', ')} can lead`);
+}
+
+function change(parts: Partial<RolesChange>): Step {
+  const { add = [], promote = [], demote = [], remove = [], acceptsNoTolerance = false } = parts;
+  if (add.length + promote.length + demote.length + remove.length === 0) return NONE;
+  return { kind: 'change', change: { add, promote, demote, remove, acceptsNoTolerance } };
+}
+
+function addressTaken(
+  configuration: Configuration,
+  address: string,
+  except: readonly (NodeId | undefined)[],
+): Refused | undefined {
+  const owner = membersOf(configuration).find(
+    (member) => member.address === address && !except.includes(member.nodeId),
+  );
+  if (owner === undefined) return undefined;
+  const { nodeId } = owner;
+  return refused(
+    `${address} is the address of node ${nodeId}; if that node has lost its data, replace it (POST /v1/members/${nodeId}/replace) or remove it`,
+  );
+}
+
+export function noSuchMember(configuration: Configuration, id: NodeId): Refused {
+  const what = wasRemoved(configuration, id) ? 'was removed' : 'is not a member';
+  const message = `node ${id} ${what}; the members are ${memberIds(configuration).join(', ')}`;
+  return { kind: 'refused', code: 'NO_SUCH_MEMBER', message };
+}
+
+export function refused(message: string): Refused {
+  return { kind: 'refused', code: 'CHANGE_REFUSED', message };
+}
+
+/** Undefined: the obstacle passes by itself. */
+export function refusalOf(
+  reason: ChangeRefusal,
+  tolerance: FailureTolerance | undefined,
+): Refused | undefined {
+  const unsafe = (message: string): Refused => ({
+    kind: 'refused',
+    code: 'CHANGE_UNSAFE',
+    message,
+    tolerance,
+  });
+  switch (reason) {
+    case 'notLeader':
+    case 'transferring':
+    case 'leaderNotReady':
+    case 'changeUnderWay':
+      return undefined;
+    case 'noQuorum':
+      return unsafe(
+        'the voters that work would be no majority, so the cluster would stop; first start, replace or remove those that are down',
+      );
+    case 'noTolerance':
+      return unsafe(
+        'the cluster survives the loss of a voter now, and would not afterwards; add a node first, or say acceptNoTolerance',
+      );
+    case 'noVoters':
+      return refused('the cluster would have no voter left');
+    case 'tooMany':
+      return refused('a cluster has at most 9 voters and 16 members');
+    case 'alreadyMember':
+      return refused(
+        'this node is a member under another address, or its directory is a copy of that of a member',
+      );
+    case 'empty':
+    case 'malformed':
+    case 'idTooLow':
+    case 'notMember':
+    case 'notLearner':
+    case 'notVoter':
+      return refused(`the change does not fit the members (${reason})`);
+  }
+}

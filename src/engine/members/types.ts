@@ -1,0 +1,85 @@
+// What an operator can ask of the cluster as a whole, and what the nodes say to each other about it.
+
+import type { FailureTolerance, LogIndex, NodeId } from '../../raft/index.ts';
+
+/** A wish names the end that is wanted, and not the way to it. So it may be repeated, also to another leader. */
+export type Wish =
+  | {
+      readonly kind: 'add';
+      readonly address: string;
+      readonly birthId: string;
+      /** It is to get no vote. */
+      readonly asLearner: boolean;
+      /** The new node takes the role of this one, which is removed in the same step. */
+      readonly replaces?: NodeId;
+      /** The id that it has got, once that is known. If somebody removes it, it is not added again. */
+      readonly id?: NodeId;
+    }
+  | { readonly kind: 'promote'; readonly id: NodeId }
+  | {
+      readonly kind: 'demote' | 'remove';
+      readonly id: NodeId;
+      readonly acceptsNoTolerance: boolean;
+    }
+  | { readonly kind: 'move'; readonly id: NodeId; readonly address: string }
+  /** This node is to lead. */
+  | { readonly kind: 'lead'; readonly id: NodeId }
+  /** Any other than this node is to lead. */
+  | { readonly kind: 'resign'; readonly id: NodeId }
+  | { readonly kind: 'finalize'; readonly clusterVersion: number };
+
+export interface Refused {
+  readonly kind: 'refused';
+  readonly code: 'NO_SUCH_MEMBER' | 'CHANGE_REFUSED' | 'CHANGE_UNSAFE';
+  readonly message: string;
+  readonly tolerance?: FailureTolerance | undefined;
+}
+
+/** The wish is fulfilled in a committed configuration. */
+export interface Done {
+  readonly kind: 'done';
+  /** The node that the wish was about. */
+  readonly id?: NodeId | undefined;
+  readonly leaderId: NodeId;
+  readonly clusterVersion: number;
+  readonly voters: readonly NodeId[];
+  readonly learners: readonly NodeId[];
+  /** Absent if no role had to change. */
+  readonly tolerance?: FailureTolerance | undefined;
+}
+
+/** The wish is not fulfilled yet. A part of it may be, and a step that was begun may still end. */
+export interface Unfinished {
+  readonly kind: 'unfinished';
+  /** What it waits for, in words. */
+  readonly message: string;
+  readonly id?: NodeId | undefined;
+  readonly tolerance?: FailureTolerance | undefined;
+}
+
+export type WishOutcome = Done | Refused | Unfinished;
+
+/** What a node says of itself when another one asks. */
+export interface SelfReport {
+  readonly clusterVersionMax: number;
+  readonly appliedIndex: LogIndex;
+  readonly isRecovering: boolean;
+}
+
+export interface MemberDescription {
+  readonly id: NodeId;
+  readonly address: string | undefined;
+  readonly role: 'voter' | 'learner';
+  /** `older`: it is connected, but its version cannot be asked how it is. */
+  readonly state: 'well' | 'behind' | 'recovering' | 'unreachable' | 'older';
+  readonly clusterVersionMax: number | undefined;
+  readonly appliedIndex: LogIndex | undefined;
+}
+
+export interface ClusterDescription {
+  readonly clusterVersion: number;
+  readonly leaderId: NodeId | undefined;
+  /** How many more voters may fail. Negative: so many are missing for a majority. */
+  readonly tolerance: number;
+  readonly members: readonly MemberDescription[];
+}
