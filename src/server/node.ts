@@ -77,12 +77,13 @@ export class Node {
     logger.info({}, 'stopping');
     if (drainDelayMs > 0) await delay(drainDelayMs);
     await this.#replica.handOverLeadership(handOverTimeoutMs);
+    // New requests are refused from here on. Otherwise a node under load would never come to an end of them.
+    this.#coordinator = undefined;
     const apis = [this.#api, this.#grpc];
     const left = await Promise.all(apis.map((api) => api.drain(drainTimeoutMs)));
     const count = left.reduce((sum, one) => sum + one, 0);
     if (count > 0)
       logger.warn({ count }, 'the time to stop was over while requests were still being served');
-    this.#coordinator = undefined;
     await Promise.all(apis.map((api) => api.close()));
     await this.#replica.stop(drainTimeoutMs);
     logger.info({}, 'stopped');

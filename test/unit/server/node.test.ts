@@ -122,6 +122,8 @@ describe('node', () => {
     expect(node.stop()).toBe(stopped);
     await until(() => steps.includes('hand over'));
     expect((await fetch(`http://127.0.0.1:${port()}/readyz`)).status).toBe(503);
+    const late = await submit(port());
+    expect([late.status, await late.json()]).toMatchObject([503, { code: 'DRAINING' }]);
     expect(steps).toEqual(['open', 'hand over']);
 
     finish();
