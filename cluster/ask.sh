@@ -1,22 +1,27 @@
 # shellcheck shell=bash
 # Asking the nodes how they are, and waiting for it. Sourced by lib.sh, never run.
 
-# Asks the nodes: ask MODE [N …]; modes are those of status.mjs. Only the process that we started is
-# believed: another cluster may answer on the port of a node that does not run.
-ask() {
-  local mode="$1" id ids arguments=()
-  shift
-  ids="${*:-$(node_ids)}"
-  for id in $ids; do
-    arguments+=("$id,$(http_port "$id"),$(grpc_port "$id"),$(node_pid "$id" || echo 0)")
+# Names nodes, by default all, as nodes.mjs reads them. Only the process that we started is believed:
+# another cluster may answer on the port of a node that does not run.
+describe() {
+  local id dir
+  for id in ${*:-$(node_ids)}; do
+    dir="$(node_dir "$id")" || continue
+    echo "$id,$(http_port "$id"),$(grpc_port "$id"),$(node_pid "$id" || echo 0),${dir##*/}"
   done
-  node "$CLUSTER_DIR/status.mjs" "$mode" "${arguments[@]}"
 }
+
+# Asks the nodes: ask MODE [N …]; modes are those of status.mjs.
+# shellcheck disable=SC2046 # one argument per node
+ask() { node "$CLUSTER_DIR/status.mjs" "$1" $(describe "${@:2}"); }
+
+# Asks the cluster for a change: change METHOD PATH BODY, as change.mjs says.
+# shellcheck disable=SC2046 # one argument per node
+change() { node "$CLUSTER_DIR/change.mjs" "$@" $(describe $(member_ids)); }
 
 # The number of the node that leads; fails when none does.
 leader_id() { ask leader; }
 node_live() { ask livez "$1"; }
-node_started() { ask startupz "$1"; }
 node_ready() { ask readyz "$1"; }
 
 # Resolves "leader" or a number to a node number.
@@ -25,7 +30,7 @@ resolve_node() {
     leader_id || die "no node leads at the moment"
   else
     require_node "${1:-}"
-    echo "$1"
+    name_in "$(node_dir "$1")"
   fi
 }
 
@@ -35,6 +40,6 @@ wait_for() {
   shift
   until "$@" >/dev/null 2>&1; do
     [ "$SECONDS" -lt "$deadline" ] || return 1
-    sleep 0.1
+    sleep 0.2
   done
 }

@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
 # Installs the packages and builds dist/ when they are missing or older than their sources.
+# With the number of a release it builds this one instead, once, under .releases/: from the commit that
+# CHANGELOG.md names, with the packages of this checkout. It ends with 3 if git does not have that commit.
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-usage 0 "cluster/build.sh" "$@"
+usage 1 "cluster/build.sh [RELEASE]" "$@"
+build="$(build_name "${1:-checkout}")"
 cd "$ROOT_DIR"
 node -e 'const [a, b] = process.versions.node.split(".").map(Number); process.exit(a > 20 || (a === 20 && b >= 19) ? 0 : 1)' ||
   die "Node $(node --version) is too old: 20.19 or newer is needed, 24 is recommended"
@@ -12,7 +15,33 @@ if [ ! -f node_modules/.package-lock.json ] || [ package-lock.json -nt node_modu
   npm ci --no-audit --no-fund --loglevel=error || die "the packages could not be installed: see above"
   touch node_modules/.package-lock.json
 fi
-if [ ! -f dist/.built ] || [ -n "$(find src tsconfig.json tsconfig.build.json package-lock.json -path src/client/dist -prune -o -newer dist/.built -print -quit)" ]; then
+
+build_release() {
+  local commit
+  commit="$(sed --quiet "/^## $build /,/^## /s/.*Its commit: \([0-9a-f]*\).*/\1/p" CHANGELOG.md)"
+  [ -n "$commit" ] || die "CHANGELOG.md names no commit for the release $build"
+  if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
+    echo "build.sh: this checkout lacks the commit $commit of the release $build; get the whole history with git" >&2
+    exit 3
+  fi
+  echo "building $build from the commit $commit…"
+  mkdir --parents .releases
+  # A build that is interrupted must not be taken for a whole one.
+  work="$(mktemp --directory .releases/unfinished-XXXXXX)"
+  trap 'rm --recursive --force "$work"' EXIT
+  git archive "$commit" src proto package.json tsconfig.json tsconfig.build.json | tar --extract --directory "$work"
+  node_modules/.bin/tsc --project "$work/tsconfig.build.json" --noCheck --declaration false ||
+    die "the build of $build failed: see above"
+  rm --recursive "$work/src" "$work"/tsconfig*.json
+  mv --no-target-directory "$work" "$(build_dir "$build")"
+}
+
+if [ "$build" != checkout ]; then
+  [ ! -f "$(program_of "$build")" ] || exit 0
+  is_release "$build" ||
+    die "there is no $(program_of "$build"); a build is 'checkout', a release such as 0.4.0, or the folder of a built checkout"
+  build_release
+elif [ ! -f dist/.built ] || [ -n "$(find src tsconfig.json tsconfig.build.json package-lock.json -path src/client/dist -prune -o -newer dist/.built -print -quit)" ]; then
   echo "building…"
   npm run --silent build || die "the build failed: see above"
   touch dist/.built

@@ -10,14 +10,14 @@ seconds="${SECONDS_OF_LOAD:-15}"
   die "SECONDS_OF_LOAD must be a number of seconds from 1 to 3600, got '$seconds'"
 "$CLUSTER_DIR/build.sh" # says itself what failed
 "$CLUSTER_DIR/up.sh" || die "the demonstration needs all nodes of the cluster: see above"
-nodes="$(for id in $(node_ids); do echo "$id:$(http_port "$id")"; done | paste --serial --delimiters=,)"
+nodes="$(for id in $(member_ids); do echo "$id:$(http_port "$id"):$(basename "$(node_dir "$id")")"; done | paste --serial --delimiters=,)"
 cd "$ROOT_DIR"
 echo
 echo "transfers between two banks through every node; the leader will be killed on the way"
 status=0
 node --import tsx cluster/demo/transfers.ts --data "$DATA_DIR" --nodes "$nodes" \
   --seconds "$seconds" --scripts "$CLUSTER_DIR" || status=$?
-for id in $(node_ids); do "$CLUSTER_DIR/start.sh" "$id" >/dev/null || status=1; done
+for id in $(member_ids); do "$CLUSTER_DIR/start.sh" "$id" >/dev/null || status=1; done
 echo
 "$CLUSTER_DIR/status.sh"
 cat <<EOM
@@ -26,7 +26,8 @@ The cluster keeps running. Next things to try:
   cluster/status.sh                         shows who leads, and who is behind
   cluster/kill.sh leader                    then submit a saga to a node that is left
   cluster/pause.sh leader; cluster/resume.sh N
-  curl 'http://127.0.0.1:$(http_port 1)/api/dtmsvr/all?limit=3'
+  curl 'http://127.0.0.1:$(http_port "${nodes%%:*}")/api/dtmsvr/all?limit=3'
+  cluster/load.sh cluster/replace.sh leader replaces a node while 64 clients work
   npm run bench:cluster                     how fast it is on this machine
   cluster/down.sh                           stop it; cluster/wipe.sh also deletes its data
 EOM

@@ -1,10 +1,7 @@
 # shellcheck shell=bash
-# What the cluster scripts share: where things are, ports, arguments, process ids.
+# What the cluster scripts share: where things are, arguments, process ids.
 # Sourced, never run.
 # shellcheck disable=SC2034 # the scripts that source this use them
-#
-# Node n is formatted to listen on HTTP 36789 + 10·(n−1), on gRPC at the port above, for its peers at
-# the one above that. From then on its own file says where it listens.
 
 CLUSTER_DIR="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 ROOT_DIR="$(dirname "$CLUSTER_DIR")"
@@ -14,11 +11,6 @@ export ASSENT_CLUSTER_DATA="$DATA_DIR"
 BASE_PORT="${ASSENT_BASE_PORT:-36789}"
 # The flushes and LevelDB share libuv's pool with dns and fs; Node reads this only at its start.
 export UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"
-
-node_dir() { echo "$DATA_DIR/node-$1"; }
-http_port() { sed --quiet 's/^HttpPort: //p' "$(node_dir "$1")/node.yaml"; }
-grpc_port() { sed --quiet 's/^GrpcPort: //p' "$(node_dir "$1")/node.yaml"; }
-peer_port() { sed --quiet 's/^listen: .*peerPort: \([0-9]*\).*/\1/p' "$(node_dir "$1")/node.yaml"; }
 
 die() {
   echo "${0##*/}: $*" >&2
@@ -40,26 +32,14 @@ usage() {
   [ $# -le "$max" ] || die "too many arguments; usage: $text"
 }
 
-# The ids of the nodes that have been formatted here, in order.
-node_ids() {
-  local dir
-  for dir in "$DATA_DIR"/node-*; do
-    if [ -f "$dir/node.yaml" ]; then echo "${dir##*-}"; fi
-  done | sort --numeric-sort
-}
-
-# How many nodes the cluster was formatted with: a folder may have been deleted since.
-cluster_size() {
-  local first
-  first="$(node_ids | head --lines=1)"
-  [ -n "$first" ] || { echo 0; return; }
-  grep --count '^ *- { id: ' "$(node_dir "$first")/node.yaml"
+require_cluster() {
+  [ -n "$(node_ids)" ] || die "no cluster here; run cluster/up.sh first"
 }
 
 require_node() {
-  [[ "${1:-}" =~ ^[1-9][0-9]*$ ]] || die "expected a node number, got '${1:-}'"
-  [ ! -f "$(node_dir "$1")/node.yaml" ] || return 0
-  [ -n "$(node_ids)" ] || die "no cluster here; run cluster/up.sh first"
+  [[ "${1:-}" =~ ^(new-)?[1-9][0-9]*$ ]] || die "expected a node number, got '${1:-}'"
+  if node_dir "$1" >/dev/null; then return; fi
+  require_cluster
   die "there is no node $1 in $DATA_DIR, only: $(node_ids | paste --serial --delimiters=' ')"
 }
 
@@ -75,21 +55,30 @@ require_base_port() {
 
 # Prints the pid in a pid file if that process is alive and names what we started it with.
 live_pid() {
-  local pid
+  local pid words
   [ -f "$1" ] || return 1
   pid="$(<"$1")"
   [ -n "$pid" ] && kill -0 "$pid" 2>/dev/null || return 1
-  tr '\0' ' ' 2>/dev/null <"/proc/$pid/cmdline" | grep --quiet --fixed-strings -- "$2 " || return 1
+  mapfile -d '' -t words 2>/dev/null <"/proc/$pid/cmdline" && [[ "${words[*]} " = *"$2 "* ]] || return 1
   echo "$pid"
 }
 
-node_pid() { live_pid "$(node_dir "$1")/node.pid" "$(node_dir "$1")/node.yaml"; }
-supervisor_pid() { live_pid "$(node_dir "$1")/supervisor.pid" "supervise.sh $1 $DATA_DIR"; }
+node_pid() {
+  local dir
+  dir="$(node_dir "$1")" && live_pid "$dir/node.pid" "$dir/node.yaml"
+}
+supervisor_pid() {
+  local dir
+  dir="$(node_dir "$1")" && live_pid "$dir/supervisor.pid" "supervise.sh ${dir##*-} $DATA_DIR"
+}
+has_ended() { ! supervisor_pid "$1" >/dev/null; }
 # Whether node N is stopped by pause.sh.
 is_paused() {
   local pid
   pid="$(node_pid "$1")" && grep --quiet '^State:[[:space:]]*T' "/proc/$pid/status"
 }
 
+# shellcheck source=cluster/folders.sh
+source "$CLUSTER_DIR/folders.sh"
 # shellcheck source=cluster/ask.sh
 source "$CLUSTER_DIR/ask.sh"

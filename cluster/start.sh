@@ -6,6 +6,10 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 usage 1 "cluster/start.sh N" "$@"
 require_node "${1:-}"
 id="$1"
+refuse_if_removed() {
+  if is_removed "$id"; then die "node $id was removed from the cluster, and cannot come back; cluster/add.sh adds a new one"; fi
+}
+refuse_if_removed
 if pid="$(node_pid "$id")"; then
   if is_paused "$id"; then die "node $id is paused (pid $pid); wake it with cluster/resume.sh $id"; fi
   echo "node $id already runs (pid $pid)"
@@ -25,21 +29,20 @@ launch() {
     fd="${fd##*/}"
     if [ "$fd" -gt 2 ]; then eval "exec $fd>&-"; fi
   done
-  exec setsid --fork bash "$CLUSTER_DIR/supervise.sh" "$id" "$DATA_DIR"
+  exec setsid --fork bash "$CLUSTER_DIR/supervise.sh" "${dir##*-}" "$DATA_DIR"
 }
 
 # Says what happened, why in the node's own words, and what can be done.
 failed() {
   local words hint=''
+  refuse_if_removed
   words="$(tail --bytes="+$((log_before + 1))" "$log" | node "$CLUSTER_DIR/last-words.mjs")"
   case "$words" in
     *EADDRINUSE*) hint="
 another process has that port: end it; the ports of this node are set in $dir/node.yaml" ;;
   esac
-  # 65: its data is gone, or is not its own.
-  if [ "$(cat "$dir/node.exit" 2>/dev/null)" = 65 ]; then hint="
-a node that has lost its data cannot join the cluster again yet. The other nodes go on while they are a
-majority. To start again with an empty cluster, run cluster/wipe.sh and then cluster/up.sh"; fi
+  if [ "$(cat "$dir/node.exit" 2>/dev/null)" = 65 ] && [ ! -f "$dir/data/identity" ]; then hint="
+a node that has lost its data comes back as a new member: run cluster/replace.sh $id"; fi
   die "node $id $1${words:+: $words}
 see $log$hint"
 }
@@ -52,11 +55,19 @@ fi
 begun() { supervisor_pid "$id" || [ -f "$dir/node.exit" ]; }
 wait_for 10 begun || failed "did not start"
 # A node that refuses to run ends at once; one that opens a long log takes its time.
-open_or_ended() { node_started "$id" || ! supervisor_pid "$id"; }
+phase=''
+open_or_ended() {
+  phase="$(ask phase "$id")"
+  [ "$phase" = running ] || [ "$phase" = waiting ] || has_ended "$id"
+}
 if ! wait_for 60 open_or_ended; then
   node_live "$id" || failed "does not answer"
   echo "node $id still reads its data (pid $(node_pid "$id")); see $log"
   exit 0
 fi
 supervisor_pid "$id" >/dev/null || failed "ended by itself"
+if [ "$phase" = waiting ]; then
+  echo "node $id has no data, and waits at 127.0.0.1:$(peer_port "$id") to be admitted (pid $(node_pid "$id"))"
+  exit 0
+fi
 echo "node $id started (pid $(node_pid "$id"), http 127.0.0.1:$(http_port "$id"), grpc 127.0.0.1:$(grpc_port "$id"))"

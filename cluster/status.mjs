@@ -1,45 +1,35 @@
-// Asks nodes for their state. Arguments: MODE id,httpPort,grpcPort,pid …
-//   table, json   every node: role, term, indexes, lag, pid, addresses
-//   leader        prints the id of the node that leads, or fails
-//   livez, startupz, readyz
-//                 fails unless every named node answers that probe: it lives, is open, serves
-// Invariant: an answer counts only when the process of that pid listens there.
+// Asks nodes for their state. Arguments: MODE NODE… (nodes.mjs says how a node is named).
+//   table, json     every node: role, term, indexes, lag, pid, addresses, folder
+//   leader          prints the id of the node that leads, or fails
+//   voters          prints the ids of the voters
+//   phase           prints how far the node is with its start, after waiting a little for its end
+//   next            prints the id of the node that is missed least: one that is not ready, else a follower
+//   livez, readyz   fails unless every named node answers that probe: it lives, serves
 
-// biome-ignore lint/correctness/useImportExtensions: listener.d.mts is only for the type checker
-import { isPaused, listensOn } from './listener.mjs';
+import { existsSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { ask, leaderOf, look, nodeOf, votersOf } from './nodes.mjs';
 
-const [, , mode, ...nodes] = process.argv;
-const TIMEOUT_MS = 1500;
+const PHASE_WAIT_MS = 5000;
 
-const get = (port, path) =>
-  fetch(`http://127.0.0.1:${port}${path}`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+const mode = process.argv[2];
+const nodes = process.argv.slice(3).map(nodeOf);
 
-async function look({ id, port, grpcPort, pid }) {
-  const addresses = { http: `127.0.0.1:${port}`, grpc: `127.0.0.1:${grpcPort}` };
-  const base = { id, pid: pid || null, ...addresses };
-  if (!pid) return { ...base, state: 'down' };
-  if (isPaused(pid)) return { ...base, state: 'paused' };
-  if (!listensOn(pid, port)) return { ...base, state: 'no answer' };
-  try {
-    const response = await get(port, '/v1/node');
-    return { ...base, state: 'up', ...(await response.json()) };
-  } catch {
-    return { ...base, state: 'no answer' };
-  }
-}
+const probe = (path) =>
+  Promise.all(nodes.map(async (node) => (await ask(node, path))?.status === 200));
 
-async function probe({ port, pid }) {
-  if (!pid || isPaused(pid) || !listensOn(pid, port)) return false;
-  try {
-    return (await get(port, `/${mode}`)).status === 200;
-  } catch {
-    return false;
+/** A new process for each question would take the processor from the node that starts. */
+async function phaseOf(node) {
+  for (const giveUpAt = performance.now() + PHASE_WAIT_MS; ; await delay(100)) {
+    const { phase = '' } = await look(node);
+    const isOver = phase === 'running' || phase === 'waiting' || !existsSync(`/proc/${node.pid}`);
+    if (isOver || performance.now() > giveUpAt) return phase;
   }
 }
 
 function printTable(seen) {
   const columns = ['id', 'state', 'role', 'term', 'lastIndex', 'commitIndex', 'appliedIndex'];
-  columns.push('lag', 'pid', 'http', 'grpc');
+  columns.push('lag', 'pid', 'http', 'grpc', 'folder');
   const rows = [columns, ...seen.map((node) => columns.map((name) => String(node[name] ?? '-')))];
   const widths = columns.map((_, i) => Math.max(...rows.map((row) => row[i].length)));
   for (const row of rows) {
@@ -57,10 +47,9 @@ function printTable(seen) {
 }
 
 /** Undefined: a majority works. */
-function majorityProblem(seen) {
-  const working = seen.filter(({ state }) => state === 'up').length;
-  // The folder of a node may have been deleted since.
-  const size = Math.max(seen.length, ...seen.map(({ voters }) => voters?.length ?? 0));
+function majorityProblem(seen, voters) {
+  const working = seen.filter(({ id, state }) => state === 'up' && voters.includes(id)).length;
+  const size = voters.length;
   const needed = Math.floor(size / 2) + 1;
   if (working >= needed) return undefined;
   const remedy = seen.some(({ state }) => state === 'paused')
@@ -70,27 +59,39 @@ function majorityProblem(seen) {
 ${remedy}.`;
 }
 
-const targets = nodes.map((argument) => {
-  const [id, port, grpcPort, pid] = argument.split(',').map(Number);
-  return { id, port, grpcPort, pid };
-});
-if (mode === 'livez' || mode === 'startupz' || mode === 'readyz') {
-  process.exit((await Promise.all(targets.map(probe))).every(Boolean) ? 0 : 1);
+if (mode === 'livez' || mode === 'readyz') {
+  process.exit(nodes.length > 0 && (await probe(`/${mode}`)).every(Boolean) ? 0 : 1);
 }
-const seen = await Promise.all(targets.map(look));
+if (mode === 'phase') {
+  console.log(await phaseOf(nodes[0]));
+  process.exit(0);
+}
+const seen = await Promise.all(nodes.map(look));
+const leader = leaderOf(seen);
+const voters = votersOf(seen);
 const commitIndex = Math.max(0, ...seen.map((node) => node.commitIndex ?? 0));
 for (const node of seen) {
   if (node.appliedIndex !== undefined) node.lag = commitIndex - node.appliedIndex;
+  if (node.role === 'follower' && !voters.includes(node.id)) node.role = 'learner';
 }
 if (mode === 'leader') {
-  // Two may believe to lead for a moment; the one of the higher term does.
-  const [leader] = seen.filter((node) => node.role === 'leader').sort((a, b) => b.term - a.term);
   if (leader === undefined) process.exit(1);
-  console.log(leader.id);
+  console.log(String(leader.id));
+} else if (mode === 'voters') {
+  console.log(voters.join('\n'));
+} else if (mode === 'next') {
+  const unready = seen[(await probe('/readyz')).indexOf(false)];
+  console.log(String((unready ?? seen.find((node) => node !== leader) ?? leader).id));
 } else if (mode === 'json') {
   console.log(JSON.stringify({ nodes: seen }, null, 2));
 } else {
   printTable(seen);
-  const problem = majorityProblem(seen);
+  for (const id of voters) {
+    if (seen.some((node) => node.id === id && node.state !== 'waiting')) continue;
+    console.log(
+      `node ${id} is a voter, but has no data here; replace it with cluster/replace.sh ${id}`,
+    );
+  }
+  const problem = majorityProblem(seen, voters);
   if (problem !== undefined) console.log(`\n${problem}`);
 }

@@ -5,9 +5,13 @@ set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 usage 1 "cluster/status.sh [--json]" "$@"
-[ -n "$(node_ids)" ] || die "no cluster here; run cluster/up.sh first"
+require_cluster
 case "${1:-}" in
-  '') ask table ;;
+  '')
+    ask table
+    for id in $(node_ids); do
+      [ "$(node_build "$id")" = checkout ] || echo "node $id is on the build $(node_build "$id")"
+    done ;;
   --json) ask json ;;
   *) die "expected --json or nothing, got '$1'" ;;
 esac

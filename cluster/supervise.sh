@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
-# Runs one node in the foreground and starts it again, with back-off, when it asks for it (exit 75:
-# out of space, or a replica to be rebuilt). Any other end is final. Used by start.sh.
+# Runs the node of the folder node-P in the foreground and starts it again, with back-off, when it asks
+# for it (exit 75: out of space, or a replica to be rebuilt). Any other end is final. Used by start.sh.
 set -uo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-usage 2 "cluster/supervise.sh N DATA_DIR" "$@"
-require_node "${1:-}"
-dir="$(node_dir "$1")"
+usage 2 "cluster/supervise.sh P DATA_DIR" "$@"
+require_node "new-${1:-}"
+dir="$DATA_DIR/node-$1"
+program="$(program_of "$(node_build "new-$1")")"
 rm --force "$dir/node.exit"
 echo $$ >"$dir/supervisor.pid"
 
 backoff=1
 while true; do
   started=$SECONDS
-  node --enable-source-maps "$ROOT_DIR/dist/server/main.js" --config "$dir/node.yaml" \
-    >>"$dir/node.log" 2>&1 &
+  node --enable-source-maps "$program" --config "$dir/node.yaml" >>"$dir/node.log" 2>&1 &
   echo $! >"$dir/node.pid"
   wait $!
   code=$?

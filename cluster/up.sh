@@ -1,36 +1,43 @@
 #!/usr/bin/env bash
 # Starts a cluster of 1, 3 or 5 nodes on this machine (NODES, by default 3). The first time it installs
 # and builds what is needed, and prepares the nodes. You can run it again at any time: it starts those
-# nodes that do not run, and waits until one of them leads.
+# nodes that do not run, and waits until one of them leads. ASSENT_BUILD starts a new cluster on another
+# build: a release such as 0.4.0, or the folder of a built checkout.
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-usage 0 "[NODES=1|3|5] [ASSENT_BASE_PORT=36789] cluster/up.sh" "$@"
+usage 0 "[NODES=1|3|5] [ASSENT_BASE_PORT=36789] [ASSENT_BUILD=checkout] cluster/up.sh" "$@"
 require_base_port
-size="$(cluster_size)"
+build="$(build_name "${ASSENT_BUILD:-checkout}")"
+mapfile -t ids < <(member_ids)
+size=${#ids[@]}
 fresh=0
 if [ "$size" -eq 0 ]; then
   fresh=1
   size="${NODES:-3}"
   require_size "$size"
+  mapfile -t ids < <(seq "$size")
+  builds="$build"
 else
   [ "${NODES:-$size}" = "$size" ] ||
-    die "$DATA_DIR holds a cluster of $size nodes; NODES=$NODES needs cluster/wipe.sh first"
-  first="$(http_port "$(node_ids | head --lines=1)")"
-  first=$((first - 10 * ($(node_ids | head --lines=1) - 1)))
+    die "$DATA_DIR holds a cluster of $size nodes; NODES=$NODES needs cluster/add.sh, cluster/remove.sh or cluster/wipe.sh first"
+  builds="$(for id in "${ids[@]}"; do node_build "$id"; done | sort --unique)"
+  [ -z "${ASSENT_BUILD:-}" ] || [ "$build" = "$builds" ] ||
+    die "$DATA_DIR holds a cluster on another build, which ASSENT_BUILD cannot change: use cluster/upgrade.sh $build"
+  first="$(first_port)"
   [ "${ASSENT_BASE_PORT:-$first}" = "$first" ] ||
     die "$DATA_DIR holds a cluster on the ports from $first, which ASSENT_BASE_PORT=$BASE_PORT cannot change: leave it out, or name another folder in ASSENT_CLUSTER_DATA for another cluster"
 fi
-"$CLUSTER_DIR/build.sh"
+while read -r each; do "$CLUSTER_DIR/build.sh" "$each" </dev/null; done <<<"$builds"
 
 # Prints "id,port,purpose" of every port that has yet to be taken.
 ports_to_take() {
   local id http
-  for id in $(seq "$size"); do
+  for id in "${ids[@]}"; do
     if [ "$fresh" -eq 1 ]; then
       http=$((BASE_PORT + 10 * (id - 1)))
       echo "$id,$http,HTTP $id,$((http + 1)),gRPC $id,$((http + 2)),peers"
-    elif [ -f "$(node_dir "$id")/node.yaml" ] && ! supervisor_pid "$id" >/dev/null; then
+    elif has_ended "$id"; then
       echo "$id,$(http_port "$id"),HTTP $id,$(grpc_port "$id"),gRPC $id,$(peer_port "$id"),peers"
     fi
   done
@@ -46,26 +53,27 @@ if [ "$fresh" -eq 1 ]; then "$CLUSTER_DIR/format.sh" "$size"; fi
 
 starting=() # what this call starts
 jobs_of=()
-for id in $(seq "$size"); do
+for id in "${ids[@]}"; do
   node_pid "$id" >/dev/null || starting+=("$id")
   "$CLUSTER_DIR/start.sh" "$id" >/dev/null &
   jobs_of[id]=$!
 done
 failing=()
-for id in $(seq "$size"); do wait "${jobs_of[id]}" || failing+=("$id"); done
+for id in "${ids[@]}"; do wait "${jobs_of[id]}" || is_removed "$id" || failing+=("$id"); done
 
 majority_runs() {
-  local id running=0
-  for id in $(seq "$size"); do
+  local id running=0 voters=0
+  for id in $(ask voters); do
+    voters=$((voters + 1))
     if node_pid "$id" >/dev/null && ! is_paused "$id"; then running=$((running + 1)); fi
   done
-  [ $((2 * running)) -gt "$size" ]
+  [ $((2 * running)) -gt "$voters" ]
 }
 # A cluster that cannot serve is not left half started.
 give_up() {
   local id
   for id in "${starting[@]}"; do
-    if [ -d "$(node_dir "$id")" ]; then "$CLUSTER_DIR/stop.sh" "$id" >/dev/null || true; fi
+    "$CLUSTER_DIR/stop.sh" "$id" >/dev/null || true
   done
   die "$*; the nodes that were just started are stopped again"
 }
@@ -74,19 +82,22 @@ majority_runs || give_up "node ${failing[*]} did not start (see above), and with
 leads_or_hopeless() { leader_id || ! majority_runs; }
 wait_for 30 leads_or_hopeless || die "no leader after 30 s; see cluster/logs.sh"
 majority_runs || give_up "the nodes ended by themselves; see cluster/logs.sh"
-for id in $(seq "$size"); do
+# A voter may have lost its folder, or only its data.
+for id in $({ member_ids; ask voters; } | sort --numeric-sort --unique); do
   case " ${failing[*]} " in *" $id "*) continue ;; esac
+  [ -f "$(node_dir "$id")/data/identity" ] || { failing+=("$id"); continue; }
   ready_or_ended() { node_ready "$id" || ! supervisor_pid "$id"; }
   wait_for 30 ready_or_ended || die "node $id is not ready after 30 s; see cluster/logs.sh $id"
-  supervisor_pid "$id" >/dev/null || failing+=("$id")
+  supervisor_pid "$id" >/dev/null || is_removed "$id" || failing+=("$id")
 done
 "$CLUSTER_DIR/status.sh"
 [ ${#failing[@]} -eq 0 ] || die "node ${failing[*]} does not work; the other nodes do, and they are a majority"
+mapfile -t ids < <(member_ids)
 cat <<EOM
 
 You can send a request to any node. Try a saga (its URLs are empty, so it calls nobody):
   curl -d '{"gid":"first-'\$RANDOM'","trans_type":"saga","steps":[{"action":"","compensate":""}],"payloads":["{}"],"wait_result":true}' \\
-    http://127.0.0.1:$(http_port 1)/api/dtmsvr/submit
-  curl http://127.0.0.1:$(http_port "$size")/api/dtmsvr/all
+    http://127.0.0.1:$(http_port "${ids[0]}")/api/dtmsvr/submit
+  curl http://127.0.0.1:$(http_port "${ids[-1]}")/api/dtmsvr/all
 Then: cluster/kill.sh leader · cluster/status.sh · cluster/start.sh N · cluster/down.sh
 EOM

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Stops the cluster and deletes the data of all its nodes. This is done for all of them together, because
-# a single node must never come back without its data.
+# Stops the cluster and deletes the data of all its nodes. (A single node that has lost its data comes
+# back with cluster/replace.sh.)
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -8,6 +8,6 @@ usage 1 "cluster/wipe.sh" "$@"
 [ $# -eq 0 ] || die "takes no argument: the data of all nodes is deleted together, or not at all"
 "$CLUSTER_DIR/down.sh"
 # Only what the scripts made: ASSENT_CLUSTER_DATA may name a folder with other things in it.
-for id in $(node_ids); do rm --recursive --force "$(node_dir "$id")"; done
+for place in $(places); do rm --recursive --force "$DATA_DIR/node-$place"; done
 [ ! -d "$DATA_DIR" ] || rmdir --ignore-fail-on-non-empty "$DATA_DIR"
 echo "wiped $DATA_DIR"

@@ -5,6 +5,7 @@
 
 import type { IncomingMessage, Server } from 'node:http';
 import { createServer } from 'node:http';
+import { setTimeout as delay } from 'node:timers/promises';
 
 export interface Ledger {
   readonly balances: Readonly<Record<string, number>>;
@@ -94,10 +95,12 @@ async function bodyOf(request: IncomingMessage): Promise<string> {
   return text;
 }
 
-export function bankServer(bank: Bank): Server {
+/** `pauseMs` says for each call how long the answer takes after the work is done. */
+export function bankServer(bank: Bank, pauseMs?: () => number): Server {
   return createServer((request, response) => {
-    void bodyOf(request).then((text) => {
+    void bodyOf(request).then(async (text) => {
       const answer = bank.handle(new URL(request.url ?? '/', 'http://bank'), text);
+      if (pauseMs !== undefined) await delay(pauseMs());
       response.writeHead(answer.status, { 'content-type': 'application/json' });
       response.end(JSON.stringify(answer.body));
     });

@@ -15,11 +15,11 @@ export class DemoNode {
   readonly #pidFile: string;
   #believed = false;
 
-  constructor(dataDirectory: string, id: number, port: number) {
+  constructor(directory: string, id: number, port: number) {
     this.id = id;
     this.url = `http://127.0.0.1:${port}`;
     this.#port = port;
-    this.#pidFile = `${dataDirectory}/node-${id}/node.pid`;
+    this.#pidFile = `${directory}/node.pid`;
   }
 
   isOurs(): boolean {
@@ -43,10 +43,10 @@ export class DemoNode {
   }
 }
 
-/** `list`: ID:PORT,… */
+/** `list`: ID:PORT:FOLDER,… */
 export function nodesOf(dataDirectory: string, list: string): readonly DemoNode[] {
   return list.split(',').map((entry) => {
-    const [id, port] = entry.split(':').map(Number);
-    return new DemoNode(dataDirectory, id ?? 0, port ?? 0);
+    const [id, port, folder = ''] = entry.split(':');
+    return new DemoNode(`${dataDirectory}/${folder}`, Number(id), Number(port));
   });
 }

@@ -1,7 +1,7 @@
 // The demonstration: transfers between two banks through every node while the leader is killed, and
 // an account of every cent at the end. Exits 1 when anything is lost, doubled or half done.
 //
-// Usage: transfers.ts --data DIRECTORY --nodes ID:PORT,… --seconds N --clients N --scripts DIRECTORY
+// Usage: transfers.ts --data DIRECTORY --nodes ID:PORT:FOLDER,… --seconds N --clients N --scripts DIRECTORY
 // It is an ordinary dtm client: it knows nothing of leaders and repeats a request on another node
 // when one does not answer. It sends nothing to a process that is not a node of this cluster, and
 // waits for nothing without an end.
@@ -19,7 +19,7 @@ import { type DemoNode, nodesOf } from './own-nodes.ts';
 const { values } = parseArgs({
   options: {
     data: { type: 'string', default: 'cluster/data' },
-    nodes: { type: 'string', default: '1:36789,2:36799,3:36809' },
+    nodes: { type: 'string', default: '1:36789:node-1,2:36799:node-2,3:36809:node-3' },
     seconds: { type: 'string', default: '15' },
     clients: { type: 'string', default: '16' },
     scripts: { type: 'string', default: 'cluster' },

@@ -161,7 +161,7 @@ describe(`the cluster scripts, on the ports from ${basePort}`, () => {
     const up = await script('up.sh');
     expect(performance.now() - started).toBeLessThan(25_000);
     expect(up.code).toBe(1);
-    expect(up.err).toContain('cannot join the cluster again yet');
+    expect(up.err).toContain('comes back as a new member: run cluster/replace.sh 2');
     expect(up.err).toContain('node 2 does not work; the other nodes do, and they are a majority');
     expect(up.out).toMatch(/^2 +down/m);
     expect(up.out).toMatch(/^[13] +up +leader/m);

@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# Starts one more node and adds it to the cluster. It gets a vote when it has caught up.
+# With --learner it gets a copy of everything, but no vote. With --waiting it is only started, so that you
+# can admit it yourself (docs/operations/add.md).
+set -euo pipefail
+# shellcheck source=cluster/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=cluster/members.sh
+source "$CLUSTER_DIR/members.sh"
+usage 1 "cluster/add.sh [--learner|--waiting]" "$@"
+more=''
+case "${1:-}" in
+  '' | --waiting) ;;
+  --learner) more='"learner":true' ;;
+  *) die "expected --learner, --waiting or nothing, got '$1'" ;;
+esac
+require_cluster
+change check '' '' || exit 1
+if [ "${1:-}" = --waiting ]; then
+  dir="$(spare_folder)"
+  exec "$CLUSTER_DIR/start.sh" "$(name_in "$dir")"
+fi
+dir="$(folder_for add || spare_folder)"
+admit "$dir" add /v1/members "$more"

@@ -1,0 +1,101 @@
+// Asks a cluster for a change, and shows how it goes (nodes.mjs says how a node is named). Arguments:
+//   check ID '' NODE…        fails unless members can be changed, and ID, if it is not empty, is one of them
+//   METHOD PATH BODY NODE…   sends this request, and sends it again while the answer is "try again"
+// Ends with 2 if the change was refused, and with 1 if it is not known what became of it.
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { ask, nodeOf } from './nodes.mjs';
+
+const EXIT = { unknown: 1, refused: 2 };
+const REPEAT_FOR_MS = 30_000;
+/** The cluster ends a change by itself long before. */
+const CHANGE_MS_MAX = 3_600_000;
+const LIST_MS_MAX = 10_000;
+const PROGRESS_EVERY_MS = 1000;
+
+const [, , method, target, body, ...names] = process.argv;
+const nodes = names.map(nodeOf);
+
+function fail(code, message) {
+  console.error(message);
+  process.exit(code);
+}
+
+/** The first answer that is not "try again", or else the last one. */
+async function askAny(path, options) {
+  let last;
+  for (const node of nodes) {
+    last = (await ask(node, path, options)) ?? last;
+    if (last !== undefined && last.status !== 503) break;
+  }
+  return last;
+}
+
+async function insist(path, options) {
+  if (!nodes.some(({ pid }) => pid)) fail(EXIT.unknown, 'no node runs; run cluster/up.sh first');
+  let told;
+  for (const giveUpAt = performance.now() + REPEAT_FOR_MS; ; await delay(250)) {
+    const answer = await askAny(path, options);
+    if (answer !== undefined && answer.status !== 503) return answer;
+    const why = answer?.body.message ?? 'no node answers';
+    if (performance.now() > giveUpAt) fail(EXIT.unknown, `${why}; see cluster/status.sh`);
+    if (why !== told) console.log(`  trying again: ${why}`);
+    told = why;
+  }
+}
+
+async function check(id) {
+  const { status, body: list } = await insist('/v1/members', { timeoutMs: LIST_MS_MAX });
+  // Nodes of 0.4 do not have the route.
+  if (status === 404 || list.clusterVersion === 1) {
+    fail(
+      EXIT.refused,
+      'members cannot change before the upgrade is finalised: run cluster/upgrade.sh, and then cluster/upgrade.sh --finalize',
+    );
+  }
+  if (status !== 200) fail(EXIT.unknown, list.message);
+  const ids = list.members.map((member) => String(member.id));
+  if (id !== '' && !ids.includes(id)) {
+    fail(EXIT.refused, `node ${id} is not a member; the members are ${ids.join(', ')}`);
+  }
+}
+
+async function showProgress() {
+  for (;;) {
+    await delay(PROGRESS_EVERY_MS);
+    const { members = [] } = (await askAny('/v1/members'))?.body ?? {};
+    const newest = Math.max(0, ...members.map(({ appliedIndex }) => appliedIndex ?? 0));
+    const news = members
+      .filter(({ role, state }) => role === 'learner' || state !== 'well')
+      .map(({ id, role, state, appliedIndex }) => {
+        const place = appliedIndex ? `, at entry ${appliedIndex} of ${newest}` : '';
+        return `${role} ${id} is ${state}${place}`;
+      });
+    const seconds = Math.round(performance.now() / 1000);
+    console.log(`  ${seconds} s: ${news.join('; ') || 'waiting for the cluster'}`);
+  }
+}
+
+async function change() {
+  void showProgress();
+  const { status, body: said } = await insist(target, { method, body, timeoutMs: CHANGE_MS_MAX });
+  const { tolerance, voters, learners, clusterVersion } = said;
+  if (tolerance) {
+    console.log(`voters that may fail: ${tolerance.before} before, ${tolerance.after} after`);
+  }
+  if (status >= 500) fail(EXIT.unknown, `not finished: ${said.message}`);
+  if (status !== 200) {
+    // The scripts have an option in place of this field.
+    const why = String(said.message ?? said).replace(
+      /acceptNoTolerance(=true)?/,
+      '--accept-no-tolerance',
+    );
+    fail(EXIT.refused, `refused: ${why}`);
+  }
+  if (voters)
+    console.log(`voters: ${voters.join(', ')}; learners: ${learners.join(', ') || 'none'}`);
+  if (clusterVersion) console.log(`the cluster version is ${clusterVersion}`);
+}
+
+await (method === 'check' ? check(target) : change());
+process.exit(0);

@@ -1,0 +1,110 @@
+# shellcheck shell=bash
+# Which node lives in which folder, on which ports, and what program it runs. Sourced by lib.sh, never run.
+#
+# The folder node-P stands for a machine. It is made with the HTTP port 36789 + 10·(P−1), gRPC at the port
+# above, and the port for its peers above that. From then on its own file says where it listens. A node
+# that joins gets its id from the cluster, so the id need not be P. Until then it is called new-P.
+
+# The numbers of all folders, in order.
+places() {
+  local dir
+  for dir in "$DATA_DIR"/node-*; do
+    if [ -f "$dir/node.yaml" ]; then echo "${dir##*-}"; fi
+  done | sort --numeric-sort
+}
+
+# Sets `name` to the id of the node in a folder. It is noted beside the data, to be known when these are lost.
+read_name() {
+  if [ "$1/data/identity" -nt "$1/node.id" ]; then
+    name="$(tr --delete --complement '[:print:]' <"$1/data/identity" |
+      sed --quiet 's/"voters":\[[^]]*\]//g; s/.*"nodeId":\([0-9]*\).*/\1/p')"
+    if [ -n "$name" ]; then echo "$name" >"$1/node.id.$BASHPID" && mv "$1/node.id.$BASHPID" "$1/node.id"; fi
+  fi
+  name="new-${1##*-}"
+  if [ -f "$1/node.id" ]; then read -r name <"$1/node.id"; fi
+}
+
+name_in() {
+  local name
+  read_name "$1"
+  echo "$name"
+}
+
+# The folder of node N; fails if it has none.
+node_dir() {
+  local dir name
+  for dir in "$DATA_DIR"/node-*; do
+    [ -f "$dir/node.yaml" ] || continue
+    read_name "$dir"
+    if [ "$1" = "$name" ] || [ "$1" = "new-${dir##*-}" ]; then echo "$dir"; return; fi
+  done
+  return 1
+}
+
+# A node notes its removal among its data. For one that was down, the script that removed it does so beside them.
+holds_removed() { [ -f "$1/data/removed" ] || [ -f "$1/removed" ]; }
+is_removed() { holds_removed "$(node_dir "$1")"; }
+
+# The nodes here that were not removed from the cluster, in order.
+node_ids() {
+  local dir
+  for dir in "$DATA_DIR"/node-*; do
+    if [ -f "$dir/node.yaml" ] && ! holds_removed "$dir"; then name_in "$dir"; fi
+  done | sort --version-sort
+}
+
+# Those of them that a cluster has admitted.
+member_ids() { node_ids | sed '/^new-/d'; }
+
+# The number behind a key in the settings of node N: port_of N KEY
+port_of() {
+  local settings
+  settings="$(<"$(node_dir "$1")/node.yaml")"
+  [[ "$settings" =~ $2:\ ([0-9]+) ]] && echo "${BASH_REMATCH[1]}"
+}
+http_port() { port_of "$1" HttpPort; }
+grpc_port() { port_of "$1" GrpcPort; }
+peer_port() { port_of "$1" peerPort; }
+
+# The ASSENT_BASE_PORT with which the cluster was made.
+first_port() {
+  local place
+  place="$(places | sed --quiet 1p)"
+  echo $(($(http_port "new-$place") - 10 * (place - 1)))
+}
+
+# Makes the folder node-P. The caller appends the keys of "cluster": make_folder P HTTP_PORT BUILD [ID]
+make_folder() {
+  local dir="$DATA_DIR/node-$1"
+  mkdir --parents "$dir"
+  echo "$3" >"$dir/build"
+  cat >"$dir/node.yaml" <<EOM
+# A node of a local cluster, written by the scripts in cluster/. Keys: docs/configuration.md
+HttpPort: $2
+GrpcPort: $(($2 + 1))
+node: { ${4:+id: $4, }dataDir: "$dir/data" }
+listen: { host: 127.0.0.1, peerPort: $(($2 + 2)) }
+cluster:
+EOM
+}
+
+# A build is "checkout" for this one, the number of a release, or the folder of another built checkout.
+is_release() { [[ "$1" =~ ^[0-9]+\.[0-9]+\.[0-9]+$ ]]; }
+
+# The name of a build that means the same from every directory.
+build_name() {
+  if [ "$1" = checkout ] || is_release "$1"; then echo "$1"; else realpath --canonicalize-missing -- "$1"; fi
+}
+
+build_dir() {
+  if [ "$1" = checkout ]; then
+    echo "$ROOT_DIR"
+  elif is_release "$1"; then
+    echo "$ROOT_DIR/.releases/$1"
+  else
+    echo "$1"
+  fi
+}
+
+program_of() { echo "$(build_dir "$1")/dist/server/main.js"; }
+node_build() { cat "$(node_dir "$1")/build" 2>/dev/null || echo checkout; }

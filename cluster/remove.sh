@@ -1,0 +1,26 @@
+#!/usr/bin/env bash
+# Removes a node from the cluster for good, whether it runs or not. A leader hands over first.
+# If the cluster would no longer survive a failure, this is refused without --accept-no-tolerance.
+set -euo pipefail
+# shellcheck source=cluster/lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=cluster/members.sh
+source "$CLUSTER_DIR/members.sh"
+usage 2 "cluster/remove.sh N|leader [--accept-no-tolerance]" "$@"
+case "${2:-}" in
+  '') query='' ;;
+  --accept-no-tolerance) query='?acceptNoTolerance=true' ;;
+  *) die "expected --accept-no-tolerance or nothing behind the node, got '$2'" ;;
+esac
+require_cluster
+id="$(resolve_member "${1:-}")"
+if [[ "$id" = new-* ]]; then
+  # No cluster knows it.
+  "$CLUSTER_DIR/stop.sh" "$id"
+else
+  change check '' '' || exit 1
+  echo "asking the cluster to remove node $id"
+  change DELETE "/v1/members/$id$query" '' || exit 1
+fi
+retire "$id"
+echo "node $id is removed"
