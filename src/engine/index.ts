@@ -9,9 +9,11 @@ export type {
 export {
   type FileHandle,
   type Files,
+  FORMATTING_NAME,
   formatDirectory,
   type Identity,
   identityOf,
+  LogError,
   NodeFiles,
 } from './log/index.ts';
 export type {

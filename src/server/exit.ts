@@ -2,7 +2,7 @@
 
 export const EXIT = {
   ok: 0,
-  /** The data directory is wiped, foreign or damaged beyond what this node may decide alone. */
+  /** The data directory is wiped, foreign, of a removed node, or damaged beyond what this node may decide alone. */
   dataRefused: 65,
   /** Another process has the data directory or a port; a person must say which one is to run. */
   inUse: 69,

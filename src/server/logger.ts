@@ -45,6 +45,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'key',
   'lagMs',
   'lane',
+  'learners',
   'lastIndex',
   'leaderId',
   'leaderIdBefore',
@@ -56,6 +57,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'offset',
   'op',
   'outcome',
+  'outgoing',
   'path',
   'peer',
   'phase',
@@ -71,7 +73,9 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'to',
   'type',
   'version',
+  'voters',
   'warning',
+  'wish',
   'wrongNodeId',
 ]);
 const TEXT_LENGTH_MAX = 2_048;
@@ -133,13 +137,15 @@ function openOutput(name: string): DestinationStream {
 }
 
 export function createLog(
-  options: { readonly level: LogLevel; readonly nodeId: number },
+  options: { readonly level: LogLevel; readonly nodeId: () => number },
   destination: DestinationStream = pino.destination({ dest: 2, sync: true }),
 ): Logger {
   const logger = pino(
     {
       level: options.level,
-      base: { nodeId: options.nodeId },
+      base: null,
+      // A node that joins a cluster gets its id while it runs.
+      mixin: () => ({ nodeId: options.nodeId() }),
       messageKey: 'msg',
       // Errors arrive here as plain fields already.
       serializers: { err: (fields: unknown) => fields },
@@ -163,6 +169,6 @@ export function createLog(
  *
  * @throws ConfigError for a file that cannot be opened
  */
-export function nodeLog({ logging, node }: Config): Logger {
-  return createLog({ level: logging.level, nodeId: node.id }, logDestination(logging.outputs));
+export function nodeLog({ logging, node }: Config, nodeId = () => node.id): Logger {
+  return createLog({ level: logging.level, nodeId }, logDestination(logging.outputs));
 }

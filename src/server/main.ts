@@ -65,7 +65,7 @@ async function run(loaded: LoadedConfig): Promise<void> {
 
 async function format(line: CommandLine & { kind: 'format' }): Promise<void> {
   const { config } = readConfig(line);
-  const logger = createLog({ level: config.logging.level, nodeId: config.node.id });
+  const logger = createLog({ level: config.logging.level, nodeId: () => config.node.id });
   const replica = await import('./replica/format.ts');
   await replica.format(config, line.identity);
   const { clusterId } = line.identity;

@@ -24,6 +24,8 @@ export interface NodeParts {
   readonly config: Config;
   readonly logger: Logger;
   readonly fatal: Fatal;
+  /** This node was removed from the cluster. Its owner stops it. */
+  readonly removed: () => void;
   readonly replicas: ReplicaFactory;
   readonly version: string;
 }
@@ -39,15 +41,24 @@ export class Node {
 
   constructor(parts: NodeParts) {
     this.#parts = parts;
-    const { config, logger, fatal, version } = parts;
+    const { config, logger, fatal, removed, version } = parts;
     const metrics = new Metrics(version);
-    this.#replica = parts.replicas.create({ config, logger, metrics, fatal });
+    this.#replica = parts.replicas.create({ config, logger, metrics, fatal, removed });
     const { status } = this.#replica;
     metrics.observeNode(status);
     this.#health = new Health(status, config.raft.electionTimeoutMs);
     const shared = { coordinator: () => this.#coordinator, health: this.#health, metrics, logger };
-    this.#api = createApiServer(config, { ...shared, status, version });
+    this.#api = createApiServer(config, {
+      ...shared,
+      cluster: () => this.#replica.cluster,
+      status,
+      version,
+    });
     this.#grpc = createGrpcServer(config, shared);
+  }
+
+  get nodeId(): number {
+    return this.#replica.status.nodeId;
   }
 
   async start(): Promise<void> {

@@ -44,7 +44,8 @@ export async function runNode(loaded: LoadedConfig): Promise<void> {
   tuneV8();
   keepSessionsForTheirStreams();
   const { config } = loaded;
-  const logger = nodeLog(config);
+  let nodeId = (): number => config.node.id;
+  const logger = nodeLog(config, () => nodeId());
   const fewFiles = openFilesWarning(config, processLimits());
   for (const warning of [...loaded.warnings, ...(fewFiles === undefined ? [] : [fewFiles])]) {
     logger.warn({ warning }, 'configuration');
@@ -54,15 +55,30 @@ export async function runNode(loaded: LoadedConfig): Promise<void> {
   process.on('unhandledRejection', (reason) =>
     fatal(reason instanceof Error ? reason : new Error(String(reason)), {}),
   );
-  const node = new Node({ config, logger, fatal, replicas: localReplicas, version: VERSION });
-  const stop = (signal: string): void => {
-    logger.info({ signal }, 'asked to stop');
-    node.stop().then(
-      () => process.exit(EXIT.ok),
-      (error: unknown) =>
-        fatal(error instanceof Error ? error : new Error(String(error)), { signal }),
-    );
+  const stop = (then: () => void): void => {
+    node.stop().then(then, (error: unknown) => {
+      fatal(error instanceof Error ? error : new Error(String(error)), {});
+    });
   };
-  for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, stop);
+  const removed = (): void =>
+    stop(() => {
+      logger.error({ code: EXIT.dataRefused }, 'this node was removed from the cluster');
+      process.exit(EXIT.dataRefused);
+    });
+  const node = new Node({
+    config,
+    logger,
+    fatal,
+    removed,
+    replicas: localReplicas,
+    version: VERSION,
+  });
+  nodeId = () => node.nodeId;
+  for (const signal of ['SIGTERM', 'SIGINT'] as const) {
+    process.on(signal, () => {
+      logger.info({ signal }, 'asked to stop');
+      stop(() => process.exit(EXIT.ok));
+    });
+  }
   await node.start();
 }

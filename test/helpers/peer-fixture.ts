@@ -2,6 +2,7 @@
 
 import type { Socket } from 'node:net';
 import type {
+  Member,
   Message,
   NodeId,
   SnapshotMeta,
@@ -21,6 +22,8 @@ import { REAL_CLOCK } from './real-clock.ts';
 export interface TestPeer {
   readonly network: PeerNetwork;
   readonly port: number;
+  /** The nodes that it was introduced to. */
+  readonly known: Member[];
   readonly messages: Message[];
   readonly reports: { readonly kind: string; readonly peer: NodeId; readonly atMs: number }[];
   readonly refusals: string[];
@@ -65,7 +68,8 @@ export class PeerFixture {
         bootId: 1,
         ...options.self,
       },
-      peers: [],
+      roster: { founding: { voters: [] }, fallbacks: new Map(), overrides: new Map() },
+      removed: () => undefined,
       listen: { host: '127.0.0.1', port: options.port ?? 0 },
       clock: REAL_CLOCK,
       random: new SeededRandom(nodeId),
@@ -84,6 +88,7 @@ export class PeerFixture {
     const peer: TestPeer = {
       network,
       port,
+      known: [],
       messages,
       reports,
       refusals,
@@ -112,12 +117,11 @@ export class PeerFixture {
 
 /** Tells `peer` where `other` listens. */
 export function introduce(peer: TestPeer, nodeId: NodeId, other: { readonly port: number }): void {
-  peer.network.addPeer({
-    nodeId,
-    host: '127.0.0.1',
-    port: other.port,
-    birthId: `birth-${nodeId}`,
-  });
+  peer.known.push({ nodeId, birthId: `birth-${nodeId}`, address: `127.0.0.1:${other.port}` });
+  const members = peer.known.toSorted((left, right) => left.nodeId - right.nodeId);
+  const voters = members.map((member) => member.nodeId);
+  const current = { voters, outgoing: [], learners: [], learnersNext: [], members };
+  peer.network.follow({ current, committed: current });
 }
 
 export function heartbeat(from: NodeId, to: NodeId, round: number): Message {

@@ -9,15 +9,14 @@ export function anyUint(): fc.Arbitrary<number> {
 
 export function anyConfiguration(): fc.Arbitrary<Configuration> {
   const ids = fc.array(anyUint(), { maxLength: 5 });
-  return fc.record({
-    voters: ids,
-    outgoing: ids,
-    learners: ids,
-    learnersNext: ids,
-    members: fc.array(fc.record({ nodeId: anyUint(), birthId: fc.string({ unit: 'grapheme' }) }), {
-      maxLength: 7,
-    }),
-  });
+  const roles = { voters: ids, outgoing: ids, learners: ids, learnersNext: ids };
+  const member = { nodeId: anyUint(), birthId: fc.string({ unit: 'grapheme' }) };
+  const address = fc.string({ minLength: 1 });
+  const placed = fc.record({ ...member, address }, { requiredKeys: ['nodeId', 'birthId'] });
+  return fc.oneof(
+    fc.record({ ...roles, members: fc.array(fc.record(member), { maxLength: 7 }) }),
+    fc.record({ ...roles, members: fc.array(placed, { maxLength: 7 }), version: fc.constant(2) }),
+  );
 }
 
 export function anyEntry(): fc.Arbitrary<Entry> {

@@ -75,9 +75,19 @@ export function unreadableAnswer(message: string): Answer {
 export function errorAnswer(
   code: ErrorCode,
   message: string,
-  more: { readonly gid?: string | undefined; readonly retryAfterMs?: number | undefined } = {},
+  more: {
+    readonly gid?: string | undefined;
+    readonly retryAfterMs?: number | undefined;
+    /** Further fields of the body. */
+    readonly details?: object;
+  } = {},
 ): Answer & { readonly body: string } {
-  const fields = { code, ...(more.gid === undefined ? {} : { gid: more.gid }), message };
+  const fields = {
+    code,
+    ...(more.gid === undefined ? {} : { gid: more.gid }),
+    message,
+    ...more.details,
+  };
   return {
     status: ERROR_CODES[code].http,
     body: jsonTextWithoutReservedWords(fields),

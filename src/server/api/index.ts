@@ -11,6 +11,7 @@ import { TopicRequests, TransactionRequests } from '../requests/index.ts';
 import { systemClock } from '../system-ports.ts';
 import { ApiServer } from './api-server.ts';
 import { jsonRpcRoute } from './json-rpc.ts';
+import { type Cluster, memberRoutes } from './routes-members.ts';
 import { queryRoutes } from './routes-queries.ts';
 import { topicRoutes } from './routes-topics.ts';
 import { transactionRoutes } from './routes-transactions.ts';
@@ -22,8 +23,10 @@ export { Admission, type AdmissionLimits, type Lane } from './admission.ts';
 export { jsonText } from './answer.ts';
 export { ApiServer } from './api-server.ts';
 export { RequestTurns } from './request-turns.ts';
+export type { Cluster } from './routes-members.ts';
 
 export interface ApiParts {
+  readonly cluster: () => Cluster | undefined;
   readonly coordinator: () => Coordinator | undefined;
   readonly status: NodeStatusSource;
   readonly health: Health;
@@ -56,6 +59,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
     }),
     ...queryRoutes({ ...answers, times, timeoutToFailMs, requests }),
     ...topicRoutes({ ...answers, time, topics }),
+    ...memberRoutes({ ...parts, operationTimeoutMs: api.operationTimeoutMs }),
     jsonRpcRoute({
       reader: new TransactionBodyReader(limits, { cleansGids: false }),
       limits,

@@ -2,6 +2,7 @@
 // load, not counted in the API's metrics, answered from memory.
 
 import type { FastifyInstance, FastifyReply } from 'fastify';
+import { CLUSTER_VERSION_MAX, clusterVersionOf } from '../../raft/index.ts';
 import { type Check, checksText, type Health } from '../health.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { NodeStatusSource } from '../replica/status-source.ts';
@@ -38,6 +39,9 @@ function nodeView(status: NodeStatusSource, version: string): Readonly<Record<st
     lastIndex: raft?.lastIndex,
     firstIndex: raft?.firstIndex,
     voters: raft?.configuration.voters,
+    learners: raft?.configuration.learners,
+    clusterVersion: raft && clusterVersionOf(raft.configuration),
+    clusterVersionMax: CLUSTER_VERSION_MAX,
     recovering: status.log()?.recovering,
     admissionOpen: status.log()?.admissionOpen,
     targets: status.targets().filter(({ circuit }) => circuit !== 'closed'),

@@ -100,6 +100,10 @@ export class Parameters {
     this.#values = (query ?? {}) as Readonly<Record<string, unknown>>;
   }
 
+  names(): readonly string[] {
+    return Object.keys(this.#values);
+  }
+
   text(name: string): string {
     const value: unknown = Object.hasOwn(this.#values, name) ? this.#values[name] : undefined;
     const first: unknown = Array.isArray(value) ? value[0] : value;

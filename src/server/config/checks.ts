@@ -1,6 +1,7 @@
 // Rules between settings. Each complaint quotes both keys and both values.
 
 import { isIP } from 'node:net';
+import { addressText, parseAddress, splitAddresses } from '../addresses.ts';
 import type { Config } from './schema.ts';
 
 /** True for addresses that only this machine can reach. */
@@ -41,6 +42,37 @@ function clusterProblems(config: Config): readonly string[] {
   if (electionTimeoutMs < 4 * heartbeatIntervalMs) {
     problems.push(
       `raft.electionTimeoutMs (${electionTimeoutMs}) must be at least four times raft.heartbeatIntervalMs (${heartbeatIntervalMs})`,
+    );
+  }
+  return problems;
+}
+
+function joiningProblems({ cluster }: Config): readonly string[] {
+  const { expect, peers, peerOverrides } = cluster;
+  const seeds = splitAddresses(cluster.seeds);
+  const lists = {
+    seeds,
+    peers: peers.map(addressText),
+    peerOverrides: peerOverrides.map(addressText),
+  };
+  const problems = Object.entries(lists).flatMap(([key, addresses]) =>
+    addresses
+      .filter((address) => parseAddress(address) === undefined)
+      .map(
+        (address) =>
+          `cluster.${key} must name each node as host:port, not "${address.slice(0, 80)}"`,
+      ),
+  );
+  if ((expect === 0) !== (seeds.length === 0)) {
+    problems.push(
+      `cluster.expect (${expect}) and cluster.seeds ("${cluster.seeds}") need each other`,
+    );
+  } else if (seeds.length > expect) {
+    problems.push(`cluster.seeds names ${seeds.length} nodes, but cluster.expect is ${expect}`);
+  }
+  if (expect === 1) {
+    problems.push(
+      'cluster.expect must not be 1, because a node that has lost its data would then begin anew by itself; prepare a single node with --format',
     );
   }
   return problems;
@@ -156,6 +188,7 @@ export function configProblems(config: Config): readonly string[] {
   return [
     ...transactionProblems(config),
     ...clusterProblems(config),
+    ...joiningProblems(config),
     ...listenProblems(config),
     ...sizeProblems(config),
     ...grpcProblems(config),

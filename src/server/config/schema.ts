@@ -32,16 +32,39 @@ export const SCHEMA = {
       1,
       1,
       1_000_000,
-      'Number of this node. Each node of a cluster has its own, and it is never given to another node later.',
+      'Number of this node. Each node of a cluster has its own, and it is never given to another node later. A node that came by `cluster.join` or `cluster.expect` has got its number from the cluster, and ignores this.',
     ),
-    dataDir: text('data', 'Directory for the data of this node. Prepare it once with `--format`.'),
+    dataDir: text(
+      'data',
+      'Directory for the data of this node. Prepare it once with `--format`, or leave it empty and set `cluster.join` or `cluster.expect`.',
+    ),
   },
   cluster: {
     peers: {
       kind: 'peers',
       default: [],
       description:
-        'All nodes of the cluster, this one included: a list of `{id, host, port}`, or `1=host:port,2=host:port`. If it is empty, this node is a cluster of its own.',
+        'For `--format`, the nodes with which the cluster begins, this one included: a list of `{id, host, port}`, or `1=host:port,2=host:port`. If it is empty, this node is a cluster of its own. From then on the cluster keeps the addresses itself. A cluster of 0.3 or 0.4 needs this list until its upgrade is finalized.',
+    },
+    join: flag(
+      false,
+      'With an empty data directory, wait until a cluster admits this node as a new member. It has no effect on a node with data.',
+    ),
+    expect: count(
+      0,
+      0,
+      9,
+      'With an empty data directory, found a cluster when `cluster.seeds` stands for exactly so many nodes, and all of them answer and are empty. Until then the node waits as with `cluster.join`. 0: never.',
+    ),
+    seeds: text(
+      '',
+      'The peer ports of the nodes of `cluster.expect`, this one included: `host:port,host:port`. A name with several addresses in DNS stands for all of them.',
+    ),
+    peerOverrides: {
+      kind: 'peers',
+      default: [],
+      description:
+        'Where this node reaches some members, instead of the addresses that the cluster keeps. It has the form of `cluster.peers`. Use it behind NAT, or when a majority has moved at once.',
     },
   },
   listen: {

@@ -11,7 +11,7 @@
 // Layout: magic u32, version u16, then JSON, which this version and later ones may extend.
 
 import { Buffer } from 'node:buffer';
-import type { BootId, NodeId } from '../../raft/index.ts';
+import { type BootId, CLUSTER_VERSION_MAX, type Member, type NodeId } from '../../raft/index.ts';
 
 const MAGIC = 0x41534e54;
 const PROTOCOL_VERSION = 2;
@@ -27,6 +27,23 @@ export interface SelfIdentity {
   readonly bootId: BootId;
   /** The highest cluster version that it knows. Nothing newer is sent to it. Absent: 1. */
   readonly clusterVersionMax?: number;
+  /** Its own address and the checksum of its founders, for a node that does not know it yet (roster.ts). */
+  readonly address?: string | undefined;
+  readonly origin?: number | undefined;
+}
+
+/** How the cluster began. A node needs this to read the log from its first entry. */
+export interface Founding {
+  readonly voters: readonly Member[];
+  readonly version?: number;
+}
+
+/** What a node without data says of itself. */
+export interface Newcomer {
+  readonly birthId: string;
+  readonly clusterVersionMax: number;
+  /** Its setting `cluster.expect`. */
+  readonly expect: number;
 }
 
 export interface Hello extends SelfIdentity {
@@ -35,6 +52,8 @@ export interface Hello extends SelfIdentity {
   readonly toNodeId: NodeId;
   /** Empty when the sender does not know it. */
   readonly toBirthId: string;
+  /** Admits a node that waits. */
+  readonly founding?: Founding | undefined;
 }
 
 export const REFUSAL_CODES = [
@@ -47,12 +66,16 @@ export const REFUSAL_CODES = [
   'wrongBirthId',
   'olderBoot',
   'notReady',
+  'removed',
+  'waiting',
 ] as const;
 export type RefusalCode = (typeof REFUSAL_CODES)[number];
 
 export interface Refusal {
   readonly code: RefusalCode;
   readonly message: string;
+  /** Present with `waiting`. */
+  readonly newcomer?: Newcomer | undefined;
 }
 
 export type Judged<T> =
@@ -62,8 +85,7 @@ export type Judged<T> =
 /** What this node knows of a peer. */
 export interface KnownPeer {
   readonly nodeId: NodeId;
-  /** Undefined: not known yet, so not checked. */
-  readonly birthId: string | undefined;
+  readonly birthId: string;
   /** Newest boot seen, by either direction. */
   readonly bootId: BootId | undefined;
 }
@@ -96,15 +118,38 @@ export function decodeRefusal(payload: Buffer): Refusal {
   return {
     code: code ?? 'malformed',
     message: typeof message === 'string' ? message : 'refused without a reason',
+    newcomer: code === 'waiting' ? readNewcomer(content?.['newcomer']) : undefined,
   };
 }
 
-/** The accepting side's judgement of a hello. */
-export function judgeHello(
-  payload: Buffer,
-  self: SelfIdentity,
-  find: (nodeId: NodeId) => KnownPeer | undefined,
-): Judged<Hello> {
+function readNewcomer(value: unknown): Newcomer | undefined {
+  const { birthId, clusterVersionMax, expect } = (value ?? {}) as Fields;
+  if (!isId(birthId) || !isCount(clusterVersionMax) || typeof expect !== 'number') return undefined;
+  return { birthId, clusterVersionMax, expect };
+}
+
+function readFounding(value: unknown): Founding | undefined {
+  const { voters: named, version = 1 } = (value ?? {}) as Fields;
+  if (!Array.isArray(named) || named.length === 0) return undefined;
+  if (!isCount(version) || version > CLUSTER_VERSION_MAX) return undefined;
+  const voters: Member[] = [];
+  for (const voter of named as readonly unknown[]) {
+    const { nodeId, birthId, address } = (voter ?? {}) as Fields;
+    if (!isCount(nodeId) || !isId(birthId)) return undefined;
+    voters.push(typeof address === 'string' ? { nodeId, birthId, address } : { nodeId, birthId });
+  }
+  return version > 1 ? { voters, version } : { voters };
+}
+
+function isCount(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value > 0;
+}
+
+function isId(value: unknown): value is string {
+  return typeof value === 'string' && /^[\w-]{1,64}$/.test(value);
+}
+
+export function readHello(payload: Buffer): Judged<Hello> {
   const content = readIdentified(payload);
   if (!content.ok) return content;
   const sender = readIdentity(content.value);
@@ -119,6 +164,17 @@ export function judgeHello(
   ) {
     return refuse('malformed', 'the hello lacks a field');
   }
+  const founding = isCount(toNodeId) ? readFounding(content.value['founding']) : undefined;
+  return { ok: true, value: { ...sender, lane, toNodeId, toBirthId, founding } };
+}
+
+/** The accepting side's judgement of a hello. */
+export function judgeHello(
+  sender: Hello,
+  self: SelfIdentity,
+  known: KnownPeer | undefined,
+): Judged<Hello> {
+  const { toNodeId, toBirthId } = sender;
   if (sender.clusterId === self.clusterId && toNodeId !== self.nodeId) {
     return refuse('wrongNode', `this is node ${self.nodeId}, not node ${toNodeId}`);
   }
@@ -128,9 +184,8 @@ export function judgeHello(
       `node ${self.nodeId} was formatted anew since it was admitted, or with other --voters than this one`,
     );
   }
-  const refusal = judgeSender(sender, self, find(sender.nodeId));
-  if (refusal !== undefined) return { ok: false, refusal };
-  return { ok: true, value: { ...sender, lane, toNodeId, toBirthId } };
+  const refusal = judgeSender(sender, self, known);
+  return refusal === undefined ? { ok: true, value: sender } : { ok: false, refusal };
 }
 
 /** The connecting side's judgement of a welcome. */
@@ -164,7 +219,7 @@ function judgeSender(
   if (known === undefined || sender.nodeId === self.nodeId) {
     return { code: 'unknownPeer', message: `node ${sender.nodeId} is not a member here` };
   }
-  if (known.birthId !== undefined && known.birthId !== sender.birthId) {
+  if (known.birthId !== sender.birthId) {
     return {
       code: 'wrongBirthId',
       message: `node ${sender.nodeId} was formatted anew since it was admitted, or with other --voters than this one`,
@@ -208,9 +263,16 @@ function readIdentity(content: Fields): SelfIdentity | undefined {
   if (typeof nodeId !== 'number' || !Number.isSafeInteger(nodeId)) return undefined;
   if (typeof bootId !== 'number' || !Number.isSafeInteger(bootId)) return undefined;
   if (typeof birthId !== 'string' || typeof clusterId !== 'string') return undefined;
-  const named = content['clusterVersionMax'];
-  const clusterVersionMax = typeof named === 'number' ? named : 1;
-  return { nodeId, birthId, clusterId, bootId, clusterVersionMax };
+  const { clusterVersionMax, address, origin } = content;
+  return {
+    nodeId,
+    birthId,
+    clusterId,
+    bootId,
+    clusterVersionMax: isCount(clusterVersionMax) ? clusterVersionMax : 1,
+    address: typeof address === 'string' ? address : undefined,
+    origin: typeof origin === 'number' ? origin : undefined,
+  };
 }
 
 function parseObject(bytes: Buffer): Fields | undefined {

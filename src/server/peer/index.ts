@@ -1,8 +1,9 @@
 // The door of the peer network.
 
-export { plainTcp, type SocketFactory } from './dialer.ts';
+export { type DialDeps, plainTcp, type SocketFactory } from './dialer.ts';
 export type { PeerErrorCode } from './errors.ts';
-export type { Lane, RefusalCode, SelfIdentity } from './handshake.ts';
-export type { PeerLimits } from './limits.ts';
-export type { PeerAddress, PeerObserver } from './peer.ts';
+export type { Lane, Newcomer, RefusalCode, SelfIdentity } from './handshake.ts';
+export { DEFAULT_PEER_LIMITS, type PeerLimits } from './limits.ts';
+export type { PeerObserver } from './peer.ts';
 export { type PeerConnectivity, PeerNetwork, type PeerNetworkDeps } from './peer-network.ts';
+export { type Probe, probe, WaitingRoom } from './waiting-room.ts';

@@ -31,6 +31,8 @@ export interface PeerLimits {
   readonly snapshotBufferBytesMax: number;
   /** At most one report that a peer is unreachable, and one that it refused, in this time. */
   readonly reportMs: number;
+  /** For so long a removed node keeps its connections, to hear of its removal and to answer its last clients. */
+  readonly farewellMs: number;
   readonly closeMsMax: number;
 }
 
@@ -38,7 +40,7 @@ const MIB = 1024 * 1024;
 
 export const DEFAULT_PEER_LIMITS: PeerLimits = {
   frameBytesMax: 520 * MIB,
-  helloBytesMax: 4096,
+  helloBytesMax: 8192,
   strangersMax: 64,
   controlQueueBytesMax: MIB,
   appendQueueBytesMax: 32 * MIB,
@@ -53,5 +55,6 @@ export const DEFAULT_PEER_LIMITS: PeerLimits = {
   snapshotStallMs: 30_000,
   snapshotBufferBytesMax: 4 * MIB,
   reportMs: 50,
+  farewellMs: 15_000,
   closeMsMax: 500,
 };

@@ -23,7 +23,8 @@ export interface OutboundDeps {
   readonly limits: PeerLimits;
   readonly logger: Logger;
   readonly queueBytesMax: number;
-  readonly target: DialTarget;
+  /** Asked for each attempt. */
+  readonly target: () => DialTarget;
   readonly opened: (identity: SelfIdentity) => void;
   /** A connection that was in use is gone. */
   readonly lost: (error: PeerError | undefined) => void;
@@ -93,7 +94,7 @@ export class OutboundLane {
     this.#cancelPause?.();
     this.#cancelPause = undefined;
     if (this.#closed) return;
-    this.#cancelAttempt = dial(this.#deps, this.#deps.target, {
+    this.#cancelAttempt = dial(this.#deps, this.#deps.target(), {
       opened: (socket, parser, identity) => {
         this.#cancelAttempt = undefined;
         this.#openedAtMs = this.#deps.clock.monotonicMs();

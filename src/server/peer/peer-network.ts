@@ -15,8 +15,10 @@ import type { Buffer } from 'node:buffer';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import type { ForwardHandler, ForwardResult, ForwardTransport } from '../../engine/index.ts';
 import type {
+  Cancel,
   Clock,
   Logger,
+  MembersView,
   Message,
   NodeId,
   Random,
@@ -31,16 +33,20 @@ import {
   type Hello,
   type Judged,
   judgeHello,
+  readHello,
   type SelfIdentity,
 } from './handshake.ts';
 import { InboundConnection } from './inbound.ts';
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from './limits.ts';
-import { NO_PEER_OBSERVER, Peer, type PeerAddress, type PeerObserver } from './peer.ts';
+import { NO_PEER_OBSERVER, Peer, type PeerObserver } from './peer.ts';
+import { type Contact, Roster, type RosterSettings } from './roster.ts';
 import { type SnapshotSending, sendSnapshot } from './snapshot-sender.ts';
 
 export interface PeerNetworkDeps {
   readonly self: SelfIdentity;
-  readonly peers: readonly PeerAddress[];
+  readonly roster: RosterSettings;
+  /** Another node says that this one was removed from the cluster. */
+  readonly removed: () => void;
   readonly listen: { readonly host: string; readonly port: number };
   readonly clock: Clock;
   readonly random: Random;
@@ -65,6 +71,9 @@ export class PeerNetwork implements Transport, ForwardTransport {
   readonly #observer: PeerObserver;
   readonly #sockets: SocketFactory;
   readonly #peers = new Map<NodeId, Peer>();
+  readonly #roster: Roster;
+  /** Peers that are no members any more, and are dropped soon. */
+  readonly #farewells = new Map<NodeId, Cancel>();
   readonly #inbound = new Set<InboundConnection>();
   readonly #snapshots = new Set<SnapshotSending>();
   #server: Server | undefined;
@@ -79,7 +88,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
     this.#limits = { ...DEFAULT_PEER_LIMITS, ...deps.limits };
     this.#observer = deps.observer ?? NO_PEER_OBSERVER;
     this.#sockets = deps.sockets ?? plainTcp();
-    for (const address of deps.peers) this.#addPeer(address);
+    this.#roster = new Roster(deps.self.nodeId, deps.roster);
   }
 
   /** Binds the peer port; resolves to its number. Handshakes are refused until `start`. */
@@ -98,10 +107,10 @@ export class PeerNetwork implements Transport, ForwardTransport {
     });
   }
 
-  /** Adds a peer that was not known at construction. */
-  addPeer(address: PeerAddress): void {
-    const peer = this.#addPeer(address);
-    if (this.#receiver !== undefined && !this.#closed) peer.start();
+  /** Connects to the members of these configurations, and lets go of others. */
+  follow(view: MembersView): void {
+    this.#roster.follow(view);
+    this.#updatePeers();
   }
 
   start(receiver: TransportReceiver): void {
@@ -111,15 +120,8 @@ export class PeerNetwork implements Transport, ForwardTransport {
 
   send(messages: readonly Message[]): void {
     if (this.#closed) return;
-    for (const message of messages) {
-      const peer = this.#peers.get(message.to);
-      if (peer !== undefined) peer.send(message);
-      else
-        this.#deps.logger.warn(
-          { to: message.to },
-          'a message was for a node whose address is not known',
-        );
-    }
+    // For a while, the leader still sends to a removed node that was dropped here.
+    for (const message of messages) this.#peers.get(message.to)?.send(message);
   }
 
   async sendSnapshot(to: NodeId, source: SnapshotSource): Promise<void> {
@@ -175,6 +177,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
   close(): Promise<void> {
     if (this.#closed) return Promise.resolve();
     this.#closed = true;
+    for (const cancel of this.#farewells.values()) cancel();
     for (const peer of this.#peers.values()) peer.close();
     for (const sending of this.#snapshots) {
       sending.abort(new PeerError('closing', 'this node stops'));
@@ -191,10 +194,46 @@ export class PeerNetwork implements Transport, ForwardTransport {
     });
   }
 
-  #addPeer(address: PeerAddress): Peer {
-    const { clock, logger, random, self } = this.#deps;
-    const peer = new Peer(address, {
-      self,
+  #updatePeers(): void {
+    if (this.#closed) return;
+    const contacts = this.#roster.contacts();
+    for (const contact of contacts) {
+      const peer = this.#peers.get(contact.nodeId);
+      if (peer?.contact.birthId === contact.birthId && !this.#farewells.has(contact.nodeId)) {
+        peer.contact = contact;
+      } else {
+        if (peer !== undefined) this.#dropPeer(peer);
+        this.#addPeer(contact);
+      }
+    }
+    for (const [id, peer] of this.#peers) {
+      if (this.#farewells.has(id) || contacts.some(({ nodeId }) => nodeId === id)) continue;
+      const drop = (): void => this.#dropPeer(peer);
+      if (peer.connectedLanes.length === 0) drop();
+      else this.#farewells.set(id, this.#deps.clock.after(this.#limits.farewellMs, drop));
+    }
+  }
+
+  #dropPeer(peer: Peer): void {
+    const { nodeId, birthId } = peer.contact;
+    this.#farewells.get(nodeId)?.();
+    this.#farewells.delete(nodeId);
+    this.#peers.delete(nodeId);
+    peer.close();
+    for (const connection of [...this.#inbound]) {
+      if (connection.hello?.birthId === birthId) connection.close();
+    }
+  }
+
+  #self(): SelfIdentity {
+    return { ...this.#deps.self, address: this.#roster.ownAddress, origin: this.#roster.origin };
+  }
+
+  #addPeer(contact: Contact): void {
+    const { clock, logger, random, removed } = this.#deps;
+    const peer = new Peer(contact, {
+      self: () => this.#self(),
+      removed,
       clock,
       logger,
       random,
@@ -204,8 +243,12 @@ export class PeerNetwork implements Transport, ForwardTransport {
       unreachable: (nodeId) => this.#receiver?.unreachable(nodeId),
       refused: (nodeId) => this.#receiver?.refused(nodeId),
     });
-    this.#peers.set(address.nodeId, peer);
-    return peer;
+    this.#peers.set(contact.nodeId, peer);
+    if (this.#receiver !== undefined) peer.start();
+    // It may have connected before its address was known.
+    for (const { hello } of this.#inbound) {
+      if (hello?.nodeId === contact.nodeId) peer.inboundOpened(hello);
+    }
   }
 
   #accept(socket: Socket): void {
@@ -243,12 +286,25 @@ export class PeerNetwork implements Transport, ForwardTransport {
     const judged: Judged<Hello> =
       this.#receiver === undefined || this.#closed
         ? { ok: false, refusal: { code: 'notReady', message: 'this node starts or stops' } }
-        : judgeHello(hello, this.#deps.self, (nodeId) => this.#peers.get(nodeId)?.known);
+        : this.#judgeSender(hello);
     if (!judged.ok) {
       this.#observer.handshakeRefused(judged.refusal.code);
       this.#warn(judged.refusal.code, { ...judged.refusal }, 'refused a handshake');
     }
     return judged;
+  }
+
+  #judgeSender(payload: Buffer): Judged<Hello> {
+    const read = readHello(payload);
+    if (!read.ok) return read;
+    const { self } = this.#deps;
+    const hello = read.value;
+    const { nodeId, clusterId } = hello;
+    const refusal = clusterId === self.clusterId ? this.#roster.exclusionOf(hello) : undefined;
+    if (refusal !== undefined) return { ok: false, refusal };
+    const birthId = this.#roster.birthIdFor(hello);
+    const bootId = this.#peers.get(nodeId)?.known.bootId;
+    return judgeHello(hello, self, birthId === undefined ? undefined : { nodeId, birthId, bootId });
   }
 
   #accepted(accepted: InboundConnection, hello: Hello): void {
@@ -259,6 +315,8 @@ export class PeerNetwork implements Transport, ForwardTransport {
       const replaced = other.lane === hello.lane && hello.lane !== 'snapshot';
       if (replaced || other.bootId < hello.bootId) connection.close();
     }
+    this.#roster.heard(hello);
+    this.#updatePeers();
     this.#peers.get(hello.nodeId)?.inboundOpened(hello);
   }
 

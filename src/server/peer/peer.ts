@@ -22,6 +22,7 @@ import {
   type NodeId,
   type Random,
 } from '../../raft/index.ts';
+import { addressText, type HostPort } from '../addresses.ts';
 import type { DialFailure, DialTarget, SocketFactory } from './dialer.ts';
 import { PeerError } from './errors.ts';
 import { ForwardClient } from './forwarding.ts';
@@ -32,22 +33,16 @@ import {
   judgeWelcome,
   type KnownPeer,
   type Lane,
+  type Refusal,
   type RefusalCode,
   type SelfIdentity,
 } from './handshake.ts';
 import type { PeerLimits } from './limits.ts';
 import { OutboundLane } from './outbound-lane.ts';
-
-export interface PeerAddress {
-  readonly nodeId: NodeId;
-  readonly host: string;
-  readonly port: number;
-  /** Checked when known. */
-  readonly birthId?: string;
-}
+import type { Contact } from './roster.ts';
 
 export interface PeerDeps {
-  readonly self: SelfIdentity;
+  readonly self: () => SelfIdentity;
   readonly sockets: SocketFactory;
   readonly clock: Clock;
   readonly random: Random;
@@ -56,6 +51,8 @@ export interface PeerDeps {
   readonly observer: PeerObserver;
   readonly unreachable: (peer: NodeId) => void;
   readonly refused: (peer: NodeId) => void;
+  /** The peer says that this node was removed from the cluster. */
+  readonly removed: () => void;
 }
 
 type KeptLane = Exclude<Lane, 'snapshot'>;
@@ -67,7 +64,8 @@ function laneOf(message: Message): KeptLane {
 }
 
 export class Peer {
-  readonly #address: PeerAddress;
+  /** Replaced when the configuration changes. Connections that stand are kept. */
+  contact: Contact;
   readonly #deps: PeerDeps;
   readonly #lanes: Readonly<Record<KeptLane, OutboundLane>>;
   readonly #forwarding: ForwardClient;
@@ -77,16 +75,20 @@ export class Peer {
   };
   #bootId: BootId | undefined;
   /** Connections from the peer, without those for snapshots, which end whenever one is complete. */
-  #inboundCount = 0;
+  readonly #inbound = new Set<Hello>();
   /** The peer has closed one of them, and has opened none since. */
   #hasHungUp = false;
   /** By lane, because after a restart of the peer they lead to different programs for a moment. */
   readonly #versionMax = { control: 1, append: 1, forward: 1 };
+  /** Where it has last answered. */
+  #answeredAt: HostPort | undefined;
+  /** It has said that it waits to be admitted. */
+  #isWaiting = false;
   #lastRefusal = '';
   #closed = false;
 
-  constructor(address: PeerAddress, deps: PeerDeps) {
-    this.#address = address;
+  constructor(contact: Contact, deps: PeerDeps) {
+    this.contact = contact;
     this.#deps = deps;
     const { limits } = deps;
     this.#lanes = {
@@ -100,7 +102,7 @@ export class Peer {
   }
 
   get known(): KnownPeer {
-    const { nodeId, birthId } = this.#address;
+    const { nodeId, birthId } = this.contact;
     return { nodeId, birthId, bootId: this.#bootId };
   }
 
@@ -135,7 +137,7 @@ export class Peer {
       throw new PeerError('frameTooLarge', `a ${message.kind} of ${frame.length} bytes`);
     }
     if (this.#lanes[lane].sendNow(frame)) return;
-    this.#deps.observer.dropped(this.#address.nodeId, lane);
+    this.#deps.observer.dropped(this.contact.nodeId, lane);
     this.#report('unreachable');
   }
 
@@ -145,12 +147,13 @@ export class Peer {
 
   notify(bytes: Uint8Array): void {
     if (this.#lanes.forward.send(makeFrame(FRAME.notify, bytes))) return;
-    this.#deps.observer.dropped(this.#address.nodeId, 'forward');
+    this.#deps.observer.dropped(this.contact.nodeId, 'forward');
   }
 
   /** A process of this peer has connected to this node: it lives. */
-  inboundOpened({ bootId, lane: opened }: Hello): void {
-    if (opened !== 'snapshot') this.#inboundCount += 1;
+  inboundOpened(hello: Hello): void {
+    const { bootId } = hello;
+    if (hello.lane !== 'snapshot') this.#inbound.add(hello);
     this.#hasHungUp = false;
     const renewed = this.#bootId !== undefined && bootId > this.#bootId;
     this.#bootId = Math.max(bootId, this.#bootId ?? bootId);
@@ -160,24 +163,24 @@ export class Peer {
     }
   }
 
-  inboundEnded({ lane }: Hello, wasEndedByPeer: boolean): void {
-    if (lane === 'snapshot') return;
-    this.#inboundCount -= 1;
+  inboundEnded(hello: Hello, wasEndedByPeer: boolean): void {
+    if (!this.#inbound.delete(hello)) return;
     this.#hasHungUp ||= wasEndedByPeer;
     // Refusals that came before this moment were no proof. The next one is.
-    if (this.#hasHungUp && this.#inboundCount === 0) this.#lanes.control.nudge();
+    if (this.#hasHungUp && this.#inbound.size === 0) this.#lanes.control.nudge();
   }
 
   /** How to reach this peer for a lane. */
-  target(lane: Lane): DialTarget {
-    const { host, nodeId, port } = this.#address;
+  target(lane: Lane, address = this.#answeredAt ?? this.contact.addresses[0]): DialTarget {
     const { self } = this.#deps;
     return {
-      host,
-      port,
-      hello: () =>
-        encodeHello({ ...self, lane, toNodeId: nodeId, toBirthId: this.#address.birthId ?? '' }),
-      judge: (welcome) => judgeWelcome(welcome, self, this.known),
+      ...address,
+      hello: () => {
+        const { nodeId: toNodeId, birthId: toBirthId } = this.contact;
+        const founding = this.#isWaiting ? this.contact.founding : undefined;
+        return encodeHello({ ...self(), lane, toNodeId, toBirthId, founding });
+      },
+      judge: (welcome) => judgeWelcome(welcome, self(), this.known),
     };
   }
 
@@ -195,13 +198,21 @@ export class Peer {
   }
 
   #lane(name: KeptLane, queueBytesMax: number): OutboundLane {
-    const { nodeId } = this.#address;
+    const { nodeId } = this.contact;
     const { observer } = this.#deps;
+    let failureCount = 0;
+    let [address] = this.contact.addresses;
     return new OutboundLane({
       ...this.#deps,
       queueBytesMax,
-      target: this.target(name),
+      target: () => {
+        const { addresses } = this.contact;
+        address = addresses[failureCount % addresses.length] ?? addresses[0];
+        return this.target(name, address);
+      },
       opened: (identity) => {
+        this.#answeredAt = address;
+        this.#isWaiting = false;
         this.#lastRefusal = '';
         this.#versionMax[name] = identity.clusterVersionMax ?? 1;
         this.#bootId = Math.max(identity.bootId, this.#bootId ?? identity.bootId);
@@ -213,7 +224,10 @@ export class Peer {
         if (name === 'forward') this.#forwarding.disconnected();
         this.#report('unreachable');
       },
-      failed: (failure) => this.#failed(failure),
+      failed: (failure) => {
+        failureCount += 1;
+        this.#failed(failure, address);
+      },
       frame: (type, payload) => this.#frame(name, type, payload),
     });
   }
@@ -225,32 +239,43 @@ export class Peer {
     this.#forwarding.reply(payload);
   }
 
-  #failed(failure: DialFailure): void {
+  /** A refusal at an address that the peer has left says nothing about its process. */
+  #isGone(refusedAt: HostPort): boolean {
+    const isItsPort = addressText(this.#answeredAt ?? refusedAt) === addressText(refusedAt);
+    return isItsPort && this.#hasHungUp && this.#inbound.size === 0;
+  }
+
+  #failed(failure: DialFailure, address: HostPort): void {
     switch (failure.kind) {
       case 'refused':
-        this.#report(this.#hasHungUp && this.#inboundCount === 0 ? 'refused' : 'unreachable');
+        this.#report(this.#isGone(address) ? 'refused' : 'unreachable');
         return;
       case 'unreachable':
         this.#report('unreachable');
         return;
       case 'handshake':
-        this.#deps.observer.handshakeRefused(failure.refusal.code);
-        if (this.#lastRefusal !== failure.refusal.code) {
-          this.#lastRefusal = failure.refusal.code;
-          this.#deps.logger.warn(
-            { peer: this.#address.nodeId, ...failure.refusal },
-            'a connection to another node was refused',
-          );
-        }
+        this.#turnedAway(failure.refusal);
         this.#report('unreachable');
     }
+  }
+
+  #turnedAway({ code, message, newcomer }: Refusal): void {
+    const { observer, logger, removed } = this.#deps;
+    this.#isWaiting = newcomer?.birthId === this.contact.birthId;
+    if (this.#isWaiting) return;
+    observer.handshakeRefused(code);
+    if (this.#lastRefusal === code) return;
+    this.#lastRefusal = code;
+    const peer = this.contact.nodeId;
+    logger.warn({ peer, code, message }, 'a connection to another node was refused');
+    if (code === 'removed') removed();
   }
 
   #broke(lane: Lane, error: PeerError): void {
     const { logger, observer } = this.#deps;
     observer.protocolError(error.code);
     logger.warn(
-      { peer: this.#address.nodeId, lane, code: error.code, error: error.message },
+      { peer: this.contact.nodeId, lane, code: error.code, error: error.message },
       'another node sent something that is not part of the protocol; the connection was closed',
     );
   }
@@ -261,7 +286,7 @@ export class Peer {
     if (this.#closed || now - this.#reportedAtMs[kind] < limits.reportMs) return;
     this.#reportedAtMs[kind] = now;
     clock.defer(() => {
-      if (!this.#closed) this.#deps[kind](this.#address.nodeId);
+      if (!this.#closed) this.#deps[kind](this.contact.nodeId);
     });
   }
 }

@@ -2,6 +2,8 @@
 // take far longer than the work itself.
 
 import { formatDirectory, NodeFiles } from '../../engine/log/index.ts';
+import { CLUSTER_VERSION_MAX, type NodeId } from '../../raft/index.ts';
+import { addressText } from '../addresses.ts';
 import type { FormatIdentity } from '../command-line.ts';
 import { type Config, ConfigError } from '../config/index.ts';
 
@@ -21,7 +23,14 @@ export async function format(config: Config, { clusterId, voters }: FormatIdenti
       `--voters (${ids.join(', ')}) and cluster.peers (${nodesOf(config).join(', ')}) must name the same nodes`,
     ]);
   }
-  const identity = { clusterId, nodeId, birthId: self.birthId, voters };
+  const addresses = addressesOf(config);
+  const identity = {
+    clusterId,
+    nodeId,
+    birthId: self.birthId,
+    voters: voters.map((voter) => ({ ...voter, address: addresses.get(voter.nodeId) ?? '' })),
+    version: CLUSTER_VERSION_MAX,
+  };
   await formatDirectory(new NodeFiles(), config.node.dataDir, identity, {
     segmentBytes: config.log.segmentBytes,
   });
@@ -36,7 +45,13 @@ export function areTheNodesOf(config: Config, ids: readonly number[]): boolean {
   return ids.length === nodes.size && ids.every((id) => nodes.has(id));
 }
 
+export function nodesOf(config: Config): readonly NodeId[] {
+  return [...addressesOf(config).keys()];
+}
+
 /** Without `cluster.peers`, a node is alone. */
-export function nodesOf({ cluster, node }: Config): readonly number[] {
-  return cluster.peers.length === 0 ? [node.id] : cluster.peers.map(({ id }) => id);
+export function addressesOf({ cluster, node, listen }: Config): ReadonlyMap<NodeId, string> {
+  const alone = { id: node.id, host: listen.peerHost, port: listen.peerPort };
+  const peers = cluster.peers.length === 0 ? [alone] : cluster.peers;
+  return new Map(peers.map((peer) => [peer.id, addressText(peer)]));
 }

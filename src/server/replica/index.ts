@@ -3,6 +3,7 @@
 
 import type { Coordinator } from '../../engine/index.ts';
 import type { Fatal, Logger } from '../../raft/index.ts';
+import type { Cluster } from '../api/index.ts';
 import type { Config } from '../config/index.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { NodeStatusSource } from './status-source.ts';
@@ -13,14 +14,18 @@ export interface ReplicaPorts {
   /** Durations are observed here as they happen. */
   readonly metrics: Metrics;
   readonly fatal: Fatal;
+  /** This node is no member any more, and should stop. */
+  readonly removed: () => void;
 }
 
 export interface Replica {
   /** Answers at once, also before `open`. */
   readonly status: NodeStatusSource;
+  /** Undefined until it is open. */
+  readonly cluster: Cluster | undefined;
   /** Rejects, before anything is opened or listens, where the data directory cannot be this node's. */
   claim(): Promise<void>;
-  /** Opens log and state, starts consensus and the peer port. Rejects: the process ends. */
+  /** An empty node first waits to be admitted. Opens log and state, starts consensus and the peer port. Rejects: the process ends. */
   open(): Promise<Coordinator>;
   /** Resolves when another node leads, this one did not, or after `timeoutMs`. */
   handOverLeadership(timeoutMs: number): Promise<void>;

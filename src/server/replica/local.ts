@@ -12,43 +12,64 @@ import {
   JsonRpcCaller,
   LevelKvOpener,
   LocalReplica,
+  LogError,
   NameLookups,
   NodeFiles,
   type ParticipantCaller,
   ProtocolCaller,
   type ReplicaSelf,
 } from '../../engine/index.ts';
-import { CLUSTER_VERSION_MAX, type RaftObserver } from '../../raft/index.ts';
+import {
+  CLUSTER_VERSION_MAX,
+  clusterVersionOf,
+  highestId,
+  type Logger,
+  type MembersView,
+  membersOf,
+  type RaftObserver,
+} from '../../raft/index.ts';
+import { addressText } from '../addresses.ts';
+import type { Cluster } from '../api/index.ts';
 import { type Config, ConfigError } from '../config/index.ts';
 import { listening } from '../listening.ts';
 import type { Metrics } from '../metrics/index.ts';
 import { ObservedCaller } from '../metrics/observed-caller.ts';
-import { PeerNetwork, type PeerObserver } from '../peer/index.ts';
+import {
+  DEFAULT_PEER_LIMITS,
+  PeerNetwork,
+  type PeerObserver,
+  plainTcp,
+  probe,
+} from '../peer/index.ts';
 import { systemClock, systemRandom, withFlushDelay } from '../system-ports.ts';
 import { type AlertWebHook, alertWebHook } from './alert-web-hook.ts';
 import { participantsConfig, replicaConfig } from './config.ts';
 import { DataDirectoryClaim } from './data-directory-claim.ts';
-import { areTheNodesOf, nodesOf } from './format.ts';
+import { addressesOf, areTheNodesOf, nodesOf } from './format.ts';
 import type { Replica, ReplicaFactory, ReplicaPorts } from './index.ts';
+import {
+  ForeignDataError,
+  forgetBirth,
+  Joining,
+  markRemoved,
+  PEER_KEYS,
+  requireNotRemoved,
+} from './joining.ts';
 import { ReplicaStatus } from './status.ts';
 import { StuckTransactions } from './stuck-transactions.ts';
 
-const PEER_KEYS = { host: 'listen.peerHost', port: 'listen.peerPort' } as const;
-
-/** Two processes with one identity would vote twice. */
-class ForeignDataError extends Error {
-  override readonly name = 'ForeignDataError';
-  readonly code = 'DATA_REFUSED';
-}
-
 class ProcessReplica implements Replica {
   readonly status: ReplicaStatus;
+  cluster: Cluster | undefined;
   readonly #ports: ReplicaPorts;
+  readonly #dialing = { sockets: plainTcp(), clock: systemClock, limits: DEFAULT_PEER_LIMITS };
   readonly #caller: ParticipantCaller;
   readonly #webHook: AlertWebHook | undefined;
   #network: PeerNetwork | undefined;
   #replica: LocalReplica | undefined;
   #claim: DataDirectoryClaim | undefined;
+  #joining: Joining | undefined;
+  #isRemoved = false;
 
   constructor(ports: ReplicaPorts) {
     this.#ports = ports;
@@ -58,14 +79,25 @@ class ProcessReplica implements Replica {
   }
 
   async claim(): Promise<void> {
-    const { dataDir } = this.#ports.config.node;
-    requireOwnData(this.#ports.config, await identityOf(new NodeFiles(), dataDir));
+    const { config, logger } = this.#ports;
+    const { dataDir } = config.node;
+    const identity = await ownIdentity(config);
+    this.status.nodeId = identity?.nodeId ?? 0;
+    if (identity === undefined) await new NodeFiles().makeDirectory(dataDir);
     this.#claim = await DataDirectoryClaim.take(dataDir);
+    if (identity !== undefined) return forgetBirth(dataDir);
+    const waitsFor = (reason: string): void => this.status.phase('waiting', reason);
+    this.#joining = new Joining({ config, logger, dialing: this.#dialing, waitsFor });
   }
 
   async open(): Promise<Coordinator> {
     const { config, logger, fatal, metrics } = this.#ports;
-    const settings = replicaConfig(config);
+    const settings = { ...replicaConfig(config), addresses: addressesOf(config) };
+    if (this.#joining !== undefined) {
+      const { nodeId, clusterId } = await this.#joining.run();
+      this.status.nodeId = nodeId;
+      logger.info({ clusterId }, 'this node has become a member of a cluster');
+    }
     this.status.phase('auditingLog');
     const stuck = new StuckTransactions(systemClock, logger);
     const replica = await LocalReplica.open(
@@ -102,6 +134,7 @@ class ProcessReplica implements Replica {
     this.#replica = replica;
     const network = this.#network;
     if (network === undefined) throw new Error('the replica opened without a network');
+    this.#followMembers(replica, network);
     this.status.opened(replica, network);
     const { peerHost, peerPort } = config.listen;
     const peer = { host: peerHost, port: peerPort, keys: PEER_KEYS };
@@ -118,6 +151,7 @@ class ProcessReplica implements Replica {
   }
 
   async stop(timeoutMs: number): Promise<void> {
+    this.#joining?.stop();
     await within(
       timeoutMs,
       (async () => {
@@ -130,9 +164,45 @@ class ProcessReplica implements Replica {
     );
   }
 
+  #followMembers({ identity, raft, members }: LocalReplica, network: PeerNetwork): void {
+    const { config, logger } = this.#ports;
+    let told = raft.members.view();
+    // A node that has lost its log knows only how the cluster began.
+    if (identity.isIdAssigned !== true && !raft.leadership().recovering) {
+      checkPeersSetting(config, identity, told, logger);
+    }
+    network.follow(told);
+    raft.members.onView((view) => {
+      network.follow(view);
+      if (view.committed !== told.committed) {
+        const { voters, outgoing, learners, version } = view.committed;
+        logger.info({ voters, outgoing, learners, version }, 'the cluster has a new configuration');
+      }
+      told = view;
+    });
+    raft.members.onRemoved(() => void this.#removed());
+    this.cluster = {
+      clusterId: identity.clusterId,
+      members,
+      probe: (address) => probe(this.#dialing, address),
+      leaderId: () => raft.leadership().leaderId,
+    };
+  }
+
+  async #removed(): Promise<void> {
+    if (this.#isRemoved) return;
+    this.#isRemoved = true;
+    const { config, logger, removed } = this.#ports;
+    // Without the note, the others tell this node again at its next start.
+    await markRemoved(config.node.dataDir).catch((error: unknown) => {
+      logger.warn({ error }, 'the removal could not be noted in the data directory');
+    });
+    removed();
+  }
+
   #connect({ identity, bootId }: ReplicaSelf): PeerNetwork {
     const { config, logger, metrics } = this.#ports;
-    const births = new Map(identity.voters.map(({ nodeId, birthId }) => [nodeId, birthId]));
+    const { voters, version } = identity;
     const network = new PeerNetwork({
       self: {
         nodeId: identity.nodeId,
@@ -141,12 +211,12 @@ class ProcessReplica implements Replica {
         bootId,
         clusterVersionMax: CLUSTER_VERSION_MAX,
       },
-      peers: config.cluster.peers
-        .filter(({ id }) => id !== identity.nodeId)
-        .map(({ id, host, port }) => {
-          const birthId = births.get(id);
-          return { nodeId: id, host, port, ...(birthId === undefined ? {} : { birthId }) };
-        }),
+      roster: {
+        founding: version === undefined ? { voters } : { voters, version },
+        fallbacks: identity.isIdAssigned === true ? new Map() : addressesOf(config),
+        overrides: new Map(config.cluster.peerOverrides.map((one) => [one.id, addressText(one)])),
+      },
+      removed: () => void this.#removed(),
       listen: { host: config.listen.peerHost, port: config.listen.peerPort },
       clock: systemClock,
       random: systemRandom,
@@ -158,18 +228,52 @@ class ProcessReplica implements Replica {
   }
 }
 
-/** @throws ForeignDataError, ConfigError */
-function requireOwnData(config: Config, identity: Identity): void {
-  if (identity.nodeId !== config.node.id) {
-    throw new ForeignDataError(
-      `${config.node.dataDir} belongs to node ${identity.nodeId}, this is node ${config.node.id} (node.id)`,
-    );
+/**
+ * Undefined: the directory is not formatted, and the node is to wait for a cluster.
+ * @throws ForeignDataError, LogError
+ */
+async function ownIdentity({ node, cluster }: Config): Promise<Identity | undefined> {
+  let identity: Identity;
+  try {
+    identity = await identityOf(new NodeFiles(), node.dataDir);
+  } catch (error) {
+    const isEmpty = error instanceof LogError && error.code === 'NOT_FORMATTED';
+    if (isEmpty && (cluster.join || cluster.expect > 0)) return undefined;
+    throw error;
   }
-  const voterIds = identity.voters.map(({ nodeId }) => nodeId);
-  if (!areTheNodesOf(config, voterIds)) {
+  await requireNotRemoved(node.dataDir, identity);
+  if (identity.isIdAssigned === true || identity.nodeId === node.id) return identity;
+  // Two processes with one identity would vote twice.
+  throw new ForeignDataError(
+    `${node.dataDir} belongs to node ${identity.nodeId}, this is node ${node.id} (node.id)`,
+  );
+}
+
+/** @throws ConfigError */
+function checkPeersSetting(
+  config: Config,
+  identity: Identity,
+  { current }: MembersView,
+  logger: Logger,
+): void {
+  // Whoever adds a node to the setting believes that the cluster has it.
+  const fits =
+    clusterVersionOf(current) === 1
+      ? areTheNodesOf(config, current.voters)
+      : nodesOf(config).every((id) => id <= highestId(current));
+  if (!fits) {
+    const founders = identity.voters.map(({ nodeId }) => nodeId).join(', ');
     throw new ConfigError([
-      `${config.node.dataDir} was formatted for the nodes ${voterIds.join(', ')}, but cluster.peers names ${nodesOf(config).join(', ')}`,
+      `${config.node.dataDir} was formatted for the nodes ${founders}, but cluster.peers names ${nodesOf(config).join(', ')}; leave this setting as it was, and change the members by /v1/members`,
     ]);
+  }
+  for (const { nodeId, address } of membersOf(current)) {
+    const named = config.cluster.peers.find(({ id }) => id === nodeId);
+    if (named === undefined || address === undefined || addressText(named) === address) continue;
+    logger.warn(
+      { peer: nodeId, address },
+      'cluster.peers has another address for a member than the cluster, and is ignored; an address is changed by POST /v1/members/ID/address',
+    );
   }
 }
 

@@ -7,12 +7,20 @@
 import type { AlertStats, TargetStatus } from '../../engine/index.ts';
 import type { RaftStatus, RecoveringInfo } from '../../raft/index.ts';
 
-export type StartupPhase = 'opening' | 'auditingLog' | 'openingState' | 'joining' | 'running';
+export type StartupPhase =
+  | 'opening'
+  | 'waiting'
+  | 'auditingLog'
+  | 'openingState'
+  | 'joining'
+  | 'running';
 
 export interface StartupStatus {
   readonly phase: StartupPhase;
   /** How far the phase is, 0 to 1. */
   readonly done: number;
+  /** In the phase `waiting`, why this node has no cluster yet. */
+  readonly reason?: string | undefined;
 }
 
 export interface LogStatus {
@@ -70,6 +78,7 @@ export interface OperationsStatus {
 }
 
 export interface NodeStatusSource {
+  /** 0 while the node waits for one. */
   readonly nodeId: number;
   startup(): StartupStatus;
   raft(): RaftStatus | undefined;

@@ -25,10 +25,11 @@ interface Opened {
 }
 
 export class ReplicaStatus implements NodeStatusSource {
-  readonly nodeId: number;
+  nodeId: number;
   readonly #clock: Clock;
   readonly #caller: ParticipantCaller;
   #phase: StartupPhase = 'opening';
+  #reason: string | undefined;
   #opened: Opened | undefined;
   /** When the leader was lost; undefined while one is known. */
   #leaderMissingSinceMs: number | undefined;
@@ -40,7 +41,8 @@ export class ReplicaStatus implements NodeStatusSource {
     this.#leaderMissingSinceMs = clock.monotonicMs();
   }
 
-  phase(phase: StartupPhase): void {
+  phase(phase: StartupPhase, reason?: string): void {
+    this.#reason = reason;
     this.#phase = phase;
   }
 
@@ -53,7 +55,7 @@ export class ReplicaStatus implements NodeStatusSource {
   }
 
   startup(): StartupStatus {
-    return { phase: this.#phase, done: this.#phase === 'running' ? 1 : 0 };
+    return { phase: this.#phase, done: this.#phase === 'running' ? 1 : 0, reason: this.#reason };
   }
 
   raft(): RaftStatus | undefined {

@@ -252,6 +252,7 @@ export function testApi(
   const health = new Health(status, config.raft.electionTimeoutMs);
   const logger = new RecordingLog();
   const api = createApiServer(config, {
+    cluster: () => undefined,
     coordinator: () => (options.open === false ? undefined : coordinator),
     status,
     health,

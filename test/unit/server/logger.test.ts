@@ -6,7 +6,7 @@ import { createLog, LOG_FIELDS, logDestination } from '../../../src/server/logge
 
 function recording(level: 'debug' | 'info' = 'info') {
   const lines: string[] = [];
-  const log = createLog({ level, nodeId: 2 }, { write: (line: string) => lines.push(line) });
+  const log = createLog({ level, nodeId: () => 2 }, { write: (line: string) => lines.push(line) });
   return { log, lines, first: () => JSON.parse(lines[0] ?? '') as Record<string, unknown> };
 }
 
@@ -80,7 +80,7 @@ describe('log', () => {
     const files = [join(directory, 'a.log'), join(directory, 'deeper', 'b.log')];
     try {
       for (const outputs of [files.join(', '), files.join(','), String(files[0])]) {
-        const log = createLog({ level: 'debug', nodeId: 1 }, logDestination(outputs));
+        const log = createLog({ level: 'debug', nodeId: () => 1 }, logDestination(outputs));
         log.debug({ term: 1 }, 'x');
       }
       const lines = files.map((file) => readFileSync(file, 'utf8').trim().split('\n').length);

@@ -13,6 +13,7 @@ function fixture() {
   let opened: (coordinator: Coordinator) => void = () => undefined;
   const replica: Replica = {
     status: statusSource(),
+    cluster: undefined,
     claim: async () => undefined,
     open: () => {
       steps.push('open');
@@ -36,6 +37,7 @@ function fixture() {
   });
   const node = new Node({
     config,
+    removed: () => undefined,
     logger,
     fatal: (error) => {
       throw error;

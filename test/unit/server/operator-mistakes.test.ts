@@ -60,8 +60,22 @@ function nodeOf(flags: Readonly<Record<string, string>> = {}) {
   const fatal = (error: Error): never => {
     throw error;
   };
-  const node = new Node({ config, logger, fatal, replicas: localReplicas, version: 'v0' });
-  const replica = () => localReplicas.create({ config, logger, metrics: new Metrics('v0'), fatal });
+  const node = new Node({
+    config,
+    removed: () => undefined,
+    logger,
+    fatal,
+    replicas: localReplicas,
+    version: 'v0',
+  });
+  const replica = () =>
+    localReplicas.create({
+      config,
+      removed: () => undefined,
+      logger,
+      metrics: new Metrics('v0'),
+      fatal,
+    });
   return { config, logger, node, replica };
 }
 

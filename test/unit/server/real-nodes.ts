@@ -10,7 +10,12 @@ import { localReplicas } from '../../../src/server/replica/local.ts';
 import { freePorts } from '../../helpers/free-ports.ts';
 import { configWith, RecordingLog } from './fakes.ts';
 
+type Flags = Readonly<Record<string, string>>;
+
 export interface RealNode {
+  readonly flags: Flags;
+  /** Resolves when it has stopped because it was removed. */
+  readonly removed: Promise<void>;
   readonly id: number;
   readonly config: Config;
   readonly node: Node;
@@ -25,6 +30,8 @@ export interface RealNode {
 export interface RealCluster {
   readonly nodes: readonly RealNode[];
   readonly leader: () => Promise<RealNode>;
+  /** Starts a node on an empty directory, or with the ports and the directory of `former`. Resolves when it waits or runs. */
+  readonly startAnother: (flags: Flags, former?: RealNode) => Promise<RealNode>;
   readonly close: () => Promise<void>;
 }
 
@@ -51,17 +58,27 @@ async function reply(response: Response) {
   return { status: response.status, text: await response.text() };
 }
 
-function realNode(config: Config): RealNode {
+function realNode(flags: Flags): RealNode {
+  const config = configWith(flags);
   const logger = new RecordingLog();
   const fatals: Error[] = [];
   const fatal = (error: Error): void => void fatals.push(error);
   const base = `http://${config.listen.host}:${config.listen.httpPort}`;
   const get = async (path: string) => reply(await fetch(base + path));
+  let removed = (): void => undefined;
+  const stopped = new Promise<void>((resolve) => {
+    removed = () => resolve(node.stop());
+  });
+  // Whoever uses `fatal` expects the process to end; here the test looks at `fatals` instead.
+  const node = new Node({ config, logger, fatal, removed, replicas: localReplicas, version: 'v0' });
   return {
-    id: config.node.id,
+    get id() {
+      return node.nodeId;
+    },
+    flags,
+    removed: stopped,
     config,
-    // Whoever uses `fatal` expects the process to end; here the test looks at `fatals` instead.
-    node: new Node({ config, logger, fatal: fatal, replicas: localReplicas, version: 'v0' }),
+    node,
     logger,
     fatals,
     get,
@@ -89,18 +106,16 @@ export async function startCluster(
   const peerHost = flags['listen.peerHost'] ?? '127.0.0.1';
   const peers = ids.map((id, position) => `${id}=${peerHost}:${peerPort(position)}`).join(',');
   const nodes = ids.map((id, position) =>
-    realNode(
-      configWith({
-        ...SMALL,
-        'node.id': String(id),
-        'node.dataDir': join(directory, String(id)),
-        'cluster.peers': peers,
-        'listen.httpPort': String(ports[3 * position]),
-        'listen.grpcPort': String(ports[3 * position + 1]),
-        'listen.peerPort': String(peerPort(position)),
-        ...flags,
-      }),
-    ),
+    realNode({
+      ...SMALL,
+      'node.id': String(id),
+      'node.dataDir': join(directory, String(id)),
+      'cluster.peers': peers,
+      'listen.httpPort': String(ports[3 * position]),
+      'listen.grpcPort': String(ports[3 * position + 1]),
+      'listen.peerPort': String(peerPort(position)),
+      ...flags,
+    }),
   );
   for (const { config } of nodes) {
     await format(config, { clusterId: 'c', voters });
@@ -124,6 +139,27 @@ export async function startCluster(
       });
       if (leader === undefined) throw new Error('no node leads');
       return leader;
+    },
+    startAnother: async (more, former) => {
+      const [http, grpc, peer] = await freePorts(3);
+      const another = realNode({
+        ...SMALL,
+        'node.dataDir': join(directory, `at-${String(http)}`),
+        'listen.httpPort': String(http),
+        'listen.grpcPort': String(grpc),
+        'listen.peerPort': String(peer),
+        ...flags,
+        ...former?.flags,
+        ...more,
+      });
+      nodes.push(another);
+      let hasEnded = false;
+      const started = another.node.start().finally(() => {
+        hasEnded = true;
+      });
+      const waits = () => another.logger.records.some(({ message }) => message.endsWith('waits'));
+      await Promise.race([started, until(async () => hasEnded || waits())]);
+      return another;
     },
     close: async () => {
       await Promise.all(nodes.map(({ node }) => node.stop()));

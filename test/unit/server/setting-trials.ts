@@ -219,6 +219,7 @@ export function logged(flags: Flags): readonly string[] {
 export async function stopped(flags: Flags) {
   const told = { handOverMs: 0, stopMs: 0 };
   const node = new Node({
+    removed: () => undefined,
     config: configWith({
       'listen.host': '127.0.0.1',
       'listen.httpPort': '0',
@@ -232,6 +233,7 @@ export async function stopped(flags: Flags) {
     replicas: {
       create: () => ({
         status: statusSource(),
+        cluster: undefined,
         claim: async () => undefined,
         open: async () => new FakeCoordinator(),
         handOverLeadership: async (timeoutMs) => {

@@ -9,9 +9,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type SCHEMA, SETTINGS } from '../../../src/server/config/schema.ts';
+import { freePorts } from '../../helpers/free-ports.ts';
 import { type Composition, compose, differences } from './composition.ts';
 import { configWith, saga, testApi, transaction } from './fakes.ts';
-import { type RealCluster, type RealNode, startCluster } from './real-nodes.ts';
+import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
 import {
   accepts,
   alertOf,
@@ -85,6 +86,13 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
       expect(await real.nodes[1]?.metric('assent_peer_connected{peer="7"}')).toBe(1);
     },
   },
+  'cluster.join': { shows: waitsOnlyWithJoin },
+  'cluster.expect': { shows: foundsFromSeeds },
+  'cluster.seeds': {
+    // The trial of cluster.expect uses them.
+    shows: () => expect(() => configWith({ 'cluster.seeds': 'a:1' })).toThrow('need each other'),
+  },
+  'cluster.peerOverrides': { shows: reachesByOverride },
   'listen.host': {
     shows: () =>
       inEach(async ({ config, logger }) => {
@@ -373,6 +381,49 @@ beforeAll(async () => {
 }, 30_000);
 
 afterAll(() => real.close());
+
+async function withCluster(
+  ids: readonly number[],
+  use: (cluster: RealCluster) => Promise<void>,
+): Promise<void> {
+  const cluster = await startCluster(ids);
+  await use(cluster).finally(cluster.close);
+}
+
+function waitsOnlyWithJoin(): Promise<void> {
+  return withCluster([], async ({ startAnother }) => {
+    await expect(startAnother({})).rejects.toThrow('is not formatted');
+    const { get } = await startAnother({ 'cluster.join': 'true' });
+    expect(JSON.parse((await get('/v1/node')).text)).toMatchObject({ phase: 'waiting' });
+  });
+}
+
+function foundsFromSeeds(): Promise<void> {
+  return withCluster([], async ({ startAnother, nodes }) => {
+    const ports = await freePorts(2);
+    const seeds = {
+      'cluster.expect': '2',
+      'cluster.seeds': ports.map((port) => `127.0.0.1:${port}`).join(),
+    };
+    for (const port of ports) await startAnother({ ...seeds, 'listen.peerPort': String(port) });
+    await until(async () => (await nodes[0]?.metric('assent_peer_connected{peer="2"}')) === 1);
+    expect(nodes.map(({ id }) => id)).toEqual([1, 2]);
+  });
+}
+
+async function reachesByOverride(): Promise<void> {
+  const ports = await freePorts(2);
+  await withCluster([1, 2], async ({ startAnother, nodes }) => {
+    const overrides = {
+      'cluster.peerOverrides': ports.map((port, at) => `${at + 1}=127.0.0.1:${port}`).join(),
+    };
+    await Promise.all(nodes.map(({ node }) => node.stop()));
+    for (const [at, port] of ports.entries()) {
+      await startAnother({ ...overrides, 'listen.peerPort': String(port) }, nodes[at]);
+    }
+    await until(async () => (await nodes[2]?.metric('assent_peer_connected{peer="2"}')) === 1);
+  });
+}
 
 async function inEach(look: (node: RealNode) => Promise<void>): Promise<void> {
   for (const node of real.nodes) await look(node);

@@ -18,7 +18,11 @@ describe('error codes', () => {
 
   it('only what may have happened has an unknown outcome', () => {
     const unknown = Object.entries(ERROR_CODES).filter(([, spec]) => spec.outcome === 'unknown');
-    expect(unknown.map(([code]) => code)).toEqual(['OUTCOME_UNKNOWN', 'INTERNAL']);
+    expect(unknown.map(([code]) => code)).toEqual([
+      'OUTCOME_UNKNOWN',
+      'CHANGE_UNFINISHED',
+      'INTERNAL',
+    ]);
   });
 
   it('docs/errors.md holds the table', () => {

@@ -1,0 +1,30 @@
+// Addresses of peer ports as text, which is how the configuration of the cluster holds them.
+
+import { isIPv6 } from 'node:net';
+
+export interface HostPort {
+  readonly host: string;
+  readonly port: number;
+}
+
+const ADDRESS = /^(?:\[([^\]]{2,80})\]|([\w.-]{1,253})):([1-9]\d{0,4})$/;
+
+export function addressText({ host, port }: HostPort): string {
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/** Undefined: it is not `host:port` or `[IPv6]:port`. */
+export function parseAddress(text: string): HostPort | undefined {
+  const [, bracketed, name, digits] = ADDRESS.exec(text) ?? [];
+  const host = bracketed !== undefined && isIPv6(bracketed) ? bracketed : name;
+  const port = Number(digits);
+  return host === undefined || port > 65_535 ? undefined : { host, port };
+}
+
+/** The parts of a list that is separated by commas. */
+export function splitAddresses(text: string): readonly string[] {
+  return text
+    .split(',')
+    .map((part) => part.trim())
+    .filter((part) => part !== '');
+}

@@ -1,0 +1,128 @@
+// With whom this node talks, and where they are. Pure.
+//
+// It follows the configurations in the log. But a node that is behind does not know the newest members, nor their newest
+// addresses, and one of them may lead. So each node says its own address when it connects, and a node that the committed
+// configuration cannot know yet is believed. That is safe because a directory gets its id only when the configuration that adds
+// it is committed (waiting-room.ts): whoever has an id of this cluster is a member, or has been one.
+//
+// Owns: who is let in, and the addresses to try. Does not own: connections (peer-network.ts).
+
+import { crc32 } from 'node:zlib';
+import {
+  clusterVersionOf,
+  highestId,
+  isMember,
+  type Member,
+  type MembersView,
+  membersOf,
+  type NodeId,
+  wasRemoved,
+} from '../../raft/index.ts';
+import { type HostPort, parseAddress } from '../addresses.ts';
+import type { Founding, Refusal, SelfIdentity } from './handshake.ts';
+
+export interface RosterSettings {
+  readonly founding: Founding;
+  /** For members whose address is not in the configuration, as under cluster version 1. */
+  readonly fallbacks: ReadonlyMap<NodeId, string>;
+  /** Used instead of any other address. */
+  readonly overrides: ReadonlyMap<NodeId, string>;
+}
+
+export interface Contact {
+  readonly nodeId: NodeId;
+  readonly birthId: string;
+  /** To be tried in turn. */
+  readonly addresses: readonly [HostPort, ...HostPort[]];
+  /** What it needs to format its directory. Undefined: it must not do so yet. */
+  readonly founding: Founding | undefined;
+}
+
+/** Twice as many as a cluster can have members. */
+const ANNOUNCED_MAX = 32;
+
+export class Roster {
+  /** A checksum of the founders. It tells clusters apart that were given the same name. */
+  readonly origin: number;
+  readonly #nodeId: NodeId;
+  readonly #settings: RosterSettings;
+  /** What other nodes have said of themselves. */
+  readonly #announced = new Map<NodeId, Member>();
+  #view: MembersView | undefined;
+
+  constructor(nodeId: NodeId, settings: RosterSettings) {
+    this.#nodeId = nodeId;
+    this.#settings = settings;
+    const births = settings.founding.voters.map((one) => `${one.nodeId}=${one.birthId}`);
+    this.origin = crc32(births.sort().join());
+  }
+
+  get ownAddress(): string | undefined {
+    return this.#members().get(this.#nodeId)?.address;
+  }
+
+  follow(view: MembersView): void {
+    this.#view = view;
+    for (const { nodeId, birthId } of this.#announced.values()) {
+      const isContradicted = view.committed.members.some(
+        (member) => member.nodeId === nodeId && member.birthId !== birthId,
+      );
+      if (isContradicted || wasRemoved(view.committed, nodeId)) this.#announced.delete(nodeId);
+    }
+  }
+
+  /** Why a node of this cluster cannot take part any more, whomever it has dialled. */
+  exclusionOf({ nodeId, origin, clusterVersionMax = 1 }: SelfIdentity): Refusal | undefined {
+    if (this.#view === undefined) return undefined;
+    const { committed } = this.#view;
+    if (origin === this.origin && wasRemoved(committed, nodeId)) {
+      return { code: 'removed', message: `node ${nodeId} was removed from the cluster` };
+    }
+    const version = clusterVersionOf(committed);
+    if (clusterVersionMax >= version) return undefined;
+    const message = `the cluster has version ${version}, and node ${nodeId} knows only ${clusterVersionMax}: upgrade it`;
+    return { code: 'unknownVersion', message };
+  }
+
+  /** The birth id that a node must have to be let in. Undefined: it does not belong here. */
+  birthIdFor({ nodeId, birthId, origin, address }: SelfIdentity): string | undefined {
+    if (this.#view === undefined) return undefined;
+    const isNewer = nodeId > highestId(this.#view.committed) && origin === this.origin;
+    const hasRoom = this.#announced.size < ANNOUNCED_MAX && !this.#announced.has(nodeId);
+    if (isNewer && hasRoom && address !== undefined) return birthId;
+    return (this.#announced.get(nodeId) ?? this.#members().get(nodeId))?.birthId;
+  }
+
+  /** A node was let in. */
+  heard({ nodeId, birthId, address }: SelfIdentity): void {
+    if (address !== undefined) this.#announced.set(nodeId, { nodeId, birthId, address });
+  }
+
+  contacts(): readonly Contact[] {
+    const { founding, fallbacks, overrides } = this.#settings;
+    const members = this.#members();
+    const contacts: Contact[] = [];
+    // What a node says of itself outweighs an entry that may be taken back.
+    for (const { nodeId, birthId, address } of new Map([...members, ...this.#announced]).values()) {
+      const override = overrides.get(nodeId);
+      const recorded = members.get(nodeId)?.address ?? fallbacks.get(nodeId);
+      const texts = override === undefined ? new Set([recorded, address]) : [override];
+      const [first, ...others] = [...texts].flatMap((text) => parseAddress(text ?? '') ?? []);
+      if (nodeId === this.#nodeId || first === undefined) continue;
+      const isCommitted = this.#view !== undefined && isMember(this.#view.committed, nodeId);
+      contacts.push({
+        nodeId,
+        birthId,
+        addresses: [first, ...others],
+        founding: isCommitted ? founding : undefined,
+      });
+    }
+    return contacts;
+  }
+
+  #members(): ReadonlyMap<NodeId, Member> {
+    if (this.#view === undefined) return new Map();
+    const members = [...membersOf(this.#view.committed), ...membersOf(this.#view.current)];
+    return new Map(members.map((member) => [member.nodeId, member]));
+  }
+}
