@@ -24,7 +24,7 @@ import { DirectExchange, type Exchange, RoutedExchange } from './exchange.ts';
 import { refusalOfStranger } from './local-only.ts';
 import { answerClientError, clientErrorCode, registerUnknownRoutes } from './not-served.ts';
 import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-routes.ts';
-import { Parameters, readRequestBody } from './request-body.ts';
+import { discardBeforeClosing, Parameters, readRequestBody } from './request-body.ts';
 import { RequestTurns } from './request-turns.ts';
 import type { ApiRequest, Route } from './route.ts';
 
@@ -179,6 +179,11 @@ export class ApiServer {
    * connection is closed.
    */
   #rejectBytes(error: { readonly code?: string }, socket: Socket): void {
+    if (socket.writableFinished) {
+      // Its last answer has left, and was counted.
+      socket.destroy();
+      return;
+    }
     const answered = this.#connections.requestsOf(socket).findLast(({ complete }) => complete);
     if (answered === undefined || !socket.writable) {
       this.#deps.metrics.requestRejected(answerClientError(error, socket));
@@ -278,6 +283,7 @@ export class ApiServer {
           this.#carryOut(route, exchange, { body: outcome.bytes, hold }, finish);
           return;
         case 'tooLarge':
+          discardBeforeClosing(exchange.request, this.#limits);
           finish(
             errorAnswer(
               'BODY_TOO_LARGE',

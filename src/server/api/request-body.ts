@@ -6,6 +6,7 @@
 // bytes of all requests together.
 
 import type { IncomingMessage } from 'node:http';
+import { Socket } from 'node:net';
 import { addPiece } from '../../engine/index.ts';
 import { InvalidRequestError } from '../requests/index.ts';
 import type { Admission, Lane } from './admission.ts';
@@ -14,6 +15,10 @@ import type { Admission, Lane } from './admission.ts';
 const TURN_BYTES = 32 * 1024;
 /** Node reads 64 KiB of each at once, so this takes about a millisecond. */
 const BODIES_PER_TURN = 16;
+
+/** How much of a refused body is thrown away, beyond what a body may have, and for how long. */
+const DISCARDED_BYTES_MAX = 32 * 1024 * 1024;
+const DISCARDING_MS_MAX = 5_000;
 
 /** dtm's. */
 const DEFAULT_LIMIT = 100;
@@ -71,6 +76,39 @@ export function readRequestBody(
   request.on('data', onData).on('end', onEnd).on('close', onGone);
   // An aborted request reports an error as well as its end.
   request.on('error', onGone);
+}
+
+/**
+ * To be called before the last answer of a connection is sent, if the body of its request may still arrive. The system
+ * resets a connection that is closed with bytes unread, and the client then loses the answer (RFC 9112, section 9.6).
+ * So only the sending side is closed at first, and the rest of the body is thrown away, within bounds.
+ */
+export function discardBeforeClosing(
+  request: IncomingMessage,
+  limits: { readonly bodyBytesMax: number; readonly sendTimeoutMs: number },
+): void {
+  const { socket } = request;
+  // A request that was injected has no real connection.
+  if (request.complete || !(socket instanceof Socket) || socket.destroyed) return;
+  const closeAfterAnswer = socket.destroySoon.bind(socket);
+  // Node calls this behind an answer with "Connection: close", and has no setting for it.
+  socket.destroySoon = () => (request.complete ? closeAfterAnswer() : void socket.end());
+  const timeoutMs = Math.min(DISCARDING_MS_MAX, limits.sendTimeoutMs);
+  const timer = setTimeout(() => socket.destroy(), timeoutMs);
+  socket.once('close', () => clearTimeout(timer));
+  const endAt = socket.bytesRead + limits.bodyBytesMax + DISCARDED_BYTES_MAX;
+  let restAt = socket.bytesRead + TURN_BYTES;
+  request.on('data', () => {
+    const { bytesRead } = socket;
+    if (bytesRead > endAt) socket.destroy();
+    else if (bytesRead >= restAt) {
+      restAt = bytesRead + TURN_BYTES;
+      readOnInTurn(request);
+    }
+  });
+  request.on('end', () => {
+    if (socket.writableEnded) closeAfterAnswer();
+  });
 }
 
 // ------------------------------------------------------------------------------------------------
