@@ -234,7 +234,9 @@ export class LocalCluster {
   }
 
   async destroy(): Promise<void> {
-    for (const node of this.#everMade) node.child?.kill('SIGCONT');
+    // A leader would spend a second on handing over to nodes that stop too. Only a profile needs an orderly end.
+    const signal = this.#nodeFlags.length > 0 ? 'SIGCONT' : 'SIGKILL';
+    for (const node of this.#everMade) node.child?.kill(signal);
     await Promise.all(this.#everMade.map(stopNode));
     rmSync(this.directory, { recursive: true, force: true });
   }
