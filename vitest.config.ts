@@ -23,6 +23,7 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['test/unit/**/*.test.ts'],
+          setupFiles: ['test/helpers/property-seed.ts'],
           ...STEADY,
           ...SHARED_WORKERS,
         },

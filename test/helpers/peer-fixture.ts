@@ -17,7 +17,7 @@ import {
   type SocketFactory,
 } from '../../src/server/peer/index.ts';
 import { SeededRandom, SILENT } from './raft-memory.ts';
-import { REAL_CLOCK } from './real-clock.ts';
+import { turnClock } from './turn-clock.ts';
 
 export interface TestPeer {
   readonly network: PeerNetwork;
@@ -71,7 +71,7 @@ export class PeerFixture {
       roster: { founding: { voters: [] }, fallbacks: new Map(), overrides: new Map() },
       removed: () => undefined,
       listen: { host: '127.0.0.1', port: options.port ?? 0 },
-      clock: REAL_CLOCK,
+      clock: turnClock,
       random: new SeededRandom(nodeId),
       logger: SILENT,
       sockets,
@@ -97,7 +97,7 @@ export class PeerFixture {
       takeSnapshot: () => Promise.reject(new Error('no snapshot expected')),
     };
     const report = (kind: string) => (from: NodeId) =>
-      reports.push({ kind, peer: from, atMs: performance.now() });
+      reports.push({ kind, peer: from, atMs: turnClock.monotonicMs() });
     if (options.started !== false) {
       network.start({
         message: (message) => messages.push(message),

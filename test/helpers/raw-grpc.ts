@@ -15,8 +15,9 @@ import {
   GrpcCaller,
   type ParticipantsConfig,
 } from '../../src/engine/participants/index.ts';
-import { realClock, seededRandom } from './scheduler-clock.ts';
+import { seededRandom } from './scheduler-clock.ts';
 import { branchCall } from './scheduler-http.ts';
+import { turnClock } from './turn-clock.ts';
 
 /** What a test has started. It calls `closeAll` after each. */
 export const closing: (() => unknown)[] = [];
@@ -78,7 +79,7 @@ export function caller(
       ),
     );
   const made = new GrpcCaller(
-    { clock: realClock, random: seededRandom(1), egress: allowAllEgress, lookup },
+    { clock: turnClock, random: seededRandom(1), egress: allowAllEgress, lookup },
     { ...DEFAULT_PARTICIPANTS_CONFIG, ...config },
   );
   closing.push(() => made.close());

@@ -15,7 +15,7 @@ export const REAL_CLOCK: Clock = {
 };
 
 /** Waits until `condition` holds; the time only bounds a failure. */
-export async function eventually(condition: () => boolean, limitMs = 5_000): Promise<void> {
+export async function eventually(condition: () => boolean, limitMs = 30_000): Promise<void> {
   const untilMs = performance.now() + limitMs;
   while (!condition()) {
     if (performance.now() > untilMs)

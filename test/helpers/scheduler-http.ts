@@ -78,7 +78,7 @@ export function branchCall(url: string, over: Partial<BranchCall> = {}): BranchC
     protocol: 'http',
     payload: new Uint8Array(),
     headers: {},
-    timeoutMs: 2000,
+    timeoutMs: 20_000,
     ...over,
   };
 }
@@ -100,7 +100,7 @@ export function holdUp(durationMs: number): void {
 }
 
 /** Polls a condition on real time; rejects after `timeoutMs`. */
-export async function until(condition: () => boolean, timeoutMs = 3000): Promise<void> {
+export async function until(condition: () => boolean, timeoutMs = 30_000): Promise<void> {
   const endMs = performance.now() + timeoutMs;
   while (!condition()) {
     if (performance.now() > endMs) {

@@ -34,7 +34,7 @@ beforeEach(async () => {
       : SUCCESS,
   );
   service = await startServer(({ route }) => replies[route] ?? SUCCESS);
-  client = new DtmClient({ endpoints: [dtm.url], branchTimeoutMs: 300 });
+  client = new DtmClient({ endpoints: [dtm.url] });
 });
 afterEach(async () => {
   await stopServers();
@@ -46,6 +46,9 @@ const replies: Readonly<Record<string, Reply>> = {
   '/refused': refusal('no money'),
   '/silent': { hang: true },
 };
+/** Only a call that is never answered may run out of time. */
+const clientFor = (route: string, branchTimeoutMs = 50) =>
+  route === '/silent' ? new DtmClient({ endpoints: [dtm.url], branchTimeoutMs }) : client;
 const branch = (route: string) => ({
   try: service.url + route,
   confirm: 'http://svc/confirm',
@@ -58,7 +61,7 @@ const missing = {
 
 describe('a try that nobody waits for', () => {
   it.each(['/refused', '/silent', '/fine'])('is never confirmed: %s', async (route) => {
-    const run = client.tcc(
+    const run = clientFor(route).tcc(
       async (tcc) => {
         void tcc.callBranch(branch(route));
       },
@@ -106,7 +109,7 @@ describe('a try that nobody waits for', () => {
   });
 
   it('ends before the abort that follows the failure of another one', async () => {
-    const run = client.tcc((tcc) =>
+    const run = clientFor('/silent', 1_000).tcc((tcc) =>
       Promise.all([tcc.callBranch(branch('/refused')), tcc.callBranch(branch('/silent'))]),
     );
     await expect(run).rejects.toBeInstanceOf(FailureError);
@@ -123,7 +126,7 @@ describe('a try that nobody waits for', () => {
 
 describe('an action of XA that nobody waits for', () => {
   it.each(['/refused', '/silent', '/fine'])('is never committed: %s', async (route) => {
-    const run = client.xa(async (xa) => {
+    const run = clientFor(route).xa(async (xa) => {
       void xa.callBranch({ url: service.url + route });
     });
     await expect(run).rejects.toMatchObject(missing);
@@ -133,10 +136,12 @@ describe('an action of XA that nobody waits for', () => {
 
 describe('a step of a workflow that nobody waits for', () => {
   it.each(['/refused', '/silent', '/fine'])('lets the workflow not succeed: %s', async (route) => {
-    const workflows = client.workflows({ callback: 'http://me' }).register('w', async (run) => {
-      void run.newBranch().call({ url: service.url + route });
-      return 'done';
-    });
+    const workflows = clientFor(route)
+      .workflows({ callback: 'http://me' })
+      .register('w', async (run) => {
+        void run.newBranch().call({ url: service.url + route });
+        return 'done';
+      });
     await expect(workflows.execute('w', 'g')).rejects.toMatchObject(missing);
     expect(dtm.routes).not.toContain('submit');
   });

@@ -2,20 +2,18 @@
 // the statuses mean.
 
 import { status as Status } from '@grpc/grpc-js';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
 import { GrpcChannels } from '../../../src/client/coordinator/grpc-channels.ts';
 import { DtmClient, UsageError } from '../../../src/client/index.ts';
+import { freePort } from '../../helpers/free-ports.ts';
 import { startGrpcService } from '../../helpers/grpc-service.ts';
 import { EMPTY_REPLY, FakeGrpcDtm, type GrpcReply } from './lib/fake-grpc-dtm.ts';
+import { ONE_ROUND, PATIENT } from './lib/patience.ts';
 
 const closers: (() => void)[] = [];
 afterEach(() => {
   for (const close of closers.splice(0)) close();
 });
-
-// Long enough for an answer on a busy machine, and for the first call to load grpc-js.
-const QUICK = { attemptTimeoutMs: 1_500, totalTimeoutMs: 3_000, pauseMs: 5, pauseMsMax: 10 };
-vi.setConfig({ testTimeout: 20_000 });
 
 async function fakeDtm(respond?: FakeGrpcDtm['respond']): Promise<FakeGrpcDtm> {
   const fake = await FakeGrpcDtm.start(respond);
@@ -24,25 +22,17 @@ async function fakeDtm(respond?: FakeGrpcDtm['respond']): Promise<FakeGrpcDtm> {
 }
 
 async function deadAddress(): Promise<string> {
-  const fake = await FakeGrpcDtm.start();
-  const { address } = fake;
-  fake.stop();
-  return address;
+  return `127.0.0.1:${await freePort()}`;
 }
 
 function clientOf(endpoints: readonly string[], more = {}): DtmClient {
-  const client = new DtmClient({ endpoints, protocol: 'grpc', ...QUICK, ...more });
+  const client = new DtmClient({ endpoints, protocol: 'grpc', ...PATIENT, ...more });
   closers.push(() => client.close());
   return client;
 }
 
 function submit(endpoints: readonly string[], options = {}, signal?: AbortSignal): Promise<void> {
   return submitBy(clientOf(endpoints), options, signal);
-}
-
-/** For endpoints that never do what is asked: the client gives up after a second. */
-function submitInVain(endpoints: readonly string[]): Promise<void> {
-  return submitBy(clientOf(endpoints, { attemptTimeoutMs: 500, totalTimeoutMs: 1_000 }), {});
 }
 
 function submitBy(client: DtmClient, options: object, signal?: AbortSignal): Promise<void> {
@@ -62,9 +52,7 @@ const failing = (code: Status, details = 'no', assentCode?: string): GrpcReply =
 describe('messages', () => {
   it('a saga is one Submit with steps, payloads and options', async () => {
     const dtm = await fakeDtm();
-    // The first call of the process loads grpc-js, which takes longer than QUICK allows on a busy machine.
-    const patient = { attemptTimeoutMs: 10_000, totalTimeoutMs: 10_000 };
-    await clientOf([dtm.address], { ...patient, headers: { 'x-api-key': 'k' } })
+    await clientOf([dtm.address], { headers: { 'x-api-key': 'k' } })
       .saga({
         gid: 'pay-7',
         concurrent: true,
@@ -189,7 +177,7 @@ describe('channels', () => {
     expect(channels.count).toBe(256);
     open();
     expect(await running).toEqual({ kind: 'ok', message: Buffer.from('late') });
-  }, 30_000);
+  });
 });
 
 describe('failover', () => {
@@ -206,7 +194,8 @@ describe('failover', () => {
   ] as const)('asks the next endpoint after %s', async (_, reply) => {
     const first = await fakeDtm(always(reply));
     const second = await fakeDtm();
-    await submit([first.address, second.address]);
+    const limits = reply.kind === 'silence' ? { attemptTimeoutMs: 1_500 } : {};
+    await submitBy(clientOf([first.address, second.address], limits), {});
     expect(second.one('Submit').bytes).toEqual(first.one('Submit').bytes);
   });
 
@@ -275,13 +264,14 @@ describe('failover', () => {
 
   it('says outcome none when nothing was sent or carried out anywhere', async () => {
     const electing = await fakeDtm(always(failing(Status.UNAVAILABLE, 'wait', 'NO_LEADER')));
-    const run = submitInVain([await deadAddress(), electing.address]);
+    const run = submitBy(clientOf([await deadAddress(), electing.address], ONE_ROUND), {});
     await expect(run).rejects.toMatchObject({ code: 'UNAVAILABLE', outcome: 'none' });
   });
 
   it('says outcome unknown once an attempt may have been carried out', async () => {
     const silent = await fakeDtm(always({ kind: 'silence' }));
-    const run = submitInVain([silent.address, await deadAddress()]);
+    const limits = { ...ONE_ROUND, attemptTimeoutMs: 1_000 };
+    const run = submitBy(clientOf([silent.address, await deadAddress()], limits), {});
     await expect(run).rejects.toMatchObject({ code: 'UNAVAILABLE', outcome: 'unknown' });
   });
 

@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { branchFromQuery, DtmClient, FailureError } from '../../../src/client/index.ts';
 import { type FakeServer, refusal, SUCCESS, startServer, stopServers } from './lib/fake-dtm.ts';
+import { ONE_ROUND } from './lib/patience.ts';
 
 let dtm: FakeServer;
 let service: FakeServer;
@@ -15,7 +16,7 @@ beforeEach(async () => {
   hidden = [];
   client = new DtmClient({
     endpoints: [dtm.url],
-    totalTimeoutMs: 500,
+    ...ONE_ROUND,
     onHiddenError: (_, doing) => hidden.push(doing),
   });
 });

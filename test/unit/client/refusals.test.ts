@@ -11,10 +11,10 @@ import {
   startServer,
   stopServers,
 } from './lib/fake-dtm.ts';
+import { PATIENT } from './lib/patience.ts';
 
 afterEach(stopServers);
 
-const QUICK = { attemptTimeoutMs: 500, totalTimeoutMs: 1_000, pauseMs: 5, pauseMsMax: 10 };
 const PAYMENT = { action: 'http://a/pay', compensate: 'http://a/refund', payload: { amount: 30 } };
 
 /** As `query` of Assent and of dtm shows what a submit stored. */
@@ -40,7 +40,7 @@ async function submitTo(
   amount = 30,
 ): Promise<void> {
   const { url } = await startServer(respond);
-  const client = new DtmClient({ endpoints: [url], ...QUICK });
+  const client = new DtmClient({ endpoints: [url], ...PATIENT });
   const payload = { amount };
   await client
     .saga({ gid: 'order-1', ...options })
@@ -132,7 +132,7 @@ describe('a submit that is refused because its gid is in use', () => {
       controller.abort();
       return { hang: true };
     });
-    const saga = new DtmClient({ endpoints: [url], ...QUICK })
+    const saga = new DtmClient({ endpoints: [url], ...PATIENT })
       .saga({ waitResult: true })
       .add(PAYMENT);
     await expect(saga.submit({ signal: controller.signal })).rejects.toMatchObject({
@@ -226,7 +226,7 @@ describe('a prepare that is refused because its gid is in use', () => {
         ? { body: { branches, transaction: { trans_type: 'tcc', status } } }
         : refusal(`current status '${status}', cannot prepare.`),
     );
-    const client = new DtmClient({ endpoints: [url], ...QUICK });
+    const client = new DtmClient({ endpoints: [url], ...PATIENT });
     let ran = false;
     const repeated = client.tcc(
       async () => {
@@ -278,7 +278,7 @@ describe('a workflow whose gid is in use', () => {
   });
   const execute = async (record: object, data?: string) => {
     const { url } = await startServer(() => ({ body: record }));
-    const workflows = new DtmClient({ endpoints: [url], ...QUICK })
+    const workflows = new DtmClient({ endpoints: [url], ...PATIENT })
       .workflows({ callback: 'http://me' })
       .register('pay', async () => 'second');
     return Buffer.from(await workflows.execute('pay', 'order-1', data)).toString();
@@ -311,7 +311,7 @@ describe('a workflow whose gid is in use', () => {
       const { transaction } = ended('pay', null);
       return { body: { progresses: [], transaction: { ...transaction, status } } };
     });
-    const workflows = new DtmClient({ endpoints: [url], ...QUICK })
+    const workflows = new DtmClient({ endpoints: [url], ...PATIENT })
       .workflows({ callback: 'http://me' })
       .register('pay', async () => 'second');
     expect(Buffer.from(await workflows.execute('pay', 'order-1')).toString()).toBe('first');
@@ -341,7 +341,7 @@ describe('an answer that is not the coordinator’s', () => {
       status: 302,
       headers: { location: `${elsewhere.url}/login` },
     }));
-    const client = new DtmClient({ endpoints: [dtm.url], ...QUICK });
+    const client = new DtmClient({ endpoints: [dtm.url], ...PATIENT });
     const tried = client.tcc((tcc) =>
       tcc.callBranch({ try: service.url, confirm: '', cancel: '' }),
     );

@@ -7,6 +7,7 @@ import { Agent, getGlobalDispatcher, setGlobalDispatcher } from 'undici';
 import { afterEach, describe, expect, it } from 'vitest';
 import { DtmClient, RefusedError, UsageError } from '../../../src/client/index.ts';
 import { deadUrl, startServer, stopServers } from './lib/fake-dtm.ts';
+import { ONE_ROUND } from './lib/patience.ts';
 
 afterEach(stopServers);
 
@@ -173,8 +174,6 @@ describe('the status of a transaction', () => {
 });
 
 describe('when nobody answers', () => {
-  const QUICK = { attemptTimeoutMs: 200, totalTimeoutMs: 400, pauseMs: 5, pauseMsMax: 10 };
-
   it('the error has the last answer of every endpoint, the time spent, and a cause', async () => {
     const text = 'no leader is known: asked again';
     const refusing = await startServer(() => ({
@@ -182,13 +181,13 @@ describe('when nobody answers', () => {
       body: { code: 'NO_LEADER', message: text },
     }));
     const dead = await deadUrl();
-    const on = new DtmClient({ endpoints: [refusing.url, dead], ...QUICK });
+    const on = new DtmClient({ endpoints: [refusing.url, dead], ...ONE_ROUND });
     const submit = on.saga().add({ action: 'http://a', compensate: '' }).submit();
     const error: unknown = await submit.catch((failed: unknown) => failed);
     expect(error).toMatchObject({ code: 'UNAVAILABLE', outcome: 'none' });
     const { message, cause } = error as Error;
     expect(message).toMatch(
-      /^no endpoint answered in \d+ attempts in \d+ ms \(totalTimeoutMs is 400\): /,
+      /^no endpoint answered in \d+ attempts in \d+ ms \(totalTimeoutMs is 30000\): /,
     );
     expect(message).toContain(`${refusing.url}/api/dtmsvr said 503: ${text}`);
     expect(message).toMatch(new RegExp(`POST ${dead}/api/dtmsvr/submit: .*ECONNREFUSED`));
@@ -200,11 +199,11 @@ describe('when a node answers that it has no leader, and later attempts are cut 
   it('the error says what the node answered, and certainly nothing was done', async () => {
     const slow = await startServer(async () => {
       await new Promise((resolve) => {
-        setTimeout(resolve, 600);
+        setTimeout(resolve, 1_200);
       });
       return { status: 503, body: { code: 'NO_LEADER', message: 'a majority may be down' } };
     });
-    const limits = { attemptTimeoutMs: 5_000, totalTimeoutMs: 1_500, pauseMs: 5, pauseMsMax: 10 };
+    const limits = { attemptTimeoutMs: 5_000, totalTimeoutMs: 2_350, pauseMs: 5, pauseMsMax: 10 };
     const on = new DtmClient({ endpoints: [slow.url], ...limits });
     const submitted = on.saga().add({ action: '', compensate: '' }).submit();
     await expect(submitted).rejects.toMatchObject({
@@ -218,7 +217,7 @@ describe('an endpoint with https:// whose port speaks no TLS', () => {
   it('is named as that, and was certainly sent nothing', async () => {
     const { url } = await startServer();
     const endpoints = [url.replace('http:', 'https:')];
-    const submitted = new DtmClient({ endpoints, totalTimeoutMs: 400 })
+    const submitted = new DtmClient({ endpoints, ...ONE_ROUND })
       .saga()
       .add({ action: '', compensate: '' })
       .submit();
@@ -228,15 +227,13 @@ describe('an endpoint with https:// whose port speaks no TLS', () => {
 });
 
 describe('an endpoint with the port of the other protocol', () => {
-  const QUICK = { attemptTimeoutMs: 2_000, totalTimeoutMs: 2_000, pauseMs: 5, pauseMsMax: 10 };
-
   it('is named as that, over HTTP and over gRPC', async () => {
     const grpcPort = createHttp2Server().listen(0, '127.0.0.1');
     await once(grpcPort, 'listening');
     const url = `http://127.0.0.1:${(grpcPort.address() as AddressInfo).port}`;
-    const overHttp = new DtmClient({ endpoints: [url], ...QUICK });
+    const overHttp = new DtmClient({ endpoints: [url], ...ONE_ROUND });
     const address = (await startServer()).url.replace('http://', '');
-    const overGrpc = new DtmClient({ endpoints: [address], protocol: 'grpc', ...QUICK });
+    const overGrpc = new DtmClient({ endpoints: [address], protocol: 'grpc', ...ONE_ROUND });
     await Promise.all([
       expect(overHttp.newGid()).rejects.toThrow('Is this the gRPC port?'),
       expect(overGrpc.newGid()).rejects.toThrow('Is this the HTTP port?'),
@@ -253,7 +250,7 @@ describe('an endpoint with the port of the other protocol', () => {
     const grpcPort = createHttp2Server().listen(0, '127.0.0.1');
     await once(grpcPort, 'listening');
     const url = `http://127.0.0.1:${(grpcPort.address() as AddressInfo).port}`;
-    const overHttp = new DtmClient({ endpoints: [url], ...QUICK });
+    const overHttp = new DtmClient({ endpoints: [url], ...ONE_ROUND });
     await expect(overHttp.newGid()).rejects.toThrow('Is this the gRPC port?');
     setGlobalDispatcher(before);
     await own.close();

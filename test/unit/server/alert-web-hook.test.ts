@@ -49,7 +49,7 @@ async function serve(answer: (response: ServerResponse) => void) {
   return { seen, port: (server.address() as AddressInfo).port };
 }
 
-function send(url: string, timeoutMs = 2_000): Promise<AlertOutcome> {
+function send(url: string, timeoutMs = 30_000): Promise<AlertOutcome> {
   const hook = new AlertWebHook({ url, timeoutMs, connectionsMax: 2 });
   opened.hook = hook;
   return new Promise((resolve) => hook.send(ALERT, resolve));

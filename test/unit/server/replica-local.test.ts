@@ -37,7 +37,7 @@ beforeAll(async () => {
     'participants.answerBytesMax': '2000',
     'shutdown.drainTimeoutMs': '2000',
   });
-}, 30_000);
+});
 
 afterAll(async () => {
   await cluster.close();

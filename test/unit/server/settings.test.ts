@@ -378,7 +378,7 @@ beforeAll(async () => {
     'listen.peerHost': '127.0.0.2',
     'log.injectedFlushDelayMs': '60',
   });
-}, 30_000);
+});
 
 afterAll(() => real.close());
 

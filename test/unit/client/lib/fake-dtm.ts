@@ -4,6 +4,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { freePort } from '../../../helpers/free-ports.ts';
 
 export interface Received {
   readonly method: string;
@@ -119,10 +120,7 @@ export async function stopServers(): Promise<void> {
   await Promise.all(running.splice(0).map((server) => server.stop()));
 }
 
-/** An address where nobody listens. */
+/** An address where nobody listens, and which the system gives to no other server. */
 export async function deadUrl(): Promise<string> {
-  const server = await FakeServer.start();
-  const { url } = server;
-  await server.stop();
-  return url;
+  return `http://127.0.0.1:${await freePort()}`;
 }

@@ -92,7 +92,7 @@ describe('a batch that was written and not flushed', () => {
     // A cut inside the first or the last sector is no torn write of whole sectors: nobody can tell it
     // from damage, so the node does not vote before it is healed.
     expect(kinds.recovering).toBeLessThanOrEqual(2 * 512);
-  }, 30_000);
+  });
 
   it('with any subset of its sectors on the disk is erased, and the node may vote', async () => {
     const image = await unflushed({ entries: LAST });

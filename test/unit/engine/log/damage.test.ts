@@ -111,7 +111,7 @@ describe('one flipped bit', () => {
     }
     expect(counts.found).toBeGreaterThan(800);
     expect(counts.harmless).toBeGreaterThan(20);
-  }, 60_000);
+  });
 
   it('S88: in any byte of identity or slots changes nothing that the node knows', async () => {
     const original = await smallLog();
@@ -131,7 +131,7 @@ describe('one flipped bit', () => {
         expect((await open(files, SMALL)).said.filter((one) => one.level === 'warn')).toEqual([]);
       }
     }
-  }, 30_000);
+  });
 });
 
 async function codeOf(action: Promise<unknown>): Promise<string | undefined> {

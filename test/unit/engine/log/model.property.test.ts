@@ -293,4 +293,4 @@ it('agrees with an array after any sequence of operations and power cuts', async
       ],
     },
   );
-}, 60_000);
+});

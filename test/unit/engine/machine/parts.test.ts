@@ -1,5 +1,6 @@
 // Large transactions are stored in parts. That changes what a command costs, and nothing else.
 
+import assert from 'node:assert';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Command, OperationRequest } from '../../../../src/engine/machine/index.ts';
@@ -52,7 +53,9 @@ const move: fc.Arbitrary<Move> = fc.record({
 });
 
 function payload(length: number, seed = 1): Uint8Array {
-  return new Uint8Array(length).map((_, at) => at * seed);
+  const bytes = new Uint8Array(length);
+  for (let at = 0; at < length; at += 1) bytes[at] = at * seed;
+  return bytes;
 }
 
 function inputOf(type: TransactionType, steps: number): TransactionInput {
@@ -151,7 +154,7 @@ function plain(value: unknown): unknown {
     JSON.stringify(value ?? null, (_key, member: unknown) => {
       if (member instanceof Map) return [...member];
       const isBuffer = typeof member === 'object' && member !== null && 'data' in member;
-      if (isBuffer) return hashPayload(Uint8Array.from(member.data as number[]));
+      if (isBuffer) return hashPayload(new Uint8Array(member.data as number[]));
       return member instanceof Uint8Array ? hashPayload(member) : member;
     }),
   );
@@ -186,8 +189,9 @@ describe('a transaction in parts', () => {
                   applied.changes.map(({ before, after }) => [before, after?.state]),
                 ]);
               });
-              expect(outcomes[1]).toEqual(outcomes[0]);
-              expect(outcomes[2]).toEqual(outcomes[0]);
+              // Node compares large values many times as fast as `expect`.
+              assert.deepStrictEqual(outcomes[1], outcomes[0]);
+              assert.deepStrictEqual(outcomes[2], outcomes[0]);
               // What is remembered between entries changes no byte.
               restarted.machine = new Machine();
             }

@@ -4,6 +4,7 @@
 // Method: random commands of clients and leaders on one replica; every edge that any of them causes must
 // be one that docs/protocol.md has, and each of those must be seen. Then examples.
 
+import assert from 'node:assert';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Command, OperationRequest } from '../../../../src/engine/machine/index.ts';
@@ -151,20 +152,21 @@ function commandOf(given: Move, attempt: number): Command {
   };
 }
 
+/** With `assert`, because this runs for every move, and `expect` would take most of the time. */
 function expectRowsOnlyEnd(before: Transaction | undefined, after: Transaction): void {
   const { type, status } = after.state;
   for (const [row, progress] of after.state.branches.entries()) {
     const was = before?.state.branches[row]?.status ?? 'prepared';
-    if (was !== 'prepared') expect(progress.status).toBe(was);
+    if (was !== 'prepared') assert.strictEqual(progress.status, was);
     const op = after.definition.branches[row]?.op;
     const mayFail = (type === 'saga' || type === 'workflow') && op === 'action';
     // The check-back of a message is a row of ours that dtm does not have; its no is the end.
     const isCheckBack = type === 'msg' && op === 'msg';
-    if (progress.status === 'failed') expect(mayFail || isCheckBack).toBe(true);
-    expect(progress.finishTimeMs !== undefined).toBe(progress.status !== 'prepared');
+    if (progress.status === 'failed') assert.strictEqual(mayFail || isCheckBack, true);
+    assert.strictEqual(progress.finishTimeMs !== undefined, progress.status !== 'prepared');
   }
-  expect(after.state.finishTimeMs !== undefined).toBe(status === 'succeed');
-  expect(after.state.rollbackTimeMs !== undefined).toBe(status === 'failed');
+  assert.strictEqual(after.state.finishTimeMs !== undefined, status === 'succeed');
+  assert.strictEqual(after.state.rollbackTimeMs !== undefined, status === 'failed');
 }
 
 function runMoves(type: TransactionType, moves: readonly Move[], seen: Set<string>): void {
@@ -189,7 +191,7 @@ function runMoves(type: TransactionType, moves: readonly Move[], seen: Set<strin
     }
     if (was === after.state.status) continue;
     seen.add(`${was ?? '-'}>${after.state.status}`);
-    expect(after.state.updateTimeMs).toBe(replica.nowMs);
+    assert.strictEqual(after.state.updateTimeMs, replica.nowMs);
   }
 }
 

@@ -27,6 +27,7 @@ import {
   GrpcCaller,
   type ParticipantsConfig,
 } from '../../../../src/engine/participants/index.ts';
+import { freePort } from '../../../helpers/free-ports.ts';
 import {
   answerOk,
   answerStatus,
@@ -36,6 +37,7 @@ import {
 } from '../../../helpers/grpc-service.ts';
 import { realClock, seededRandom } from '../../../helpers/scheduler-clock.ts';
 import { branchCall, callOnce, until } from '../../../helpers/scheduler-http.ts';
+import { turnClock } from '../../../helpers/turn-clock.ts';
 
 const services: GrpcTestService[] = [];
 const callers: GrpcCaller[] = [];
@@ -65,9 +67,10 @@ function caller(
   over: Partial<ParticipantsConfig> = {},
   egress: EgressPolicy = allowAllEgress,
   lookup: LookupFunction = dns.lookup,
+  clock = turnClock,
 ) {
   const made = new GrpcCaller(
-    { clock: realClock, random: seededRandom(1), egress, lookup },
+    { clock, random: seededRandom(1), egress, lookup },
     { ...DEFAULT_PARTICIPANTS_CONFIG, userAgent: 'assent/test', ...over },
   );
   callers.push(made);
@@ -181,13 +184,15 @@ describe('the call (docs/protocol.md §3.4)', () => {
 
   it('3.4 tells the service its deadline, and is over when that has passed', async () => {
     const s = await service(() => undefined);
-    const outcome = await callOnce(caller(), grpcCall(s.address, { timeoutMs: 200 }));
+    // The service counts in real time, so the caller must too.
+    const c = caller({}, allowAllEgress, dns.lookup, realClock);
+    const outcome = await callOnce(c, grpcCall(s.address, { timeoutMs: 1_000 }));
     expect(outcome).toMatchObject({
       kind: 'unknown',
-      detail: 'busi.Busi/TransIn did not answer within 200 ms',
+      detail: 'busi.Busi/TransIn did not answer within 1000 ms',
     });
     expect(s.seen[0]?.deadlineMs).toBeGreaterThan(0);
-    expect(s.seen[0]?.deadlineMs).toBeLessThanOrEqual(200);
+    expect(s.seen[0]?.deadlineMs).toBeLessThanOrEqual(1_000);
     await until(() => s.seen[0]?.cancelled() === true);
   });
 
@@ -387,7 +392,7 @@ describe('the dispatch lease', () => {
 
 describe('targets', () => {
   it('opens the circuit of one that refuses connections, and finds it when it is back', async () => {
-    const first = await startGrpcService(answerOk);
+    const first = await startGrpcService(answerOk, { port: await freePort() });
     const port = Number(first.address.split(':')[1]);
     const c = caller({ circuitFailuresMax: 2, circuitDelayMsMin: 50, circuitDelayMsMax: 50 });
     expect((await callOnce(c, grpcCall(first.address))).kind).toBe('success');
@@ -404,18 +409,18 @@ describe('targets', () => {
       reason: 'circuitOpen',
     });
     const again = await service(answerOk, { port });
-    await until(() => (c.targets()[0]?.retryAtMs ?? 0) <= realClock.monotonicMs());
+    await until(() => (c.targets()[0]?.retryAtMs ?? 0) <= turnClock.monotonicMs());
     expect((await callOnce(c, grpcCall(again.address))).kind).toBe('success');
   });
 
   it('closes the circuit as soon as a connection stands, however long the answer takes', async () => {
-    const first = await startGrpcService(answerOk);
+    const first = await startGrpcService(answerOk, { port: await freePort() });
     const port = Number(first.address.split(':')[1]);
     first.close();
     const c = caller({ circuitFailuresMax: 1, circuitDelayMsMin: 20, circuitDelayMsMax: 20 });
     while (c.targets()[0]?.circuit !== 'open') await callOnce(c, grpcCall(first.address));
     const back = await service(() => undefined, { port });
-    await until(() => (c.targets()[0]?.retryAtMs ?? 0) <= realClock.monotonicMs());
+    await until(() => (c.targets()[0]?.retryAtMs ?? 0) <= turnClock.monotonicMs());
     const probe = callOnce(c, grpcCall(back.address, { timeoutMs: 600_000 }));
     await until(() => back.seen.length === 1);
     const beside = callOnce(c, grpcCall(back.address, { timeoutMs: 600_000 }));
@@ -496,8 +501,8 @@ describe('targets', () => {
     const c = caller({ grpcIdleMs: 10 });
     const call = callOnce(c, grpcCall(s.address));
     await until(() => answers.length === 1);
-    const startedAtMs = realClock.monotonicMs();
-    await until(() => realClock.monotonicMs() - startedAtMs > 40);
+    const startedAtMs = turnClock.monotonicMs();
+    await until(() => turnClock.monotonicMs() - startedAtMs > 40);
     answers[0]?.();
     expect((await call).kind).toBe('success');
   });
@@ -607,7 +612,8 @@ describe('TLS', () => {
     const c = caller({ grpcTls: { authorities, certificates: undefined, privateKey: undefined } });
     expect((await callOnce(c, named(plain))).kind).toBe('success');
     const asking = await secured(true);
-    expect((await callOnce(c, named(asking))).kind).toBe('unknown');
+    // Node does not always tell of this refusal, and the call then waits until its time is over.
+    expect((await callOnce(c, { ...named(asking), timeoutMs: 300 })).kind).toBe('unknown');
     const known = caller({ grpcTls: { authorities, certificates, privateKey } });
     expect((await callOnce(known, named(asking))).kind).toBe('success');
     expect(asking.seen).toHaveLength(1);

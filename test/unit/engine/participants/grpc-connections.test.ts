@@ -27,8 +27,9 @@ import {
   ok,
   service,
 } from '../../../helpers/raw-grpc.ts';
-import { realClock, seededRandom } from '../../../helpers/scheduler-clock.ts';
+import { seededRandom } from '../../../helpers/scheduler-clock.ts';
 import { callOnce, until } from '../../../helpers/scheduler-http.ts';
+import { turnClock } from '../../../helpers/turn-clock.ts';
 
 afterEach(closeAll);
 
@@ -153,8 +154,8 @@ describe('the connections of a gRPC target', () => {
     const first = callOnce(c, callTo(port, { timeoutMs: 5_000 }));
     await until(() => streams.length === 1);
     const second = callOnce(c, callTo(port, { timeoutMs: 5_000 }));
-    const sinceMs = realClock.monotonicMs();
-    await until(() => realClock.monotonicMs() - sinceMs > 50);
+    const sinceMs = turnClock.monotonicMs();
+    await until(() => turnClock.monotonicMs() - sinceMs > 50);
     for (const stream of streams) ok(stream);
     await until(() => streams.length === 2);
     for (const stream of streams.slice(1)) ok(stream);
@@ -227,8 +228,8 @@ describe('the connections of a gRPC target', () => {
     const { port } = server.address() as AddressInfo;
     const c = caller({ connectTimeoutMs: 60 }, ['127.0.0.1']);
     expect((await callOnce(c, callTo(port, {}, 'orders.test'))).kind).toBe('unknown');
-    const silentSinceMs = realClock.monotonicMs();
-    await until(() => realClock.monotonicMs() - silentSinceMs > 60);
+    const silentSinceMs = turnClock.monotonicMs();
+    await until(() => turnClock.monotonicMs() - silentSinceMs > 60);
     expect((await callOnce(c, callTo(port, {}, 'orders.test'))).kind).toBe('success');
   });
 
@@ -237,7 +238,7 @@ describe('the connections of a gRPC target', () => {
     const lookup: LookupFunction = (_name, _options, done) =>
       setTimeout(() => done(null, [{ address: '127.0.0.1', family: 4 }]), 100);
     const c = new GrpcCaller(
-      { clock: realClock, random: seededRandom(1), egress: allowAllEgress, lookup },
+      { clock: turnClock, random: seededRandom(1), egress: allowAllEgress, lookup },
       { ...DEFAULT_PARTICIPANTS_CONFIG, connectTimeoutMs: 30 },
     );
     closing.push(() => c.close());

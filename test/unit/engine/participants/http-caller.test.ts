@@ -17,17 +17,19 @@ import {
   HttpCaller,
   type ParticipantsConfig,
 } from '../../../../src/engine/participants/index.ts';
-import { realClock, seededRandom } from '../../../helpers/scheduler-clock.ts';
+import type { Clock } from '../../../../src/raft/index.ts';
+import { freePort } from '../../../helpers/free-ports.ts';
+import { seededRandom } from '../../../helpers/scheduler-clock.ts';
 import {
   type Answer,
   branchCall,
   callOnce,
-  holdUp,
   startService,
   type TestService,
   until,
 } from '../../../helpers/scheduler-http.ts';
 import { TLS_THREAD } from '../../../helpers/tls-thread.ts';
+import { turnClock } from '../../../helpers/turn-clock.ts';
 
 const services: TestService[] = [];
 const callers: HttpCaller[] = [];
@@ -47,9 +49,10 @@ function caller(
   over: Partial<ParticipantsConfig> = {},
   egress: EgressPolicy = allowAllEgress,
   lookup: LookupFunction = dns.lookup,
+  clock = turnClock,
 ) {
   const made = new HttpCaller(
-    { clock: realClock, random: seededRandom(1), egress, lookup, tlsThreadFile: TLS_THREAD },
+    { clock, random: seededRandom(1), egress, lookup, tlsThreadFile: TLS_THREAD },
     { ...DEFAULT_PARTICIPANTS_CONFIG, userAgent: 'assent/test', ...over },
   );
   callers.push(made);
@@ -440,15 +443,37 @@ describe('redirects', () => {
   });
 });
 
+/** Real time, whose timers run only when a test skips past them. */
+class SkippingClock implements Clock {
+  readonly #timers = new Set<{ readonly atMs: number; readonly run: () => void }>();
+  #skippedMs = 0;
+  readonly monotonicMs = () => performance.now() + this.#skippedMs;
+  readonly wallMs = () => Date.now();
+  readonly defer = (run: () => void) => void setImmediate(run);
+
+  after(delayMs: number, run: () => void) {
+    const timer = { atMs: this.monotonicMs() + delayMs, run };
+    this.#timers.add(timer);
+    return () => void this.#timers.delete(timer);
+  }
+
+  skip(durationMs: number): void {
+    this.#skippedMs += durationMs;
+    for (const timer of [...this.#timers]) {
+      if (timer.atMs <= this.monotonicMs() && this.#timers.delete(timer)) timer.run();
+    }
+  }
+}
+
 describe('limits', () => {
   it('a call ends unknown at its deadline, and its connection is freed', async () => {
     const { answer, held } = holding();
     const s = await service(answer);
     const c = caller({ connectionsPerTargetMax: 1 });
-    const startMs = performance.now();
+    const startMs = turnClock.monotonicMs();
     const outcome = await callOnce(c, branchCall(s.origin, { timeoutMs: 60 }));
     expect(outcome).toMatchObject({ kind: 'unknown', detail: 'GET / did not answer within 60 ms' });
-    expect(performance.now() - startMs).toBeGreaterThanOrEqual(59);
+    expect(turnClock.monotonicMs() - startMs).toBeGreaterThanOrEqual(59);
     await until(() => held[0]?.destroyed === true);
     expect(c.targets()).toEqual([]);
     // The only connection serves the next call.
@@ -468,29 +493,47 @@ describe('limits', () => {
   it.each([1, 300])(
     '%i answers that came in time count, although this process was held up',
     async (count) => {
-      // In a thread of its own, so that it answers in the meantime. It waits with the first answers, so that all
-      // connections stand when it matters.
+      // In a thread of its own, so that it answers in the meantime. It waits with the first answers until all
+      // connections stand, and with the others until this thread is held up.
+      const isAnswered = new Int32Array(new SharedArrayBuffer(4));
       const thread = new Worker(
-        `const { parentPort } = require('node:worker_threads');
-       const server = require('node:http').createServer((request, response) =>
-         setTimeout(() => response.end('ok'), request.url === '/first' ? 300 : 0));
-       server.listen(0, '127.0.0.1', 1024, () => parentPort.postMessage(server.address().port));`,
-        { eval: true },
+        `const { parentPort, workerData: { count, isAnswered } } = require('node:worker_threads');
+         const held = [];
+         const answer = () => Promise.all(held.splice(0).map((one) => new Promise((sent) => one.end('ok', sent))));
+         const server = require('node:http').createServer({ keepAliveTimeout: 60_000 }, (request, response) => {
+           if (held.push(response) < count) return;
+           if (request.url.startsWith('/first')) answer();
+           else parentPort.postMessage('all are here');
+         });
+         parentPort.on('message', async () => {
+           await answer();
+           Atomics.store(isAnswered, 0, 1);
+           Atomics.notify(isAnswered, 0);
+         });
+         server.listen(0, '127.0.0.1', 1024, () => parentPort.postMessage(server.address().port));`,
+        { eval: true, workerData: { count, isAnswered } },
       );
       const [port] = (await once(thread, 'message')) as [number];
-      const http = caller({ connectionsPerTargetMax: count });
+      const clock = new SkippingClock();
+      const http = caller({ connectionsPerTargetMax: count }, allowAllEgress, dns.lookup, clock);
       const callAll = (path: string, timeoutMs: number, mayWrite = () => true) => {
         const call = branchCall(`http://127.0.0.1:${port}${path}`, { timeoutMs });
         return Promise.all(Array.from({ length: count }, () => callOnce(http, call, mayWrite)));
       };
       await callAll('/first', 20_000);
       let questions = 0;
-      const outcomes = await callAll('/act', 500, () => {
+      const calls = callAll('/act', 30_000, () => {
         questions += 1;
-        // The last question comes right before the last request is written.
-        if (questions === 2 * count) setImmediate(() => holdUp(900));
         return true;
       });
+      await once(thread, 'message');
+      // Node runs timers before it looks at sockets.
+      setTimeout(() => {
+        thread.postMessage('answer');
+        Atomics.wait(isAnswered, 0, 0, 30_000);
+        clock.skip(31_000);
+      });
+      const outcomes = await calls;
       await thread.terminate();
       expect(questions).toBe(2 * count);
       expect(outcomes.filter(({ kind }) => kind !== 'success')).toEqual([]);
@@ -619,7 +662,7 @@ describe('limits', () => {
 
 describe('the circuit of a target', () => {
   it('opens after consecutive failures to connect, probes, and closes when the service is back', async () => {
-    const gone = await startService(ok);
+    const gone = await startService(ok, await freePort());
     await gone.close();
     const limits = { circuitFailuresMax: 3, circuitDelayMsMin: 60, circuitDelayMsMax: 100 };
     const c = caller(limits);
@@ -631,7 +674,7 @@ describe('the circuit of a target', () => {
     expect(c.targets()).toMatchObject([{ target: gone.origin, circuit: 'open' }]);
 
     const retryAtMs = c.targets()[0]?.retryAtMs ?? 0;
-    await until(() => performance.now() >= retryAtMs);
+    await until(() => turnClock.monotonicMs() >= retryAtMs);
     const [probe, beside] = await Promise.all([
       callOnce(c, branchCall(gone.origin)),
       callOnce(c, branchCall(gone.origin)),
@@ -641,17 +684,17 @@ describe('the circuit of a target', () => {
 
     const back = await service(ok, gone.port);
     const againMs = c.targets()[0]?.retryAtMs ?? 0;
-    await until(() => performance.now() >= againMs);
+    await until(() => turnClock.monotonicMs() >= againMs);
     expect((await callOnce(c, branchCall(back.origin))).kind).toBe('success');
     expect(c.targets()).toEqual([]);
   });
 
   it('closes as soon as a connection stands, however long the answer takes', async () => {
-    const gone = await startService(ok);
+    const gone = await startService(ok, await freePort());
     await gone.close();
     const c = caller({ circuitFailuresMax: 1, circuitDelayMsMin: 20, circuitDelayMsMax: 20 });
     await callOnce(c, branchCall(gone.origin));
-    await until(() => (c.targets()[0]?.retryAtMs ?? 0) <= performance.now());
+    await until(() => (c.targets()[0]?.retryAtMs ?? 0) <= turnClock.monotonicMs());
     const slow = holding();
     const back = await service(slow.answer, gone.port);
     const probe = callOnce(c, branchCall(back.origin, { timeoutMs: 600_000 }));
@@ -679,7 +722,7 @@ describe('the circuit of a target', () => {
   });
 
   it('empties the queue when it opens', async () => {
-    const gone = await startService(ok);
+    const gone = await startService(ok, await freePort());
     await gone.close();
     const c = caller({ connectionsPerTargetMax: 1, circuitFailuresMax: 2 });
     const outcomes = await Promise.all(

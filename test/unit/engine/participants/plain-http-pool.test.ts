@@ -424,7 +424,7 @@ it('reads a long answer piece by piece, and lets others go on in between', async
     for (const run of deferred.splice(0)) run();
     expect(call.text.length - before).toBeLessThanOrEqual(256 * 1024);
     return call.isOver;
-  }, 10_000);
+  });
   expect(call.text).toHaveLength(length);
   expect(turnCount).toBeGreaterThan(length / (256 * 1024));
 });
@@ -596,7 +596,7 @@ it('reads every valid response as undici does', async () => {
     }),
     { numRuns: 300 },
   );
-}, 30_000);
+});
 
 it('no call is passed for ever by later ones where no connection can be used again', async () => {
   const s = await answering(

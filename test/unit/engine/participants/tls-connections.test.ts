@@ -23,6 +23,9 @@ const IDENTITY = { cert: fixture('server.pem'), key: fixture('server-key.pem') }
 const lookup: LookupFunction = (_name, _options, done) =>
   done(null, [{ address: '127.0.0.1', family: 4 }]);
 
+/** No machine is so busy that a request is late by itself. */
+const SEND_DELAY_MS_MAX = 60_000;
+
 const ends: (() => unknown)[] = [];
 afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end();
@@ -37,7 +40,7 @@ function connections(
     clock: realClock,
     lookup,
     connectTimeoutMs,
-    sendDelayMsMax: 150,
+    sendDelayMsMax: SEND_DELAY_MS_MAX,
     threadFile,
     ...(authorities === undefined ? {} : { authorities }),
   });
@@ -175,28 +178,30 @@ it('says why its thread has ended, and starts another one for the next connectio
 });
 
 it('makes connections while this thread is held up', async () => {
-  // The service has a thread of its own, too, and says when a connection stood.
+  // The service has a thread of its own, too, and counts the connections that stood.
+  const count = new Int32Array(new SharedArrayBuffer(4));
   const thread = new Worker(
     `const { parentPort, workerData } = require('node:worker_threads');
      const server = require('node:https').createServer(workerData, (_request, response) => response.end('ok'));
-     server.on('secureConnection', () => parentPort.postMessage(Date.now()));
+     server.on('secureConnection', () => {
+       Atomics.add(workerData.count, 0, 1);
+       Atomics.notify(workerData.count, 0);
+     });
      server.listen(0, '127.0.0.1', () => parentPort.postMessage(server.address().port));`,
-    { eval: true, workerData: IDENTITY },
+    { eval: true, workerData: { ...IDENTITY, count } },
   );
   ends.push(() => thread.terminate());
   const [port] = (await once(thread, 'message')) as [number];
   const tls = connections(fixture('authority.pem'));
   const connect = (): Promise<Socket> => connectedTo(String(port), tls);
-  const stood = once(thread, 'message');
   // The first one also starts the thread for TLS.
-  (await connect()).destroy();
-  await stood;
-  const stoodAt = once(thread, 'message') as Promise<[number]>;
+  await connect();
+  await expect.poll(() => Atomics.load(count, 0)).toBe(1);
   const second = connect();
-  const untilMs = Date.now() + 1_000;
-  while (Date.now() < untilMs);
+  while (Atomics.load(count, 0) === 1) {
+    expect(Atomics.wait(count, 0, 1, 30_000)).not.toBe('timed-out');
+  }
   (await second).destroy();
-  expect((await stoodAt)[0]).toBeLessThan(untilMs);
 });
 
 /** The thread alone, with a connection whose number is 1. */
@@ -205,15 +210,15 @@ function threadTo(origin: string, program = TLS_THREAD) {
     authorities: fixture('authority.pem'),
     untakenBytesMax: 65_536,
     longWriteBytes: 16_384,
-    sendDelayMsMax: 150,
+    sendDelayMsMax: SEND_DELAY_MS_MAX,
   };
   const thread = new Worker(program, { workerData });
   ends.push(() => thread.terminate());
+  const messages: FromThread[] = [];
+  thread.on('message', (message: FromThread) => messages.push(message));
   const heard = async (kind: FromThread['kind']): Promise<FromThread> => {
-    for (;;) {
-      const [message] = (await once(thread, 'message')) as [FromThread];
-      if (message.kind === kind) return message;
-    }
+    await expect.poll(() => messages.map((message) => message.kind)).toContain(kind);
+    return messages.find((message) => message.kind === kind)!;
   };
   const tell = (message: ToThread): void => thread.postMessage(message);
   const addresses = [{ address: '127.0.0.1', family: 4 }];
@@ -223,7 +228,10 @@ function threadTo(origin: string, program = TLS_THREAD) {
 }
 
 it.each([
-  ['that was held up for long', { lateNs: 1_000_000_000n, unaskedBytes: 0 }],
+  [
+    'that was held up for long',
+    { lateNs: BigInt(SEND_DELAY_MS_MAX + 1) * 1_000_000n, unaskedBytes: 0 },
+  ],
   ['behind bytes that nobody asked for', { lateNs: 0n, unaskedBytes: 3 }],
 ])('sends no request %s', async (_what, { lateNs, unaskedBytes }) => {
   const { server, origin } = await service();
@@ -280,15 +288,20 @@ it('sends no request when the service has ended the connection before it', async
 
 it('takes nothing for the answer to a request that was not sent', async () => {
   // The service answers, and then says something that nobody asked for.
+  const isSaid = new Int32Array(new SharedArrayBuffer(4));
   const thread = new Worker(
     `const { parentPort, workerData } = require('node:worker_threads');
      const server = require('node:tls').createServer(workerData, (socket) => {
+       socket.setNoDelay();
        socket.on('error', () => undefined);
        socket.on('close', () => parentPort.postMessage('closed'));
        socket.on('data', (bytes) => {
          parentPort.postMessage(bytes.toString());
          socket.write('answer');
-         setTimeout(() => socket.write('surplus'), 50);
+         parentPort.once('message', (isSaid) => socket.write('surplus', () => {
+           Atomics.store(isSaid, 0, 1);
+           Atomics.notify(isSaid, 0);
+         }));
        });
      });
      server.listen(0, '127.0.0.1', () => parentPort.postMessage(server.address().port));`,
@@ -305,8 +318,8 @@ it('takes nothing for the answer to a request that was not sent', async () => {
   stream.write('first');
   await once(stream, 'data');
   // The thread for TLS reads the surplus. This one has not heard of it when the next request is written.
-  const untilMs = performance.now() + 200;
-  while (performance.now() < untilMs);
+  thread.postMessage(isSaid);
+  Atomics.wait(isSaid, 0, 0, 30_000);
   stream.write('second');
   expect(String(await error)).toContain('nobody asked for');
   await expect.poll(() => received).toEqual(['first', 'closed']);
@@ -369,27 +382,39 @@ it('takes no answer for whole whose connection was reset', async () => {
   await expect(answer).rejects.toThrow('ECONNRESET');
 });
 
-it.each([
-  ['and sends the next one', 20, '200 in time'],
-  ['and says since when the next one waits', 200, '200 late'],
-])(
-  'hears the answer to a long request before its end is confirmed, %s',
-  async (_what, confirmedAfterMs, next) => {
-    const tls = scripted(`({ begins, bytes: { length } }, tell) => {
+it('hears the answer to a long request before its end is confirmed, sends the next one, and says since when that waits', async () => {
+  // Each answer is the time that came with its request. The end is confirmed when another connection writes.
+  const tls = scripted(`({ id, begins, bytes: { length } }, tell) => {
+    if (id === 2) return tell({ id: 1, kind: 'written' });
     if (begins !== undefined) {
       globalThis.count = (globalThis.count ?? 0) + 1;
-      globalThis.said = process.hrtime.bigint() - begins.at > 150_000_000n ? 'late' : 'in time';
+      globalThis.said = String(begins.at);
     }
     if (length < 16_384) return;
     const head = 'HTTP/1.1 200 OK\\r\\nContent-Length: ' + globalThis.said.length + '\\r\\n\\r\\n';
     tell({ kind: 'read', bytes: bytes(head + globalThis.said), requestsSent: globalThis.count });
-    setTimeout(() => tell({ kind: 'written' }), ${confirmedAfterMs});
   }`);
-    const pool = poolTo('https://localhost', tls);
-    expect(await textOf(await post(pool, Buffer.alloc(20_000)))).toBe('200 in time');
-    expect(await textOf(await post(pool, Buffer.alloc(20_000)))).toBe(next);
-  },
-);
+  const streams: Socket[] = [];
+  const pool = new Pool('https://localhost', {
+    connections: 1,
+    connect: (options, done) =>
+      tls.connect(options, (...result) => {
+        if (result[0] === null) streams.push(result[1]);
+        done(...result);
+      }),
+  });
+  ends.push(() => pool.destroy());
+  const waitsSince = async () => BigInt(await (await post(pool, Buffer.alloc(20_000))).body.text());
+  const startedAt = process.hrtime.bigint();
+  const first = await waitsSince();
+  expect(first).toBeGreaterThan(startedAt);
+  const second = waitsSince();
+  await expect.poll(() => streams[0]?.writableLength).toBeGreaterThanOrEqual(40_000);
+  const queuedAt = process.hrtime.bigint();
+  (await connectedTo('443', tls)).write('confirm');
+  expect(await second).toBeGreaterThan(first);
+  expect(await second).toBeLessThan(queuedAt);
+});
 
 it('writes no request behind bytes that nobody asked for and nobody has read', async () => {
   const tls = scripted(`({ bytes: [first] }, tell) => {

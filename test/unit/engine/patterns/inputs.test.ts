@@ -8,6 +8,7 @@ import type {
   TransactionInput,
   TransactionType,
 } from '../../../../src/engine/transaction/index.ts';
+import { processorMs } from '../../../helpers/processor-time.ts';
 
 const patterns = createPatterns();
 const DEFAULTS = {
@@ -37,17 +38,11 @@ function input(type: TransactionType, customData: string, stepCount = 0): Transa
 /** Generous for a busy machine; what grows with the square of its input takes minutes. */
 const LINEAR_MS = 5_000;
 
-function durationMs(run: () => void): number {
-  const startedMs = performance.now();
-  run();
-  return performance.now() - startedMs;
-}
-
 describe('orders of a saga', () => {
-  it('half a million numbers are read in linear time', () => {
+  it('half a million numbers are read in linear time', async () => {
     const numbers = Array.from({ length: 500_000 }, (_, at) => at);
     const customData = JSON.stringify({ orders: { 1: numbers } });
-    const spentMs = durationMs(() => {
+    const spentMs = await processorMs(() => {
       expect(patterns.saga?.validate(input('saga', customData, 2))).toEqual({
         kind: 'error',
         message: 'custom_data: orders name step 2, but there are 2 steps',

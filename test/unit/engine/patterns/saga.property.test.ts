@@ -10,7 +10,7 @@ const seed = fc.integer();
 const RUNS = 500;
 
 // The machine that runs this may be busy: the bound is on hanging, not on speed.
-describe('a saga', { timeout: 30_000 }, () => {
+describe('a saga', () => {
   test('always ends, succeeds only whole, and compensates everything that ran, in order', () => {
     fc.assert(
       fc.property(sagaShape, seed, (given, number) => new SagaDriver(given, number).run()),

@@ -82,4 +82,4 @@ it('compensates every action that any leader has called', async () => {
     }),
     { numRuns: 400 },
   );
-}, 30_000);
+});

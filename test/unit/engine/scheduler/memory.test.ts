@@ -78,4 +78,4 @@ it('leaves what only waits in the index', async () => {
   expect(most).toBeLessThan(1500);
   await node.clock.advance(31_000);
   expect(node.caller.askedCount).toBeGreaterThan(0);
-}, 60_000);
+});

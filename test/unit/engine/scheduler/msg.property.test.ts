@@ -195,4 +195,4 @@ it('delivers a message if and only if its local transaction was committed', asyn
     }),
     { numRuns: 60 },
   );
-}, 30_000);
+});

@@ -11,4 +11,4 @@ it('keeps the promises through changes of leader, lost leases and refused propos
     }),
     { numRuns: 100 },
   );
-}, 30_000);
+});

@@ -640,7 +640,7 @@ describe('limits', () => {
     isDown = false;
     await node.clock.advance(2000);
     expect(node.caller.written).toHaveLength(3000);
-  }, 60_000);
+  });
 
   it('never drives more transactions at once than allowed, and loses none', async () => {
     const node = leading({ config: { transactionsInFlightMax: 5, readyMax: 3 } });

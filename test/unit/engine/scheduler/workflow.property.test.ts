@@ -192,4 +192,4 @@ it('ends by the word of its client alone, once, however often the client dies', 
     }),
     { numRuns: 60 },
   );
-}, 30_000);
+});

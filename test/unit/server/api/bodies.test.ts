@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { OperationRequest } from '../../../../src/engine/machine/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
+import { processorMs } from '../../../helpers/processor-time.ts';
 import { saga, type TestApi, testApi } from '../fakes.ts';
 
 async function accepted(
@@ -305,10 +306,11 @@ describe('abuse of bodies', () => {
   });
 
   it('8: 200 000 opening brackets are refused at once', async () => {
-    const startedMs = performance.now();
-    expect(await refused('['.repeat(200_000))).toBe('the body has more than 64 levels');
-    expect(await refused(`${'['.repeat(200_000)}${']'.repeat(200_000)}`)).toContain('levels');
-    expect(performance.now() - startedMs).toBeLessThan(2_000);
+    const spentMs = await processorMs(async () => {
+      expect(await refused('['.repeat(200_000))).toBe('the body has more than 64 levels');
+      expect(await refused(`${'['.repeat(200_000)}${']'.repeat(200_000)}`)).toContain('levels');
+    });
+    expect(spentMs).toBeLessThan(2_000);
   });
 
   it('9: an object of a million keys is refused before it is built', async () => {
@@ -398,9 +400,7 @@ describe('abuse of bodies', () => {
     );
   });
 
-  it('no body makes the server fail, or passes on what was not checked', {
-    timeout: 20_000,
-  }, async () => {
+  it('no body makes the server fail, or passes on what was not checked', async () => {
     const api: TestApi = testApi();
     const value = fc.oneof(
       fc.jsonValue(),

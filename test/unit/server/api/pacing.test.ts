@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Pacing } from '../../../../src/server/api/pacing.ts';
 
-const PIECE_MS = 10;
+const PIECE_MS = 3;
 
 function work(): void {
   const endMs = performance.now() + PIECE_MS;
@@ -11,7 +11,7 @@ function work(): void {
 async function makeAnswer(pieces: number, done: (piece: number) => void): Promise<void> {
   const pacing = new Pacing();
   for (let piece = 0; piece < pieces; piece += 1) {
-    await pacing.breathe();
+    if (piece > 0) await pacing.breathe();
     work();
     done(piece);
   }

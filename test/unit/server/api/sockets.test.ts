@@ -31,7 +31,7 @@ async function spoken(socket: Socket): Promise<string> {
   socket.on('data', (chunk: Buffer) => {
     text += chunk.toString();
   });
-  await once(socket, 'close');
+  await new Promise((resolve) => socket.once('close', resolve));
   return text;
 }
 
@@ -176,7 +176,7 @@ describe('clients that do not read', () => {
     while ((await inflight()) > 0) await new Promise(setImmediate);
     expect((await get('/api/dtmsvr/query?gid=pay-7')).status).toBe(200);
     for (const client of clients) client.destroy();
-  }, 30_000);
+  });
 
   it('are told to come back where no room is left for another long answer', async () => {
     const { port, coordinator } = await listening({
@@ -296,7 +296,7 @@ describe('several requests at once on one connection', () => {
       expect(head).toContain(`content-length: ${body.length}`);
     }
     expect(await metrics.text()).toMatch(/assent_api_inflight_bytes 0\n/);
-  }, 30_000);
+  });
 
   it('are looked up one after the other: whoever does not read the first answer gets no second', async () => {
     const { port, coordinator } = await listening();
@@ -354,10 +354,10 @@ describe('idle connections', () => {
 describe('many new connections in one turn of the event loop', () => {
   it('are all accepted: the system would let those that it drops wait for a second', async () => {
     const { port } = await listening();
-    const startMs = performance.now();
     const sockets = Array.from({ length: 1_000 }, () => dial(port));
-    await Promise.all(sockets.map((socket) => once(socket, 'connect')));
-    expect(performance.now() - startMs).toBeLessThan(1_000);
+    // Turns are counted, not time: on loopback a connection stands at once, and a second is thousands of turns.
+    for (let turns = 0; turns < 100; turns += 1) await new Promise(setImmediate);
+    expect(sockets.filter(({ readyState }) => readyState !== 'open')).toHaveLength(0);
     for (const socket of sockets) socket.destroy();
   });
 });
@@ -374,5 +374,5 @@ describe('metrics and logs of hostile input', () => {
       await post('submit', saga({ gid: `gid-${i}` }));
     }
     expect((await series()) - before).toBeLessThanOrEqual(1);
-  }, 30_000);
+  });
 });

@@ -18,7 +18,7 @@ import { Metrics } from '../../../../src/server/metrics/index.ts';
 import { configWith, FakeCoordinator, RecordingLog, statusSource, transaction } from '../fakes.ts';
 
 const MIB = 1024 * 1024;
-const SHORT_TIMEOUT = { 'api.headersTimeoutMs': '400', 'api.receiveTimeoutMs': '400' };
+const SHORT_TIMEOUT = { 'api.headersTimeoutMs': '800', 'api.receiveTimeoutMs': '800' };
 const servers: GrpcServer[] = [];
 const sessions: ClientHttp2Session[] = [];
 

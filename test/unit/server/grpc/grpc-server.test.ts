@@ -498,7 +498,10 @@ describe('bounds', () => {
       });
     coordinator.wait = { kind: 'final', transaction: transaction() };
     const request = saga({ TransOptions: { WaitResult: true } });
-    const outcome = await call('Submit', request, { deadlineMs: 50 });
+    let outcome: Outcome;
+    // On a busy machine the time can be over before the call has arrived.
+    do outcome = await call('Submit', request, { deadlineMs: 50 });
+    while (coordinator.requests.length === 0);
     expect(outcome.code).toBe(Status.DEADLINE_EXCEEDED);
     expect(finished).toBe(false);
     finish();

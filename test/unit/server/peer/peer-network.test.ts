@@ -5,6 +5,7 @@ import type { Message } from '../../../../src/raft/index.ts';
 import { makeFrame } from '../../../../src/server/peer/frames.ts';
 import { heartbeat, introduce, lanes, PeerFixture } from '../../../helpers/peer-fixture.ts';
 import { eventually } from '../../../helpers/real-clock.ts';
+import { turnClock } from '../../../helpers/turn-clock.ts';
 
 let fixture: PeerFixture;
 beforeEach(() => {
@@ -75,7 +76,7 @@ describe('the peer network', () => {
 
   it('reports a peer whose process is gone as refused at once, without a timeout', async () => {
     const { a, b } = await pair({ limits: { closeMsMax: 5 } });
-    const closedAtMs = performance.now();
+    const closedAtMs = turnClock.monotonicMs();
     await b.network.close();
     await eventually(() => a.reports.some(({ kind }) => kind === 'refused'));
     const refused = a.reports.find(({ kind }) => kind === 'refused');
