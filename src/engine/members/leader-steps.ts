@@ -5,7 +5,8 @@
 // Invariants
 //   L1. A wish is judged only against a configuration that is committed, by a leader that a majority has just confirmed.
 //   L2. The voters do not change while one that stays is recovering. It would be counted, but could not elect anybody.
-//   L3. The cluster version rises only when every member has just said that it knows the new one.
+//   L3. The cluster version rises only when every member has just said that it knows the new one, or a majority has and the
+//       operator gives up the others.
 //   L4. A leader that is to lose its vote hands over first if it can, so that its running calls are not repeated.
 
 import {
@@ -16,9 +17,10 @@ import {
   type NodeId,
   type RaftNode,
   RaftNodeError,
+  toleranceOf,
 } from '../../raft/index.ts';
 import { nextStep, type RolesChange, refusalOf, refused, subjectOf } from './next-step.ts';
-import type { MemberDescription, Unfinished, Wish, WishOutcome } from './types.ts';
+import type { Finalization, MemberDescription, Unfinished, Wish, WishOutcome } from './types.ts';
 
 export type MembersConsensus = Pick<
   RaftNode,
@@ -36,8 +38,8 @@ export interface LeaderStepsDeps {
 }
 
 /**
- * For so many election timeouts the core waits for a node to catch up. Then the wish must be repeated, so that other changes get a
- * turn, and nothing happens long after the operator has given up.
+ * For so many election timeouts the core waits for its roll call. Then the wish must be repeated, so that
+ * nothing happens long after the operator has given up.
  */
 const CATCH_UP_TIMEOUTS = 3;
 
@@ -92,7 +94,7 @@ export class LeaderSteps {
         raft.members.amend(step.amendment);
         return COMMIT;
       case 'finalize':
-        return this.#finalize(step.clusterVersion, configuration);
+        return this.#finalize(step, configuration);
       case 'handOver':
         return this.#handOver(step.to, configuration);
     }
@@ -112,12 +114,18 @@ export class LeaderSteps {
         : unfinished('the voters have not all answered, or another change is under way');
     const assessed = raft.members.assess(change);
     if (!assessed.accepted) return refusalOf(assessed.reason, assessed.tolerance) ?? waiting;
+    if (roles.add.length > 0 && roles.promote.length > 0) {
+      raft.members.change({ ...change, promote: [], remove: [] });
+      return waiting;
+    }
     const leaving = [...roles.demote, ...roles.remove];
     const staying = configuration.voters.filter((id) => !leaving.includes(id));
     if (roles.promote.length > 0 || staying.length < configuration.voters.length) {
       const members = await survey([...staying, ...roles.promote]);
       const recovering = members.find(({ state }) => state === 'recovering');
       if (recovering !== undefined) return unfinished(`node ${recovering.id} is recovering`);
+      // While the core waits for a node, it takes no other change. So it is asked only when that wait will be short.
+      if (members.some(({ role, state }) => role === 'learner' && state !== 'well')) return waiting;
       const heir = leaving.includes(nodeId) ? members.find(canLead) : undefined;
       if (heir !== undefined && (await handOver(heir.id))) return ELECTION;
     }
@@ -127,17 +135,25 @@ export class LeaderSteps {
     return refusalOf(result.reason, result.tolerance) ?? waiting;
   }
 
-  async #finalize(version: number, configuration: Configuration): Promise<WishOutcome> {
+  async #finalize(
+    { clusterVersion: version, acceptsUnreachable = false }: Finalization,
+    configuration: Configuration,
+  ): Promise<WishOutcome> {
     const addresses = new Map<NodeId, string>();
+    const silent: NodeId[] = [];
     for (const member of await this.#deps.survey(memberIds(configuration))) {
       const { id, address, clusterVersionMax } = member;
-      if (clusterVersionMax === undefined) {
-        return refused(`node ${id} does not answer, so it is not known whether it is upgraded`);
-      }
-      if (clusterVersionMax < version) {
+      if (clusterVersionMax === undefined) silent.push(id);
+      else if (clusterVersionMax < version) {
         return refused(`node ${id} does not know cluster version ${version}: upgrade it first`);
       }
       if (address !== undefined) addresses.set(id, address);
+    }
+    const isMinority = toleranceOf(configuration.voters, (id) => !silent.includes(id)) >= 0;
+    if (silent.length > 0 && !(acceptsUnreachable && isMinority)) {
+      return refused(
+        `node ${silent.join(', ')} does not answer, so it is not known whether it is upgraded; to go on without a minority that is lost, say acceptUnreachable`,
+      );
     }
     if (this.#stillCounts(configuration)) this.#deps.raft.members.amend({ version, addresses });
     return COMMIT;

@@ -42,7 +42,7 @@ export interface MembersDeps {
 const REPEATS_PER_TIMEOUT = 20;
 /** A step confirms the leader, asks the members, and may hand over. This takes at most so many election timeouts. */
 const STEP_TIMEOUTS = 6;
-/** A member that has applied so many entries fewer than another one is called behind. */
+/** A member that has applied so many entries fewer than this node is called behind. */
 const LAG_ENTRIES_MAX = 1_000;
 
 export class Members {
@@ -152,12 +152,12 @@ export class Members {
   async #survey(ids: readonly NodeId[]): Promise<readonly MemberDescription[]> {
     const { raft, addresses, electionTimeoutMs } = this.#deps;
     const { current } = raft.members.view();
+    // Read before the others answer, so that a busy cluster does not make an early answer look behind.
     const ownIndex = raft.appliedIndex;
     const members = membersOf(current).filter(({ nodeId }) => ids.includes(nodeId));
     const reports = await Promise.all(
       members.map(({ nodeId }) => this.#questions.report(nodeId, electionTimeoutMs)),
     );
-    const newestIndex = Math.max(ownIndex, ...reports.map((report) => report?.appliedIndex ?? 0));
     return members.map(({ nodeId: id, address }, at): MemberDescription => {
       const report = reports[at];
       const isOlder = this.#questions.isOlder(id);
@@ -165,7 +165,7 @@ export class Members {
         id,
         address: address ?? addresses.get(id),
         role: isVoter(current, id) ? 'voter' : 'learner',
-        state: isOlder ? 'older' : stateOf(report, newestIndex),
+        state: isOlder ? 'older' : stateOf(report, ownIndex),
         clusterVersionMax: isOlder ? 1 : report?.clusterVersionMax,
         appliedIndex: report?.appliedIndex,
       };
@@ -173,8 +173,8 @@ export class Members {
   }
 }
 
-function stateOf(report: SelfReport | undefined, newestIndex: number): MemberDescription['state'] {
+function stateOf(report: SelfReport | undefined, ownIndex: number): MemberDescription['state'] {
   if (report === undefined) return 'unreachable';
   if (report.isRecovering) return 'recovering';
-  return newestIndex - report.appliedIndex > LAG_ENTRIES_MAX ? 'behind' : 'well';
+  return ownIndex - report.appliedIndex > LAG_ENTRIES_MAX ? 'behind' : 'well';
 }

@@ -17,7 +17,7 @@ import {
   type NodeId,
   wasRemoved,
 } from '../../raft/index.ts';
-import type { Refused, Wish } from './types.ts';
+import type { Finalization, Refused, Wish } from './types.ts';
 
 export type RolesChange = Omit<MembersChange, 'catchUpMsMax'>;
 
@@ -25,7 +25,7 @@ export type Step =
   | { readonly kind: 'none' }
   | { readonly kind: 'change'; readonly change: RolesChange }
   | { readonly kind: 'amend'; readonly amendment: Amendment }
-  | { readonly kind: 'finalize'; readonly clusterVersion: number }
+  | Finalization
   | { readonly kind: 'handOver'; readonly to: NodeId | undefined }
   | Refused;
 

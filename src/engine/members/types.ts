@@ -26,7 +26,14 @@ export type Wish =
   | { readonly kind: 'lead'; readonly id: NodeId }
   /** Any other than this node is to lead. */
   | { readonly kind: 'resign'; readonly id: NodeId }
-  | { readonly kind: 'finalize'; readonly clusterVersion: number };
+  | Finalization;
+
+export interface Finalization {
+  readonly kind: 'finalize';
+  readonly clusterVersion: number;
+  /** A minority need not answer. Without this, a cluster that has lost a node before its upgrade could never replace it. */
+  readonly acceptsUnreachable?: boolean;
+}
 
 export interface Refused {
   readonly kind: 'refused';

@@ -95,8 +95,12 @@ const CHANGES: readonly Change[] = [
   {
     method: 'POST',
     path: '/v1/upgrade/finalize',
-    fields: [],
-    wish: () => ({ kind: 'finalize', clusterVersion: CLUSTER_VERSION_MAX }),
+    fields: ['acceptUnreachable'],
+    wish: (given) => ({
+      kind: 'finalize',
+      clusterVersion: CLUSTER_VERSION_MAX,
+      acceptsUnreachable: given.flag('acceptUnreachable'),
+    }),
   },
 ];
 

@@ -5,7 +5,7 @@
 
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { AlertStats } from '../../engine/index.ts';
-import type { RaftStatus } from '../../raft/index.ts';
+import { clusterVersionOf, type RaftStatus } from '../../raft/index.ts';
 import type {
   LogStatus,
   NodeStatusSource,
@@ -46,6 +46,16 @@ const RAFT: readonly Figure<RaftStatus>[] = [
     'raft_voters',
     'Nodes of the cluster that vote.',
     (raft) => raft.configuration.voters.length,
+  ),
+  figure(
+    'raft_learners',
+    'Nodes of the cluster that copy the log and do not vote.',
+    (raft) => raft.configuration.learners.length,
+  ),
+  figure(
+    'raft_cluster_version',
+    'The cluster version. It rises when an upgrade is finalized.',
+    (raft) => clusterVersionOf(raft.configuration),
   ),
   figure(
     'raft_uncommitted_bytes',

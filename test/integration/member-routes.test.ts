@@ -3,8 +3,8 @@
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { freePorts } from '../../helpers/free-ports.ts';
-import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
+import { freePorts } from '../helpers/free-ports.ts';
+import { type RealCluster, type RealNode, startCluster, until } from '../unit/server/real-nodes.ts';
 
 let cluster: RealCluster;
 afterEach(() => cluster.close());

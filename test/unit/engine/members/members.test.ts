@@ -1,0 +1,208 @@
+// Wishes on real Raft nodes in memory, with time in the hands of the test.
+
+import { afterEach, describe, expect, it } from 'vitest';
+import { Members, type Wish, type WishOutcome } from '../../../../src/engine/members/index.ts';
+import type { ForwardTransport } from '../../../../src/engine/operations/index.ts';
+import { MemoryCluster } from '../../../helpers/raft-memory.ts';
+
+const FINALIZE: Wish = { kind: 'finalize', clusterVersion: 2 };
+const remove = (id: number, acceptsNoTolerance = false): Wish => ({
+  kind: 'remove',
+  id,
+  acceptsNoTolerance,
+});
+const saying = (text: string) => ({ message: expect.stringContaining(text) as unknown });
+
+class World {
+  readonly cluster: MemoryCluster;
+  readonly members = new Map<number, Members>();
+  /** Nodes that the others take for release 0.4. */
+  readonly older = new Set<number>();
+  /** Nodes that take part in consensus, but whose answers to questions get lost. */
+  readonly mute = new Set<number>();
+  readonly recovering = new Set<number>();
+  handOverCount = 0;
+
+  constructor(size: number) {
+    const ids = Array.from({ length: size }, (_, at) => at + 1);
+    this.cluster = new MemoryCluster(ids);
+    for (const nodeId of ids) {
+      const { node } = this.cluster.get(nodeId);
+      const members = new Members({
+        nodeId,
+        raft: {
+          members: node.members,
+          readIndex: (timeoutMs) => node.readIndex(timeoutMs),
+          leadership: () => ({ ...node.leadership(), recovering: this.recovering.has(nodeId) }),
+          get appliedIndex() {
+            return node.appliedIndex;
+          },
+        },
+        forward: this.#forward(),
+        clock: this.cluster.clock,
+        electionTimeoutMs: 1_000,
+        clusterVersionMax: 2,
+        addresses: new Map(ids.map((id) => [id, `host${id}:1`])),
+        handOver: (to) => {
+          this.handOverCount += 1;
+          return node.transferLeadership(to);
+        },
+      });
+      this.members.set(nodeId, members);
+    }
+  }
+
+  ask(at: number, wish: Wish, timeoutMs = 15_000): Promise<WishOutcome> {
+    return this.end(this.members.get(at)!.change(wish, timeoutMs));
+  }
+
+  async end<T>(work: Promise<T>): Promise<T> {
+    let hasEnded = false;
+    const watched = work.finally(() => {
+      hasEnded = true;
+    });
+    await this.cluster.clock.until(() => hasEnded, 30_000);
+    return watched;
+  }
+
+  configuration(at: number) {
+    return this.cluster.get(at).node.members.view().current;
+  }
+
+  #forward(): ForwardTransport {
+    return {
+      clusterVersionMaxOf: (to) => {
+        if (!this.cluster.nodes.has(to)) return undefined;
+        return this.older.has(to) ? 1 : 2;
+      },
+      forward: (to, request, done) => {
+        if (this.older.has(to)) this.cluster.fatals.push(new Error(`old node ${to} was asked`));
+        if (this.mute.has(to)) return;
+        void this.members.get(to)!.serve(request, (bytes) => done({ kind: 'reply', bytes }));
+      },
+      onForward: () => undefined,
+      notify: () => undefined,
+      onNotify: () => undefined,
+    };
+  }
+}
+
+let world: World;
+afterEach(() => expect(world.cluster.fatals).toEqual([]));
+
+/** Node 1 leads. */
+async function begin(size: number, version: 1 | 2 = 2): Promise<void> {
+  world = new World(size);
+  expect(await world.ask(2, { kind: 'lead', id: 1 })).toMatchObject({ leaderId: 1 });
+  if (version === 2) await world.ask(2, FINALIZE);
+  world.handOverCount = 0;
+}
+
+describe('an upgrade', () => {
+  it('is finalized only when every member is new, and records the addresses', async () => {
+    await begin(3, 1);
+    for (const id of [1, 3]) {
+      world.older.add(id);
+      const wish = { ...FINALIZE, acceptsUnreachable: true };
+      expect(await world.ask(2, wish)).toMatchObject(saying('upgrade it first'));
+      world.older.clear();
+    }
+    expect(world.configuration(1).version).toBeUndefined();
+    expect(await world.ask(2, FINALIZE)).toMatchObject({ kind: 'done', clusterVersion: 2 });
+    expect(world.configuration(1).members[2]).toMatchObject({ address: 'host3:1' });
+  });
+
+  it('is finalized without a dead node only on request, and only if a majority is known to be new', async () => {
+    await begin(3, 1);
+    world.cluster.crash(3);
+    expect(await world.ask(1, FINALIZE)).toMatchObject(saying('node 3 does not answer'));
+    const wish = { ...FINALIZE, acceptsUnreachable: true };
+    world.mute.add(2);
+    expect(await world.ask(1, wish)).toMatchObject({ kind: 'refused' });
+    world.mute.clear();
+    expect(await world.ask(1, wish)).toMatchObject({ clusterVersion: 2 });
+  });
+
+  it('lets an old node take over meanwhile', async () => {
+    await begin(3, 1);
+    world.older.add(3);
+    expect(await world.ask(2, { kind: 'lead', id: 3 })).toMatchObject({
+      kind: 'done',
+      leaderId: 3,
+    });
+  });
+});
+
+describe('a change of the voters', () => {
+  it('is completed by the next leader when the first dies in its middle', async () => {
+    await begin(5);
+    const outcome = world.members.get(2)!.change(remove(5, true), 15_000);
+    await world.cluster.clock.until(() => world.configuration(1).outgoing.length > 0);
+    world.cluster.crash(1);
+    expect(await world.end(outcome)).toMatchObject({ kind: 'done', voters: [1, 2, 3, 4] });
+  });
+
+  it('that removes the leader lets it hand over first, but only if the change is allowed', async () => {
+    await begin(3);
+    const tolerance = { before: 1, after: 0 };
+    expect(await world.ask(2, remove(1))).toMatchObject({ code: 'CHANGE_UNSAFE', tolerance });
+    expect(world.handOverCount).toBe(0);
+    expect(await world.ask(2, remove(1, true))).toMatchObject({ voters: [2, 3], tolerance });
+    expect(world.handOverCount).toBe(1);
+  });
+
+  it('waits while a voter that stays is recovering, but may remove that one', async () => {
+    await begin(5);
+    world.recovering.add(3);
+    expect(await world.ask(2, remove(5), 500)).toMatchObject(saying('node 3 is recovering'));
+    expect(await world.ask(2, remove(3))).toMatchObject({ voters: [1, 2, 4, 5] });
+  });
+
+  it('is not made twice when two operators ask for different ones at once', async () => {
+    await begin(4);
+    const both = [3, 4].map((id) => world.members.get(id - 2)!.change(remove(id), 15_000));
+    const kinds = (await world.end(Promise.all(both))).map(({ kind }) => kind);
+    expect(kinds.sort()).toEqual(['done', 'refused']);
+    expect(world.configuration(1).voters).toHaveLength(3);
+  });
+
+  it('does not add a node again that was removed while it should catch up', async () => {
+    await begin(3);
+    const wish = { kind: 'add', address: 'new:1', birthId: 'new', asLearner: false } as const;
+    const adding = world.members.get(2)!.change(wish, 25_000);
+    await world.cluster.clock.advance(500);
+    expect(await world.ask(3, remove(4), 2_000)).toMatchObject({ kind: 'done', learners: [] });
+    expect(await world.end(adding)).toMatchObject(saying('node 4 was removed'));
+  });
+});
+
+describe('a leader', () => {
+  it('that is cut off calls no wish fulfilled', async () => {
+    await begin(3);
+    world.cluster.network.isolate(1, [2, 3]);
+    expect(await world.ask(1, { kind: 'lead', id: 1 }, 500)).toMatchObject({ kind: 'unfinished' });
+  });
+
+  it('does not try to hand over to a dead node', async () => {
+    await begin(3);
+    world.cluster.crash(3);
+    expect(await world.ask(2, { kind: 'lead', id: 3 })).toMatchObject(saying('3 is unreachable'));
+    expect(world.handOverCount).toBe(0);
+    expect(await world.ask(1, { kind: 'resign', id: 1 })).toMatchObject({ leaderId: 2 });
+  });
+});
+
+describe('the members', () => {
+  it('are described also without a majority', async () => {
+    await begin(5, 1);
+    for (const id of [1, 4, 5]) world.cluster.crash(id);
+    world.recovering.add(3);
+    const { tolerance, members } = await world.end(world.members.get(2)!.describe());
+    expect(tolerance).toBe(-2);
+    expect(members.slice(0, 3).map(({ state }) => state)).toEqual([
+      'unreachable',
+      'well',
+      'recovering',
+    ]);
+  });
+});
