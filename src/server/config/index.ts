@@ -8,8 +8,9 @@
 
 import { configProblems } from './checks.ts';
 import { DTM_KEYS } from './dtm-keys.ts';
-import { type Config, SCHEMA, SETTINGS, type SettingValue } from './schema.ts';
+import { type Config, SCHEMA, SETTINGS } from './schema.ts';
 import { type Assignment, type Findings, readEnvironment, readFlags, readYaml } from './sources.ts';
+import type { SettingValue } from './values.ts';
 import { parseSetting } from './values.ts';
 
 export type { Config } from './schema.ts';

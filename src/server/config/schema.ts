@@ -6,15 +6,14 @@
 
 import {
   bytes,
-  type ChoiceSetting,
   choice,
   count,
   flag,
   ms,
-  type PeerAddress,
   port,
   type Setting,
   text,
+  type ValueOf,
 } from './values.ts';
 
 const KIB = 1024;
@@ -494,24 +493,12 @@ export const SCHEMA = {
   },
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Setting>>>>;
 
-type ValueOf<S> = S extends { kind: 'integer' }
-  ? number
-  : S extends { kind: 'boolean' }
-    ? boolean
-    : S extends ChoiceSetting<infer C>
-      ? C
-      : S extends { kind: 'peers' }
-        ? readonly PeerAddress[]
-        : string;
-
 /** The validated settings: deeply readonly, nothing optional. */
 export type Config = {
   readonly [S in keyof typeof SCHEMA]: {
     readonly [K in keyof (typeof SCHEMA)[S]]: ValueOf<(typeof SCHEMA)[S][K]>;
   };
 };
-
-export type SettingValue = number | boolean | string | readonly PeerAddress[];
 
 /** All settings by their path, in the order of the table. */
 export const SETTINGS: ReadonlyMap<string, Setting> = new Map(

@@ -2,7 +2,6 @@
 // of the values that are given to it.
 
 import type { DtmScale } from './dtm-keys.ts';
-import type { SettingValue } from './schema.ts';
 
 export interface PeerAddress {
   readonly id: number;
@@ -39,6 +38,18 @@ export interface PeersSetting extends SettingBase {
   readonly default: readonly PeerAddress[];
 }
 export type Setting = IntegerSetting | BooleanSetting | TextSetting | ChoiceSetting | PeersSetting;
+
+export type ValueOf<S> = S extends { kind: 'integer' }
+  ? number
+  : S extends { kind: 'boolean' }
+    ? boolean
+    : S extends ChoiceSetting<infer C>
+      ? C
+      : S extends { kind: 'peers' }
+        ? readonly PeerAddress[]
+        : string;
+
+export type SettingValue = number | boolean | string | readonly PeerAddress[];
 
 export function ms(value: number, min: number, max: number, description: string): IntegerSetting {
   return { kind: 'integer', unit: 'ms', default: value, min, max, description };
