@@ -23,7 +23,7 @@ import { join } from 'node:path';
 import type { LocalNode } from '../../../bench/lib/local-cluster.ts';
 import { LocalCluster, until } from '../../../bench/lib/local-cluster.ts';
 
-const MAIN = join(import.meta.dirname, '../../../dist/server/main.js');
+export const MAIN = join(import.meta.dirname, '../../../dist/server/main.js');
 const RESTART_DELAY_MS = 200;
 
 export const SMALL_FILES = [
@@ -41,6 +41,7 @@ export interface NodeView {
   readonly appliedIndex?: number;
   readonly firstIndex?: number;
   readonly lastIndex?: number;
+  readonly voters?: readonly number[];
   readonly admissionOpen?: boolean;
   readonly recovering?: {
     readonly reason: string;
@@ -77,17 +78,20 @@ export function canMount(): boolean {
   }
 }
 
+type Place = Pick<LocalNode, 'directory' | 'child'>;
+
 /** A node process that is started again whenever it ends with 75. */
 export class Supervised {
-  readonly node: LocalNode;
+  readonly node: Place;
   readonly exits: (number | string)[] = [];
   readonly ended: Promise<number | string>;
   #stopping = false;
   #wake: () => void = () => undefined;
 
-  constructor(node: LocalNode) {
+  /** `launcher` stands before the command of the node, and must replace itself with it. */
+  constructor(node: Place, launcher: readonly string[] = []) {
     this.node = node;
-    this.ended = this.#run();
+    this.ended = this.#run(launcher);
   }
 
   /** Ends the process and the supervision. */
@@ -99,9 +103,9 @@ export class Supervised {
     await this.ended;
   }
 
-  async #run(): Promise<number | string> {
+  async #run(launcher: readonly string[]): Promise<number | string> {
     for (;;) {
-      const child = spawnNode(this.node);
+      const child = spawnNode(this.node, launcher);
       this.node.child = child;
       const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
       this.node.child = undefined;
@@ -123,9 +127,10 @@ export class Supervised {
   }
 }
 
-function spawnNode(node: LocalNode): ChildProcess {
+function spawnNode(node: Place, launcher: readonly string[]): ChildProcess {
   const log = openSync(join(node.directory, 'node.log'), 'a');
-  const child = spawn(process.execPath, [MAIN, '--config', join(node.directory, 'node.yaml')], {
+  const [program, ...args] = [...launcher, process.execPath, MAIN];
+  const child = spawn(program, [...args, '--config', join(node.directory, 'node.yaml')], {
     stdio: ['ignore', log, log],
     env: { ...process.env, UV_THREADPOOL_SIZE: '16' },
   });

@@ -1,0 +1,35 @@
+// What an answer over HTTP, or its absence, tells a client about its request (docs/errors.md).
+
+import type { Answer } from '../lib/storage-cluster.ts';
+import type { Outcome, Request, Status } from './model.ts';
+
+interface QueryAnswer {
+  readonly transaction: { readonly status: Status } | null;
+  readonly branches: readonly { readonly branch_id: string; readonly op: string }[];
+}
+
+export function outcomeOfAnswer(request: Request, { status, text }: Answer): Outcome {
+  if (status === 200) return request.kind === 'query' ? seen(text) : { kind: 'ok' };
+  if (status === 409) {
+    const named = /current status '(\w+)'/.exec(text)?.[1];
+    return named === undefined ? { kind: 'conflict' } : { kind: 'conflict', status: named };
+  }
+  if (status === 500 && text.includes('no TransGlobal with gid')) return { kind: 'noSuchGid' };
+  const why = `${status} ${text.slice(0, 200)}`;
+  // These words are reserved for transactions (P7).
+  if (/FAILURE|ONGOING/.test(text)) return { kind: 'wrong', why };
+  if (status === 503) return { kind: 'nothingDone', why };
+  return { kind: status === 504 ? 'unknown' : 'wrong', why };
+}
+
+/** Only a connection that was refused has certainly carried nothing. */
+export function outcomeOfError(error: unknown): Outcome {
+  const why = (error as NodeJS.ErrnoException).code ?? String(error);
+  return { kind: why === 'ECONNREFUSED' ? 'nothingDone' : 'unknown', why };
+}
+
+function seen(text: string): Outcome {
+  const { transaction, branches } = JSON.parse(text) as QueryAnswer;
+  const registered = branches.filter(({ op }) => op === 'confirm').map((row) => row.branch_id);
+  return { kind: 'seen', state: { status: transaction?.status ?? 'absent', branches: registered } };
+}
