@@ -93,12 +93,14 @@ export class Disk {
     const device = (await run('mountpoint', '--fs-devno', this.path)).trim();
     const activity = () => readFileSync(`/sys/dev/block/${device}/stat`, 'utf8');
     const copy = `${this.#image}.copy`;
+    let after = activity();
     // A copy during which the kernel wrote would show a state that the device never had.
     await until(`a copy of ${this.#image} at one moment`, 120_000, async () => {
-      const before = activity();
+      const before = after;
       await run('cp', '--sparse=always', this.#image, copy);
+      after = activity();
       const requestsUnderWay = before.trim().split(/\s+/)[8];
-      return requestsUnderWay === '0' && activity() === before ? true : undefined;
+      return requestsUnderWay === '0' && after === before ? true : undefined;
     });
     await this.#unmount();
     await rename(copy, this.#image);
@@ -124,12 +126,15 @@ export class Disk {
   }
 }
 
-/** Undefined if such disks can be made and frozen here. */
+/** Undefined if such disks can be made, cut off and frozen here. */
 export async function whyNoDisks(): Promise<string | undefined> {
   const directory = mkdtempSync(join(tmpdir(), 'assent-disk-'));
   const reason = await whyNot(async () => {
     const disk = await Disk.create(directory, 16);
-    await disk.freeze().finally(() => disk.destroy());
+    await disk
+      .cutPower()
+      .then(() => disk.freeze())
+      .finally(() => disk.destroy());
   });
   await rm(directory, { recursive: true });
   return reason;

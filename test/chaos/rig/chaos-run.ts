@@ -8,6 +8,7 @@ import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { cpuMicros, endedChildrenCpuMicros } from '../../../bench/lib/processes.ts';
 import { Prng } from '../../simulation/prng.ts';
 import { unexplained } from '../history/linearizable.ts';
 import type { Round } from '../history/silence.ts';
@@ -26,8 +27,11 @@ export interface RunOptions {
   readonly faults: readonly Fault[];
 }
 
-/** A node that was just started runs cold code. The rest also keeps the run from taking a whole core. */
-const REST_MS_PER_NODE = 500;
+/** A node that was just started runs cold code, which is not what is to be measured. */
+const WARMUP_MS = 1000;
+/** A long run rests between faults until it has used no more than this on average, so that others fit beside it. */
+const CORES_MAX = 0.45;
+const REST_SECONDS_MAX = 15;
 const PROBLEMS_SHOWN_MAX = 20;
 
 export class ChaosRun {
@@ -54,7 +58,7 @@ export class ChaosRun {
       this.#say(`starting ${nodes} nodes with seed ${seed} in ${this.#directory}`);
       await this.#fleet.found(this.#directory, nodes);
       await this.#clients.start();
-      for (const fault of this.#schedule()) await this.#round(fault);
+      for await (const fault of this.#schedule()) await this.#round(fault);
       await this.#audit();
     } catch (error) {
       this.#fail((error as Error).message);
@@ -72,7 +76,7 @@ export class ChaosRun {
   }
 
   /** Every class comes once, however long that takes. Then they come until the time is up. */
-  *#schedule(): Generator<Fault> {
+  async *#schedule(): AsyncGenerator<Fault> {
     const { faults, minutes } = this.#options;
     const endMs = performance.now() + minutes * 60_000;
     const random = this.#random.split('schedule');
@@ -81,16 +85,33 @@ export class ChaosRun {
     for (;;) {
       for (const fault of random.shuffle(deck)) {
         if (performance.now() >= endMs) return;
+        await this.#rest();
         yield* withSequel(fault);
       }
     }
   }
 
+  async #rest(): Promise<void> {
+    this.#clients.paceMs = PACE_MS.resting;
+    for (let second = 0; second < REST_SECONDS_MAX && this.#cores() > CORES_MAX; second += 1) {
+      await this.patience.pause(1000);
+    }
+  }
+
+  #cores(): number {
+    const pids = [process.pid, ...this.#fleet.machines.flatMap(({ pid }) => pid ?? [])];
+    const micros = pids.reduce(
+      (sum, pid) => sum + cpuMicros(pid),
+      endedChildrenCpuMicros(process.pid),
+    );
+    return micros / 1000 / performance.now();
+  }
+
   async #round({ name, strike }: Fault): Promise<void> {
     const { patience } = this;
     const [fleet, clients] = [this.#fleet, this.#clients];
-    await patience.pause(REST_MS_PER_NODE * this.#options.nodes);
     clients.paceMs = PACE_MS.dense;
+    await patience.pause(WARMUP_MS);
     await this.#served(`before ${name}`);
     const leader = await fleet.leader();
     const notes = [`${leader.name} leads`];
@@ -131,7 +152,7 @@ export class ChaosRun {
 
   async #audit(): Promise<void> {
     const { histories, books } = this.#clients;
-    this.#say('waiting for every transaction to end');
+    this.#say(`${this.#cores().toFixed(2)} cores were used; waiting for every transaction to end`);
     const ends = await this.#clients.finish((ended) => {
       if (ended % 5000 === 0) this.#say(`${ended} of ${histories.length} have ended`);
     });

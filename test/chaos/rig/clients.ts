@@ -18,7 +18,7 @@ import type { Patience } from './patience.ts';
 import { PATIENCE_MS, together } from './patience.ts';
 
 /** The time between two new transactions. No shorter silence can be seen. */
-export const PACE_MS = { dense: 20, light: 100 };
+export const PACE_MS = { dense: 20, light: 100, resting: 250 };
 const OPEN_TRANSACTIONS_MAX = 500;
 /** Longer than a node takes to give up by itself. */
 const ANSWER_MS_MAX = 15_000;

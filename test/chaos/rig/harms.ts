@@ -43,7 +43,7 @@ export const stop: Harm = async (scene, victims) => {
 };
 
 export async function awaitExit({ patience }: Scene, machine: Machine): Promise<void> {
-  await patience.until(`${machine.name} has stopped`, async () => !machine.isRunning);
+  await patience.until(`${machine.name} has stopped`, async () => machine.pid === undefined);
   // This ends its supervision, too.
   await machine.kill();
 }

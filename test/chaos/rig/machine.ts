@@ -82,8 +82,9 @@ export class Machine {
     );
   }
 
-  get isRunning(): boolean {
-    return this.#process?.node.child !== undefined;
+  /** Undefined while no node runs here. */
+  get pid(): number | undefined {
+    return this.#process?.node.child?.pid;
   }
 
   signal(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGTERM'): void {
@@ -91,7 +92,7 @@ export class Machine {
   }
 
   async kill(): Promise<void> {
-    const wasRunning = this.isRunning;
+    const wasRunning = this.pid !== undefined;
     await this.#process?.end('SIGKILL');
     const exits = this.#process?.exits.splice(0) ?? [];
     if (wasRunning && exits.at(-1) === 'SIGKILL') exits.pop();
