@@ -7,6 +7,21 @@ export type {
   AlertsConfig,
 } from './alerts/index.ts';
 export {
+  type Backup,
+  BackupError,
+  type Census,
+  type DataPorts,
+  foundCluster,
+  openBackup,
+  openSurvivor,
+  Rescue,
+  requireEmpty,
+  resetDirectory,
+  type Source,
+  type Survivor,
+  takeCensus,
+} from './backup/index.ts';
+export {
   type FileHandle,
   type Files,
   FORMATTING_NAME,

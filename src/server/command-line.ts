@@ -10,7 +10,18 @@ export interface FormatIdentity {
   readonly voters: readonly Member[];
 }
 
+const DATA_ACTIONS = ['info', 'verify', 'restore', 'recover', 'reset'] as const;
+const AGREEMENT = '--accept-data-loss';
+
+export interface DataCommand {
+  readonly action: (typeof DATA_ACTIONS)[number];
+  /** Of a backup or a data directory. */
+  readonly path: string;
+  readonly isAgreed: boolean;
+}
+
 export type CommandLine =
+  | ({ readonly kind: 'data'; readonly command: DataCommand } & ConfigArguments)
   | { readonly kind: 'help' | 'version' }
   | ({ readonly kind: 'run' | 'printConfig' } & ConfigArguments)
   | ({ readonly kind: 'format'; readonly identity: FormatIdentity } & ConfigArguments);
@@ -37,6 +48,15 @@ Prepare the data directory of each node once, before its first start:
       --format           prepare the data directory and exit. It needs these two:
       --cluster-id …         a name for the cluster, the same on every node
       --voters 1=…,2=…       all nodes, each with a random text of its own, the same on every node
+
+Work on a backup, or on the data directory of a node that does not run (see docs/operations/restore.md):
+
+  data info PATH         say to which cluster it belongs, and how far it reaches
+  data verify PATH       read all of it, and check every checksum
+  data restore FILE      make a new cluster from a backup, in the empty node.dataDir
+  data recover DIR       the same from the data directory of a survivor, which is only read
+  data reset DIR         delete the data of a node
+      --accept-data-loss     without it, the last three only say what they would do
 
 Start it with UV_THREADPOOL_SIZE=16 or more in the environment.
 `;
@@ -119,8 +139,27 @@ function formatIdentity(clusterId: string | undefined, voters: string | undefine
   return { clusterId, voters: parseVoters(voters) };
 }
 
+function parseData(words: readonly string[]): CommandLine {
+  if (words.includes('--help') || words.includes('-h')) return { kind: 'help' };
+  const [word = '', path, ...rest] = words.filter((one) => one !== AGREEMENT);
+  const action = DATA_ACTIONS.find((one) => one === word);
+  if (action === undefined) {
+    throw new ConfigError([
+      `data must be followed by one of ${DATA_ACTIONS.join(', ')}; got "${word.slice(0, 80)}"`,
+    ]);
+  }
+  if (path === undefined || path.startsWith('-')) {
+    throw new ConfigError([`data ${action} must be followed by a path; see --help`]);
+  }
+  const line = parseCommandLine(rest);
+  if (line.kind !== 'run')
+    throw new ConfigError([`data ${action} takes only settings and ${AGREEMENT}`]);
+  return { ...line, kind: 'data', command: { action, path, isAgreed: words.includes(AGREEMENT) } };
+}
+
 /** @throws ConfigError */
 export function parseCommandLine(words: readonly string[]): CommandLine {
+  if (words[0] === 'data') return parseData(words.slice(1));
   const { switches, values } = readWords(words);
   if (switches.has('--help')) return { kind: 'help' };
   if (switches.has('--version')) return { kind: 'version' };

@@ -22,6 +22,8 @@ const USED_UP: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EMFILE', 'EN
 /** Parts of the engine name the end they want by a code on their error. */
 const BY_CODE: ReadonlyMap<unknown, ExitCode> = new Map<unknown, ExitCode>([
   ['DATA_REFUSED', EXIT.dataRefused],
+  ['BACKUP_DAMAGED', EXIT.dataRefused],
+  ['NOT_AGREED', EXIT.config],
   ['NOT_FORMATTED', EXIT.dataRefused],
   ['ALREADY_FORMATTED', EXIT.dataRefused],
   ['IDENTITY_LOST', EXIT.dataRefused],

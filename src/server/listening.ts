@@ -184,6 +184,12 @@ export class Connections<Request> {
     this.#idle.delete(socket);
   }
 
+  /** An answer may take longer than `sendTimeoutMs` if it calls this whenever its client has taken a piece. */
+  pieceTaken(socket: Socket): void {
+    const connection = this.#all.get(socket);
+    if (connection !== undefined) connection.unreadSinceMs = undefined;
+  }
+
   /** Its answer has left this process, or never will. */
   requestEnded(socket: Socket, request: Request): void {
     const connection = this.#all.get(socket);

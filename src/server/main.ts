@@ -72,6 +72,15 @@ async function format(line: CommandLine & { kind: 'format' }): Promise<void> {
   logger.info({ clusterId, file: config.node.dataDir }, 'formatted the data directory');
 }
 
+async function data(line: CommandLine & { kind: 'data' }): Promise<void> {
+  const { config } = readConfig(line);
+  const { runDataCommand } = await import('./data/index.ts');
+  await runDataCommand(line.command, config, {
+    say: (text) => process.stdout.write(`${text}\n`),
+    progress: (text) => process.stderr.write(`${text} …\n`),
+  });
+}
+
 async function main(words: readonly string[]): Promise<void> {
   const line = parseCommandLine(words);
   switch (line.kind) {
@@ -86,6 +95,8 @@ async function main(words: readonly string[]): Promise<void> {
       return;
     case 'format':
       return format(line);
+    case 'data':
+      return data(line);
     case 'run':
       return run(readRunConfig(line));
   }

@@ -51,6 +51,7 @@ export class Node {
     this.#api = createApiServer(config, {
       ...shared,
       cluster: () => this.#replica.cluster,
+      rescue: () => this.#replica.rescue,
       status,
       version,
     });

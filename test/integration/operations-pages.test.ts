@@ -5,7 +5,7 @@ import { operationsPages, runPage } from './lib/operations-page.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from './lib/script-cluster.ts';
 
 /** They share a cluster of three nodes, so each finds it as the one before has left it. */
-const PAGES = ['README.md'];
+const PAGES = ['README.md', 'backup.md', 'restore.md', 'lost-quorum.md'];
 
 it('no page of docs/operations is left out', () => {
   expect(PAGES.toSorted()).toEqual(operationsPages().toSorted());

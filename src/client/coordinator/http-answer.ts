@@ -39,6 +39,7 @@ const NOT_DONE_CODES: ReadonlySet<unknown> = new Set([
   'DRAINING',
   'STARTING',
   'RECOVERING',
+  'QUARANTINED',
   'READ_TIMEOUT',
 ]);
 

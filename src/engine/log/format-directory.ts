@@ -23,6 +23,7 @@ import {
   segmentSequence,
 } from './layout.ts';
 import type { FileHandle, Files } from './ports.ts';
+import type { Installed } from './records.ts';
 import { encodeSegmentHeader } from './segment-header.ts';
 import { fillWithZeroes } from './segment-supply.ts';
 import { SlotFile } from './slots.ts';
@@ -34,6 +35,11 @@ const SLICE_BYTES = 1024 * 1024;
 export interface FormatOptions {
   /** Size of a segment file; the one that the log is opened with. */
   readonly segmentBytes: number;
+  /**
+   * Writes the state with which the node begins. The log then begins behind it, as behind a snapshot. The
+   * generation must not be 0, or an empty node would take what an interruption has left for its own state.
+   */
+  readonly begin?: () => Promise<Installed>;
 }
 
 async function withNewFile(
@@ -85,15 +91,22 @@ export async function formatDirectory(
     await withNewFile(files, at(FORMATTING_NAME), () => Promise.resolve());
   }
   await files.syncDirectory(directory);
-  const hardState = { term: 0, vote: undefined };
+  const installed = await options.begin?.();
+  const generation = installed?.generation ?? 0;
+  const hardState = { term: installed?.meta.term ?? 0, vote: undefined };
   const header = encodeSegmentHeader(
     {
       sequence: FIRST_SEGMENT,
       hardState,
-      base: { index: 0, term: 0, timeMs: 0, configuration: initialConfiguration(identity) },
-      generation: 0,
+      base: installed?.meta ?? {
+        index: 0,
+        term: 0,
+        timeMs: 0,
+        configuration: initialConfiguration(identity),
+      },
+      generation,
       flushMark: undefined,
-      installed: undefined,
+      installed,
       recovering: undefined,
       previous: undefined,
     },
@@ -111,7 +124,7 @@ export async function formatDirectory(
       hardState,
       firstSegment: FIRST_SEGMENT,
       activeSegment: FIRST_SEGMENT,
-      generation: 0,
+      generation,
     }),
   );
   await withNewFile(files, at(IDENTITY_WRITTEN_NAME), (handle) => writeIdentity(handle, identity));

@@ -3,7 +3,9 @@ export type { LogConfig } from './config.ts';
 export { LogError, type LogErrorCode } from './errors.ts';
 export { type FormatOptions, formatDirectory } from './format-directory.ts';
 export type { Identity } from './identity.ts';
-export { FORMATTING_NAME } from './layout.ts';
+export { initialConfiguration } from './identity.ts';
+export { type InspectedLog, inspectLog } from './inspection.ts';
+export { FORMATTING_NAME, IDENTITY_NAME, SLOTS_NAME } from './layout.ts';
 export { NodeFiles } from './node-files.ts';
 export {
   identityOf,

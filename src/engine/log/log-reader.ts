@@ -14,6 +14,8 @@ import type { Segment } from './segment.ts';
 /** If more than this lies between two entries, they are read separately. */
 const GAP_BYTES_MAX = 64 * 1024;
 
+type Written = Pick<LogWriter, 'state' | 'segment'>;
+
 interface Wanted {
   readonly index: LogIndex;
   readonly term: number | undefined;
@@ -25,7 +27,7 @@ function endOf(location: EntryLocation): number {
   return location.offset + RECORD_HEADER_BYTES + alignUp(location.payloadBytes, 8);
 }
 
-function choose(writer: LogWriter, from: LogIndex, to: LogIndex, bytesMax: number): Wanted[] {
+function choose(writer: Written, from: LogIndex, to: LogIndex, bytesMax: number): Wanted[] {
   const { state } = writer;
   const wanted: Wanted[] = [];
   let bytes = 0;
@@ -62,7 +64,7 @@ function spans(wanted: readonly Wanted[]): readonly (readonly Wanted[])[] {
  * @throws {LOG_DAMAGED} naming file and offset.
  */
 export async function readEntries(
-  writer: LogWriter,
+  writer: Written,
   from: LogIndex,
   to: LogIndex,
   bytesMax: number,

@@ -25,11 +25,13 @@ import {
   truncateText,
 } from '../transaction/index.ts';
 import { recordResult } from './branch-progress.ts';
+import { withLostActions } from './origin.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
 import { expiresMs, type TransactionTable } from './transaction-table.ts';
-import type { Command } from './types.ts';
+import type { Command, MutableState } from './types.ts';
 
 export interface AdvanceContext {
+  readonly state: MutableState;
   readonly table: TransactionTable;
   readonly patterns: Patterns;
   readonly timeMs: number;
@@ -55,7 +57,11 @@ export function advance(
     after = recordResults(stored, command.results, pattern, timeMs);
     const decision =
       command.decision !== undefined && after.state.status === command.expectStatus
-        ? pattern.checkDecision(after, command.decision, timeMs)
+        ? pattern.checkDecision(
+            after,
+            withLostActions(context.state, after, command.decision),
+            timeMs,
+          )
         : undefined;
     if (decision !== undefined) after = decide(after, decision, timeMs);
     if (command.retries > 0 && after !== stored) {

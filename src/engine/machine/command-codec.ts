@@ -36,6 +36,7 @@ const REQUEST_KINDS = [
   'subscribe',
   'unsubscribe',
   'deleteTopic',
+  'releaseQuarantine',
 ] as const satisfies readonly OperationRequest['kind'][];
 
 const REGISTRATIONS = ['tcc', 'xa', 'workflow'] as const satisfies readonly Registration['kind'][];
@@ -127,6 +128,7 @@ function sizeOfRequest(request: OperationRequest): number {
     case 'subscribe':
     case 'unsubscribe':
     case 'deleteTopic':
+    case 'releaseQuarantine':
       return 0;
   }
 }
@@ -212,6 +214,8 @@ function packRequest(request: OperationRequest): readonly unknown[] {
       return [kind, request.topic, request.url];
     case 'deleteTopic':
       return [kind, request.topic];
+    case 'releaseQuarantine':
+      return [kind];
     case 'resetNextCronTime':
       return [kind, request.gids, request.mustExist];
   }
@@ -259,6 +263,8 @@ function unpackRequest(fields: readonly unknown[]): OperationRequest {
     }
     case 'deleteTopic':
       return { kind, topic: fields[1] as string };
+    case 'releaseQuarantine':
+      return { kind };
     case 'resetNextCronTime': {
       const [, gids, mustExist] = fields as readonly [number, readonly string[], boolean];
       return { kind, gids, mustExist };

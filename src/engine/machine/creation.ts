@@ -14,9 +14,10 @@ import {
 import { gidProblem } from './keyspace.ts';
 import { publishProblem, subscribersFor, type TopicTable } from './topics.ts';
 import type { TransactionTable } from './transaction-table.ts';
-import type { OperationId } from './types.ts';
+import type { MutableState, OperationId } from './types.ts';
 
 export interface OperationContext {
+  readonly state: MutableState;
   readonly table: TransactionTable;
   readonly topics: TopicTable;
   readonly patterns: Patterns;

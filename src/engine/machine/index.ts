@@ -9,6 +9,7 @@ export { FormatError } from './format.ts';
 export type { ErrorClass, KeyRange } from './keyspace.ts';
 export {
   activeRange,
+  createTimeOfListingKey,
   definitionKey,
   definitionRange,
   dueOfKey,
@@ -17,8 +18,10 @@ export {
   gidOfDefinitionKey,
   gidOfExpiryKey,
   gidOfStateKey,
+  ORIGIN_KEY,
   recordRange,
   restOfKind,
+  sessionRange,
   stateKey,
   stuckOfKey,
   stuckRange,
@@ -36,6 +39,7 @@ export {
   topicPageRange,
 } from './listing.ts';
 export { type Execution, Machine, type MachineOptions } from './machine.ts';
+export { decodeOrigin, encodeOrigin, type Origin, originOf } from './origin.ts';
 export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.ts';
 export { isParked, parkedUntilMs } from './parking.ts';
 export { readingOf, type WithPayloads } from './reading.ts';

@@ -24,6 +24,7 @@
 //   0x0a part gid                         rows of a large transaction, 64 to a key
 //   0x0b part gid                         the progress of those rows
 //   0x0c part gid                         a payload that is stored apart
+//   0x0d                                  where a restored cluster comes from, and its quarantine
 //
 // A transaction that ends soon costs four keys in the end: definition, state, listing, expiry.
 
@@ -50,6 +51,7 @@ const TOPIC = '\x09';
 const ROWS = '\x0a';
 const PROGRESS = '\x0b';
 const PAYLOAD = '\x0c';
+export const ORIGIN_KEY: Key = '\x0d';
 const END = '\xff';
 
 /** Times and counters in keys are below this: 48 bits, some 8,900 years in milliseconds. */
@@ -173,6 +175,11 @@ export function listingOrder(key: Key): string {
   return key.slice(LISTING_TIME_AT);
 }
 
+/** Undefined: it is another kind of key. */
+export function createTimeOfListingKey(key: Key): number | undefined {
+  return key.startsWith(LISTING) ? U48_MAX - readU48(key, LISTING_TIME_AT) : undefined;
+}
+
 export function gidOfListingOrder(order: string): string {
   return gidOfBytes(order.slice(TIME_BYTES));
 }
@@ -250,6 +257,11 @@ function stuckPrefix(target: string): string {
 }
 
 // ------------------------------------------------------------------------------------ sessions
+
+/** The sessions of all nodes, and their results. */
+export function sessionRange(): KeyRange {
+  return { gte: SESSION, lt: TOPIC };
+}
 
 export function sessionKey(nodeId: number): Key {
   return SESSION + u48(nodeId);

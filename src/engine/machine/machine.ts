@@ -150,6 +150,7 @@ export class Execution {
     const { timeMs, term } = this.#position;
     const { patterns } = this.#basis;
     return {
+      state: this.#state,
       table: this.#table,
       topics: this.#topics,
       patterns,
@@ -172,8 +173,8 @@ export class Execution {
     if (admission.kind === 'refused') this.#refusedOperations.push(opId);
     if (admission.kind === 'repeat') this.#operations.push({ opId, result: admission.result });
     if (admission.kind !== 'run') return;
-    const { table, topics, patterns, timeMs, term } = this.#context;
-    const context = { table, topics, patterns, timeMs, term, opId };
+    const { state, table, topics, patterns, timeMs, term } = this.#context;
+    const context = { state, table, topics, patterns, timeMs, term, opId };
     const run = (): OperationResult => runOperation(context, request);
     const result = this.#try(gidsOf(request)[0] ?? '', run) ?? this.#unchanged();
     this.#sessions.remember(opId, result);

@@ -35,6 +35,7 @@ import {
   withoutFailure,
 } from '../transaction/index.ts';
 import { create, load, type OperationContext, validateInput } from './creation.ts';
+import { releaseQuarantine } from './origin.ts';
 import { differingField, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
 import type { OperationRequest } from './types.ts';
@@ -66,6 +67,8 @@ export function runOperation(
       return runTopicOperation(context.topics, request);
     case 'resetNextCronTime':
       return resetNextCronTime(context, request);
+    case 'releaseQuarantine':
+      return releaseQuarantine(context.state);
   }
 }
 
@@ -85,6 +88,7 @@ export function gidsOf(request: OperationRequest): readonly string[] {
     case 'subscribe':
     case 'unsubscribe':
     case 'deleteTopic':
+    case 'releaseQuarantine':
       return [];
   }
 }

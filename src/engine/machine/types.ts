@@ -49,6 +49,8 @@ export type OperationRequest =
     }
   | { readonly kind: 'unsubscribe'; readonly topic: string; readonly url: string }
   | { readonly kind: 'deleteTopic'; readonly topic: string }
+  /** Only ever sent in a restored cluster, so no node of 0.3 or 0.4 meets it. */
+  | { readonly kind: 'releaseQuarantine' }
   /** Sets `next_cron_time` to now for each gid that exists. Others are not counted. */
   | {
       readonly kind: 'resetNextCronTime';

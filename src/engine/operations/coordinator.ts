@@ -22,6 +22,7 @@ import type {
   ListPage,
   OperationOutcome,
   OperationsConfig,
+  Read,
   ReadOutcome,
   RefusalCode,
   TopicFilter,
@@ -55,6 +56,7 @@ export interface CoordinatorDeps {
   readonly reads: TransactionReads;
   readonly clock: Clock;
   readonly logTimeNowMs: () => number;
+  readonly isQuarantined: () => boolean;
   readonly onLateResult: LateResult;
   readonly onAnswer: AnswerHandler;
   readonly onMembersQuestion: ForwardHandler;
@@ -126,6 +128,12 @@ export class LocalCoordinator implements Coordinator {
   }
 
   execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
+    if (request.kind === 'forceStop') return this.repair(request, timeoutMs);
+    return this.#operations.execute(request, timeoutMs, this.#deps.isQuarantined);
+  }
+
+  /** As `execute`, for what a person has decided. A quarantine does not hold it back. */
+  repair(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
     return this.#operations.execute(request, timeoutMs);
   }
 
@@ -134,7 +142,7 @@ export class LocalCoordinator implements Coordinator {
   }
 
   query(gid: string): Promise<ReadOutcome<Transaction | undefined>> {
-    return this.#read(() => this.#deps.reads.load(gid));
+    return this.readNewest(() => this.#deps.reads.load(gid));
   }
 
   readBack(gid: string): Promise<ReadOutcome<Transaction | undefined>> {
@@ -150,17 +158,20 @@ export class LocalCoordinator implements Coordinator {
   }
 
   dueLaterThan(afterMs: number, limit: number): Promise<ReadOutcome<readonly string[]>> {
-    return this.#read(() => this.#deps.reads.dueAfter(this.#deps.logTimeNowMs() + afterMs, limit));
+    return this.readNewest(() =>
+      this.#deps.reads.dueAfter(this.#deps.logTimeNowMs() + afterMs, limit),
+    );
   }
 
   async #readPage<T>(load: () => Promise<T | undefined>): Promise<ReadOutcome<T>> {
-    const outcome = await this.#read(load);
+    const outcome = await this.readNewest(load);
     if (outcome.kind !== 'value') return outcome;
     const page = outcome.value;
     return page === undefined ? { kind: 'badPosition' } : { kind: 'value', value: page };
   }
 
-  async #read<T>(load: () => Promise<T>): Promise<ReadOutcome<T>> {
+  /** Runs `load` when this node has applied everything that was committed at the call. */
+  async readNewest<T>(load: () => Promise<T>): Promise<Read<T>> {
     try {
       await this.#deps.consensus.readIndex(this.#config.readTimeoutMs);
     } catch (error) {
@@ -174,7 +185,7 @@ export class LocalCoordinator implements Coordinator {
     return this.#readHere(load);
   }
 
-  async #readHere<T>(load: () => Promise<T>): Promise<ReadOutcome<T>> {
+  async #readHere<T>(load: () => Promise<T>): Promise<Read<T>> {
     try {
       return { kind: 'value', value: await load() };
     } catch (error) {

@@ -31,6 +31,7 @@ import type { Consensus, OperationOutcome, OperationsConfig, RefusalCode } from 
 interface OpenOperation {
   readonly seq: number;
   readonly request: OperationRequest;
+  readonly isHeldBack: (() => boolean) | undefined;
   readonly startedAtMs: number;
   readonly deadlineMs: number;
   readonly done: (outcome: OperationOutcome) => void;
@@ -47,6 +48,8 @@ interface OpenOperation {
 }
 
 const SWEEP_MS = 25;
+const QUARANTINED =
+  'this cluster was restored from older data, and changes nothing until an operator releases its quarantine';
 
 export class OpenOperations {
   readonly #nodeId: number;
@@ -93,8 +96,16 @@ export class OpenOperations {
     return this.#session === 'open';
   }
 
-  /** Resolves exactly once, at most SWEEP_MS later than `timeoutMs`. */
-  execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
+  /**
+   * Resolves exactly once, at most SWEEP_MS later than `timeoutMs`.
+   * @param isHeldBack whether a quarantine forbids it. This is asked only when the session is open, because before
+   * that a new node may not have the state that tells.
+   */
+  execute(
+    request: OperationRequest,
+    timeoutMs: number,
+    isHeldBack?: () => boolean,
+  ): Promise<OperationOutcome> {
     if (this.#stopped) {
       return Promise.resolve(refused('DRAINING', 'this node is stopping'));
     }
@@ -111,6 +122,7 @@ export class OpenOperations {
       const operation: OpenOperation = {
         seq: this.#nextSeq,
         request,
+        isHeldBack,
         startedAtMs: now,
         deadlineMs: now + timeoutMs,
         done: resolve,
@@ -238,6 +250,10 @@ export class OpenOperations {
   }
 
   #dispatch(operation: OpenOperation): void {
+    if (operation.attempt === 0 && operation.isHeldBack?.() === true) {
+      this.#finish(operation.seq, refused('QUARANTINED', QUARANTINED));
+      return;
+    }
     const { leaderId, term } = this.#consensus.leadership();
     if (leaderId === undefined) return;
     operation.state = 'handedOver';
@@ -376,6 +392,7 @@ function laneOf(request: OperationRequest): Lane {
     case 'forceStop':
     case 'registerBranch':
     case 'resetNextCronTime':
+    case 'releaseQuarantine':
       return 'progress';
     case 'submit':
       return isNewBySubmit(request.transaction.type) ? 'admission' : 'progress';

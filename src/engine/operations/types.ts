@@ -18,6 +18,7 @@ export type RefusalCode =
   | 'DRAINING'
   | 'STARTING'
   | 'RECOVERING'
+  | 'QUARANTINED'
   | 'READ_TIMEOUT';
 
 export type OperationOutcome =
@@ -67,15 +68,15 @@ export interface TopicFilter {
   /** The page ends early with the topic at which what was read reaches this. */
   readonly bytesMax: number;
 }
-export type ReadOutcome<T> =
+export type Read<T> =
   | { readonly kind: 'value'; readonly value: T }
   | {
       readonly kind: 'refused';
       readonly code: RefusalCode;
       readonly message: string;
       readonly retryAfterMs: number;
-    }
-  | { readonly kind: 'badPosition' };
+    };
+export type ReadOutcome<T> = Read<T> | { readonly kind: 'badPosition' };
 
 export interface Coordinator {
   execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome>;

@@ -1,4 +1,7 @@
 // The door of a composed replica.
+
+export { applyEffects } from './effects.ts';
+export { isRebuildMarked } from './open-storage.ts';
 export {
   LocalReplica,
   type ReplicaConfig,

@@ -203,7 +203,7 @@ function hex(key: string): string {
 
 const MARK_NAME = 'rebuild-state';
 
-async function isRebuildMarked(files: Files, directory: string): Promise<boolean> {
+export async function isRebuildMarked(files: Files, directory: string): Promise<boolean> {
   return (await files.list(directory)).includes(MARK_NAME);
 }
 

@@ -6,7 +6,7 @@
 //
 // Invariants
 //   C1. The scheduler works only while this node leads: from the moment in which the first entry of its own
-//       term (the no-op) is applied, until it stops leading.
+//       term (the no-op) is applied, until it stops leading. In a quarantine it does not work (quarantine.ts).
 //   C2. Whoever is told of an applied entry can already see its changes in the state.
 //   C3. Old log entries are deleted only when the state on disk contains them and a flush mark on disk says
 //       so. The last `trailingEntries` of them are kept for followers that are behind, if there is room
@@ -68,6 +68,7 @@ import {
   type StoragePorts,
   stopToRebuild,
 } from './open-storage.ts';
+import { Quarantine } from './quarantine.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 import { StateComparison } from './state-comparison.ts';
 import { StateQueries } from './state-queries.ts';
@@ -123,6 +124,7 @@ export class LocalReplica {
   readonly coordinator: LocalCoordinator;
   readonly comparison: StateComparison;
   readonly members: Members;
+  readonly quarantine: Quarantine;
   readonly #ports: ReplicaPorts;
   readonly #config: ReplicaConfig;
   readonly #execution: LeaderExecution;
@@ -189,6 +191,7 @@ export class LocalReplica {
     const source = new StateTransactionSource(() => store.reader);
     this.alerts = this.#makeAlertDesk();
     this.scheduler = this.#makeScheduler(source, forward);
+    this.quarantine = new Quarantine({ store, scheduler: this.scheduler, logger, fatal });
     this.comparison = this.#makeComparison(forward);
     this.members = this.#makeMembers(forward);
     this.coordinator = new LocalCoordinator(
@@ -199,6 +202,7 @@ export class LocalReplica {
         reads: new StateQueries(() => store.reader, clock),
         clock,
         logTimeNowMs: () => this.raft.logTimeNowMs(),
+        isQuarantined: () => this.quarantine.isActive,
         onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
         onAnswer: (from, answer) => this.comparison.answered(from, answer),
         onMembersQuestion: (_from, request, reply) => void this.members.serve(request, reply),
@@ -214,6 +218,8 @@ export class LocalReplica {
   }
 
   start(): void {
+    this.quarantine.look();
+    this.raft.onInstalled(() => this.quarantine.look());
     keepRoom(this, this.#config.store, (index) => this.raft.compact(index), this.#ports.logger);
     this.raft.start();
     this.coordinator.start();
@@ -281,6 +287,7 @@ export class LocalReplica {
         }
         if (this.#leadingTerm !== undefined) this.#remoteWaits.applied(entry);
         this.scheduler.onApplied(entry);
+        this.quarantine.look();
         this.coordinator.applied(entry);
         this.comparison.applied(entry);
         this.#ports.onApplied?.(entry);
@@ -288,7 +295,7 @@ export class LocalReplica {
       onNoop: (term) => {
         if (term !== this.#leadingTerm) return;
         this.#execution.lead(term);
-        this.scheduler.becomeLeader(term);
+        this.quarantine.lead(term);
       },
     });
   }
@@ -390,6 +397,7 @@ export class LocalReplica {
     if (this.#leadingTerm === undefined) {
       this.#execution.stopLeading();
       this.scheduler.stopLeading();
+      this.quarantine.stopLeading();
       this.#remoteWaits.clear();
     }
     this.coordinator.leadershipChanged();

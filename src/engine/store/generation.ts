@@ -17,6 +17,7 @@ import { Scrub, type ScrubMetrics } from './scrub.ts';
 import { SealedReader } from './sealed-reader.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 import { StateDigest } from './state-digest.ts';
+import type { StateImage } from './state-image.ts';
 import { StateLayers } from './state-layers.ts';
 import { LayeredReader } from './state-reader.ts';
 
@@ -115,7 +116,7 @@ export class Generation {
   }
 
   /** @throws {SNAPSHOT_EMPTY, STORE_CLOSED} */
-  async snapshot(): Promise<SnapshotSource> {
+  async snapshot(): Promise<SnapshotSource & StateImage> {
     // The snapshot should be new, so a flush is made first. If that has to wait, the last flushed state will
     // do. Old log entries are deleted only behind a flush mark, so the log continues every flushed state.
     if (!this.#spaceLow()) await this.#flusher.flush();

@@ -17,6 +17,14 @@ export type {
   OrderedKv,
 } from './ports.ts';
 export { checksumOfRange } from './range-checksum.ts';
+export {
+  openImage,
+  requireUnlocked,
+  type StateImage,
+  type StatePair,
+  type StoredImage,
+  writeImage,
+} from './state-image.ts';
 export { readTransaction } from './state-reader.ts';
 export {
   generationPath,

@@ -6,8 +6,8 @@
 import type { SnapshotMeta, SnapshotSource } from '../../raft/index.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
-import { KEYS_FROM, KEYS_TO, toBytes } from './layout.ts';
-import type { KvSnapshot } from './ports.ts';
+import { KEYS_FROM, KEYS_TO, toBytes, toKey } from './layout.ts';
+import type { KvPair, KvSnapshot } from './ports.ts';
 import type { SealedReader } from './sealed-reader.ts';
 import {
   ChunkWriter,
@@ -17,8 +17,9 @@ import {
   RecordTally,
   type SnapshotHeader,
 } from './snapshot-chunks.ts';
+import type { StateImage, StatePair } from './state-image.ts';
 
-export class SnapshotSender implements SnapshotSource {
+export class SnapshotSender implements SnapshotSource, StateImage {
   readonly #header: SnapshotHeader;
   readonly #snapshot: KvSnapshot;
   readonly #reader: SealedReader;
@@ -44,29 +45,17 @@ export class SnapshotSender implements SnapshotSource {
   }
 
   /** @throws {STATE_DAMAGED, STATE_UNREADABLE, STORE_CLOSED} the last: `close` came first. */
-  async *chunks(): AsyncGenerator<Uint8Array, void> {
-    const writer = new ChunkWriter();
-    yield writer.write('header', encodeHeader(this.#header));
-    const tally = new RecordTally();
-    let pending: Uint8Array[] = [];
-    let pendingBytes = 0;
-    for await (const record of this.#records()) {
-      tally.add(record);
-      pending.push(record);
-      pendingBytes += record.length;
-      if (pendingBytes < this.#config.chunkBytesMax) continue;
-      const bytes = Buffer.concat(pending);
-      let position = 0;
-      while (bytes.length - position >= this.#config.chunkBytesMax) {
-        const end = position + this.#config.chunkBytesMax;
-        yield writer.write('data', bytes.subarray(position, end));
-        position = end;
-      }
-      pending = [bytes.subarray(position)];
-      pendingBytes = bytes.length - position;
-    }
-    if (pendingBytes > 0) yield writer.write('data', Buffer.concat(pending));
-    yield writer.write('end', encodeTotals(tally.totals));
+  chunks(): AsyncGenerator<Uint8Array, void> {
+    return snapshotChunks(
+      this.#header,
+      this.#read((pair) => pair),
+      this.#config,
+    );
+  }
+
+  /** @throws as `chunks` does. */
+  pairs(): AsyncIterable<StatePair> {
+    return this.#read(([key], value) => [toKey(key), value]);
   }
 
   async close(): Promise<void> {
@@ -76,7 +65,7 @@ export class SnapshotSender implements SnapshotSource {
     this.#onClose();
   }
 
-  async *#records(): AsyncGenerator<Uint8Array, void> {
+  async *#read<T>(shape: (pair: KvPair, value: Uint8Array) => T): AsyncGenerator<T, void> {
     let from = toBytes(KEYS_FROM);
     try {
       for (;;) {
@@ -86,10 +75,7 @@ export class SnapshotSender implements SnapshotSource {
           limit: this.#config.pageKeysMax,
           bytesMax: this.#config.pageBytesMax,
         });
-        for (const pair of page) {
-          this.#reader.open(pair);
-          yield encodeRecord(...pair);
-        }
+        for (const pair of page) yield shape(pair, this.#reader.open(pair));
         const last = page.at(-1);
         if (last === undefined) return;
         from = Buffer.concat([last[0], Uint8Array.of(0)]);
@@ -100,4 +86,35 @@ export class SnapshotSender implements SnapshotSource {
       throw this.#reader.failure(error, KEYS_FROM);
     }
   }
+}
+
+/** `pairs`: in the order of their keys, with sealed values. */
+export async function* snapshotChunks(
+  header: SnapshotHeader,
+  pairs: AsyncIterable<KvPair>,
+  { chunkBytesMax }: StoreConfig,
+): AsyncGenerator<Uint8Array, void> {
+  const writer = new ChunkWriter();
+  yield writer.write('header', encodeHeader(header));
+  const tally = new RecordTally();
+  let pending: Uint8Array[] = [];
+  let pendingBytes = 0;
+  for await (const pair of pairs) {
+    const record = encodeRecord(...pair);
+    tally.add(record);
+    pending.push(record);
+    pendingBytes += record.length;
+    if (pendingBytes < chunkBytesMax) continue;
+    const bytes = Buffer.concat(pending);
+    let position = 0;
+    while (bytes.length - position >= chunkBytesMax) {
+      const end = position + chunkBytesMax;
+      yield writer.write('data', bytes.subarray(position, end));
+      position = end;
+    }
+    pending = [bytes.subarray(position)];
+    pendingBytes = bytes.length - position;
+  }
+  if (pendingBytes > 0) yield writer.write('data', Buffer.concat(pending));
+  yield writer.write('end', encodeTotals(tally.totals));
 }

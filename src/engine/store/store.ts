@@ -30,6 +30,7 @@ import { Generation, type GenerationMetrics } from './generation.ts';
 import { decodeConfiguration } from './layout.ts';
 import type { Directories, FlushMark, KvOpener, OrderedKv } from './ports.ts';
 import { receiveSnapshot } from './snapshot-receiver.ts';
+import type { StateImage } from './state-image.ts';
 
 export interface StorePorts {
   readonly opener: KvOpener;
@@ -49,6 +50,8 @@ export interface StorePorts {
    */
   onDamage(key: Key, generation: number): void;
 }
+
+export type DiskPorts = Pick<StorePorts, 'opener' | 'directories'>;
 
 export interface StoreLocation {
   /** Holds the generations' directories; exists. */
@@ -154,7 +157,7 @@ export class Store {
   }
 
   /** A consistent image at the last flushed index, after a flush if one is possible. */
-  snapshot(): Promise<SnapshotSource> {
+  snapshot(): Promise<SnapshotSource & StateImage> {
     return this.#current.snapshot();
   }
 
@@ -283,10 +286,10 @@ interface OpenedSound {
 }
 
 /** Opens and audits; closes again what is stale. */
-async function openSound(
+export async function openSound(
   location: StoreLocation,
   expected: OpenExpectation,
-  environment: Environment,
+  environment: { readonly ports: DiskPorts; readonly config: StoreConfig },
 ): Promise<OpenedSound | Stale> {
   const opened = await openDirectory(location, environment.ports);
   if ('kind' in opened) return opened;
@@ -324,7 +327,7 @@ async function openSound(
 
 async function openDirectory(
   { directory, generation }: StoreLocation,
-  { opener, directories }: StorePorts,
+  { opener, directories }: DiskPorts,
 ): Promise<OrderedKv | Stale> {
   const path = generationPath(directory, generation);
   const isNew = !(await directories.list(directory)).includes(`state-${generation}`);

@@ -10,7 +10,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import Fastify, { type FastifyInstance } from 'fastify';
-import type { Coordinator } from '../../engine/index.ts';
+import type { Coordinator, Rescue } from '../../engine/index.ts';
 import type { Logger } from '../../raft/index.ts';
 import type { Health } from '../health.ts';
 import { Connections } from '../listening.ts';
@@ -19,6 +19,7 @@ import { bodyText, InvalidRequestError } from '../requests/index.ts';
 import { systemClock } from '../system-ports.ts';
 import { Admission, CrowdedError, type Lane } from './admission.ts';
 import { type Answer, errorAnswer, invalidAnswer, overloadedAnswer } from './answer.ts';
+import { registerBackupRoute } from './backup-route.ts';
 import { closeCheaply, endInTurn } from './connection-ends.ts';
 import { DirectExchange, type Exchange, RoutedExchange } from './exchange.ts';
 import { refusalOfStranger } from './local-only.ts';
@@ -45,6 +46,7 @@ export interface ApiServerDeps {
   /** Undefined until the engine is open. */
   readonly coordinator: () => Coordinator | undefined;
   readonly operator: OperatorRoutesOptions;
+  readonly rescue: () => Rescue | undefined;
   readonly health: Health;
   readonly metrics: Metrics;
   readonly logger: Logger;
@@ -165,6 +167,11 @@ export class ApiServer {
     this.#serveDirectly(app);
     for (const route of this.#deps.routes) this.#register(app, route);
     registerOperatorRoutes(app, this.#deps.operator);
+    registerBackupRoute(app, {
+      ...this.#deps,
+      connections: this.#connections,
+      send: (exchange, answer) => this.#send(exchange, answer),
+    });
     registerUnknownRoutes(app, this.#deps.metrics);
     app.setErrorHandler((error, request, reply) => {
       this.#deps.logger.error({ err: error }, 'an error occurred in the HTTP framework');

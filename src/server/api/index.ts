@@ -1,6 +1,6 @@
 // The door of the HTTP API.
 
-import type { Coordinator } from '../../engine/index.ts';
+import type { Coordinator, Rescue } from '../../engine/index.ts';
 import type { Logger } from '../../raft/index.ts';
 import type { Config } from '../config/index.ts';
 import { answerBytesMax, inputLimits, transactionDefaults } from '../config/input-defaults.ts';
@@ -12,6 +12,7 @@ import { systemClock } from '../system-ports.ts';
 import { ApiServer } from './api-server.ts';
 import { jsonRpcRoute } from './json-rpc.ts';
 import { type Cluster, memberRoutes } from './routes-members.ts';
+import { quarantineRoutes } from './routes-quarantine.ts';
 import { queryRoutes } from './routes-queries.ts';
 import { topicRoutes } from './routes-topics.ts';
 import { transactionRoutes } from './routes-transactions.ts';
@@ -32,6 +33,7 @@ export interface ApiParts {
   readonly health: Health;
   readonly metrics: Metrics;
   readonly logger: Logger;
+  readonly rescue: () => Rescue | undefined;
   readonly version: string;
 }
 
@@ -60,6 +62,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
     ...queryRoutes({ ...answers, times, timeoutToFailMs, requests }),
     ...topicRoutes({ ...answers, time, topics }),
     ...memberRoutes({ ...parts, operationTimeoutMs: api.operationTimeoutMs }),
+    ...quarantineRoutes(parts.rescue, requestsOptions),
     jsonRpcRoute({
       reader: new TransactionBodyReader(limits, { cleansGids: false }),
       limits,
@@ -73,5 +76,6 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
     health,
     metrics,
     logger: parts.logger,
+    rescue: parts.rescue,
   });
 }

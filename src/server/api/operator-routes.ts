@@ -44,6 +44,7 @@ function nodeView(status: NodeStatusSource, version: string): Readonly<Record<st
     clusterVersionMax: CLUSTER_VERSION_MAX,
     recovering: status.log()?.recovering,
     admissionOpen: status.log()?.admissionOpen,
+    quarantined: status.store()?.isQuarantined,
     targets: status.targets().filter(({ circuit }) => circuit !== 'closed'),
   };
 }

@@ -109,6 +109,11 @@ const STORE: readonly Figure<StoreStatus>[] = [
     'Number of the database directory in use.',
     (store) => store.generation,
   ),
+  figure(
+    'quarantined',
+    '1 while a restored cluster waits for an operator to release it.',
+    (store) => +store.isQuarantined,
+  ),
 ];
 const STORE_TOTALS: readonly Figure<StoreStatus>[] = [
   figure(

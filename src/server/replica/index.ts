@@ -1,7 +1,7 @@
 // The replica of a node, as the server needs it: the seam between the composition of the server
 // (node.ts) and that of the engine.
 
-import type { Coordinator } from '../../engine/index.ts';
+import type { Coordinator, Rescue } from '../../engine/index.ts';
 import type { Fatal, Logger } from '../../raft/index.ts';
 import type { Cluster } from '../api/index.ts';
 import type { Config } from '../config/index.ts';
@@ -23,6 +23,8 @@ export interface Replica {
   readonly status: NodeStatusSource;
   /** Undefined until it is open. */
   readonly cluster: Cluster | undefined;
+  /** Absent until the replica is open. */
+  readonly rescue?: Rescue;
   /** Rejects, before anything is opened or listens, where the data directory cannot be this node's. */
   claim(): Promise<void>;
   /** An empty node first waits to be admitted. Opens log and state, starts consensus and the peer port. Rejects: the process ends. */

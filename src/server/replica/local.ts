@@ -18,6 +18,7 @@ import {
   type ParticipantCaller,
   ProtocolCaller,
   type ReplicaSelf,
+  Rescue,
 } from '../../engine/index.ts';
 import {
   CLUSTER_VERSION_MAX,
@@ -61,6 +62,7 @@ import { StuckTransactions } from './stuck-transactions.ts';
 class ProcessReplica implements Replica {
   readonly status: ReplicaStatus;
   cluster: Cluster | undefined;
+  rescue?: Rescue;
   readonly #ports: ReplicaPorts;
   readonly #dialing = { sockets: plainTcp(), clock: systemClock, limits: DEFAULT_PEER_LIMITS };
   readonly #caller: ParticipantCaller;
@@ -140,6 +142,7 @@ class ProcessReplica implements Replica {
     const peer = { host: peerHost, port: peerPort, keys: PEER_KEYS };
     await listening(peer, () => network.listen(), logger);
     replica.start();
+    this.rescue = new Rescue(replica);
     this.status.phase('running');
     return replica.coordinator;
   }

@@ -41,6 +41,7 @@ export interface StoreStatus {
   readonly flushedIndex: number;
   readonly overlayBytes: number;
   readonly generation: number;
+  readonly isQuarantined: boolean;
   readonly flushesTotal: number;
   readonly flushedBytesTotal: number;
   readonly diskReadsTotal: number;

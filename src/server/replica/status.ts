@@ -84,13 +84,14 @@ export class ReplicaStatus implements NodeStatusSource {
 
   store(): StoreStatus | undefined {
     if (this.#opened === undefined) return undefined;
-    const { store, comparison } = this.#opened.replica;
+    const { store, comparison, quarantine } = this.#opened.replica;
     const metrics = store.metrics();
     return {
       appliedIndex: store.appliedIndex,
       flushedIndex: store.flushedIndex,
       overlayBytes: metrics.overlayBytes,
       generation: store.generation,
+      isQuarantined: quarantine.isActive,
       flushesTotal: metrics.flush.flushCount,
       flushedBytesTotal: metrics.flush.flushedBytes,
       diskReadsTotal: metrics.diskReadCount,

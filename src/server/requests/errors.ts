@@ -101,6 +101,14 @@ export const ERROR_CODES = {
     outcome: 'none',
     meaning: 'This node found damage in its data, and is being repaired by the other nodes.',
   },
+  QUARANTINED: {
+    http: 503,
+    grpc: 14,
+    retryable: true,
+    outcome: 'none',
+    meaning:
+      'The cluster was restored from older data. It changes nothing until an operator releases it.',
+  },
   READ_TIMEOUT: {
     http: 503,
     grpc: 14,

@@ -146,6 +146,7 @@ export function statusSource(changes: Partial<NodeStatusSource> = {}): NodeStatu
       flushedIndex: 8,
       overlayBytes: 1,
       generation: 1,
+      isQuarantined: false,
       flushesTotal: 1,
       flushedBytesTotal: 1,
       diskReadsTotal: 1,
@@ -259,6 +260,7 @@ export function testApi(
     metrics,
     logger,
     version: 'v0.1.0',
+    rescue: () => undefined,
   });
   const inject = async (request: InjectOptions): Promise<Reply> => {
     const { statusCode, body, headers } = await api.app.inject(request);

@@ -333,6 +333,7 @@ function reasonOf(request: OperationRequest): string | undefined {
     case 'prepare':
     case 'prepareWorkflow':
     case 'registerBranch':
+    case 'releaseQuarantine':
     case 'resetNextCronTime':
     case 'subscribe':
     case 'unsubscribe':

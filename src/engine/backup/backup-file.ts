@@ -1,0 +1,148 @@
+// The format of a backup. It does not depend on that of snapshots, because backups are kept for years.
+//
+//   file  = "ASSENTBK" · format u16 · a frame with the header · frames with pairs · an empty frame
+//   frame = length u32 · content · SHA-256 of the hash before it, the length and the content
+//   pair  = length of the key u16 · length of the value u32 · key · value
+//
+// The header is JSON. The first ten bytes of the file stand in for the hash before the first frame.
+//
+// Invariant: nothing is given out before its frame is checked. A frame that is missing, repeated or from
+// another backup breaks the chain, and a file that is cut off lacks the empty frame.
+
+import { Buffer } from 'node:buffer';
+import { createHash } from 'node:crypto';
+import { CLUSTER_VERSION_MAX, clusterVersionOf } from '../../raft/index.ts';
+import type { FileHandle, Files } from '../log/index.ts';
+import type { StatePair } from '../store/index.ts';
+import { BackupError, type Source } from './types.ts';
+
+const MAGIC = 'ASSENTBK';
+const BACKUP_FORMAT = 1;
+const START = Buffer.concat([Buffer.from(MAGIC), Buffer.of(0, BACKUP_FORMAT)]);
+const LENGTH_BYTES = 4;
+const HASH_BYTES = 32;
+const PAIR_HEAD_BYTES = 6;
+/** A frame ends with the pair that reaches this size. */
+const FRAME_BYTES = 128 * 1024;
+/** Above the largest record that a state can be given. Nothing is allocated for a longer frame. */
+const FRAME_BYTES_MAX = 65 * 1024 * 1024;
+
+type Header = Pick<Source, 'clusterId' | 'nodeId' | 'meta'>;
+
+function hashOf(before: Uint8Array, lengthAndContent: Uint8Array): Buffer {
+  return createHash('sha256').update(before).update(lengthAndContent).digest();
+}
+
+/** The state is read only as fast as the pieces are taken. */
+export async function* encodeBackup(source: Source): AsyncGenerator<Uint8Array, void> {
+  let hash: Buffer = START;
+  const frame = (parts: readonly Uint8Array[]): Buffer => {
+    const bytes = Buffer.concat([Buffer.alloc(LENGTH_BYTES), ...parts, Buffer.alloc(HASH_BYTES)]);
+    bytes.writeUInt32BE(bytes.length - LENGTH_BYTES - HASH_BYTES);
+    hash = hashOf(hash, bytes.subarray(0, -HASH_BYTES));
+    bytes.set(hash, bytes.length - HASH_BYTES);
+    return bytes;
+  };
+  const header: Header = { clusterId: source.clusterId, nodeId: source.nodeId, meta: source.meta };
+  yield Buffer.concat([START, frame([Buffer.from(JSON.stringify(header))])]);
+  let parts: Uint8Array[] = [];
+  let partsBytes = 0;
+  for await (const [key, value] of source.pairs()) {
+    const head = Buffer.allocUnsafe(PAIR_HEAD_BYTES + key.length);
+    head.writeUInt16BE(key.length, 0);
+    head.writeUInt32BE(value.length, 2);
+    head.write(key, PAIR_HEAD_BYTES, 'latin1');
+    parts.push(head, value);
+    partsBytes += head.length + value.length;
+    if (partsBytes < FRAME_BYTES) continue;
+    yield frame(parts);
+    parts = [];
+    partsBytes = 0;
+  }
+  if (partsBytes > 0) yield frame(parts);
+  yield frame([]);
+}
+
+interface Frame {
+  readonly content: Buffer;
+  readonly hash: Buffer;
+  readonly endOffset: number;
+}
+
+/**
+ * Checks only the header. The rest is checked while `pairs` is read, which throws the same errors.
+ * @throws {BACKUP_DAMAGED, UNKNOWN_FORMAT}
+ */
+export async function openBackup(files: Files, path: string): Promise<Source> {
+  const file = await files.open(path, 'read');
+  try {
+    const start = await readExactly(file, 0, START.length);
+    if (start.toString('latin1', 0, MAGIC.length) !== MAGIC)
+      throw damaged(file, 'is not a backup of Assent');
+    const format = start.readUInt16BE(MAGIC.length);
+    if (format !== BACKUP_FORMAT) {
+      throw new BackupError(
+        'UNKNOWN_FORMAT',
+        `${path} has format ${format}, and this version reads format ${BACKUP_FORMAT}`,
+      );
+    }
+    const first = await frameAfter(file, { hash: START, endOffset: START.length });
+    const { clusterId, nodeId, meta } = JSON.parse(first.content.toString()) as Header;
+    const version = clusterVersionOf(meta.configuration);
+    if (version > CLUSTER_VERSION_MAX) {
+      throw new BackupError(
+        'UNKNOWN_FORMAT',
+        `${path} has cluster version ${version}, and this version reads at most ${CLUSTER_VERSION_MAX}`,
+      );
+    }
+    return {
+      clusterId,
+      nodeId,
+      meta,
+      pairs: () => pairsAfter(file, first),
+      close: () => file.close(),
+    };
+  } catch (error) {
+    await file.close();
+    throw error;
+  }
+}
+
+async function* pairsAfter(file: FileHandle, header: Frame): AsyncGenerator<StatePair, void> {
+  let frame = await frameAfter(file, header);
+  for (; frame.content.length > 0; frame = await frameAfter(file, frame)) {
+    const { content } = frame;
+    for (let at = 0; at < content.length; ) {
+      const keyAt = at + PAIR_HEAD_BYTES;
+      const valueAt = keyAt + content.readUInt16BE(at);
+      at = valueAt + content.readUInt32BE(at + 2);
+      yield [content.toString('latin1', keyAt, valueAt), content.subarray(valueAt, at)];
+    }
+  }
+  if ((await file.size()) > frame.endOffset) {
+    throw damaged(file, `goes on behind its end at byte ${frame.endOffset}`);
+  }
+}
+
+async function frameAfter(file: FileHandle, before: Omit<Frame, 'content'>): Promise<Frame> {
+  const offset = before.endOffset;
+  const length = (await readExactly(file, offset, LENGTH_BYTES)).readUInt32BE();
+  if (length > FRAME_BYTES_MAX) throw damaged(file, `is damaged at byte ${offset}`);
+  const bytes = await readExactly(file, offset, LENGTH_BYTES + length + HASH_BYTES);
+  const endOffset = offset + bytes.length;
+  const hash = hashOf(before.hash, bytes.subarray(0, -HASH_BYTES));
+  if (!hash.equals(bytes.subarray(-HASH_BYTES))) {
+    throw damaged(file, `is damaged between the bytes ${offset} and ${endOffset}`);
+  }
+  return { content: bytes.subarray(LENGTH_BYTES, -HASH_BYTES), hash, endOffset };
+}
+
+async function readExactly(file: FileHandle, offset: number, length: number): Promise<Buffer> {
+  const bytes = await file.readAt(offset, length);
+  if (bytes.length < length) throw damaged(file, `is cut off after ${offset + bytes.length} bytes`);
+  return Buffer.from(bytes.buffer, bytes.byteOffset, length);
+}
+
+function damaged({ path }: FileHandle, what: string): BackupError {
+  return new BackupError('BACKUP_DAMAGED', `${path} ${what}`);
+}

@@ -1,0 +1,74 @@
+// Reads a whole state, and counts what is in it.
+//
+// Checksums show that a value is as it was written, but not that none has vanished. Every transaction has a
+// definition, a state, a place in the listing, and a due time or an expiry. So these four counts must agree.
+
+import {
+  activeRange,
+  createTimeOfListingKey,
+  decodeOrigin,
+  definitionRange,
+  expiryRange,
+  gidOfStateKey,
+  type Key,
+  type KeyRange,
+  ORIGIN_KEY,
+  type Origin,
+} from '../machine/index.ts';
+import type { StateImage } from '../store/index.ts';
+
+export interface Census {
+  readonly keyCount: number;
+  readonly transactionCount: number;
+  readonly unfinishedCount: number;
+  /** Transactions that were created in the last minute of the state. It tells how fast new ones came. */
+  readonly lastMinuteCount: number;
+  readonly origin: Origin | undefined;
+  readonly problems: readonly string[];
+}
+
+const MINUTE_MS = 60_000;
+const DEFINITIONS = definitionRange();
+const UNFINISHED = activeRange();
+const FINISHED = expiryRange(Number.POSITIVE_INFINITY);
+
+export function isWithin(key: Key, { gte, lt }: KeyRange): boolean {
+  return key >= gte && key < lt;
+}
+
+export async function takeCensus(image: StateImage): Promise<Census> {
+  const count = {
+    keys: 0,
+    definitions: 0,
+    states: 0,
+    listed: 0,
+    unfinished: 0,
+    finished: 0,
+    recent: 0,
+  };
+  let origin: Origin | undefined;
+  for await (const [key, value] of image.pairs()) {
+    count.keys += 1;
+    const createTimeMs = createTimeOfListingKey(key);
+    if (createTimeMs !== undefined) {
+      count.listed += 1;
+      if (createTimeMs > image.meta.timeMs - MINUTE_MS) count.recent += 1;
+    } else if (isWithin(key, DEFINITIONS)) count.definitions += 1;
+    else if (gidOfStateKey(key) !== undefined) count.states += 1;
+    else if (isWithin(key, UNFINISHED)) count.unfinished += 1;
+    else if (isWithin(key, FINISHED)) count.finished += 1;
+    else if (key === ORIGIN_KEY) origin = decodeOrigin(value);
+  }
+  const { definitions, states, listed } = count;
+  const timed = count.unfinished + count.finished;
+  const agrees = [states, listed, timed].every((other) => other === definitions);
+  const problem = `Records are missing: ${definitions} transactions have a definition, ${states} a state, ${listed} a place in the listing, and ${timed} a due time or an expiry.`;
+  return {
+    keyCount: count.keys,
+    transactionCount: definitions,
+    unfinishedCount: count.unfinished,
+    lastMinuteCount: count.recent,
+    origin,
+    problems: agrees ? [] : [problem],
+  };
+}

@@ -1,0 +1,109 @@
+// Fills an empty data directory with the first node of a new cluster, and empties a directory again.
+//
+// Invariants
+//   D1. The new cluster has another id, so that no node of the old one can take part in it.
+//   D2. Its log begins behind the state. So every node that joins gets a snapshot, and with it the quarantine.
+//   D3. Index, term and cluster time go on from those of the state, because transactions remember terms and times.
+//   D4. The sessions of the old nodes are left out. A new node with the same id counts its starts from 1 again,
+//       and would be refused, or be given the results of another node's operations.
+//   D5. After a crash at any moment, the directory is complete or no node starts on it, and the command can be
+//       repeated.
+
+import {
+  FORMATTING_NAME,
+  formatDirectory,
+  IDENTITY_NAME,
+  type Identity,
+  initialConfiguration,
+  SLOTS_NAME,
+} from '../log/index.ts';
+import { decodeOrigin, encodeOrigin, ORIGIN_KEY, sessionRange } from '../machine/index.ts';
+import { requireUnlocked, type StatePair, writeImage } from '../store/index.ts';
+import { isWithin } from './census.ts';
+import { BackupError, type DataPorts, type Source } from './types.ts';
+
+const FIRST_GENERATION = 1;
+const STATE_NAME = /^state-\d+$/;
+/** Everything that a node puts into its directory. The setting may name a folder that has other things as well. */
+const OWN_NAME =
+  /^(identity(\.new)?|birth|removed|slots|formatting|ballast|rebuild-state|(segment-\d+\.log|state-\d+)(\.damaged)?)$/;
+
+async function ownNames({ files }: DataPorts, directory: string): Promise<readonly string[]> {
+  return (await files.list(directory)).filter((name) => OWN_NAME.test(name));
+}
+
+/** What an interrupted founding has left does not count. @throws {DATA_REFUSED} */
+export async function requireEmpty(ports: DataPorts, directory: string): Promise<void> {
+  const names = await ownNames(ports, directory);
+  if (names.length === 0 || (names.includes(FORMATTING_NAME) && !names.includes(IDENTITY_NAME)))
+    return;
+  throw new BackupError(
+    'DATA_REFUSED',
+    `node.dataDir ${directory} holds the data of a node, and must be empty. Move it away, or delete it with "data reset".`,
+  );
+}
+
+/** @throws {DATA_REFUSED}; what reading `source` throws. */
+export async function foundCluster(
+  ports: DataPorts,
+  source: Source,
+  target: {
+    readonly directory: string;
+    readonly identity: Identity;
+    readonly segmentBytes: number;
+  },
+): Promise<void> {
+  const { files, opener, store } = ports;
+  const { directory, identity, segmentBytes } = target;
+  if (source.meta.index === 0) {
+    throw new BackupError(
+      'DATA_REFUSED',
+      `node ${source.nodeId} has no entry from which a cluster could begin. Use another node, or a backup.`,
+    );
+  }
+  await requireEmpty(ports, directory);
+  const meta = { ...source.meta, configuration: initialConfiguration(identity) };
+  const generation = FIRST_GENERATION;
+  const begin = async () => {
+    const image = { meta, pairs: () => firstPairs(source) };
+    await writeImage({ directory, generation }, image, { opener, directories: files }, store);
+    return { meta, generation };
+  };
+  await formatDirectory(files, directory, identity, { segmentBytes, begin });
+}
+
+async function* firstPairs(source: Source): AsyncGenerator<StatePair, void> {
+  const { index, timeMs } = source.meta;
+  const sessions = sessionRange();
+  let origin = encodeOrigin({ clusterId: source.clusterId, index, timeMs, isQuarantined: true });
+  for await (const [key, value] of source.pairs()) {
+    if (isWithin(key, sessions)) continue;
+    if (key !== ORIGIN_KEY) yield [key, value];
+    // A cluster that never left its quarantine knows no more than what it began with.
+    else if (decodeOrigin(value).isQuarantined) origin = value;
+  }
+  // No key sorts behind this one. Otherwise writing the state would fail.
+  yield [ORIGIN_KEY, origin];
+}
+
+/**
+ * Deletes the data of a node, and returns how many files and folders that were. The identity goes first and the
+ * slots go last: in between, the directory can be neither opened nor formatted (D5).
+ * @throws {STATE_LOCKED}
+ */
+export async function resetDirectory(ports: DataPorts, directory: string): Promise<number> {
+  const { files, opener } = ports;
+  const names = await ownNames(ports, directory);
+  for (const name of names) {
+    if (STATE_NAME.test(name)) await requireUnlocked(opener, `${directory}/${name}`);
+  }
+  // With its marker, an interrupted reset would pass for an interrupted formatting.
+  const first = [FORMATTING_NAME, IDENTITY_NAME];
+  const others = names.filter((name) => !first.includes(name) && name !== SLOTS_NAME);
+  for (const name of [...first, ...others, SLOTS_NAME].filter((one) => names.includes(one))) {
+    if (name.startsWith('state-')) await files.removeDirectory(`${directory}/${name}`);
+    else await files.remove(`${directory}/${name}`);
+    await files.syncDirectory(directory);
+  }
+  return names.length;
+}

@@ -1,0 +1,55 @@
+// What the release of a quarantine would do first with an unfinished transaction. The pattern is asked just as a
+// new leader asks it, so no rule is written down a second time here.
+
+import { isParked } from '../machine/index.ts';
+import { createPatterns, type Knowledge, type NextActions } from '../patterns/index.ts';
+import type { Transaction, TransactionStatus, TransactionType } from '../transaction/index.ts';
+
+export interface Forecast {
+  readonly gid: string;
+  readonly type: TransactionType;
+  readonly status: TransactionStatus;
+  /** `rollBack`: the new cluster would decide that by itself, mostly because the time of the transaction is up. */
+  readonly onRelease: 'rollBack' | 'goOn' | 'wait';
+  readonly detail: string;
+}
+
+const PATTERNS = createPatterns();
+const NOTHING_KNOWN: Knowledge = {
+  drivenSinceAccepted: false,
+  started: new Set(),
+  inflight: new Set(),
+  held: new Map(),
+  commitEachResult: false,
+};
+
+export function forecastOf(transaction: Transaction, nowMs: number): Forecast {
+  const { gid, type, status } = transaction.state;
+  const next = isParked(transaction, nowMs)
+    ? undefined
+    : PATTERNS[type]?.next(transaction, nowMs, NOTHING_KNOWN);
+  return { gid, type, status, ...meaningOf(transaction, next, nowMs) };
+}
+
+function meaningOf(
+  { definition, state }: Transaction,
+  next: NextActions | undefined,
+  nowMs: number,
+): Pick<Forecast, 'onRelease' | 'detail'> {
+  if (next === undefined) return { onRelease: 'wait', detail: 'it is parked' };
+  const decision = next.record?.decision;
+  if (decision !== undefined) {
+    return 'reason' in decision && state.status !== 'aborting'
+      ? { onRelease: 'rollBack', detail: decision.reason }
+      : { onRelease: 'goOn', detail: `its status becomes ${decision.to}` };
+  }
+  const first = definition.branches[next.call[0] ?? -1];
+  if (first !== undefined) {
+    const more = next.call.length > 1 ? `, and ${next.call.length - 1} more` : '';
+    return { onRelease: 'goOn', detail: `it calls ${first.op} ${first.branchId}${more}` };
+  }
+  const { waitUntilMs } = next;
+  const bound =
+    waitUntilMs === undefined ? '' : `, for ${Math.ceil((waitUntilMs - nowMs) / 1000)} s at most`;
+  return { onRelease: 'wait', detail: `it waits for ${next.waitingFor()}${bound}` };
+}

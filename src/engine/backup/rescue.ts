@@ -1,0 +1,157 @@
+// What an operator asks of a running node before and after a disaster: a backup, and the way out of a quarantine.
+//
+// Invariants
+//   B1. A backup contains everything that was committed before it was asked for, at whichever node.
+//   B2. A node makes one backup at a time, because LevelDB keeps old values on disk for each.
+
+import { Buffer } from 'node:buffer';
+import { activeRange, dueOfKey, type Origin, originOf } from '../machine/index.ts';
+import type { OperationOutcome, Read, RefusalCode } from '../operations/index.ts';
+import type { LocalReplica } from '../replica/index.ts';
+import { readTransaction, StoreError } from '../store/index.ts';
+import { error, success, type TransactionDefaults, unknownGid } from '../transaction/index.ts';
+import { encodeBackup } from './backup-file.ts';
+import { type Forecast, forecastOf } from './forecast.ts';
+
+export interface Backup {
+  readonly index: number;
+  readonly pieces: AsyncIterable<Uint8Array>;
+  /** Must be called once, also if no piece was taken. */
+  close(): Promise<void>;
+}
+
+export interface QuarantineReport {
+  readonly origin: Origin | undefined;
+  readonly nowMs: number;
+  /** The earliest due first. Empty without a quarantine. */
+  readonly unfinished: readonly Forecast[];
+  /** Empty after the last page. */
+  readonly nextPosition: string;
+}
+
+export class Rescue {
+  readonly #replica: LocalReplica;
+  #isBackingUp = false;
+
+  constructor(replica: LocalReplica) {
+    this.#replica = replica;
+  }
+
+  async backup(): Promise<Read<Backup>> {
+    if (this.#isBackingUp)
+      return refused('OVERLOADED', 'this node makes another backup at the moment');
+    this.#isBackingUp = true;
+    let backup: Backup | undefined;
+    try {
+      const read = await this.#replica.coordinator.readNewest(() => this.#begin());
+      if (read.kind !== 'value') return read;
+      backup = read.value;
+      return backup === undefined
+        ? refused('NO_SPACE', 'this node cannot write its newest state to disk; ask another node')
+        : { kind: 'value', value: backup };
+    } finally {
+      this.#isBackingUp = backup !== undefined;
+    }
+  }
+
+  /** `position`: empty, or what the page before has given. `breathe` is awaited between transactions. */
+  report(
+    position: string,
+    limit: number,
+    breathe: () => Promise<void>,
+  ): Promise<Read<QuarantineReport>> {
+    const { coordinator, store, raft } = this.#replica;
+    return coordinator.readNewest(async () => {
+      const origin = originOf(store.apply);
+      const nowMs = raft.logTimeNowMs();
+      const unfinished: Forecast[] = [];
+      if (origin?.isQuarantined !== true) return { origin, nowMs, unfinished, nextPosition: '' };
+      const { gte, lt } = activeRange();
+      const from = gte + Buffer.from(position, 'hex').toString('latin1');
+      const pairs = await store.reader.range({ gte: from, lt, limit: limit + 1 });
+      for (const [key] of pairs.slice(0, limit)) {
+        const transaction = await readTransaction(
+          store.reader,
+          dueOfKey(key).gid,
+          'withoutPayloads',
+        );
+        if (transaction !== undefined) unfinished.push(forecastOf(transaction, nowMs));
+        await breathe();
+      }
+      const next = pairs[limit]?.[0].slice(gte.length) ?? '';
+      return {
+        origin,
+        nowMs,
+        unfinished,
+        nextPosition: Buffer.from(next, 'latin1').toString('hex'),
+      };
+    });
+  }
+
+  /** Records a submit that the old cluster has got after the backup. Nobody is called before the release. */
+  async submit(
+    gid: string,
+    defaults: TransactionDefaults,
+    timeoutMs: number,
+  ): Promise<OperationOutcome> {
+    const { coordinator, store, quarantine } = this.#replica;
+    const read = await coordinator.readNewest(() =>
+      readTransaction(store.reader, gid, 'withoutPayloads'),
+    );
+    if (read.kind !== 'value') return read;
+    if (!quarantine.isActive)
+      return { kind: 'applied', result: error('the cluster is not in quarantine') };
+    if (read.value === undefined) return { kind: 'applied', result: unknownGid(gid) };
+    const { type, status } = read.value.state;
+    if (status === 'submitted') return { kind: 'applied', result: success(read.value) };
+    if (status !== 'prepared' || type === 'workflow') {
+      const message = `only a prepared saga, tcc, xa or msg can be submitted, and this is a ${type} with the status ${status}`;
+      return { kind: 'applied', result: error(message) };
+    }
+    const transaction = { ...AS_PREPARED, gid, type };
+    return coordinator.repair({ kind: 'submit', transaction, defaults }, timeoutMs);
+  }
+
+  /** Undefined: there is no quarantine. Then nothing is proposed, because the leader may be too old to know of it. */
+  async release(timeoutMs: number): Promise<OperationOutcome | undefined> {
+    const { coordinator, quarantine } = this.#replica;
+    const read = await coordinator.readNewest(async () => quarantine.isActive);
+    if (read.kind !== 'value') return read;
+    return read.value ? coordinator.repair({ kind: 'releaseQuarantine' }, timeoutMs) : undefined;
+  }
+
+  /** Undefined: the state on disk is older than the applied one, and cannot be brought up to it now (B1). */
+  async #begin(): Promise<Backup | undefined> {
+    const { store, identity } = this.#replica;
+    const { appliedIndex } = store;
+    const image = await store.snapshot().catch((thrown: unknown) => {
+      if (thrown instanceof StoreError && thrown.code === 'SNAPSHOT_EMPTY') return undefined;
+      throw thrown;
+    });
+    if (image === undefined || image.meta.index < appliedIndex) {
+      await image?.close();
+      return undefined;
+    }
+    const close = (): Promise<void> => {
+      this.#isBackingUp = false;
+      return image.close();
+    };
+    const { clusterId, nodeId } = identity;
+    const source = { clusterId, nodeId, meta: image.meta, pairs: () => image.pairs(), close };
+    return { index: image.meta.index, pieces: encodeBackup(source), close };
+  }
+}
+
+const AS_PREPARED = {
+  steps: undefined,
+  payloads: undefined,
+  queryPrepared: undefined,
+  protocol: undefined,
+  customData: undefined,
+  rollbackReason: undefined,
+  options: {},
+};
+
+function refused(code: RefusalCode, message: string): Read<never> {
+  return { kind: 'refused', code, message, retryAfterMs: 1000 };
+}

@@ -1,0 +1,115 @@
+// The newest state that the data directory of one node can give: the stored one, and on it the rest of the log.
+//
+// The node does not know which of its last entries were committed. All are kept. If one was not committed, its
+// client got no answer, and must expect that it took effect. If a committed one were dropped, a promise would be
+// broken (P1).
+//
+// Invariants
+//   SV1. Entries are laid only on a state that they continue, by index and term.
+//   SV2. The content of the directory is not changed. Only LevelDB rearranges its files when it is opened.
+
+import type { SnapshotMeta } from '../../raft/index.ts';
+import { type InspectedLog, initialConfiguration, inspectLog } from '../log/index.ts';
+import { gidOfStateKey } from '../machine/index.ts';
+import { applyEffects, isRebuildMarked } from '../replica/index.ts';
+import { openImage, type StoredImage } from '../store/index.ts';
+import { ChangedPairs } from './changed-pairs.ts';
+import { BackupError, type DataPorts, type Source } from './types.ts';
+
+export interface Survivor extends Source {
+  /** The stored state reaches so far. So up to here, the entries were certainly committed. */
+  readonly storedIndex: number;
+  /** How many transactions the entries behind `storedIndex` change. */
+  readonly changedCount: number;
+  /** One sentence for each damage that was found so far. Reading `pairs` may find more. */
+  readonly problems: readonly string[];
+}
+
+/** The rest of the log is held in memory. It is that of about a second, unless the stored state is lost. */
+const REST_BYTES_MAX = 2 * 1024 ** 3;
+const REST_KEYS_MAX = 4_000_000;
+
+/** @throws {DATA_REFUSED} if there is no state to be had; what `inspectLog` and `openImage` throw. */
+export async function openSurvivor(ports: DataPorts, directory: string): Promise<Survivor> {
+  const log = await inspectLog(ports.files, directory);
+  let stored: StoredImage | undefined;
+  try {
+    const { identity, state } = log;
+    const empty = { index: 0, term: 0, timeMs: 0, configuration: initialConfiguration(identity) };
+    const found = await openStored(ports, directory, log, state?.base ?? empty);
+    stored = found.image;
+    const problems = [...log.problems, ...found.problems];
+    if (stored === undefined && state?.base.index !== 0) {
+      throw new BackupError(
+        'DATA_REFUSED',
+        `${directory} has no usable state, and its log does not reach back to the beginning. ${problems.join(' ')} Use another node, or a backup.`,
+      );
+    }
+    const start = stored?.meta ?? empty;
+    const { meta, changes, changedCount } = await readRest(log, start);
+    return {
+      clusterId: identity.clusterId,
+      nodeId: identity.nodeId,
+      meta,
+      storedIndex: start.index,
+      changedCount,
+      problems,
+      pairs: () => changes.over(stored?.pairs() ?? []),
+      close: async () => stored?.close(),
+    };
+  } catch (error) {
+    await stored?.close();
+    throw error;
+  } finally {
+    await log.close();
+  }
+}
+
+async function openStored(
+  { files, opener, store }: DataPorts,
+  directory: string,
+  { generation, state }: InspectedLog,
+  logBase: SnapshotMeta,
+): Promise<{ readonly image?: StoredImage; readonly problems: readonly string[] }> {
+  if (await isRebuildMarked(files, directory)) {
+    return { problems: ['The node found its state to be wrong, and was to rebuild it.'] };
+  }
+  const expected = { lastMark: state?.flushMark, logBase };
+  const image = await openImage(
+    { directory, generation },
+    expected,
+    { opener, directories: files },
+    store,
+  );
+  if (image === undefined)
+    return { problems: state?.end.index === 0 ? [] : ['The state is missing.'] };
+  if (image.kind === 'stale') return { problems: [`The state cannot be used: ${image.detail}.`] };
+  return { image, problems: [] };
+}
+
+async function readRest(log: InspectedLog, start: SnapshotMeta) {
+  const changes = new ChangedPairs();
+  const gids = new Set<string>();
+  const changed = (key: string): void => {
+    const gid = gidOfStateKey(key);
+    if (gid !== undefined) gids.add(gid);
+  };
+  let meta = start;
+  let bytes = 0;
+  const continues = log.state?.termAt(start.index) === start.term;
+  for await (const entry of continues ? log.entries(start.index + 1) : []) {
+    const { configuration } = entry.kind === 'configuration' ? entry : meta;
+    meta = { index: entry.index, term: entry.term, timeMs: entry.timeMs, configuration };
+    for (const content of entry.kind === 'commands' ? entry.commands : []) {
+      applyEffects(content, changes, changed);
+      bytes += content.length;
+    }
+    if (bytes > REST_BYTES_MAX || changes.size > REST_KEYS_MAX) {
+      throw new BackupError(
+        'DATA_REFUSED',
+        `the log has more than ${REST_BYTES_MAX} bytes or ${REST_KEYS_MAX} keys that the stored state lacks. Use another node, or a backup.`,
+      );
+    }
+  }
+  return { meta, changes, changedCount: gids.size };
+}

@@ -1,0 +1,37 @@
+// What the parts of this folder have in common.
+
+import type { Files } from '../log/index.ts';
+import type { KvOpener, StateImage, StoreConfig } from '../store/index.ts';
+
+/** The state of a cluster at one index: that of a running node, of a backup, or of a data directory. */
+export interface Source extends StateImage {
+  readonly clusterId: string;
+  readonly nodeId: number;
+  close(): Promise<void>;
+}
+
+export interface DataPorts {
+  readonly files: Files;
+  readonly opener: KvOpener;
+  readonly store: StoreConfig;
+}
+
+type BackupErrorCode =
+  /** The file is no backup, is cut off, or has other bytes than were written. */
+  | 'BACKUP_DAMAGED'
+  /** It was written by a newer version. */
+  | 'UNKNOWN_FORMAT'
+  /** Data would be lost, and the operator has not said that this is wanted. */
+  | 'NOT_AGREED'
+  /** The directory cannot be used for what was asked. */
+  | 'DATA_REFUSED';
+
+export class BackupError extends Error {
+  override readonly name = 'BackupError';
+  readonly code: BackupErrorCode;
+
+  constructor(code: BackupErrorCode, message: string) {
+    super(message);
+    this.code = code;
+  }
+}

@@ -1,0 +1,105 @@
+// Reads the log of a node that does not run, and changes no byte of it: it may be the last copy.
+//
+// Owns: leaving out the repairs that opening makes (opening.ts). The reading and its judgement are the same.
+
+import type { Entry, Logger, LogIndex } from '../../raft/index.ts';
+import { type Identity, identitySeed } from './identity.ts';
+import { SLOTS_NAME } from './layout.ts';
+import { readEntries } from './log-reader.ts';
+import type { LogState } from './log-state.ts';
+import { identityOf } from './opening.ts';
+import type { FileHandle, Files } from './ports.ts';
+import { readBehindDamage, readLog } from './reading.ts';
+import type { Replay } from './replay.ts';
+import { SlotFile } from './slots.ts';
+import { survey } from './survey.ts';
+
+export interface InspectedLog {
+  readonly identity: Identity;
+  /** Of the state in effect. */
+  readonly generation: number;
+  /** Undefined if not even the first file can be read. */
+  readonly state: Pick<LogState, 'base' | 'end' | 'flushMark' | 'termAt'> | undefined;
+  /** One sentence for each damage. */
+  readonly problems: readonly string[];
+  entries(from: LogIndex): AsyncIterable<Entry>;
+  close(): Promise<void>;
+}
+
+const READ_BYTES = 4 * 1024 * 1024;
+const ignore = (): void => undefined;
+const skip = (): Promise<void> => Promise.resolve();
+/** It would tell of repairs that are not made. */
+const SILENT: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
+
+/** @throws {NOT_FORMATTED}, {IDENTITY_LOST}, {IDENTITY_MISMATCH}, {UNKNOWN_FORMAT}, {LOG_INVARIANT} */
+export async function inspectLog(disk: Files, directory: string): Promise<InspectedLog> {
+  const identity = await identityOf(disk, directory);
+  const handles: FileHandle[] = [];
+  const files = withoutWrites(disk, handles);
+  const close = async (): Promise<void> => {
+    for (const handle of handles) await handle.close();
+  };
+  try {
+    const seed = identitySeed(identity);
+    const slots = await SlotFile.open(await files.open(`${directory}/${SLOTS_NAME}`, 'read'), seed);
+    const facts = slots.fields;
+    const context = { seed, tailBytesMax: 0, activeSegment: facts.activeSegment };
+    const all = await readLog(
+      await survey({ files, directory, identity, facts, logger: SILENT }),
+      context,
+    );
+    const damage = all.verdict.kind === 'damage' ? all.verdict.damage : undefined;
+    const { replay } = (damage && (await readBehindDamage(all, context))) ?? all;
+    const lostFromIndex = replay?.state.recovering?.lostFromIndex;
+    const problems = [
+      slots.damaged && 'One of the two copies of term and vote is damaged.',
+      damage !== undefined && `The log is damaged in ${damage.file} at offset ${damage.offset}.`,
+      lostFromIndex !== undefined &&
+        `The node waited for a repair, and may lack entries from ${lostFromIndex} on.`,
+    ].filter((problem) => problem !== false);
+    const generation = Math.max(facts.generation, replay?.state.generation ?? 0);
+    const entries = (from: LogIndex) => entriesOf(replay, from);
+    return { identity, generation, state: replay?.state, problems, entries, close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+async function* entriesOf(replay: Replay | undefined, from: LogIndex): AsyncGenerator<Entry, void> {
+  if (replay === undefined) return;
+  const { state, segments } = replay;
+  const segment = (wanted: number) => segments.find(({ sequence }) => sequence === wanted);
+  for (let next = from; ; ) {
+    const entries = await readEntries({ state, segment }, next, state.lastIndex + 1, READ_BYTES);
+    if (entries.length === 0) return;
+    yield* entries;
+    next += entries.length;
+  }
+}
+
+/** Adds every file that it opens to `handles`. */
+function withoutWrites(files: Files, handles: FileHandle[]): Files {
+  return {
+    async open(path) {
+      const handle = await files.open(path, 'read');
+      handles.push(handle);
+      return {
+        path,
+        readAt: (offset, length) => handle.readAt(offset, length),
+        size: () => handle.size(),
+        writeAt: skip,
+        datasync: skip,
+        close: skip,
+      };
+    },
+    list: (path) => files.list(path),
+    freeBytes: (path) => files.freeBytes(path),
+    rename: skip,
+    remove: skip,
+    removeDirectory: skip,
+    makeDirectory: skip,
+    syncDirectory: skip,
+  };
+}

@@ -1,0 +1,70 @@
+// What a cluster knows about itself if it was made from a backup, or from one survivor.
+//
+// The old cluster may have gone on after the state that the new one began with. So the services may have been
+// told things of which the new one has no record.
+//
+// Invariant: the record is written only when a cluster is founded. So a quarantine can end, but never begin.
+
+import type { Decision, OperationResult, Transaction } from '../transaction/index.ts';
+import { packVersioned, unpackVersioned } from './format.ts';
+import { ORIGIN_KEY } from './keyspace.ts';
+import type { MutableState } from './types.ts';
+
+export interface Origin {
+  /** Of the old cluster. */
+  readonly clusterId: string;
+  /** The last entry of the old cluster that is known here, and its cluster time. */
+  readonly index: number;
+  readonly timeMs: number;
+  readonly isQuarantined: boolean;
+}
+
+const ORIGIN_VERSION = 1;
+
+export function encodeOrigin({ clusterId, index, timeMs, isQuarantined }: Origin): Uint8Array {
+  return packVersioned(ORIGIN_VERSION, [clusterId, index, timeMs, isQuarantined]);
+}
+
+/** @throws {FormatError} */
+export function decodeOrigin(bytes: Uint8Array): Origin {
+  const fields = unpackVersioned('origin', ORIGIN_VERSION, bytes);
+  const [clusterId, index, timeMs, isQuarantined] = fields as readonly [
+    string,
+    number,
+    number,
+    boolean,
+  ];
+  return { clusterId, index, timeMs, isQuarantined };
+}
+
+/** Undefined: the cluster began empty. */
+export function originOf(state: Pick<MutableState, 'get'>): Origin | undefined {
+  const bytes = state.get(ORIGIN_KEY);
+  return bytes === undefined ? undefined : decodeOrigin(bytes);
+}
+
+export function releaseQuarantine(state: MutableState): OperationResult {
+  const origin = originOf(state);
+  if (origin?.isQuarantined === true) {
+    state.put(ORIGIN_KEY, encodeOrigin({ ...origin, isQuarantined: false }));
+  }
+  return { kind: 'success', gid: '', status: 'succeed', count: 0, waitResult: false };
+}
+
+/**
+ * An earlier leader can be only two steps ahead of the record (patterns/saga-compensation.ts S3). But the old
+ * cluster may have run all steps of a saga, so all are compensated. The barriers know which ones have run.
+ */
+export function withLostActions(
+  state: Pick<MutableState, 'get'>,
+  { definition, state: { createTimeMs } }: Transaction,
+  decision: Decision,
+): Decision {
+  if (decision.to !== 'aborting' || definition.type !== 'saga') return decision;
+  const origin = originOf(state);
+  if (origin === undefined || createTimeMs > origin.timeMs) return decision;
+  const compensate = definition.branches.flatMap(({ op }, row) =>
+    op === 'compensate' ? [row] : [],
+  );
+  return { ...decision, compensate };
+}

@@ -1,0 +1,115 @@
+// A whole state as a sequence of pairs, for backups, and for the tools that work while no node runs.
+//
+// Owns: reading a generation without a flusher, and writing a new one. Both go the way of snapshots, and so
+// have all their checks.
+
+import type { SnapshotMeta } from '../../raft/index.ts';
+import type { Key } from '../machine/index.ts';
+import type { Stale } from './audit.ts';
+import type { StoreConfig } from './config.ts';
+import { kvErrorCode, StoreError } from './errors.ts';
+import { KEYS_FROM, seal, toBytes } from './layout.ts';
+import type { KvOpener, KvPair, OrderedKv } from './ports.ts';
+import { SealedReader } from './sealed-reader.ts';
+import { receiveSnapshot } from './snapshot-receiver.ts';
+import { SnapshotSender, snapshotChunks } from './snapshot-sender.ts';
+import { StateDigest } from './state-digest.ts';
+import {
+  type DiskPorts,
+  generationPath,
+  type OpenExpectation,
+  openSound,
+  type StoreLocation,
+} from './store.ts';
+
+export type StatePair = readonly [Key, Uint8Array];
+
+export interface StateImage {
+  readonly meta: SnapshotMeta;
+  /** In the order of their keys, each checked. May be called more than once. */
+  pairs(): AsyncIterable<StatePair>;
+}
+
+export interface StoredImage extends StateImage {
+  readonly kind: 'image';
+  close(): Promise<void>;
+}
+
+/**
+ * Undefined: the generation does not exist.
+ * @throws as `openStore` does.
+ */
+export async function openImage(
+  location: StoreLocation,
+  expected: OpenExpectation,
+  ports: DiskPorts,
+  config: StoreConfig,
+): Promise<StoredImage | Stale | undefined> {
+  const { directory, generation } = location;
+  const paths = (await ports.directories.list(directory)).map((name) => `${directory}/${name}`);
+  if (!paths.includes(generationPath(directory, generation))) return undefined;
+  const opened = await openSound(location, expected, { ports, config });
+  if (opened.kind === 'stale') return opened;
+  const { kv, configuration } = opened;
+  const { index = 0, term = 0, timeMs = 0, digest = 0n } = opened.meta ?? {};
+  const meta = { index, term, timeMs, configuration };
+  const reader = new SealedReader(() => undefined);
+  const parts = { snapshot: kv.snapshot(), reader };
+  const sender = new SnapshotSender({ meta, digest }, parts, config, () => undefined);
+  return {
+    kind: 'image',
+    meta,
+    async *pairs() {
+      await checkFiles(kv, reader);
+      yield* sender.pairs();
+    },
+    async close() {
+      await sender.close();
+      await kv.close();
+    },
+  };
+}
+
+/** A damaged block can hide keys, which no checksum of a value shows. */
+async function checkFiles(kv: OrderedKv, reader: SealedReader): Promise<void> {
+  try {
+    let checked = await kv.checkFile?.(undefined);
+    while (checked?.kind === 'whole') checked = await kv.checkFile?.(checked.file);
+  } catch (error) {
+    throw reader.failure(error, KEYS_FROM);
+  }
+}
+
+/** Resolves when the generation is on disk, and was read again and compared. */
+export async function writeImage(
+  location: StoreLocation,
+  image: StateImage,
+  { opener, directories }: DiskPorts,
+  config: StoreConfig,
+): Promise<void> {
+  const directory = generationPath(location.directory, location.generation);
+  // A digest is about the changes that the nodes of one cluster have made, so it begins anew.
+  const header = { meta: image.meta, digest: new StateDigest().value() };
+  await directories.removeDirectory(directory);
+  const chunks = snapshotChunks(header, sealedPairs(image), config);
+  await receiveSnapshot({ opener, directory, config }, image.meta, chunks);
+  await directories.syncDirectory(directory);
+  await directories.syncDirectory(location.directory);
+}
+
+async function* sealedPairs(image: StateImage): AsyncGenerator<KvPair, void> {
+  for await (const [name, value] of image.pairs()) {
+    const key = toBytes(name);
+    yield [key, seal(key, value)];
+  }
+}
+
+/** A generation that cannot be opened for another reason is not in use. @throws {STATE_LOCKED} */
+export async function requireUnlocked(opener: KvOpener, path: string): Promise<void> {
+  try {
+    await (await opener.open(path)).close();
+  } catch (cause) {
+    if (kvErrorCode(cause) !== 'KV_LOCKED') return;
+    throw new StoreError('STATE_LOCKED', `${path} is in use`, { cause });
+  }
+}

@@ -1,0 +1,122 @@
+import { describe, expect, it } from 'vitest';
+import { foundCluster, resetDirectory } from '../../../../src/engine/backup/index.ts';
+import { formatDirectory } from '../../../../src/engine/log/index.ts';
+import {
+  definitionKey,
+  encodeOrigin,
+  ORIGIN_KEY,
+  originOf,
+  sessionRange,
+} from '../../../../src/engine/machine/index.ts';
+import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../helpers/memory-files.ts';
+import { START_MS } from '../machine/fixtures.ts';
+import { Disk, sourceOf, TARGET, withSagas } from './fixture.ts';
+
+const { directory } = TARGET;
+const found = (disk: Disk) => foundCluster(disk, sourceOf(withSagas('a', 'b')), TARGET);
+const reset = (disk: Disk) => resetDirectory(disk, directory);
+
+function seenByNode(disk: Disk) {
+  return disk.asNode(async ({ store, opened: { recovered } }) => ({
+    origin: originOf(store.apply),
+    hasSaga: store.apply.get(definitionKey('b')) !== undefined,
+    sessions: await store.reader.range({ ...sessionRange(), limit: 1 }),
+    baseIndex: recovered.base.index,
+    term: recovered.hardState.term,
+    timeMs: recovered.lastTimeMs,
+    recovering: recovered.recovering,
+  }));
+}
+
+const FOUNDED = {
+  origin: { clusterId: 'old', index: 3, timeMs: START_MS, isQuarantined: true },
+  hasSaga: true,
+  sessions: [],
+  baseIndex: 3,
+  term: 7,
+  timeMs: START_MS,
+  recovering: false,
+};
+
+/** The disks after a power cut at each step of `work`, and behind the last. */
+async function* cutOff(work: (disk: Disk) => Promise<unknown>, prepare?: typeof work) {
+  for (const choices of [LOSE_UNSYNCED, KEEP_UNSYNCED]) {
+    for (let steps = 0, isDone = false; !isDone; steps += 1) {
+      const disk = new Disk();
+      await prepare?.(disk);
+      const last = disk.files.operations + steps;
+      disk.files.failWhen(({ number }) => number > last, 'EIO');
+      isDone = await work(disk).then(
+        () => true,
+        (error: unknown) => {
+          expect(error).toMatchObject({ code: 'EIO' });
+          return false;
+        },
+      );
+      disk.files.crash(choices);
+      disk.files.states.crash();
+      yield { disk, isDone, starts: (await disk.files.list(directory)).includes('identity') };
+    }
+  }
+}
+
+describe('founding a cluster on an old state', () => {
+  it('leaves the whole node in quarantine or none after a power cut, and can be repeated', async () => {
+    for await (const { disk, isDone, starts } of cutOff(found)) {
+      if (!starts && !isDone) {
+        await expect(seenByNode(disk)).rejects.toMatchObject({ code: 'NOT_FORMATTED' });
+        await found(disk);
+      }
+      expect(await seenByNode(disk)).toEqual(FOUNDED);
+    }
+  });
+
+  it('refuses a directory with data, even if only the state is left', async () => {
+    const disk = new Disk();
+    await found(disk);
+    await expect(found(disk)).rejects.toThrow('must be empty');
+    for (const path of disk.files.paths()) disk.files.lose(path);
+    await expect(found(disk)).rejects.toThrow('must be empty');
+  });
+
+  it.each([
+    [true, 'older'],
+    [false, 'old'],
+  ])(
+    'a second time (still in quarantine: %s) names the cluster "%s" as the last one that worked',
+    async (isQuarantined, clusterId) => {
+      const replica = withSagas();
+      replica.state.put(
+        ORIGIN_KEY,
+        encodeOrigin({ clusterId: 'older', index: 1, timeMs: 1, isQuarantined }),
+      );
+      const disk = new Disk();
+      await foundCluster(disk, sourceOf(replica), TARGET);
+      expect((await seenByNode(disk)).origin).toMatchObject({ clusterId, isQuarantined: true });
+    },
+  );
+});
+
+describe('resetting a directory', () => {
+  it('never leaves a part that can be opened or formatted after a power cut, and can be repeated', async () => {
+    for await (const { disk, isDone, starts } of cutOff(reset, found)) {
+      if (starts) expect(await seenByNode(disk)).toEqual(FOUNDED);
+      if ((await disk.files.list(directory)).length > 0) {
+        const formatting = formatDirectory(disk.files, directory, TARGET.identity, TARGET);
+        await expect(formatting).rejects.toMatchObject({ code: 'ALREADY_FORMATTED' });
+      }
+      if (!isDone) await reset(disk);
+      expect(await disk.files.list(directory)).toEqual([]);
+    }
+  });
+
+  it('deletes nothing while the state is open, and never a file that is not its own', async () => {
+    const disk = new Disk();
+    await found(disk);
+    await disk.files.open(`${directory}/notes`, 'create');
+    await expect(disk.asNode(() => reset(disk))).rejects.toMatchObject({ code: 'STATE_LOCKED' });
+    expect(await seenByNode(disk)).toEqual(FOUNDED);
+    await reset(disk);
+    expect(await disk.files.list(directory)).toEqual(['notes']);
+  });
+});

@@ -1,0 +1,133 @@
+// A whole replica on a restored directory, with a clock that the test moves.
+
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { foundCluster, LocalReplica, Rescue } from '../../../../src/engine/index.ts';
+import { replicaConfig } from '../../../../src/server/replica/config.ts';
+import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { SeededRandom, SILENT } from '../../../helpers/raft-memory.ts';
+import { configWith } from '../../server/fakes.ts';
+import { bareInput, DAY_MS, DEFAULTS, Replica, sagaInput } from '../machine/fixtures.ts';
+import { Disk, sourceOf, TARGET } from './fixture.ts';
+
+const ignore = (): undefined => undefined;
+const ALONE = {
+  transport: { start: ignore, send: ignore, sendSnapshot: async () => undefined },
+  forward: {
+    forward: ignore,
+    onForward: ignore,
+    notify: ignore,
+    onNotify: ignore,
+    clusterVersionMaxOf: ignore,
+  },
+};
+const CONFIG = {
+  ...replicaConfig(
+    configWith({ 'node.dataDir': TARGET.directory, 'retention.purgeIntervalMs': '1000' }),
+  ),
+  log: { segmentBytes: 64 * 1024, freeBytesMin: 1024 * 1024, ballastBytes: 0 },
+};
+
+describe('a node that was restored from a backup of last week', () => {
+  let clock: ManualClock;
+  let disk: Disk;
+  let replica: LocalReplica;
+  let rescue: Rescue;
+  let callCount: number;
+
+  async function of<T>(promise: Promise<T>): Promise<T> {
+    let isSettled = false;
+    const settled = () => (isSettled = true);
+    promise.then(settled, settled);
+    await clock.until(() => isSettled);
+    return promise;
+  }
+
+  const pass = (ms: number) => of(new Promise<void>((resolve) => clock.after(ms, resolve)));
+
+  async function statusOf(gid: string) {
+    const read = await of(replica.coordinator.query(gid));
+    return read.kind === 'value' ? read.value?.state.status : read;
+  }
+
+  async function start(): Promise<void> {
+    const fatal = (error: Error): void => {
+      throw error;
+    };
+    const caller = {
+      call: () => {
+        callCount += 1;
+      },
+      targets: () => [],
+      close: async () => undefined,
+    };
+    const ports = { files: disk.files, kvOpener: disk.opener, clock, fatal, caller };
+    replica = await of(
+      LocalReplica.open(
+        { ...ports, random: new SeededRandom(2), logger: SILENT, connect: () => ALONE },
+        CONFIG,
+      ),
+    );
+    replica.start();
+    rescue = new Rescue(replica);
+    await clock.until(() => replica.coordinator.counts().sessionOpen);
+  }
+
+  beforeEach(async () => {
+    clock = new ManualClock();
+    disk = new Disk();
+    callCount = 0;
+    const old = new Replica();
+    old.nowMs = clock.wallMs() - 7 * DAY_MS;
+    old.submit(sagaInput('running', 1));
+    old.prepare(bareInput('late', { type: 'tcc' }));
+    old.submit(sagaInput('expired', 1));
+    old.operate({ kind: 'forceStop', gid: 'expired', by: 'me', reason: '' });
+    await foundCluster(disk, sourceOf(old), TARGET);
+    await start();
+  });
+  afterEach(() => of(replica.stop()));
+
+  it('calls nobody, times nothing out and deletes nothing before the release, and then does what it has announced', async () => {
+    const seen = async () => [callCount, await statusOf('late'), await statusOf('expired')];
+    await pass(3_000);
+    expect(await seen()).toEqual([0, 'prepared', 'failed']);
+    expect(await of(rescue.report('', 10, async () => undefined))).toMatchObject({
+      value: {
+        unfinished: [
+          { gid: 'running', onRelease: 'goOn' },
+          { gid: 'late', onRelease: 'rollBack' },
+        ],
+      },
+    });
+    await of(rescue.release(5_000));
+    await pass(3_000);
+    expect(await seen()).toEqual([1, 'failed', undefined]);
+  });
+
+  it('lets an operator submit a transaction whose time is up', async () => {
+    await of(rescue.submit('late', DEFAULTS, 5_000));
+    await of(rescue.release(5_000));
+    await pass(1_000);
+    expect(await statusOf('late')).toBe('succeed');
+  });
+
+  it('stays released after a restart, and then proposes no further release', async () => {
+    await of(rescue.release(5_000));
+    await of(replica.stop());
+    await start();
+    expect(replica.scheduler.stats().leading).toBe(true);
+    expect(await of(rescue.release(5_000))).toBeUndefined();
+  });
+
+  it('B1: refuses a backup rather than give an older state when its disk is nearly full', async () => {
+    disk.files.capacityBytes = 512 * 1024;
+    await clock.until(() => replica.log.isSpaceLow());
+    await of(rescue.submit('late', DEFAULTS, 5_000));
+    expect(await of(rescue.backup())).toMatchObject({ code: 'NO_SPACE' });
+    disk.files.capacityBytes = Number.POSITIVE_INFINITY;
+    await clock.until(() => !replica.log.isSpaceLow());
+    const backup = await of(rescue.backup());
+    if (backup.kind === 'value') await backup.value.close();
+    expect(backup).toMatchObject({ value: { index: replica.store.appliedIndex } });
+  });
+});
