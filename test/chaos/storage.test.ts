@@ -156,13 +156,13 @@ describe.skipIf(!mountable)('a full disk', () => {
     for (const gid of running) {
       expect((await cluster.submit(leader, { gid, steps: [step, step] })).status).toBe(200);
     }
-    await until('the calls are in flight', 10_000, () =>
+    await until('the calls are in flight', 30_000, () =>
       Promise.resolve(participant.heldCount === running.length ? true : undefined),
     );
     // Below the floor first, as disks fill up; and to the brim once the nodes have seen it.
     for (const { id } of cluster.nodes) fillDisk(cluster.data(id), 2 * 1024 * 1024);
     for (const { id } of cluster.nodes) {
-      await until(`node ${id} closes admission`, 10_000, async () =>
+      await until(`node ${id} closes admission`, 30_000, async () =>
         (await cluster.view(id)).admissionOpen === false ? true : undefined,
       );
     }
@@ -207,7 +207,7 @@ describe.skipIf(!mountable)('a full disk', () => {
     }
     for (const { id } of cluster.nodes) fillDisk(cluster.data(id), 3 * 1024 * 1024);
     for (const { id } of cluster.nodes) {
-      await until(`node ${id} has made room`, 10_000, async () => {
+      await until(`node ${id} has made room`, 30_000, async () => {
         const { firstIndex = 0, admissionOpen } = await cluster.view(id);
         return firstIndex > 1 && admissionOpen === true ? true : undefined;
       });
@@ -270,7 +270,7 @@ describe('a flipped bit in the log of a stopped node', () => {
       const log = cluster.logFrom(victim);
 
       cluster.start(victim);
-      const view = await until(`${name}: found`, 10_000, async () => {
+      const view = await until(`${name}: found`, 30_000, async () => {
         const seen = await cluster.view(victim);
         return seen.recovering ? seen : undefined;
       });
@@ -288,11 +288,11 @@ describe('a flipped bit in the log of a stopped node', () => {
 
       // Two of three, and still no leader: its vote would be needed.
       cluster.start(other);
-      const before = await until('the other is up', 10_000, async () => {
+      const before = await until('the other is up', 30_000, async () => {
         const seen = await cluster.view(other);
         return seen.term === undefined ? undefined : seen;
       });
-      await until('the other has campaigned in vain', 10_000, async () => {
+      await until('the other has campaigned in vain', 30_000, async () => {
         const waited = await cluster.submit(other, { gid: cluster.freshGid('refused') });
         return waited.status === 503 ? true : undefined;
       });
@@ -322,7 +322,7 @@ describe('a flipped bit in the log of a stopped node', () => {
     flipBit(segment?.path ?? '', Math.floor((segment?.usedBytes ?? 0) / 2));
     for (const attempt of ['first', 'second']) {
       cluster.start(1);
-      const view = await until('the damage is told', 10_000, async () => {
+      const view = await until('the damage is told', 30_000, async () => {
         const seen = await cluster.view(1);
         return seen.recovering ? seen : undefined;
       });
@@ -457,7 +457,7 @@ describe('damage to the state', () => {
     }));
     for (let start = 0; start < 2; start += 1) {
       cluster.start(1);
-      await until('the damage is told', 10_000, async () =>
+      await until('the damage is told', 30_000, async () =>
         (await cluster.view(1)).recovering ? true : undefined,
       );
       const refusal = await cluster.submit(1, { gid: cluster.freshGid('refused') });

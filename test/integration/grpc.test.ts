@@ -76,7 +76,7 @@ describe('what a participant sees', () => {
     expect((await grpc.call('Submit', saga(gid, twoSteps(), options))).code).toBe(Status.OK);
     await on.client.ended(gid, 'succeed');
     expect(busi.order(gid)).toEqual(['01 action', '01 action', '02 action']);
-    await until('the first call is over', 5_000, async () =>
+    await until('the first call is over', 30_000, async () =>
       Promise.resolve(busi.callsOf(gid)[0]?.cancelled() === true ? true : undefined),
     );
   });

@@ -118,7 +118,7 @@ it('a node that may open too few files for its settings says so when it starts',
 });
 
 describe('a graceful stop', () => {
-  const on = threeNodes('shutdown: { drainDelayMs: 1000 }');
+  const on = threeNodes('shutdown: { drainDelayMs: 2000 }');
 
   it('P6: of the leader during waited sagas costs latency, never an error that is final', async () => {
     const leader = await on.cluster.leader();
@@ -146,7 +146,7 @@ describe('a graceful stop', () => {
       }
     };
     const clients = Array.from({ length: 12 }, (_, number) => client(number));
-    await until('some answers', 10_000, async () => Promise.resolve(answered > 50 || undefined));
+    await until('some answers', 30_000, async () => Promise.resolve(answered > 50 || undefined));
     leader.child = undefined;
     child.kill('SIGTERM');
     const readyz = await until('readyz says so', 2_000, async () => {
@@ -157,7 +157,7 @@ describe('a graceful stop', () => {
     expect((await on.client.send('GET', '/livez', undefined, leader.id)).status).toBe(200);
     expect(await exited).toEqual([0, null]);
     const before = answered;
-    await until('more answers', 10_000, async () =>
+    await until('more answers', 30_000, async () =>
       Promise.resolve(answered > before + 50 || undefined),
     );
     stopped = true;

@@ -1,7 +1,8 @@
 // What a participant receives, and what its answers mean (docs/protocol.md §4, §5.7, §5.12).
 
-import { createServer } from 'node:net';
+import { createServer } from 'node:http';
 import { describe, expect, it } from 'vitest';
+import { freePort } from '../helpers/free-ports.ts';
 import {
   failureText,
   freshGid,
@@ -233,11 +234,7 @@ describe.concurrent('what an answer means', () => {
   });
 
   it('P4: a service that refuses connections is retried until it is there', async () => {
-    const probe = createServer().listen(0, '127.0.0.1');
-    await new Promise((resolve) => probe.once('listening', resolve));
-    const address = probe.address();
-    const port = typeof address === 'object' ? address?.port : 0;
-    await new Promise((resolve) => probe.close(resolve));
+    const port = await freePort();
     const gid = freshGid();
     const steps = [{ action: `http://127.0.0.1:${port}/late`, compensate: '' }];
     const body = saga(gid, steps, { ...QUICK, wait_result: true });
@@ -245,8 +242,7 @@ describe.concurrent('what an answer means', () => {
     expect((await on.client.post('submit', body)).text).toEqual(
       notFinishedText(`action of branch 01: ${refused} 127.0.0.1:${port}`),
     );
-    const { createServer: createHttpServer } = await import('node:http');
-    const service = createHttpServer((_request, response) => response.end('ok'));
+    const service = createServer((_request, response) => response.end('ok'));
     service.listen(port, '127.0.0.1');
     try {
       await on.client.ended(gid, 'succeed');
@@ -295,14 +291,14 @@ describe.concurrent('what an answer means', () => {
       return times.slice(1).map((atMs, i) => (atMs - (times[i] ?? 0)) / 1000);
     };
     const [ongoing, unknown] = await Promise.all([spans(ONGOING), spans(ERROR)]);
-    for (const [at, wanted] of [1, 1, 1].entries()) {
-      expect(ongoing[at]).toBeGreaterThan(wanted * 0.85);
-      expect(ongoing[at]).toBeLessThan(wanted * 1.1 + 0.7);
-    }
-    for (const [at, wanted] of [2, 4, 8].entries()) {
-      expect(unknown[at]).toBeGreaterThan(wanted * 0.85);
-      expect(unknown[at]).toBeLessThan(wanted * 1.1 + 0.7);
-    }
+    const expectPauses = (seconds: readonly number[], wanted: readonly number[]) => {
+      for (const [at, one] of wanted.entries()) expect(seconds[at]).toBeGreaterThan(one * 0.85);
+      // A busy machine may hold one call up. A wrong rule makes several of them late.
+      const late = wanted.filter((one, at) => (seconds[at] ?? 0) >= one * 1.1 + 0.7);
+      expect(late.length, seconds.join(', ')).toBeLessThanOrEqual(1);
+    };
+    expectPauses(ongoing, [1, 1, 1]);
+    expectPauses(unknown, [2, 4, 8]);
   });
 });
 

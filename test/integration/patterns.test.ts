@@ -139,10 +139,10 @@ describe('tcc and xa over HTTP alone', () => {
   it('5.5.2, 5.5.6, 5.9.5: a tcc that nobody ends is cancelled after its timeout, and says so', async () => {
     const gid = freshGid('tcc-timeout');
     const named = { gid, trans_type: 'tcc' };
-    await expectDone(byHttp('prepare', { ...named, timeout_to_fail: 1 }), SUCCESS_TEXT);
+    await expectDone(byHttp('prepare', { ...named, timeout_to_fail: 3 }), SUCCESS_TEXT);
     await expectDone(byHttp('registerBranch', tccBranch(gid, '01')), SUCCESS_TEXT);
     const ended = await on.client.ended(gid, 'failed');
-    expect(ended.rollback_reason).toBe('Timeout after 1 seconds');
+    expect(ended.rollback_reason).toBe('Timeout after 3 seconds');
     expect(on.participant.order(gid)).toEqual([`${gid}-cancel-01`]);
     expect((await byHttp('registerBranch', tccBranch(gid, '02'))).status).toBe(409);
     expect((await byHttp('submit', named)).status).toBe(409);

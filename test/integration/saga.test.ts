@@ -180,7 +180,7 @@ describe.concurrent('timeouts', () => {
     const body = saga(gid, steps(gid, 1, { a1: [ONGOING] }), { ...QUICK, timeout_to_fail: 2 });
     await on.client.post('prepare', body);
     await expect
-      .poll(() => Promise.resolve(performance.now()), { timeout: 5_000 })
+      .poll(() => Promise.resolve(performance.now()))
       .toBeGreaterThan(performance.now() + 2_100);
     expect((await on.client.transaction(gid)).status).toBe('prepared');
     await on.client.post('submit', { gid, trans_type: 'saga' });
@@ -191,7 +191,7 @@ describe.concurrent('timeouts', () => {
   it('5.5.4: an aborting saga never times out', async () => {
     const gid = freshGid();
     const script = { a1: [FAILURE], c1: [ERROR, ERROR, {}] };
-    const body = saga(gid, steps(gid, 1, script), { ...QUICK, timeout_to_fail: 1 });
+    const body = saga(gid, steps(gid, 1, script), { ...QUICK, timeout_to_fail: 3 });
     await on.client.post('submit', body);
     const { rollback_reason } = await on.client.ended(gid, 'failed');
     expect(rollback_reason).toContain('return failed: ');
