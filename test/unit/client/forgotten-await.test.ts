@@ -89,14 +89,11 @@ describe('a try that nobody waits for', () => {
   });
 
   it('is not made at all after the function has ended', async () => {
-    let late: Promise<unknown> = Promise.resolve();
+    const late: (() => Promise<unknown>)[] = [];
     await client.tcc(async (tcc) => {
-      late = Promise.resolve(dtm.routes).then(async () => {
-        await expect.poll(() => dtm.routes).toContain('submit');
-        await tcc.callBranch(branch('/fine'));
-      });
+      late.push(async () => tcc.callBranch(branch('/fine')));
     });
-    await expect(late).rejects.toMatchObject(missing);
+    await expect(late[0]?.()).rejects.toMatchObject(missing);
     expect(service.received).toEqual([]);
   });
 

@@ -263,10 +263,9 @@ describe('bytes that follow a request and are none', () => {
   });
 
   it('do not become its answer when they never end either', async () => {
-    const { port, coordinator, metrics } = await listening({
-      'api.receiveTimeoutMs': '200',
-      'api.headersTimeoutMs': '200',
-    });
+    const { port, coordinator, metrics, api } = await listening({ 'api.headersTimeoutMs': '200' });
+    // The first request must not run out of time, however busy the machine is.
+    api.app.server.headersTimeout = 0;
     let answer = (): void => undefined;
     coordinator.outcome = () =>
       new Promise((resolve) => {
@@ -276,6 +275,8 @@ describe('bytes that follow a request and are none', () => {
     const client = dial(port);
     const reply = spoken(client);
     client.write(`${HEAD}Content-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}GET / HT`);
+    while (coordinator.requests.length === 0) await new Promise(setImmediate);
+    api.app.server.headersTimeout = 200;
     while (!(await metrics.text()).includes('RECEIVE_TIMEOUT')) await new Promise(setImmediate);
     answer();
     expect(await reply).toMatch(/^HTTP\/1\.1 200 .*SUCCESS/s);
