@@ -37,11 +37,16 @@ export class Node {
   readonly #api: ApiServer;
   readonly #grpc: GrpcServer;
   #coordinator: Coordinator | undefined;
+  #isRemoved = false;
   #stopping: Promise<void> | undefined;
 
   constructor(parts: NodeParts) {
     this.#parts = parts;
-    const { config, logger, fatal, removed, version } = parts;
+    const { config, logger, fatal, version } = parts;
+    const removed = (): void => {
+      this.#isRemoved = true;
+      parts.removed();
+    };
     const metrics = new Metrics(version);
     this.#replica = parts.replicas.create({ config, logger, metrics, fatal, removed });
     const { status } = this.#replica;
@@ -87,7 +92,8 @@ export class Node {
     const { drainDelayMs, handOverTimeoutMs, drainTimeoutMs } = this.#parts.config.shutdown;
     this.#health.drain();
     logger.info({}, 'stopping');
-    if (drainDelayMs > 0) await delay(drainDelayMs);
+    // A removed node gets the log only for a short while, and could not answer what it would accept later.
+    if (drainDelayMs > 0 && !this.#isRemoved) await delay(drainDelayMs);
     await this.#replica.handOverLeadership(handOverTimeoutMs);
     // New requests are refused from here on. Otherwise a node under load would never come to an end of them.
     this.#coordinator = undefined;

@@ -103,6 +103,20 @@ describe('a removed node', () => {
   });
 });
 
+describe('a wrong address of the leader', () => {
+  it('can be corrected for a new node, which gets no entries before', async () => {
+    const first = await single();
+    await first.node.stop();
+    const [port] = await freePorts(1);
+    const moved = await cluster.startAnother({ 'listen.peerPort': String(port) }, first);
+    const second = await cluster.startAnother(JOIN);
+    const adding = ask(moved, 'POST /v1/members', addressOf(second));
+    await until(async () => (await second.metric('assent_raft_has_leader')) === 1);
+    await ask(moved, 'POST /v1/members/1/address', addressOf(moved));
+    expect(await adding).toMatchObject({ voters: [1, 2] });
+  });
+});
+
 describe('a node that was away', () => {
   it('follows a leader that it has never heard of, and is reached at its new address', async () => {
     const first = await single();
@@ -148,6 +162,7 @@ describe('the routes that change the cluster', () => {
       ['POST /v1/members', [], 400, 'a JSON object'],
       ['POST /v1/members', { address: '127.0.0.1:1' }, 422, 'nobody listens there'],
       ['POST /v1/members/1/replace', {}, 422, 'has data already'],
+      ['POST /v1/members/1/address', { address: '127.0.0.1:1' }, 422, 'node 1 runs, but'],
       ['POST /v1/members/7/replace', {}, 404, 'the members are 1'],
       ['POST /v1/members/one/promote', {}, 400, 'the id in the path'],
       ['DELETE /v1/members/1?acceptNoTolerance=true', undefined, 422, 'no voter left'],

@@ -5,7 +5,7 @@
 //
 // Invariants: the identity file is written last, so a directory is formatted completely or not at all. If
 // formatting was interrupted, a marker says so, and what was written may be replaced. A node never formats a
-// directory by itself: an empty one may have been wiped, and the node would vote twice.
+// directory under an identity that it has had: an empty one may have been wiped, and the node would vote twice.
 
 import { LogError } from './errors.ts';
 import {

@@ -19,7 +19,14 @@ import {
   RaftNodeError,
   toleranceOf,
 } from '../../raft/index.ts';
-import { nextStep, type RolesChange, refusalOf, refused, subjectOf } from './next-step.ts';
+import {
+  nextStep,
+  type RolesChange,
+  refusalOf,
+  refused,
+  subjectOf,
+  uselessAddress,
+} from './next-step.ts';
 import type { Finalization, MemberDescription, Unfinished, Wish, WishOutcome } from './types.ts';
 
 export type MembersConsensus = Pick<
@@ -39,7 +46,7 @@ export interface LeaderStepsDeps {
 
 /**
  * For so many election timeouts the core waits for its roll call. Then the wish must be repeated, so that
- * nothing happens long after the operator has given up.
+ * nothing happens long after its time is up.
  */
 const CATCH_UP_TIMEOUTS = 3;
 
@@ -148,6 +155,10 @@ export class LeaderSteps {
         return refused(`node ${id} does not know cluster version ${version}: upgrade it first`);
       }
       if (address !== undefined) addresses.set(id, address);
+    }
+    const useless = uselessAddress([...addresses.values()]);
+    if (useless !== undefined) {
+      return refused(`cluster.peers of the leader would be recorded for all nodes, but ${useless}`);
     }
     const isMinority = toleranceOf(configuration.voters, (id) => !silent.includes(id)) >= 0;
     if (silent.length > 0 && !(acceptsUnreachable && isMinority)) {

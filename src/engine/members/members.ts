@@ -176,5 +176,6 @@ export class Members {
 function stateOf(report: SelfReport | undefined, ownIndex: number): MemberDescription['state'] {
   if (report === undefined) return 'unreachable';
   if (report.isRecovering) return 'recovering';
-  return ownIndex - report.appliedIndex > LAG_ENTRIES_MAX ? 'behind' : 'well';
+  const hasNothing = report.appliedIndex === 0 && ownIndex > 0;
+  return hasNothing || ownIndex - report.appliedIndex > LAG_ENTRIES_MAX ? 'behind' : 'well';
 }

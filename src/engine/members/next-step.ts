@@ -32,6 +32,9 @@ export type Step =
 /** From this cluster version on, the members can change, and nodes can be asked how they are. */
 export const MEMBERS_VERSION = 2;
 
+const WILDCARD = /^(0[.]0[.]0[.]0|\[::\]):|:0$/;
+const LOOPBACK = /^(localhost|127[.][\d.]+|\[::1\]):/;
+
 const NONE: Step = { kind: 'none' };
 
 /** `configuration` is committed and not joint. */
@@ -79,13 +82,23 @@ function add(wish: Extract<Wish, { readonly kind: 'add' }>, configuration: Confi
     return noSuchMember(configuration, knownId);
   }
   if (replaces !== undefined && !isMember(configuration, replaces)) {
-    const isDone = knownId !== undefined && wasRemoved(configuration, replaces);
-    return isDone ? NONE : noSuchMember(configuration, replaces);
+    if (knownId === undefined || !wasRemoved(configuration, replaces)) {
+      return noSuchMember(configuration, replaces);
+    }
+    if (wish.asLearner || voters.includes(knownId)) return NONE;
+    return refused(
+      `node ${replaces} was removed already, and node ${knownId} is a learner; to give it a vote, promote it (POST /v1/members/${knownId}/promote)`,
+    );
   }
   const id = knownId ?? highestId(configuration) + 1;
   const taken = addressTaken(configuration, address, [id, replaces]);
   if (taken !== undefined) return taken;
-  const getsVote = replaces === undefined ? !wish.asLearner : voters.includes(replaces);
+  const others = membersOf(configuration).filter(({ nodeId }) => nodeId !== id);
+  const useless = uselessAddress([...others.map((member) => member.address ?? ''), address]);
+  if (useless !== undefined) {
+    return refused(`${useless}; the address of a member is changed by POST /v1/members/ID/address`);
+  }
+  const getsVote = !wish.asLearner;
   if (voters.includes(id)) {
     const isDone = getsVote && replaces === undefined;
     return isDone ? NONE : refused(`node ${id} at ${address} is a voter already`);
@@ -141,6 +154,17 @@ function addressTaken(
   return refused(
     `${address} is the address of node ${nodeId}; if that node has lost its data, replace it (POST /v1/members/${nodeId}/replace) or remove it`,
   );
+}
+
+/** Says why nodes with these addresses could not all reach each other. A node that is alone may have any. */
+export function uselessAddress(addresses: readonly string[]): string | undefined {
+  if (addresses.length < 2) return undefined;
+  const wildcard = addresses.find((address) => WILDCARD.test(address));
+  if (wildcard !== undefined) return `${wildcard} is no address at which a node can be reached`;
+  const local = addresses.find((address) => LOOPBACK.test(address));
+  const other = addresses.find((address) => !LOOPBACK.test(address));
+  if (local === undefined || other === undefined) return undefined;
+  return `the node at ${other} could not reach the one at ${local}, which is a loopback address`;
 }
 
 export function noSuchMember(configuration: Configuration, id: NodeId): Refused {

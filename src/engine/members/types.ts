@@ -10,7 +10,7 @@ export type Wish =
       readonly birthId: string;
       /** It is to get no vote. */
       readonly asLearner: boolean;
-      /** The new node takes the role of this one, which is removed in the same step. */
+      /** This node is removed in the step in which the new one gets its role. */
       readonly replaces?: NodeId;
       /** The id that it has got, once that is known. If somebody removes it, it is not added again. */
       readonly id?: NodeId;

@@ -10,7 +10,7 @@
 //   SC1. A node is ordered to rebuild only if it was wrong about the same range twice in a row. A bit that flips while a
 //        checksum is made or judged costs nobody its state.
 //   SC2. An order counts only in the question that directly follows the one on which it rests, and whoever obeys or
-//        recovers answers nothing. As every verdict needs all answers (verdict.ts V2), two nodes never rebuild at once because of
+//        recovers answers nothing. As every verdict needs all voters (verdict.ts V2), two of them never rebuild at once because of
 //        it, whoever leads.
 //   SC3. An order counts only for the start of the node and for the state that gave the answer, and only for a short time.
 //        So it is not obeyed again when the log is applied once more, nor when other nodes may have failed since.
@@ -25,6 +25,7 @@ import type {
   LogIndex,
   NodeId,
 } from '../../raft/index.ts';
+import { memberIds } from '../../raft/index.ts';
 import {
   type AppliedEntry,
   type Comparison,
@@ -34,7 +35,7 @@ import {
 } from '../machine/index.ts';
 import type { Consensus } from '../operations/index.ts';
 import { checksumOfRange, type Store, type StoreConfig, StoreError } from '../store/index.ts';
-import { judge, membersOf } from './verdict.ts';
+import { judge } from './verdict.ts';
 
 export interface StateComparisonDeps {
   readonly nodeId: NodeId;
@@ -240,6 +241,6 @@ export class StateComparison {
   }
 
   #members(): readonly NodeId[] {
-    return membersOf(this.#deps.store.apply.configuration);
+    return memberIds(this.#deps.store.apply.configuration);
   }
 }

@@ -2,10 +2,11 @@
 //
 // Invariants
 //   V1. A node is wrong only if a majority of all voters agrees on another checksum. The leader counts like any other.
-//   V2. Nobody is named unless every member has answered. One that is silent may be rebuilding its state.
+//   V2. Nobody is named unless every voter has answered. One that is silent may be rebuilding its state. No majority needs a
+//       learner, so a dead one holds up nothing.
 //   V3. Only one node is named. If the leader is wrong it goes first, because the others would copy its state.
 
-import type { Configuration, NodeId } from '../../raft/index.ts';
+import { type Configuration, memberIds, type NodeId } from '../../raft/index.ts';
 
 export type Checksums = ReadonlyMap<NodeId, { readonly checksum: bigint }>;
 
@@ -14,17 +15,13 @@ export type Verdict =
   | { readonly kind: 'wrong'; readonly nodeId: NodeId }
   | { readonly kind: 'undecided'; readonly reason: string };
 
-export function membersOf({ voters, outgoing, learners }: Configuration): readonly NodeId[] {
-  return [...new Set([...voters, ...outgoing, ...learners])];
-}
-
 export function judge(answers: Checksums, configuration: Configuration, leaderId: NodeId): Verdict {
   const { voters, outgoing } = configuration;
-  const members = membersOf(configuration);
+  const members = memberIds(configuration).filter((id) => answers.has(id));
   const checksumOf = (id: NodeId): bigint | undefined => answers.get(id)?.checksum;
   const given = members.map(checksumOf).filter((checksum) => checksum !== undefined);
   if (new Set(given).size <= 1) return { kind: 'equal' };
-  if (given.length < members.length) return undecided('not every node has answered');
+  if (!voters.every((id) => answers.has(id))) return undecided('not every node has answered');
   if (outgoing.length > 0) return undecided('the members are changing');
   const agreed = given.find(
     (checksum) => 2 * voters.filter((id) => checksumOf(id) === checksum).length > voters.length,

@@ -11,8 +11,8 @@ import { assertThat, defined } from './assert.ts';
 import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
 
 /**
- * The highest cluster version that this program knows. Nothing is written to disk that is newer than the version in the
- * configuration, so nodes can go back to an older program until that is raised.
+ * The highest cluster version that this program knows. Nothing is written to disk that a program of the version in the
+ * configuration could not read, so nodes can go back to an older program until that is raised.
  *
  *   1  releases 0.3 and 0.4
  *   2  release 0.5: addresses in the configuration, changes of members, the quarantine

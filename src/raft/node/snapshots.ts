@@ -16,6 +16,7 @@ import type {
   RaftEvent,
   SnapshotMeta,
 } from '../core/index.ts';
+import { highestId } from '../core/index.ts';
 import type { Applier } from './applier.ts';
 import { asError, RaftNodeError } from './errors.ts';
 import { LogPin, type LogReading, type PinLimits } from './log-pin.ts';
@@ -225,6 +226,10 @@ export class Snapshots {
     };
     try {
       if (this.#sending.get(to) !== sending) throw receiverRestarted();
+      // Without room to flush, the state on disk can be older than the receiver. It would take all of it, and discard it.
+      if (to > highestId(source.meta.configuration)) {
+        throw new RaftNodeError('overloaded', 'the state on disk does not know the new member yet');
+      }
       await Promise.race([
         transport.sendSnapshot(to, watched),
         new Promise<never>((_resolve, reject) => {

@@ -88,8 +88,8 @@ const CHANGES: readonly Change[] = [
   {
     method: 'POST',
     path: '/v1/members/:segment/address',
-    fields: ['address'],
-    wish: (given) => ({ kind: 'move', id: given.id(), address: addressText(given.address()) }),
+    fields: ['address', 'acceptUnreachable'],
+    wish: move,
   },
   { method: 'POST', path: '/v1/raft/transfer-leader', fields: ['to'], wish: transfer },
   {
@@ -177,6 +177,18 @@ function lossOfVote(kind: 'demote' | 'remove', given: Given): Wish {
   return { kind, id: given.id(), acceptsNoTolerance: given.flag('acceptNoTolerance') };
 }
 
+/** A wrong address for a member that is connected would be noticed only when its connections break. */
+async function move(given: Given, cluster: Cluster): Promise<Wish | Answer> {
+  const at = given.address();
+  const wish = { kind: 'move', id: given.id(), address: addressText(at) } as const;
+  if (given.flag('acceptUnreachable') || (await cluster.probe(at)).kind === 'formatted')
+    return wish;
+  const { members } = await cluster.members.describe();
+  if (!members.some(({ id, state }) => id === wish.id && state !== 'unreachable')) return wish;
+  const message = `node ${wish.id} runs, but does not answer at ${wish.address}; stop it first, or say acceptUnreachable if it is about to move there`;
+  return errorAnswer('CHANGE_REFUSED', message);
+}
+
 async function transfer(given: Given, cluster: Cluster, timeoutMs: number): Promise<Wish | Answer> {
   const to = given.count('to');
   if (to !== undefined) return { kind: 'lead', id: to };
@@ -190,10 +202,12 @@ async function replacement(
   cluster: Cluster,
   timeoutMs: number,
 ): Promise<Wish | Answer> {
-  const place = { asLearner: false, replaces: given.id() };
-  if (given.has('address')) return admission(cluster, given.address(), place, timeoutMs);
+  const replaces = given.id();
+  const named = given.has('address') ? given.address() : undefined;
   const configuration = await cluster.members.configuration(timeoutMs);
   if (configuration === undefined) return NO_LEADER;
+  const place = { asLearner: configuration.learners.includes(replaces), replaces };
+  if (named !== undefined) return admission(cluster, named, place, timeoutMs);
   const old = membersOf(configuration).find(({ nodeId }) => nodeId === place.replaces);
   if (old === undefined) return answerOf(noSuchMember(configuration, place.replaces));
   const address = parseAddress(old.address ?? '');
@@ -221,7 +235,9 @@ async function admission(
     return errorAnswer('CHANGE_REFUSED', message);
   }
   const added = membersOf(configuration).findLast((member) => member.address === address);
-  if (added !== undefined && added.nodeId !== place.replaces) {
+  // The address of a voter that is down must not be answered as if a node had been added there.
+  const isDead = found.kind === 'unreachable' && configuration.voters.includes(added?.nodeId ?? 0);
+  if (added !== undefined && added.nodeId !== place.replaces && !isDead) {
     return { kind: 'add', address, birthId: added.birthId, id: added.nodeId, ...place };
   }
   const problem =

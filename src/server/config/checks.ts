@@ -47,7 +47,7 @@ function clusterProblems(config: Config): readonly string[] {
   return problems;
 }
 
-function joiningProblems({ cluster }: Config): readonly string[] {
+function joiningProblems({ cluster, listen }: Config): readonly string[] {
   const { expect, peers, peerOverrides } = cluster;
   const seeds = splitAddresses(cluster.seeds);
   const lists = {
@@ -69,6 +69,15 @@ function joiningProblems({ cluster }: Config): readonly string[] {
     );
   } else if (seeds.length > expect) {
     problems.push(`cluster.seeds names ${seeds.length} nodes, but cluster.expect is ${expect}`);
+  }
+  const { advertisedAddress: own } = listen;
+  if (own !== '' && parseAddress(own) === undefined) {
+    problems.push(`listen.advertisedAddress must be host:port, not "${own.slice(0, 80)}"`);
+  }
+  if (cluster.join && expect > 0) {
+    problems.push(
+      `cluster.join is true and cluster.expect is ${expect}; the first is for a cluster that exists, the second founds a new one`,
+    );
   }
   if (expect === 1) {
     problems.push(

@@ -57,7 +57,7 @@ export const SCHEMA = {
     ),
     seeds: text(
       '',
-      'The peer ports of the nodes of `cluster.expect`, this one included: `host:port,host:port`. A name with several addresses in DNS stands for all of them.',
+      'The peer ports of the nodes of `cluster.expect`, this one included: `host:port,host:port`. A name with several addresses in DNS stands for all of them. These IP addresses are then recorded, unless the nodes have a `listen.advertisedAddress`.',
     ),
     peerOverrides: {
       kind: 'peers',
@@ -75,6 +75,10 @@ export const SCHEMA = {
       'Address on which this node listens for the other nodes. See security.insecurePeers.',
     ),
     peerPort: port(36_791, 'Port on which this node listens for the other nodes.'),
+    advertisedAddress: text(
+      '',
+      'The `host:port` at which the other nodes reach this one. They try it besides the address that the cluster keeps, and a new cluster records it. Set it to a lasting name where IP addresses change.',
+    ),
   },
   raft: {
     electionTimeoutMs: ms(

@@ -12,6 +12,7 @@
 
 import { Buffer } from 'node:buffer';
 import { type BootId, CLUSTER_VERSION_MAX, type Member, type NodeId } from '../../raft/index.ts';
+import { parseAddress } from '../addresses.ts';
 
 const MAGIC = 0x41534e54;
 const PROTOCOL_VERSION = 2;
@@ -44,6 +45,8 @@ export interface Newcomer {
   readonly clusterVersionMax: number;
   /** Its setting `cluster.expect`. */
   readonly expect: number;
+  /** Its setting `listen.advertisedAddress`. */
+  readonly address?: string | undefined;
 }
 
 export interface Hello extends SelfIdentity {
@@ -123,9 +126,10 @@ export function decodeRefusal(payload: Buffer): Refusal {
 }
 
 function readNewcomer(value: unknown): Newcomer | undefined {
-  const { birthId, clusterVersionMax, expect } = (value ?? {}) as Fields;
+  const { birthId, clusterVersionMax, expect, address } = (value ?? {}) as Fields;
   if (!isId(birthId) || !isCount(clusterVersionMax) || typeof expect !== 'number') return undefined;
-  return { birthId, clusterVersionMax, expect };
+  const isAddress = typeof address === 'string' && parseAddress(address) !== undefined;
+  return { birthId, clusterVersionMax, expect, address: isAddress ? address : undefined };
 }
 
 function readFounding(value: unknown): Founding | undefined {

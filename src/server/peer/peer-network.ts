@@ -109,8 +109,13 @@ export class PeerNetwork implements Transport, ForwardTransport {
 
   /** Connects to the members of these configurations, and lets go of others. */
   follow(view: MembersView): void {
+    const { address: before } = this.#self();
     this.#roster.follow(view);
     this.#updatePeers();
+    const { address } = this.#self();
+    if (before === undefined || address === undefined || address === before) return;
+    // A node that cannot answer at the old address gets no entries, so it must hear of the new one in a hello.
+    for (const peer of this.#peers.values()) peer.greetAgain();
   }
 
   start(receiver: TransportReceiver): void {
@@ -226,7 +231,12 @@ export class PeerNetwork implements Transport, ForwardTransport {
   }
 
   #self(): SelfIdentity {
-    return { ...this.#deps.self, address: this.#roster.ownAddress, origin: this.#roster.origin };
+    const { self } = this.#deps;
+    return {
+      ...self,
+      address: self.address ?? this.#roster.ownAddress,
+      origin: this.#roster.origin,
+    };
   }
 
   #addPeer(contact: Contact): void {

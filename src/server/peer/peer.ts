@@ -127,6 +127,10 @@ export class Peer {
     for (const lane of Object.values(this.#lanes)) lane.start();
   }
 
+  greetAgain(): void {
+    this.#lanes.append.renew();
+  }
+
   send(message: Message): void {
     const lane = laneOf(message);
     const frame = sealFrame(
@@ -261,7 +265,8 @@ export class Peer {
 
   #turnedAway({ code, message, newcomer }: Refusal): void {
     const { observer, logger, removed } = this.#deps;
-    this.#isWaiting = newcomer?.birthId === this.contact.birthId;
+    // One that has run before and waits again was put back from a copy of its disk. It has forgotten what it promised.
+    this.#isWaiting = newcomer?.birthId === this.contact.birthId && this.#bootId === undefined;
     if (this.#isWaiting) return;
     observer.handshakeRefused(code);
     if (this.#lastRefusal === code) return;

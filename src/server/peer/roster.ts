@@ -23,7 +23,7 @@ import type { Founding, Refusal, SelfIdentity } from './handshake.ts';
 
 export interface RosterSettings {
   readonly founding: Founding;
-  /** For members whose address is not in the configuration, as under cluster version 1. */
+  /** From `cluster.peers`. They are tried last, and are all there is under cluster version 1. */
   readonly fallbacks: ReadonlyMap<NodeId, string>;
   /** Used instead of any other address. */
   readonly overrides: ReadonlyMap<NodeId, string>;
@@ -34,7 +34,7 @@ export interface Contact {
   readonly birthId: string;
   /** To be tried in turn. */
   readonly addresses: readonly [HostPort, ...HostPort[]];
-  /** What it needs to format its directory. Undefined: it must not do so yet. */
+  /** What it needs to format its directory. Undefined: it must not do so. */
   readonly founding: Founding | undefined;
 }
 
@@ -105,19 +105,26 @@ export class Roster {
     // What a node says of itself outweighs an entry that may be taken back.
     for (const { nodeId, birthId, address } of new Map([...members, ...this.#announced]).values()) {
       const override = overrides.get(nodeId);
-      const recorded = members.get(nodeId)?.address ?? fallbacks.get(nodeId);
-      const texts = override === undefined ? new Set([recorded, address]) : [override];
+      const recorded = members.get(nodeId)?.address;
+      const texts =
+        override === undefined ? new Set([recorded, address, fallbacks.get(nodeId)]) : [override];
       const [first, ...others] = [...texts].flatMap((text) => parseAddress(text ?? '') ?? []);
       if (nodeId === this.#nodeId || first === undefined) continue;
-      const isCommitted = this.#view !== undefined && isMember(this.#view.committed, nodeId);
       contacts.push({
         nodeId,
         birthId,
         addresses: [first, ...others],
-        founding: isCommitted ? founding : undefined,
+        founding: this.#mayBeEmpty(nodeId) ? founding : undefined,
       });
     }
     return contacts;
+  }
+
+  /** A node that has got its vote by catching up has had data, so it must never be formatted under this id again. */
+  #mayBeEmpty(id: NodeId): boolean {
+    if (this.#view === undefined || !isMember(this.#view.committed, id)) return false;
+    const isFounder = this.#settings.founding.voters.some(({ nodeId }) => nodeId === id);
+    return isFounder || this.#view.committed.learners.includes(id);
   }
 
   #members(): ReadonlyMap<NodeId, Member> {

@@ -33,6 +33,8 @@ export class WaitingRoom {
 
   async listen(address: HostPort): Promise<void> {
     await once(this.#server.listen(address), 'listening');
+    // A connection that could not be accepted is tried again by whoever made it.
+    this.#server.on('error', () => undefined);
   }
 
   /** Nobody is answered from this call on. */

@@ -3,7 +3,7 @@
 
 import { formatDirectory, NodeFiles } from '../../engine/log/index.ts';
 import { CLUSTER_VERSION_MAX, type NodeId } from '../../raft/index.ts';
-import { addressText } from '../addresses.ts';
+import { addressText, parseAddress } from '../addresses.ts';
 import type { FormatIdentity } from '../command-line.ts';
 import { type Config, ConfigError } from '../config/index.ts';
 
@@ -51,7 +51,8 @@ export function nodesOf(config: Config): readonly NodeId[] {
 
 /** Without `cluster.peers`, a node is alone. */
 export function addressesOf({ cluster, node, listen }: Config): ReadonlyMap<NodeId, string> {
-  const alone = { id: node.id, host: listen.peerHost, port: listen.peerPort };
+  const own = parseAddress(listen.advertisedAddress);
+  const alone = { id: node.id, host: listen.peerHost, port: listen.peerPort, ...own };
   const peers = cluster.peers.length === 0 ? [alone] : cluster.peers;
   return new Map(peers.map((peer) => [peer.id, addressText(peer)]));
 }

@@ -69,11 +69,18 @@ export class FoundingRounds {
           `cluster.expect is ${expect} here, and ${answer.newcomer.expect} at ${address}`,
         );
       }
-      voters.push({ nodeId: voters.length + 1, birthId: answer.newcomer.birthId, address });
+      voters.push({
+        nodeId: voters.length + 1,
+        birthId: answer.newcomer.birthId,
+        address: answer.newcomer.address ?? address,
+      });
       version = Math.min(version, answer.newcomer.clusterVersionMax);
     }
     const births = [...new Set(voters.map((voter) => voter.birthId))].sort();
     if (births.length < expect) return wait('two of cluster.seeds lead to the same node');
+    if (new Set(voters.map(({ address }) => address)).size < expect) {
+      return wait('two nodes have the same listen.advertisedAddress');
+    }
     if (!births.includes(birthId)) return wait('none of cluster.seeds leads to this node');
     if (births[0] !== birthId) return wait('all seeds have answered, and another one founds');
     return { kind: 'found', voters, version };

@@ -54,7 +54,12 @@ export class Joining {
     const { config } = this.#ports;
     const { dataDir } = config.node;
     const birthId = await birthIdOf(dataDir);
-    const self = { birthId, clusterVersionMax: CLUSTER_VERSION_MAX, expect: config.cluster.expect };
+    const self = {
+      birthId,
+      clusterVersionMax: CLUSTER_VERSION_MAX,
+      expect: config.cluster.expect,
+      address: config.listen.advertisedAddress,
+    };
     const identity = await new Promise<Identity>((resolve, reject) => {
       this.#wait(self, (given) => {
         if (!this.#isOver) resolve(given);

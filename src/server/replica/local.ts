@@ -206,6 +206,7 @@ class ProcessReplica implements Replica {
   #connect({ identity, bootId }: ReplicaSelf): PeerNetwork {
     const { config, logger, metrics } = this.#ports;
     const { voters, version } = identity;
+    const { advertisedAddress } = config.listen;
     const network = new PeerNetwork({
       self: {
         nodeId: identity.nodeId,
@@ -213,12 +214,15 @@ class ProcessReplica implements Replica {
         clusterId: identity.clusterId,
         bootId,
         clusterVersionMax: CLUSTER_VERSION_MAX,
+        address: advertisedAddress === '' ? undefined : advertisedAddress,
       },
       roster: {
         founding: version === undefined ? { voters } : { voters, version },
         fallbacks: identity.isIdAssigned === true ? new Map() : addressesOf(config),
         overrides: new Map(config.cluster.peerOverrides.map((one) => [one.id, addressText(one)])),
       },
+      // Longer than the ten election timeouts for which the leader sends a removed node the log.
+      limits: { farewellMs: 15 * config.raft.electionTimeoutMs },
       removed: () => void this.#removed(),
       listen: { host: config.listen.peerHost, port: config.listen.peerPort },
       clock: systemClock,
@@ -275,7 +279,7 @@ function checkPeersSetting(
     if (named === undefined || address === undefined || addressText(named) === address) continue;
     logger.warn(
       { peer: nodeId, address },
-      'cluster.peers has another address for a member than the cluster, and is ignored; an address is changed by POST /v1/members/ID/address',
+      'cluster.peers has another address for a member than the cluster, so both are tried; the cluster is told of a new one by POST /v1/members/ID/address',
     );
   }
 }

@@ -9,7 +9,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type SCHEMA, SETTINGS } from '../../../src/server/config/schema.ts';
-import { freePorts } from '../../helpers/free-ports.ts';
+import { freePort, freePorts } from '../../helpers/free-ports.ts';
 import { type Composition, compose, differences } from './composition.ts';
 import { configWith, saga, testApi, transaction } from './fakes.ts';
 import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
@@ -88,6 +88,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   },
   'cluster.join': { shows: waitsOnlyWithJoin },
   'cluster.expect': { shows: foundsFromSeeds },
+  'listen.advertisedAddress': { shows: isFoundWhereItSays },
   'cluster.seeds': {
     // The trial of cluster.expect uses them.
     shows: () => expect(() => configWith({ 'cluster.seeds': 'a:1' })).toThrow('need each other'),
@@ -422,6 +423,16 @@ async function reachesByOverride(): Promise<void> {
       await startAnother({ ...overrides, 'listen.peerPort': String(port) }, nodes[at]);
     }
     await until(async () => (await nodes[2]?.metric('assent_peer_connected{peer="2"}')) === 1);
+  });
+}
+
+async function isFoundWhereItSays(): Promise<void> {
+  const port = String(await freePort());
+  await withCluster([1, 2], async ({ startAnother, nodes }) => {
+    await nodes[1]?.node.stop();
+    const moved = { 'listen.peerPort': port, 'listen.advertisedAddress': `127.0.0.1:${port}` };
+    const { get } = await startAnother(moved, nodes[1]);
+    await until(async () => (await get('/readyz')).status === 200);
   });
 }
 

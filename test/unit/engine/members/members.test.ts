@@ -93,6 +93,8 @@ afterEach(() => expect(world.cluster.fatals).toEqual([]));
 /** Node 1 leads. */
 async function begin(size: number, version: 1 | 2 = 2): Promise<void> {
   world = new World(size);
+  await world.cluster.elect();
+  await world.cluster.clock.advance(200);
   expect(await world.ask(2, { kind: 'lead', id: 1 })).toMatchObject({ leaderId: 1 });
   if (version === 2) await world.ask(2, FINALIZE);
   world.handOverCount = 0;

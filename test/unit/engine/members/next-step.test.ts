@@ -33,7 +33,11 @@ describe('the next step towards a wish', () => {
       add(9, { replaces: 3, address: 'host3:1' }),
       { add: seventh, promote: [7], remove: [3] },
     ],
-    ['replaces a learner by a learner', add(9, { replaces: 5 }), { add: seventh, remove: [5] }],
+    [
+      'replaces a learner by a learner',
+      add(9, { replaces: 5, asLearner: true }),
+      { add: seventh, remove: [5] },
+    ],
     [
       'keeps what the operator accepts',
       { kind: 'demote', id: 3, acceptsNoTolerance: true },
@@ -54,7 +58,7 @@ describe('the next step towards a wish', () => {
   it.each<Wish>([
     add(4),
     add(4, { replaces: 2 }),
-    add(5, { replaces: 2 }),
+    add(5, { replaces: 2, asLearner: true }),
     add(5, { asLearner: true }),
     { kind: 'remove', id: 6, acceptsNoTolerance: false },
     { kind: 'demote', id: 5, acceptsNoTolerance: false },
@@ -72,6 +76,9 @@ describe('the next step towards a wish', () => {
     ['node 2 was removed', add(9, { replaces: 2 })],
     ['node 8 is not a member', add(4, { replaces: 8 })],
     ['node 7 is not a member', { kind: 'remove', id: 7, acceptsNoTolerance: false }],
+    ['to give it a vote, promote it', add(5, { replaces: 2 })],
+    ['is a loopback address', add(9, { address: '127.0.0.1:1' })],
+    ['is no address', add(9, { address: '[::]:1' })],
     ['is a voter already', add(4, { replaces: 3 })],
     ['is the address of node 3', add(9, { address: 'host3:1' })],
     ['is the address of node 4', { kind: 'move', id: 3, address: 'host4:1' }],

@@ -44,3 +44,7 @@ test('learners do not count towards a majority, and can be wrong', () => {
 test('nobody is named while the members change', () => {
   expect(verdictOf('007', { outgoing: [1, 3] })).toBe('undecided');
 });
+
+test('a learner that does not answer holds up no verdict', () => {
+  expect(verdictOf('007', { learners: [4] })).toBe(3);
+});

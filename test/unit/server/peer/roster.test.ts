@@ -40,8 +40,14 @@ function rosterOf(
 
 describe('a node that waits', () => {
   it('is told who it is only when the configuration that adds it is committed', () => {
-    expect(rosterOf(of([1]), of([1, 4])).contact(4)).toMatchObject({ founding: undefined });
-    expect(rosterOf(of([1, 4])).contact(4)).toMatchObject({ founding });
+    const grown = { ...of([1, 4]), voters: [1], learners: [4] };
+    expect(rosterOf(of([1]), grown).contact(4)).toMatchObject({ founding: undefined });
+    expect(rosterOf(grown).contact(4)).toMatchObject({ founding });
+  });
+
+  it('is not told so again once it has got a vote by catching up', () => {
+    const { contact } = rosterOf(of([1, 2, 4]));
+    expect([contact(2)?.founding, contact(4)?.founding]).toEqual([founding, undefined]);
   });
 });
 
@@ -94,7 +100,11 @@ describe('a node that connects', () => {
 
 describe('a member is looked for', () => {
   it.each([
-    ['where the configuration says, and where it says itself', [], ['host2', 'moved']],
+    [
+      'where the configuration says, where it says itself, and by the settings',
+      [],
+      ['host2', 'moved', 'setting'],
+    ],
     ['only where an override says', [[2, 'proxy:1']], ['proxy']],
   ] as const)('%s', (_where, overrides, hosts) => {
     const { roster, hello, contact } = rosterOf(of([1, 2]), of([1, 2]), new Map(overrides));
