@@ -94,7 +94,7 @@ async function change() {
   }
   if (voters)
     console.log(`voters: ${voters.join(', ')}; learners: ${learners.join(', ') || 'none'}`);
-  if (clusterVersion) console.log(`the cluster version is ${clusterVersion}`);
+  if (target.endsWith('/finalize')) console.log(`the cluster version is ${clusterVersion}`);
 }
 
 await (method === 'check' ? check(target) : change());

@@ -1,14 +1,14 @@
 // Every command of docs/operations works as it is written (lib/operations-page.ts says how a page is run).
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { operationsPages, runPage } from './lib/operations-page.ts';
+import { operationsPages, PAGES_UNDER_LOAD, runPage } from './lib/operations-page.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from './lib/script-cluster.ts';
 
 /** They share a cluster of three nodes, so each finds it as the one before has left it. */
-const PAGES = ['README.md', 'backup.md', 'restore.md', 'lost-quorum.md'];
+const PAGES = ['README.md', 'bootstrap.md', 'backup.md', 'restore.md', 'lost-quorum.md'];
 
 it('no page of docs/operations is left out', () => {
-  expect(PAGES.toSorted()).toEqual(operationsPages().toSorted());
+  expect([...PAGES, ...PAGES_UNDER_LOAD].toSorted()).toEqual(operationsPages().toSorted());
 });
 
 describe('the commands of docs/operations', { timeout: HANGS_AFTER_MS }, () => {

@@ -15,6 +15,16 @@ const DEFAULT_BASE_PORT = 36_789;
 const PART = /<!-- test:\s(?<hidden>.*?)\s-->|^ *```(?<language>\w+)\n(?<text>.*?)^ *```$/gms;
 const END_OF_PART = '--- end of a part ---';
 
+/** changes-under-load.test.ts runs these in this order, and operations-pages.test.ts all others. */
+export const PAGES_UNDER_LOAD = [
+  'upgrade.md',
+  'restart.md',
+  'add.md',
+  'remove.md',
+  'address.md',
+  'replace.md',
+] as const;
+
 export function operationsPages(): readonly string[] {
   return readdirSync(PAGES).filter((name) => name.endsWith('.md'));
 }

@@ -1,7 +1,8 @@
 // A place for a cluster of cluster/up.sh, with a folder and ports of its own, and a shell in which the
 // scripts of cluster/ mean this cluster.
 
-import { execFile } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -23,31 +24,41 @@ export class ScriptCluster {
   readonly folder = mkdtempSync(join(tmpdir(), 'assent-scripts-'));
   readonly data = join(this.folder, 'cluster');
   readonly basePort: number;
+  readonly #environment: NodeJS.ProcessEnv;
 
-  private constructor(basePort: number) {
+  private constructor(basePort: number, environment: NodeJS.ProcessEnv) {
     this.basePort = basePort;
+    this.#environment = environment;
   }
 
   /** Nothing runs yet. */
-  static async create(): Promise<ScriptCluster> {
-    return new ScriptCluster(await freePortRange(PORTS));
+  static async create(environment: NodeJS.ProcessEnv = {}): Promise<ScriptCluster> {
+    return new ScriptCluster(await freePortRange(PORTS), environment);
   }
 
-  /** Runs commands in the root of the checkout, up to the first one that fails. */
-  attempt(commands: string): Promise<Ran> {
+  /** Runs commands in the root of the checkout, up to the first one that fails. Their jobs end with them. */
+  launch(commands: string): { readonly child: ChildProcess; readonly ended: Promise<Ran> } {
     const env = {
       ...process.env,
+      ...this.#environment,
       PATH: `${dirname(process.execPath)}:${process.env['PATH'] ?? ''}`,
       ASSENT_CLUSTER_DATA: this.data,
       ASSENT_BASE_PORT: String(this.basePort),
     };
-    const words = ['-euo', 'pipefail', '-c', `exec 2>&1\n${commands}`];
-    const options = { cwd: ROOT, env, timeout: HANGS_AFTER_MS };
-    return new Promise((resolve) => {
-      const child = execFile('bash', words, options, (_error, output) =>
-        resolve({ code: child.exitCode ?? -1, output }),
-      );
+    const script = `exec 2>&1; trap 'kill $(jobs -p) 2>/dev/null || true' EXIT\n${commands}`;
+    const child = spawn('bash', ['-euo', 'pipefail', '-c', script], { cwd: ROOT, env });
+    let output = '';
+    child.stdout.setEncoding('utf8').on('data', (more: string) => {
+      output += more;
     });
+    const ended = once(child, 'close').then(() => ({ code: child.exitCode ?? -1, output }));
+    return { child, ended };
+  }
+
+  attempt(commands: string): Promise<Ran> {
+    const { child, ended } = this.launch(commands);
+    const timer = setTimeout(() => child.kill(), HANGS_AFTER_MS);
+    return ended.finally(() => clearTimeout(timer));
   }
 
   /** What the commands print. Throws if one of them fails. */
