@@ -38,6 +38,7 @@ async function openRecorded(version: string): Promise<{
   readonly node: LocalCluster;
   readonly client: Client;
   readonly answers: ReadonlyMap<string, QueryView>;
+  readonly members: object;
 }> {
   const fixture = join(FIXTURES, `data-${version}`);
   cluster = await LocalCluster.create({ nodes: 1, extraConfig: CONFIG });
@@ -47,9 +48,11 @@ async function openRecorded(version: string): Promise<{
   await cluster.startAll();
   const expected = JSON.parse(
     gunzipSync(readFileSync(join(fixture, 'expected.json.gz'))).toString(),
-  ) as { readonly answers: Readonly<Record<string, QueryView>> };
+  ) as { readonly answers: Readonly<Record<string, QueryView>>; readonly members?: object };
   const answers = new Map(Object.entries(expected.answers));
-  return { node: cluster, client: new Client(cluster), answers };
+  // Before 0.5 the members could not change.
+  const { members = { clusterVersion: 1, members: [{ id: 1, role: 'voter' }] } } = expected;
+  return { node: cluster, client: new Client(cluster), answers, members };
 }
 
 function rows(branches: readonly BranchView[]): readonly unknown[] {
@@ -82,8 +85,9 @@ it('there are recorded versions', () => {
 });
 
 describe.each(VERSIONS)('the data directory of version %s', (version) => {
-  it('opens, and every transaction and branch is as it was', async () => {
-    const { client, answers } = await openRecorded(version);
+  it('opens, and every member, transaction and branch is as it was', async () => {
+    const { node, client, answers, members } = await openRecorded(version);
+    expect(await (await fetch(`${node.node(1).url}/v1/members`)).json()).toMatchObject(members);
     expect(answers.size).toBeGreaterThanOrEqual(50);
     const statuses = new Set([...answers.values()].map(({ transaction }) => transaction?.status));
     expect([...statuses].sort()).toEqual(['failed', 'prepared', 'submitted', 'succeed']);
