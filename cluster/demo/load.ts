@@ -125,7 +125,7 @@ async function statusesAt(endpoint: string): Promise<ReadonlyMap<string, string>
 /** The command may have removed one of the endpoints. */
 async function auditAtEachEndpoint(): Promise<readonly string[]> {
   const found: (readonly string[])[] = [];
-  for (const endpoint of endpoints) {
+  const auditAt = async (endpoint: string): Promise<void> => {
     log(`checking ${transfers.length} transfers at ${endpoint}`);
     try {
       const statuses = await statusesAt(endpoint);
@@ -134,7 +134,8 @@ async function auditAtEachEndpoint(): Promise<readonly string[]> {
     } catch (error) {
       log(`${endpoint} gives no list: ${String(error)}`);
     }
-  }
+  };
+  await Promise.all(endpoints.map(auditAt));
   return found.length === 0 ? ['the transfers could not be checked'] : [...new Set(found.flat())];
 }
 

@@ -5,6 +5,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { until } from '../../bench/lib/local-cluster.ts';
 import { ROOT } from '../helpers/pattern-pages.ts';
 import { PAGES_UNDER_LOAD, runPage } from './lib/operations-page.ts';
 import { type RunningLoad, startLoad } from './lib/running-load.ts';
@@ -76,6 +77,10 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     skip,
   }) => {
     skip(lacksRelease);
+    await until('node 3 knows that the upgrade is finalised', 60_000, async () => {
+      const response = await fetch(`http://127.0.0.1:${cluster.basePort + 20}/v1/members`);
+      return (await response.text()).includes('"clusterVersion":2') ? true : undefined;
+    });
     await cluster.run('cluster/stop.sh 3');
     const folder = join(cluster.data, 'node-3');
     const checksums = () => cluster.run(`find '${folder}/data' -type f -exec cksum {} + | sort`);
@@ -83,7 +88,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     const { code, output } = await cluster.attempt(
       `UV_THREADPOOL_SIZE=16 timeout 60 node .releases/${LAST_RELEASE}/dist/server/main.js --config '${folder}/node.yaml'`,
     );
-    expect([code, output]).toEqual([65, expect.stringContaining('this version reads format')]);
+    expect([code, output]).toEqual([70, expect.stringContaining('configuration of version 2')]);
     expect(await checksums()).toBe(before);
   });
 
