@@ -12,15 +12,16 @@ interface Timer {
 
 const timers = new Set<Timer>();
 let nowMs = 0;
-let nextTick: NodeJS.Timeout | undefined;
+let isWoundUp = false;
 
 /** It only runs while somebody looks at it or waits for it. */
 function windUp(): void {
-  nextTick ??= setTimeout(tick, 1);
+  if (!isWoundUp) setTimeout(tick, 1);
+  isWoundUp = true;
 }
 
 function tick(): void {
-  nextTick = undefined;
+  isWoundUp = false;
   nowMs += 1;
   if (timers.size > 0) windUp();
   for (const timer of [...timers]) {

@@ -56,13 +56,9 @@ export function countBytesUnderWay(
       taken = 0;
     };
     const answerWaits = limitWaiting(stream, limits.sendTimeoutMs, end);
-    const finished = stream.session && unfinished.began(stream.session);
-    const timer = requestStream
-      ? undefined
-      : setTimeout(end, limits.receiveTimeoutMs, constants.NGHTTP2_CANCEL);
+    const finished = limitArriving(stream, unfinished, requestStream ? undefined : limits, end);
     const arrived = (): void => {
-      clearTimeout(timer);
-      finished?.();
+      finished();
       give();
     };
     // Ahead of the library's own listener, which may hand over a message at once.
@@ -107,6 +103,22 @@ export function countBytesUnderWay(
         answerWaits();
       },
     });
+  };
+}
+
+/** Returns what is to be called when the message has arrived, or never will. `end` is called when that takes too long. */
+function limitArriving(
+  { session }: ServerHttp2Stream,
+  unfinished: UnfinishedCalls,
+  limits: TransferLimits | undefined,
+  end: (code: number) => void,
+): () => void {
+  if (session === undefined) return () => undefined;
+  const finished = unfinished.began(session);
+  const timer = limits && setTimeout(() => end(constants.NGHTTP2_CANCEL), limits.receiveTimeoutMs);
+  return () => {
+    clearTimeout(timer);
+    finished();
   };
 }
 
