@@ -4,7 +4,7 @@
 // Ends with 2 if the change was refused, and with 1 if it is not known what became of it.
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { ask, nodeOf } from './nodes.mjs';
+import { ask, look, nodeOf } from './nodes.mjs';
 
 const EXIT = { unknown: 1, refused: 2 };
 const REPEAT_FOR_MS = 30_000;
@@ -14,7 +14,13 @@ const LIST_MS_MAX = 10_000;
 const PROGRESS_EVERY_MS = 1000;
 
 const [, , method, target, body, ...names] = process.argv;
-const nodes = names.map(nodeOf);
+// Those with the longest logs are asked first: a node that is catching up tells of the members of long ago.
+const nodes = await Promise.all(
+  names
+    .map(nodeOf)
+    .map(async (node) => ({ ...node, lastIndex: (await look(node)).lastIndex ?? 0 })),
+);
+nodes.sort((a, b) => b.lastIndex - a.lastIndex);
 
 function fail(code, message) {
   console.error(message);
@@ -86,7 +92,7 @@ async function change() {
   if (status >= 500) fail(EXIT.unknown, `not finished: ${said.message}`);
   if (status !== 200) {
     // The scripts have an option in place of this field.
-    const why = String(said.message ?? said).replace(
+    const why = (said.message ?? 'a node is too old to know this request').replace(
       /acceptNoTolerance(=true)?/,
       '--accept-no-tolerance',
     );
