@@ -220,12 +220,13 @@ async function isDirectory({ action, path }: DataCommand): Promise<boolean> {
 
 /** @throws ConfigError */
 function newIdentity(config: Config): Identity {
-  const { node } = config;
-  const address = addressesOf(config).get(node.id) ?? '';
+  const { node, listen } = config;
+  // cluster.peers may still describe the old cluster.
+  const address = listen.advertisedAddress || (addressesOf(config).get(node.id) ?? '');
   const host = parseAddress(address)?.host;
   if (host === undefined || host === '0.0.0.0' || host === '::') {
     throw new ConfigError([
-      `other nodes could not reach this one at ${address}; give its address with --cluster.peers ${node.id}=HOST:PORT`,
+      `other nodes could not reach this one at ${address}; give its address with --listen.advertisedAddress HOST:PORT`,
     ]);
   }
   const self = { nodeId: node.id, birthId: randomBytes(8).toString('hex') };
