@@ -3,6 +3,19 @@ import { parseCommandLine } from '../../../src/server/command-line.ts';
 import { ConfigError } from '../../../src/server/config/index.ts';
 
 describe('command line', () => {
+  it('takes a loss of data as agreed only if exactly this is said', () => {
+    const parse = (text: string) => parseCommandLine(text.split(' '));
+    expect(parse('data reset d')).toMatchObject({ command: { path: 'd', isAgreed: false } });
+    expect(parse('data reset --accept-data-loss d')).toMatchObject({ command: { isAgreed: true } });
+    expect(parse('data reset d --accept-data-loss=no')).toMatchObject({
+      command: { isAgreed: false },
+    });
+    expect(() => parse('data reset --accept-data-loss')).toThrow('must be followed by a path');
+    expect(() => parse('data erase d')).toThrow(
+      'info, verify, restore, recover, reset; got "erase"',
+    );
+  });
+
   it('runs with a file and settings, in both spellings', () => {
     expect(
       parseCommandLine(['-c', 'a.yaml', '--node.id', '2', '--listen.httpPort=1', '-d']),
