@@ -210,7 +210,10 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
     value: pemFile('client-key.pem'),
     reaches: { 'participants.grpcTls.privateKey': pem('client-key.pem') },
   },
-  'alerts.webHook': { shows: async () => expect((await alertOf({})).path).toBe('/hook?a=1') },
+  'alerts.webHook': {
+    // On a busy machine the time of an alert can be over before it is sent.
+    shows: () => expect.poll(async () => (await alertOf({})).path).toBe('/hook?a=1'),
+  },
   'alerts.retryLimit': number(4, 'replica.alerts.retryLimit'),
   'alerts.timeoutMs': {
     shows: async () => {

@@ -236,7 +236,7 @@ describe('the connections of a gRPC target', () => {
   it('are made when a name is found too late for the call that asked for it', async () => {
     const { port, sessions } = await service((stream) => ok(stream));
     const lookup: LookupFunction = (_name, _options, done) =>
-      setTimeout(() => done(null, [{ address: '127.0.0.1', family: 4 }]), 100);
+      turnClock.after(100, () => done(null, [{ address: '127.0.0.1', family: 4 }]));
     const c = new GrpcCaller(
       { clock: turnClock, random: seededRandom(1), egress: allowAllEgress, lookup },
       { ...DEFAULT_PARTICIPANTS_CONFIG, connectTimeoutMs: 30 },
