@@ -50,11 +50,13 @@ export interface Asked {
   readonly nodeId: number;
 }
 
+/** The shortest retention that there is. */
+export const DAY_MS = 86_400_000;
 const READ_ATTEMPTS = 4;
 
 export class Client {
   readonly world: ClientWorld;
-  readonly defaults: TransactionDefaults;
+  defaults: TransactionDefaults;
   readonly #options: ClientOptions;
   #working = 0;
   readonly stats = {
@@ -74,7 +76,7 @@ export class Client {
       timeoutToFailMs: 8_000,
       retryIntervalMs: 1_000,
       requestTimeoutMs: options.requestTimeoutMs,
-      retentionMs: 86_400_000,
+      retentionMs: DAY_MS,
       preparedExpiryMs: 20_000,
       strictResubmit: false,
     };

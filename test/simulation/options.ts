@@ -118,7 +118,41 @@ function drawMemberOptions(random: Prng): MemberOptions | undefined {
   };
 }
 
+export interface OperatorOptions {
+  /** The cluster version at the beginning, which is also all that its first programs know. */
+  readonly firstVersion: number;
+  /** So many ask for changes, without knowing of each other. */
+  readonly operators: number;
+  readonly wishMeanMs: number;
+  readonly votersMin: number;
+  readonly wipeMeanMs: number | undefined;
+  /** Probability that a fault strikes a node which has just learnt something about the members. */
+  readonly strikeProbability: number;
+}
+
+export function drawClusterOptions(random: Prng, nodes: number | undefined): ReplicaOptions {
+  const options = drawReplicaOptions(random, nodes);
+  return {
+    ...options,
+    // The patterns have their crowds at the level below. Here, more runs find more than larger ones.
+    workload: { ...options.workload, sagaMeanMs: random.pick([100, 300, 1_000]) },
+    yesterdayMs: random.pick([0, 3_000]),
+    operator: {
+      firstVersion: random.pick([1, 2, 2]),
+      operators: random.pick([1, 2]),
+      wishMeanMs: random.pick([300, 1_000, 3_000]),
+      votersMin: options.nodes < 3 ? 1 : random.pick([1, 3, 3]),
+      wipeMeanMs: random.chance(0.6) ? random.pick([3_000, 10_000]) : undefined,
+      strikeProbability: random.pick([0, 0.02, 0.1]),
+    },
+  };
+}
+
 export interface ReplicaOptions {
+  /** Absent: members and programs never change. */
+  readonly operator?: OperatorOptions;
+  /** Clients have worked for so long a day earlier. The retention of their transactions ends during the run. */
+  readonly yesterdayMs?: number;
   readonly nodes: number;
   readonly durationMs: number;
   readonly clockSkewMax: number;

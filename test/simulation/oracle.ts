@@ -50,6 +50,9 @@ export class Oracle {
   /** By operation: its result, and the index at which it changed something. */
   readonly #results = new Map<string, string>();
   readonly #runs = new Map<string, number>();
+  /** Of those that have ended and are still kept: the cluster time at which their retention is over. */
+  readonly #keptUntilMs = new Map<string, number>();
+  readonly #forgotten = new Set<string>();
   #lastIndex = 0;
   readonly stats: Record<string, number> = { succeeded: 0, failed: 0, calls: 0 };
 
@@ -105,6 +108,12 @@ export class Oracle {
     if (after === undefined) {
       require(isFinal(known?.status), 'P1', () =>
         `entry ${index} forgets ${gid}, which is ${known?.status}`);
+      const earlyMs = (this.#keptUntilMs.get(gid) ?? 0) - entry.timeMs;
+      require(earlyMs <= 0, 'RETENTION', () =>
+        `entry ${index} forgets ${gid} ${earlyMs} ms too early`);
+      this.#count('forgotten');
+      this.#keptUntilMs.delete(gid);
+      this.#forgotten.add(gid);
       this.#transactions.delete(gid);
       return;
     }
@@ -123,6 +132,7 @@ export class Oracle {
       this.#workflows.changed(entry, known?.transaction, after);
     }
     if (known?.status !== status) {
+      if (isFinal(status)) this.#keptUntilMs.set(gid, entry.timeMs + after.definition.retentionMs);
       this.#decided(gid, status, forced);
     }
   }
@@ -272,6 +282,15 @@ export class Oracle {
     return this.#transactions.get(gid)?.status;
   }
 
+  isForgotten(gid: string): boolean {
+    return this.#forgotten.has(gid);
+  }
+
+  /** What should be forgotten at this cluster time, and is not. */
+  overdue(timeMs: number): readonly string[] {
+    return [...this.#keptUntilMs].filter(([, untilMs]) => untilMs < timeMs).map(([gid]) => gid);
+  }
+
   isForced(gid: string): boolean {
     return this.#transactions.get(gid)?.forced ?? false;
   }
@@ -309,7 +328,8 @@ export class Oracle {
   /** At the end: P1 for every accepted transaction, and the ledger for every transaction. */
   finish(): void {
     for (const gid of this.#accepted) {
-      require(this.#transactions.has(gid), 'P1', () => `${gid} was accepted and is gone`);
+      require(this.#transactions.has(gid) || this.isForgotten(gid), 'P1', () =>
+        `${gid} was accepted and is gone`);
     }
     for (const [gid, known] of this.#transactions) {
       if (known.status === 'succeed') {
@@ -319,7 +339,7 @@ export class Oracle {
       }
     }
     for (const [gid, effects] of this.#effects) {
-      require(this.#transactions.has(gid), 'MONEY', () =>
+      require(this.#transactions.has(gid) || this.isForgotten(gid), 'MONEY', () =>
         `${effects.length} effects of ${gid}, which is nowhere`);
     }
   }

@@ -26,7 +26,7 @@ export interface FaultWorld {
 export class ReplicaFaults {
   readonly #world: FaultWorld;
   /** The minority whose disks may be damaged. */
-  readonly #fragile: readonly number[];
+  fragile: readonly number[];
   readonly #voteLosses: Prng;
   #active = true;
   readonly counts = {
@@ -45,7 +45,7 @@ export class ReplicaFaults {
     this.#voteLosses = world.random.split('vote losses');
     const ids = Array.from({ length: world.options.nodes }, (_, i) => i + 1);
     const minority = Math.floor((ids.length - 1) / 2);
-    this.#fragile = world.random.split('fragile').shuffle(ids).slice(0, minority);
+    this.fragile = world.random.split('fragile').shuffle(ids).slice(0, minority);
   }
 
   #every(meanMs: number | undefined, random: Prng, run: () => void): void {
@@ -68,7 +68,7 @@ export class ReplicaFaults {
     const random = this.#world.random.split('faults');
     const victim = (): ReplicaHost =>
       random.chance(0.5)
-        ? (this.#leader() ?? random.pick(this.#world.hosts))
+        ? (this.leader() ?? random.pick(this.#world.hosts))
         : random.pick(this.#world.hosts);
     this.#every(faults.killMeanMs, random, () => this.#kill(victim(), false, random));
     this.#every(faults.powerCutMeanMs, random, () => this.#kill(victim(), true, random));
@@ -96,12 +96,26 @@ export class ReplicaFaults {
     this.#every(this.#world.options.ambushMeanMs, ambushes, () => this.#ambush(ambushes));
   }
 
+  /** A fault for this node, within the next few writes and messages. */
+  strike(host: ReplicaHost, random: Prng): void {
+    this.#world.time.after(random.exponential(3), () => {
+      if (!this.#active) return;
+      random.pick([
+        () => this.#kill(host, false, random),
+        () => this.#kill(host, true, random),
+        () => this.#pause(host, random),
+        () => this.#deafen(host, random.between(100, 3_000)),
+        () => this.#partition(random),
+      ])();
+    });
+  }
+
   #kill(host: ReplicaHost, powerCut: boolean, random: Prng): void {
     if (!host.process.alive) {
       return;
     }
     this.counts.kills++;
-    const fragile = this.#fragile.includes(host.nodeId);
+    const fragile = this.fragile.includes(host.nodeId);
     if (!fragile || !random.chance(this.#world.options.faults.damageProbability)) {
       host.kill(powerCut);
     } else if (host.killHarmed(powerCut)) {
@@ -115,7 +129,7 @@ export class ReplicaFaults {
    * who held what was committed meanwhile. Only a node that knows what it lost refuses its vote.
    */
   #ambush(random: Prng): void {
-    const fragile = this.#world.hosts.filter((host) => this.#fragile.includes(host.nodeId));
+    const fragile = this.#world.hosts.filter((host) => this.fragile.includes(host.nodeId));
     const sound = random.shuffle(this.#world.hosts.filter((host) => !fragile.includes(host)));
     const deaf = sound.slice(0, fragile.length);
     const others = sound.slice(fragile.length);
@@ -165,13 +179,13 @@ export class ReplicaFaults {
 
   /** The sector of the log that holds a vote just given is the one that is lost. */
   sent(message: Message): void {
-    const host = this.#world.hosts[message.from - 1];
+    const host = this.#world.hosts.find(({ nodeId }) => nodeId === message.from);
     if (
       message.kind !== 'requestVoteResponse' ||
       !message.granted ||
       host === undefined ||
       !this.#active ||
-      !this.#fragile.includes(host.nodeId) ||
+      !this.fragile.includes(host.nodeId) ||
       !this.#voteLosses.chance(this.#world.options.voteLossProbability)
     ) {
       return;
@@ -186,7 +200,7 @@ export class ReplicaFaults {
 
   /** Leadership is handed over, and now and then the old leader is the last to hear of the new one. */
   #transfer(random: Prng): void {
-    const leader = this.#leader();
+    const leader = this.leader();
     if (leader?.replica === undefined || leader.process.paused) {
       return;
     }
@@ -232,7 +246,7 @@ export class ReplicaFaults {
   #partition(random: Prng): void {
     this.counts.partitions++;
     const ids = this.#world.hosts.map((host) => host.nodeId);
-    const { kind, cuts } = randomPartition(random, ids, this.#leader()?.nodeId);
+    const { kind, cuts } = randomPartition(random, ids, this.leader()?.nodeId);
     this.#world.note(0, 'partition', `${kind} ${cuts.map((cut) => cut.join('>')).join(' ')}`);
     for (const [from, to] of cuts) {
       this.#world.network.cut(from, to);
@@ -293,7 +307,7 @@ export class ReplicaFaults {
     });
   }
 
-  #leader(): ReplicaHost | undefined {
+  leader(): ReplicaHost | undefined {
     let leader: ReplicaHost | undefined;
     let newest = -1;
     for (const host of this.#world.hosts) {

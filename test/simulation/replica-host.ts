@@ -7,6 +7,7 @@
 import {
   type AppliedEntry,
   type CommandEntry,
+  type Coordinator,
   DEFAULT_SCHEDULER_CONFIG,
   DEFAULT_STORE_CONFIG,
   type Files,
@@ -16,7 +17,7 @@ import {
   type ReplicaConfig,
   type ReplicaPorts,
 } from '../../src/engine/index.ts';
-import { type Logger, raftNodeConfig } from '../../src/raft/index.ts';
+import { CLUSTER_VERSION_MAX, type Logger, raftNodeConfig } from '../../src/raft/index.ts';
 import { MemoryKvDisk } from '../helpers/memory-kv.ts';
 import type { ReplicaOptions } from './options.ts';
 import type { Prng } from './prng.ts';
@@ -58,6 +59,10 @@ export class ReplicaHost {
   transport: SimTransport | undefined;
   /** Something was done to its disk for which its state may have to be rebuilt. */
   isHarmed = false;
+  /** What its program says that it knows. The code is that of today in any case. */
+  clusterVersionMax = CLUSTER_VERSION_MAX;
+  #isRetired = false;
+  readonly #deathListeners: (() => void)[] = [];
   readonly #world: ReplicaWorld;
   readonly #random: Prng;
   readonly #identity: Identity;
@@ -86,7 +91,12 @@ export class ReplicaHost {
     return this.process.nodeId;
   }
 
-  /** Formats the data directory, once, before the world's first fault. */
+  /** Undefined: it does not answer. */
+  coordinator(): Coordinator | undefined {
+    return this.process.paused ? undefined : this.replica?.coordinator;
+  }
+
+  /** Formats the data directory, once, before its first fault. */
   async format(): Promise<void> {
     await formatDirectory(this.files.disk, DIRECTORY, this.#identity, {
       segmentBytes: this.#world.options.segmentBytes,
@@ -118,6 +128,7 @@ export class ReplicaHost {
     this.process.kill();
     this.replica = undefined;
     this.transport = undefined;
+    for (const listener of this.#deathListeners.splice(0)) listener();
     if (powerCut) {
       this.files.powerCut();
       this.kv.crash();
@@ -129,10 +140,21 @@ export class ReplicaHost {
     }
   }
 
+  /** Resolves when the process that runs now has ended. */
+  death(): Promise<void> {
+    return new Promise((resolve) => this.#deathListeners.push(resolve));
+  }
+
+  /** It never starts again. */
+  retire(): void {
+    this.#isRetired = true;
+    this.kill(this.#random.chance(0.5));
+  }
+
   restartAfter(delayMs: number): void {
     const { life } = this.process;
     this.#world.time.after(delayMs, () => {
-      if (!this.process.alive && this.process.life === life) {
+      if (!this.process.alive && this.process.life === life && !this.#isRetired) {
         this.start();
       }
     });
@@ -212,6 +234,7 @@ export class ReplicaHost {
           this.#world.transport,
           process,
           random.split('transport'),
+          this.clusterVersionMax,
         );
         return { transport: this.transport, forward: this.transport };
       },
@@ -255,6 +278,7 @@ export class ReplicaHost {
     const { options } = this.#world;
     return {
       directory: DIRECTORY,
+      addresses: new Map(this.#identity.voters.map(({ nodeId }) => [nodeId, addressOf(nodeId)])),
       trailingEntries: options.trailingEntries,
       raft: raftNodeConfig(options.config, { entryCommandsMax: options.entryCommandsMax }),
       log: {
@@ -280,6 +304,7 @@ export class ReplicaHost {
         commitEachResult: options.commitEachResult,
         // What backed off during the faults ends soon after them.
         retryIntervalMsMax: 8_000,
+        ...((options.yesterdayMs ?? 0) > 0 ? { purgeIntervalMs: 700, purgeBatchMax: 3 } : {}),
       },
       coordinator: {
         openOperationsMax: 1_000,
@@ -351,6 +376,11 @@ export class ReplicaHost {
   #trace(event: string, detail: string): void {
     this.#world.trace.add(this.#world.time.nowMs, this.nodeId, event, detail);
   }
+}
+
+/** Of a founder. Addresses are only recorded: the simulated network goes by ids. */
+export function addressOf(nodeId: number): string {
+  return `founder${nodeId}:1`;
 }
 
 function describeFields(fields: object): string {

@@ -6,21 +6,31 @@
 //
 // Source: docs/testing.md §The simulator.
 
-import type { AppliedEntry } from '../../src/engine/index.ts';
+import type { AppliedEntry, Identity } from '../../src/engine/index.ts';
+import { initialConfiguration } from '../../src/engine/log/identity.ts';
+import { CLUSTER_VERSION_MAX, type Member } from '../../src/raft/index.ts';
 import { OPENING_BALANCE } from './bank.ts';
+import { DAY_MS } from './client.ts';
+import { ClusterOperator } from './cluster-operator.ts';
 import { describeMessage } from './describe-message.ts';
-import { describeOptions, drawReplicaOptions, type ReplicaOptions } from './options.ts';
+import { compareStates } from './equal-states.ts';
+import {
+  describeOptions,
+  drawClusterOptions,
+  drawReplicaOptions,
+  type OperatorOptions,
+  type ReplicaOptions,
+} from './options.ts';
 import { Oracle } from './oracle.ts';
 import { Prng } from './prng.ts';
 import { Promises } from './promises.ts';
 import { ReferenceState } from './reference-state.ts';
 import { ReplicaFaults } from './replica-faults.ts';
-import { ReplicaHost } from './replica-host.ts';
-import type { RunRequest, RunResult } from './run-result.ts';
+import { addressOf, ReplicaHost } from './replica-host.ts';
+import type { Level, RunRequest, RunResult } from './run-result.ts';
 import { SimProcess } from './sim-clock.ts';
 import { SimNetwork } from './sim-network.ts';
 import { Participants } from './sim-participants.ts';
-import { findDifference, readState, type StateImage } from './state-image.ts';
 import { Trace } from './trace.ts';
 import { InvariantViolated } from './violation.ts';
 import { VirtualTime } from './virtual-time.ts';
@@ -38,22 +48,27 @@ class ReplicaSimulation {
   readonly #reference = new ReferenceState();
   readonly #participants: Participants;
   readonly #workload: Workload;
+  /** The machines in use. Faults, clients and operators see every change of this list. */
   readonly #hosts: ReplicaHost[] = [];
   readonly #promises = new Promises();
   readonly #faults: ReplicaFaults;
+  readonly #operator: ClusterOperator | undefined;
   #failure: Error | undefined;
 
-  constructor(request: RunRequest, trace: Trace) {
-    this.#random = new Prng(request.seed);
-    this.options = drawReplicaOptions(this.#random.split('options'), request.nodes);
+  constructor(request: RunRequest, level: Level, trace: Trace) {
+    const isOperated = level === 'cluster';
+    this.#random = new Prng(isOperated ? `cluster${request.seed}` : request.seed);
+    const draw = isOperated ? drawClusterOptions : drawReplicaOptions;
+    this.options = draw(this.#random.split('options'), request.nodes);
     this.#trace = trace;
     const { options, time } = this;
     this.#network = new SimNetwork(time, this.#random.split('network'), options.network);
     this.#participants = this.#makeParticipants();
     this.#oracle = new Oracle((gid) => this.#participants.heldFor(gid));
-    const ids = Array.from({ length: options.nodes }, (_, i) => i + 1);
-    for (const nodeId of ids) {
-      this.#addHost(nodeId, ids);
+    for (const founder of foundersOf(options)) {
+      const host = this.#makeHost(founder);
+      host.clusterVersionMax = options.operator?.firstVersion ?? CLUSTER_VERSION_MAX;
+      this.#hosts.push(host);
     }
     this.#faults = new ReplicaFaults({
       time,
@@ -70,20 +85,22 @@ class ReplicaSimulation {
         oracle: this.#oracle,
         participants: this.#participants,
         trace,
-        nodes: this.#hosts.map((host) => ({
-          nodeId: host.nodeId,
-          coordinator: () =>
-            host.process.alive && !host.process.paused ? host.replica?.coordinator : undefined,
-        })),
+        nodes: this.#hosts,
         fail: (error) => this.fail(error),
       },
       this.#random.split('workload'),
       options.workload,
     );
+    this.#operator = options.operator && this.#makeOperator(options.operator);
   }
 
   get stats(): Record<string, number> {
-    return { ...this.#workload.stats, ...this.#oracle.stats, ...this.#faults.counts };
+    return {
+      ...this.#workload.stats,
+      ...this.#oracle.stats,
+      ...this.#faults.counts,
+      ...this.#operator?.stats,
+    };
   }
 
   async run(): Promise<void> {
@@ -93,17 +110,76 @@ class ReplicaSimulation {
     for (const host of this.#hosts) {
       host.start();
     }
+    const { yesterdayMs = 0 } = this.options;
+    if (yesterdayMs > 0) await this.#liveYesterday(yesterdayMs);
     this.#faults.start();
+    this.#operator?.start();
     this.#workload.start();
     await this.#runFor(this.options.durationMs);
     this.#heal();
     await this.#awaitLiveness();
     this.#finish();
-    await this.#compareStates();
+    await compareStates({
+      time: this.time,
+      hosts: this.#hosts,
+      reference: this.#reference,
+      runFor: (durationMs) => this.#runFor(durationMs),
+      fail: (error) => this.fail(error),
+    });
   }
 
   table(): string[] {
     return this.#hosts.map((host) => host.describe());
+  }
+
+  /**
+   * Some work, and then a night in which the cluster is off. No client and no call outlives the evening, because a gid
+   * that comes again after its retention is rightly taken for a new one.
+   */
+  async #liveYesterday(workMs: number): Promise<void> {
+    this.#participants.faulty = false;
+    this.#network.faulty = false;
+    this.#workload.start();
+    await this.#runFor(workMs);
+    this.#workload.stop();
+    await this.#awaitLiveness();
+    for (const host of this.#hosts) host.kill(true);
+    const morningMs = DAY_MS - this.#random.split('night').between(0, this.options.durationMs / 2);
+    await this.#runFor(morningMs - this.time.nowMs);
+    // Cluster time makes up for the night only when the clocks agree. What has ended before that is a day old at once.
+    this.#workload.retainFor(7 * DAY_MS);
+    this.#participants.faulty = true;
+    this.#network.faulty = true;
+    for (const host of this.#hosts) host.start();
+  }
+
+  #makeOperator(options: OperatorOptions): ClusterOperator {
+    return new ClusterOperator(
+      {
+        time: this.time,
+        faults: this.#faults,
+        hosts: this.#hosts,
+        join: async (member) => {
+          const host = this.#makeHost(member);
+          await host.format();
+          this.#hosts.push(host);
+          host.start();
+        },
+        retire: (nodeId) => {
+          const at = this.#hosts.findIndex((host) => host.nodeId === nodeId);
+          if (at >= 0) this.#hosts.splice(at, 1)[0]?.retire();
+        },
+        note: (nodeId, event, detail) => this.#note(nodeId, event, detail),
+        fail: (error) => this.fail(error),
+      },
+      this.#random.split('operator'),
+      options,
+      initialConfiguration(identityOf(foundersOf(this.options)[0]!, this.options)),
+    );
+  }
+
+  #host(nodeId: number): ReplicaHost | undefined {
+    return this.#hosts.find((host) => host.nodeId === nodeId);
   }
 
   #makeParticipants(): Participants {
@@ -111,7 +187,7 @@ class ReplicaSimulation {
     return new Participants(time, this.#random.split('banks'), options.participants, {
       written: (nodeId, call) => {
         this.#note(nodeId, 'call', `${call.op} ${call.gid}/${call.branchId}`);
-        const replica = this.#hosts[nodeId - 1]?.replica;
+        const replica = this.#host(nodeId)?.replica;
         const term = replica?.raft.leadership().term ?? 0;
         const logTimeMs = replica?.raft.logTimeNowMs() ?? 0;
         const appliedIndex = replica?.store.appliedIndex ?? 0;
@@ -127,7 +203,8 @@ class ReplicaSimulation {
     });
   }
 
-  #addHost(nodeId: number, ids: readonly number[]): void {
+  #makeHost(member: Member): ReplicaHost {
+    const { nodeId } = member;
     const process = new SimProcess(
       nodeId,
       this.time,
@@ -141,7 +218,7 @@ class ReplicaSimulation {
         transport: {
           network: this.#network,
           damageProbability: this.options.chunkDamageProbability,
-          peer: (id) => this.#hosts[id - 1]?.transport,
+          peer: (id) => this.#host(id)?.transport,
           sent: (message) => {
             this.#promises.sent(message);
             this.#faults.sent(message);
@@ -159,18 +236,13 @@ class ReplicaSimulation {
       },
       process,
       this.#random.split(`host${nodeId}`),
-      {
-        clusterId: 'simulated',
-        nodeId,
-        birthId: `birth${nodeId}`,
-        voters: ids.map((id) => ({ nodeId: id, birthId: `birth${id}` })),
-      },
+      identityOf(member, this.options),
     );
-    this.#hosts.push(host);
     this.#network.attach(process, {
       unreachable: (peer) => host.transport?.receiver?.unreachable(peer),
       refused: (peer) => host.transport?.receiver?.refused(peer),
     });
+    return host;
   }
 
   #applied(host: ReplicaHost, entry: AppliedEntry): void {
@@ -184,10 +256,9 @@ class ReplicaSimulation {
   }
 
   #opened(host: ReplicaHost): void {
-    const raft = host.replica?.raft;
-    if (raft === undefined) {
-      return;
-    }
+    if (host.replica === undefined) return;
+    const { raft } = host.replica;
+    this.#operator?.opened(host, host.replica);
     this.#guard(() => this.#promises.opened(host.nodeId, raft.status()));
     raft.onRole(({ role, term, leaderId }) => {
       this.#note(host.nodeId, 'role', `${role} term=${term} leader=${leaderId ?? '-'}`);
@@ -201,6 +272,7 @@ class ReplicaSimulation {
     this.#participants.faulty = false;
     this.#workload.stop();
     this.#faults.heal();
+    this.#operator?.finish();
   }
 
   /** P4: everything accepted ends, every client is answered, every replica is the same. */
@@ -229,6 +301,10 @@ class ReplicaSimulation {
     if (this.#workload.working > 0) {
       return `${this.#workload.working} clients at work`;
     }
+    const overdue = this.#oracle.overdue(this.#faults.leader()?.replica?.raft.logTimeNowMs() ?? 0);
+    if (overdue.length > 0) return `kept beyond their retention: ${overdue.join(', ')}`;
+    const undone = this.#operator?.missing();
+    if (undone !== undefined) return undone;
     const replicas = this.#hosts.map((host) => host.replica);
     const first = replicas[0];
     const isEqual = replicas.every(
@@ -254,44 +330,6 @@ class ReplicaSimulation {
     }
   }
 
-  /**
-   * P3, byte for byte: whatever a replica gives to a reader, all give. Damage that is noticed by the
-   * read is no wrong answer: that replica has nothing to say.
-   */
-  async #compareStates(): Promise<void> {
-    const { lastIndex } = this.#reference;
-    const images = this.#hosts.map(() => undefined as StateImage | undefined);
-    const reading = new Map<ReplicaHost, ReplicaHost['replica']>();
-    for (const [at, host] of this.#hosts.entries()) {
-      reading.set(host, host.replica);
-      readState(host.replica)
-        .then((image) => {
-          images[at] = image;
-          reading.delete(host);
-        })
-        .catch((error: unknown) => this.fail(asError(error)));
-    }
-    const deadlineMs = this.time.nowMs + LIVENESS_MS;
-    while (reading.size > 0 && this.time.nowMs < deadlineMs) {
-      await this.#runFor(100);
-      // One that found damage starts again, and its reads never end.
-      for (const [host, replica] of reading) {
-        if (host.replica !== replica) reading.delete(host);
-      }
-    }
-    if (reading.size > 0) throw new InvariantViolated('P3', 'a state cannot be read');
-    const read = images.filter((image) => image !== undefined);
-    if (this.#reference.lastIndex !== lastIndex || read.some(({ index }) => index < lastIndex)) {
-      // Another entry was applied meanwhile, or not by every node when the reads began.
-      await this.#runFor(100);
-      await this.#compareStates();
-      return;
-    }
-    const expected = this.#reference.image(read[0]?.index ?? lastIndex);
-    const difference = findDifference([expected, ...read]);
-    if (difference !== undefined) throw new InvariantViolated('P3', difference);
-  }
-
   async #runFor(durationMs: number): Promise<void> {
     await this.time.runUntilAsync(this.time.nowMs + durationMs, () => this.#failure !== undefined);
     if (this.#failure !== undefined) {
@@ -303,13 +341,13 @@ class ReplicaSimulation {
     try {
       check();
     } catch (error) {
-      this.fail(asError(error));
+      this.fail(error);
     }
   }
 
   /** The first failure ends the run. */
-  fail(error: Error): void {
-    this.#failure ??= error;
+  fail(error: unknown): void {
+    this.#failure ??= error instanceof Error ? error : new Error(String(error));
   }
 
   #note(nodeId: number, event: string, detail: string): void {
@@ -317,17 +355,27 @@ class ReplicaSimulation {
   }
 }
 
-function asError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error));
+function foundersOf({ nodes, operator }: ReplicaOptions): Member[] {
+  return Array.from({ length: nodes }, (_, at) => ({
+    nodeId: at + 1,
+    birthId: `birth${at + 1}`,
+    ...((operator?.firstVersion ?? 1) > 1 ? { address: addressOf(at + 1) } : {}),
+  }));
 }
 
-export async function runReplicaSimulation(request: RunRequest): Promise<RunResult> {
+function identityOf({ nodeId, birthId }: Member, options: ReplicaOptions): Identity {
+  const version = options.operator?.firstVersion ?? 1;
+  const voters = foundersOf(options);
+  return { clusterId: 'simulated', nodeId, birthId, voters, ...(version > 1 ? { version } : {}) };
+}
+
+export async function runReplicaSimulation(request: RunRequest, level: Level): Promise<RunResult> {
   const trace = new Trace(request.print);
-  const simulation = new ReplicaSimulation(request, trace);
+  const simulation = new ReplicaSimulation(request, level, trace);
   let failure: RunResult['failure'];
   // A promise that nobody awaits would end the process: here it ends the run.
   const lost = (reason: unknown): void => {
-    simulation.fail(asError(reason));
+    simulation.fail(reason);
   };
   process.on('unhandledRejection', lost);
   try {

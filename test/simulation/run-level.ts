@@ -1,4 +1,4 @@
-// One run at either level, and the search for a seed that finds a planted mistake.
+// One run at any level, and the search for a seed that finds a planted mistake.
 
 import { withPlanted } from './planting.ts';
 import { runRaftSimulation } from './raft-sim.ts';
@@ -6,12 +6,16 @@ import { runReplicaSimulation } from './replica-sim.ts';
 import type { Level, RunRequest, RunResult } from './run-result.ts';
 
 /** The gate runs the seeds from 1 to this one, at each level. */
-export const GATE_SEEDS: Readonly<Record<Level, number>> = { raft: 500, replica: 500 };
+export const GATE_SEEDS: Readonly<Record<Level, number>> = {
+  raft: 500,
+  replica: 500,
+  cluster: 200,
+};
 /** Every mistake must be found within this many seeds. */
 export const SEARCH_SEEDS = 200;
 
 export async function runLevel(level: Level, request: RunRequest): Promise<RunResult> {
-  return level === 'raft' ? runRaftSimulation(request) : runReplicaSimulation(request);
+  return level === 'raft' ? runRaftSimulation(request) : runReplicaSimulation(request, level);
 }
 
 export function requestOf(seed: number): RunRequest {

@@ -16,7 +16,8 @@ const USAGE = `Runs a cluster in a simulated world, from a seed.
   --seed N          the seed; the same seed gives the same trace hash        (1)
   --seeds K         seeds N … N+K−1                                          (1; with --plant ${SEARCH_SEEDS})
   --seconds S       begins no new seed after this time                       (no limit)
-  --level LEVEL     replica: whole nodes; raft: cores of consensus alone     (replica)
+  --level LEVEL     replica: whole nodes; raft: cores of consensus alone;    (replica)
+                    cluster: whole nodes that are added, removed, wiped and upgraded
   --nodes N         instead of the number that the seed would draw
   --plant NAME      with a mistake planted in a copy of the program: reports the first seed that
                     finds it; with --seed, that one run in full

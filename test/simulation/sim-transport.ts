@@ -19,7 +19,10 @@ import { laneOf } from './describe-message.ts';
 import type { Prng } from './prng.ts';
 import type { SimProcess } from './sim-clock.ts';
 import type { Lane, SimNetwork } from './sim-network.ts';
+import { InvariantViolated } from './violation.ts';
 
+/** The only first byte of a forwarded request that versions 0.3 and 0.4 know. */
+const OLD_FORWARD_FORMAT = 1;
 const FORWARD_TIMEOUT_MS = 2_000;
 const CHUNK_TIMEOUT_MS = 1_000;
 const SILENCE_MS = 3_000;
@@ -42,6 +45,7 @@ type ChunkItem =
 
 /** One life of one node's connections. */
 export class SimTransport implements Transport, ForwardTransport {
+  readonly clusterVersionMax: number;
   readonly #world: TransportWorld;
   readonly #process: SimProcess;
   readonly #life: number;
@@ -50,7 +54,8 @@ export class SimTransport implements Transport, ForwardTransport {
   #onForward: ForwardHandler | undefined;
   #onNotify: ((from: NodeId, bytes: Uint8Array) => void) | undefined;
 
-  constructor(world: TransportWorld, process: SimProcess, random: Prng) {
+  constructor(world: TransportWorld, process: SimProcess, random: Prng, clusterVersionMax: number) {
+    this.clusterVersionMax = clusterVersionMax;
     this.#world = world;
     this.#process = process;
     this.#life = process.life;
@@ -176,6 +181,12 @@ export class SimTransport implements Transport, ForwardTransport {
     const cancel = this.#process.clock().after(FORWARD_TIMEOUT_MS, () => end({ kind: 'lost' }));
     const bytes = request.slice();
     this.#once(to, 'forward', () => {
+      if (this.clusterVersionMaxOf(to) === 1 && bytes[0] !== OLD_FORWARD_FORMAT) {
+        throw new InvariantViolated(
+          'VERSION',
+          `n${from} sends n${to} a request of format ${bytes[0]}, which would end its old program`,
+        );
+      }
       let replied = false;
       this.#world.peer(to)?.handler?.(from, bytes, (reply) => {
         if (!replied) {
@@ -208,8 +219,8 @@ export class SimTransport implements Transport, ForwardTransport {
     this.#onNotify?.(from, bytes);
   }
 
-  clusterVersionMaxOf(): number {
-    return 2;
+  clusterVersionMaxOf(to: NodeId): number | undefined {
+    return this.#world.peer(to)?.clusterVersionMax;
   }
 
   onNotify(handler: (from: NodeId, bytes: Uint8Array) => void): void {

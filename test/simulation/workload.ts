@@ -64,6 +64,7 @@ export class Workload {
   readonly #msg: MsgClient;
   readonly #twoPhase: Readonly<Record<'tcc' | 'xa', TwoPhaseClient>>;
   readonly #workflow: WorkflowClient;
+  #topics: TopicClient | undefined;
   #nextGid = 1;
   #running = true;
 
@@ -81,7 +82,9 @@ export class Workload {
     this.#workflow = new WorkflowClient(this.#client, options);
   }
 
+  /** May be called again long after `stop`. */
   start(): void {
+    this.#running = true;
     const { sagaMeanMs, queryMeanMs, topics, topicMeanMs } = this.#options;
     this.#every(this.#random, sagaMeanMs, () => this.#begin());
     this.#every(this.#random, queryMeanMs, () => {
@@ -90,12 +93,17 @@ export class Workload {
     });
     if (topics > 0) {
       const random = this.#random.split('topics');
-      const client = new TopicClient(this.#client, random, topics);
+      this.#topics ??= new TopicClient(this.#client, random, topics);
       this.#every(random, topicMeanMs, () => {
-        client.change();
+        this.#topics?.change();
         return 1;
       });
     }
+  }
+
+  /** For the transactions that begin from now on. */
+  retainFor(retentionMs: number): void {
+    this.#client.defaults = { ...this.#client.defaults, retentionMs };
   }
 
   /** Nothing new begins; what has begun goes on. */
@@ -240,7 +248,11 @@ export class Workload {
     }
     this.#client.stats.queries++;
     const seen = outcome.value?.state.status;
-    if (seen === undefined || rank(seen) < rank(before)) {
+    const isTrue =
+      seen === undefined
+        ? oracle.isForgotten(gid)
+        : before !== undefined && rank(seen) >= rank(before);
+    if (!isTrue) {
       throw new InvariantViolated(
         'I14',
         `n${node.nodeId} reads ${gid} as ${seen ?? 'absent'}; it was ${before} before the read`,

@@ -6,6 +6,7 @@
 
 import { CONSENSUS_MISTAKES } from './consensus.ts';
 import { MEMBER_MISTAKES } from './members.ts';
+import { OPERATING_MISTAKES } from './operating.ts';
 import { STORAGE_MISTAKES } from './storage.ts';
 import { TRANSACTION_MISTAKES } from './transactions.ts';
 import type { Mistake, Variation } from './types.ts';
@@ -18,6 +19,7 @@ export const MISTAKES: readonly Mistake[] = [
   ...MEMBER_MISTAKES,
   ...STORAGE_MISTAKES,
   ...TRANSACTION_MISTAKES,
+  ...OPERATING_MISTAKES,
 ];
 
 export const EVERYTHING_PLANTED: readonly Variation[] = [...MISTAKES, ...VARIATIONS];

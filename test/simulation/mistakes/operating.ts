@@ -1,0 +1,71 @@
+// Mistakes that show only when whole nodes are added, removed or upgraded, or when a day has passed.
+
+import type { Mistake } from './types.ts';
+
+export const OPERATING_MISTAKES: readonly Mistake[] = [
+  {
+    name: 'doneWhileJoint',
+    level: 'cluster',
+    what: 'a change of members is called done while its configuration is still joint',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/members/leader-steps.ts',
+        replace: 'if (isJoint(configuration) || !this.#stillCounts(configuration)) return COMMIT;',
+        by: '',
+      },
+    ],
+  },
+  {
+    name: 'stateWithoutMembers',
+    level: 'cluster',
+    what: 'the state, and so its copies for other nodes, keep the members with which the cluster began',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/replica/replicated-machine.ts',
+        replace: '{ configuration: entry.configuration }',
+        by: '{}',
+      },
+    ],
+  },
+  {
+    name: 'finalizeWithOldNode',
+    level: 'cluster',
+    what: 'an upgrade is finalized although a node still has the old program',
+    knownSeed: 12,
+    edits: [
+      {
+        file: 'engine/members/leader-steps.ts',
+        replace: 'clusterVersionMax < version',
+        by: 'false',
+      },
+    ],
+  },
+  {
+    name: 'askOldNode',
+    level: 'cluster',
+    what: 'a node with the old program is sent a question that it cannot read',
+    knownSeed: 12,
+    edits: [
+      {
+        file: 'engine/members/questions.ts',
+        replace: '(forward.clusterVersionMaxOf(id) ?? 0) < MEMBERS_VERSION',
+        by: 'false',
+      },
+    ],
+  },
+  {
+    name: 'retainFromCreation',
+    level: 'cluster',
+    what: 'retention counts from the beginning of a transaction, not from its end',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/machine/transaction-table.ts',
+        replace: 'endedMs + definition.retentionMs',
+        by: 'state.createTimeMs + definition.retentionMs',
+      },
+    ],
+  },
+];
