@@ -10,15 +10,12 @@ file="$1"
 [ ! -e "$file" ] || die "$file exists already, and a backup never replaces a file"
 require_cluster
 
-follower_or_leader() {
-  local leader id
-  leader="$(leader_id)" || die "no node leads at the moment; if that lasts, see docs/operations/lost-quorum.md"
-  for id in $(member_ids); do
-    if [ "$id" != "$leader" ] && node_ready "$id" >/dev/null; then echo "$id"; return; fi
-  done
-  echo "$leader"
-}
-if [ $# -eq 2 ]; then id="$(resolve_node "$2")"; else id="$(follower_or_leader)"; fi
+if [ $# -eq 2 ]; then
+  id="$(resolve_node "$2")"
+elif ! id="$(ask backup)"; then
+  leader_id >/dev/null || die "no node leads at the moment; if that lasts, see docs/operations/lost-quorum.md"
+  die "no node of release 0.5 or later is ready, and older ones make no backups; see cluster/status.sh"
+fi
 node_live "$id" >/dev/null || die "node $id does not answer"
 
 # Only its owner can read this file: a backup has all payloads and headers.
@@ -33,6 +30,8 @@ status="$(curl "${meter[@]}" --noproxy '*' --retry 3 --speed-limit 1 --speed-tim
 [ "$status" = 200 ] || die "node $id answered $status: $(head --bytes=500 "$part")"
 node "$(program_of "$(node_build "$id")")" data verify "$part"
 sync "$part"
-mv "$part" "$file"
+# Whether mv fails when it leaves a file alone depends on its version.
+mv --no-clobber --no-target-directory "$part" "$file" || [ -e "$file" ]
+[ ! -e "$part" ] || die "$file was made meanwhile, and a backup never replaces a file"
 sync "$(dirname "$file")"
 echo "saved $file ($(stat --format=%s "$file") bytes)"

@@ -30,15 +30,17 @@ name_in() {
   echo "$name"
 }
 
-# The folder of node N; fails if it has none.
+# The folder of node N; fails if it has none. A recovered cluster gives out the ids of the old one again.
 node_dir() {
-  local dir name
+  local dir name found=''
   for dir in "$DATA_DIR"/node-*; do
     [ -f "$dir/node.yaml" ] || continue
     read_name "$dir"
-    if [ "$1" = "$name" ] || [ "$1" = "new-${dir##*-}" ]; then echo "$dir"; return; fi
+    [ "$1" = "$name" ] || [ "$1" = "new-${dir##*-}" ] || continue
+    [ -z "$found" ] || die "both $found and $dir hold a node $1; move the whole folder of the old cluster's node away"
+    found="$dir"
   done
-  return 1
+  [ -n "$found" ] && echo "$found"
 }
 
 # A node notes its removal among its data. For one that was down, the script that removed it does so beside them.

@@ -33,7 +33,11 @@ usage() {
 }
 
 require_cluster() {
-  [ -n "$(node_ids)" ] || die "no cluster here; run cluster/up.sh first"
+  local ids id
+  ids="$(node_ids)"
+  [ -n "$ids" ] || die "no cluster here; run cluster/up.sh first"
+  # Outside a subshell, an id that has two folders ends the whole script.
+  for id in $ids; do node_dir "$id" >/dev/null || true; done
 }
 
 require_node() {

@@ -51,6 +51,13 @@ export function leaderOf(seen) {
   return seen.filter((node) => node.role === 'leader').sort((a, b) => b.term - a.term)[0];
 }
 
+/** A follower that is ready, or else the leader. Releases before 0.5 name no cluster version, and make no backups. */
+export function backupSourceOf(seen, ready) {
+  const leader = leaderOf(seen);
+  const followers = seen.filter((node, at) => ready[at] && node !== leader);
+  return leader && [...followers, leader].find((node) => node.clusterVersionMax !== undefined);
+}
+
 /** As the leader knows them, or else the node with the longest log. If none answers, all that have an id count. */
 export function votersOf(seen) {
   const [longest] = seen.filter(({ voters }) => voters).sort((a, b) => b.lastIndex - a.lastIndex);

@@ -1,6 +1,7 @@
 // Asks nodes for their state. Arguments: MODE NODE… (nodes.mjs says how a node is named).
 //   table, json     every node: role, term, indexes, lag, pid, addresses, folder
 //   leader          prints the id of the node that leads, or fails
+//   backup          prints the id of the node to take a backup from, or fails
 //   voters          prints the ids of the voters
 //   phase           prints how far the node is with its start, after waiting a little for its end
 //   next            prints the id of the node that is missed least: one that is not ready, else a follower
@@ -8,7 +9,7 @@
 
 import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { ask, leaderOf, look, nodeOf, votersOf } from './nodes.mjs';
+import { ask, backupSourceOf, leaderOf, look, nodeOf, votersOf } from './nodes.mjs';
 
 const PHASE_WAIT_MS = 5000;
 
@@ -77,6 +78,10 @@ for (const node of seen) {
 if (mode === 'leader') {
   if (leader === undefined) process.exit(1);
   console.log(String(leader.id));
+} else if (mode === 'backup') {
+  const source = backupSourceOf(seen, await probe('/readyz'));
+  if (source === undefined) process.exit(1);
+  console.log(String(source.id));
 } else if (mode === 'voters') {
   console.log(voters.join('\n'));
 } else if (mode === 'next') {
