@@ -20,6 +20,7 @@ export {
   type Source,
   type Survivor,
   takeCensus,
+  UNCERTAIN_NAME,
 } from './backup/index.ts';
 export {
   type FileHandle,

@@ -12,12 +12,14 @@ export interface FormatIdentity {
 
 const DATA_ACTIONS = ['info', 'verify', 'restore', 'recover', 'reset'] as const;
 const AGREEMENT = '--accept-data-loss';
+const DAMAGE_AGREEMENT = '--accept-damage';
 
 export interface DataCommand {
   readonly action: (typeof DATA_ACTIONS)[number];
   /** Of a backup or a data directory. */
   readonly path: string;
   readonly isAgreed: boolean;
+  readonly acceptsDamage: boolean;
 }
 
 export type CommandLine =
@@ -57,6 +59,7 @@ Work on a backup, or on the data directory of a node that does not run (see docs
   data recover DIR       the same from the data directory of a survivor, which is only read
   data reset DIR         delete the data of a node
       --accept-data-loss     without it, the last three only say what they would do
+      --accept-damage        restore or recover what is left of a source that verify calls damaged
 
 Start it with UV_THREADPOOL_SIZE=16 or more in the environment.
 `;
@@ -141,7 +144,9 @@ function formatIdentity(clusterId: string | undefined, voters: string | undefine
 
 function parseData(words: readonly string[]): CommandLine {
   if (words.includes('--help') || words.includes('-h')) return { kind: 'help' };
-  const [word = '', path, ...rest] = words.filter((one) => one !== AGREEMENT);
+  const [word = '', path, ...rest] = words.filter(
+    (one) => one !== AGREEMENT && one !== DAMAGE_AGREEMENT,
+  );
   const action = DATA_ACTIONS.find((one) => one === word);
   if (action === undefined) {
     throw new ConfigError([
@@ -153,8 +158,12 @@ function parseData(words: readonly string[]): CommandLine {
   }
   const line = parseCommandLine(rest);
   if (line.kind !== 'run')
-    throw new ConfigError([`data ${action} takes only settings and ${AGREEMENT}`]);
-  return { ...line, kind: 'data', command: { action, path, isAgreed: words.includes(AGREEMENT) } };
+    throw new ConfigError([
+      `data ${action} takes only settings, ${AGREEMENT} and ${DAMAGE_AGREEMENT}`,
+    ]);
+  const isAgreed = words.includes(AGREEMENT);
+  const acceptsDamage = words.includes(DAMAGE_AGREEMENT);
+  return { ...line, kind: 'data', command: { action, path, isAgreed, acceptsDamage } };
 }
 
 /** @throws ConfigError */

@@ -9,6 +9,7 @@
 //   D5. After a crash at any moment, the directory is complete or no node starts on it, and the command can be
 //       repeated.
 
+import { Buffer } from 'node:buffer';
 import {
   FORMATTING_NAME,
   formatDirectory,
@@ -16,17 +17,21 @@ import {
   type Identity,
   initialConfiguration,
   SLOTS_NAME,
+  withNewFile,
 } from '../log/index.ts';
 import { decodeOrigin, encodeOrigin, ORIGIN_KEY, sessionRange } from '../machine/index.ts';
 import { requireUnlocked, type StatePair, writeImage } from '../store/index.ts';
 import { isWithin } from './census.ts';
+import type { Survivor } from './survivor.ts';
 import { BackupError, type DataPorts, type Source } from './types.ts';
 
+/** For the operator; no node reads it. Each line is a gid as a JSON string, because a gid may have any character. */
+export const UNCERTAIN_NAME = 'uncertain-gids';
 const FIRST_GENERATION = 1;
 const STATE_NAME = /^state-\d+$/;
 /** Everything that a node puts into its directory. The setting may name a folder that has other things as well. */
 const OWN_NAME =
-  /^(identity(\.new)?|birth|removed|slots|formatting|ballast|rebuild-state|(segment-\d+\.log|state-\d+)(\.damaged)?)$/;
+  /^(identity(\.new)?|birth|removed|slots|formatting|ballast|rebuild-state|uncertain-gids|(segment-\d+\.log|state-\d+)(\.damaged)?)$/;
 
 async function ownNames({ files }: DataPorts, directory: string): Promise<readonly string[]> {
   return (await files.list(directory)).filter((name) => OWN_NAME.test(name));
@@ -46,7 +51,7 @@ export async function requireEmpty(ports: DataPorts, directory: string): Promise
 /** @throws {DATA_REFUSED}; what reading `source` throws. */
 export async function foundCluster(
   ports: DataPorts,
-  source: Source,
+  source: Source | Survivor,
   target: {
     readonly directory: string;
     readonly identity: Identity;
@@ -67,9 +72,22 @@ export async function foundCluster(
   const begin = async () => {
     const image = { meta, pairs: () => firstPairs(source) };
     await writeImage({ directory, generation }, image, { opener, directories: files }, store);
+    await writeUncertain(ports, directory, 'uncertainGids' in source ? source.uncertainGids : []);
     return { meta, generation };
   };
   await formatDirectory(files, directory, identity, { segmentBytes, begin });
+}
+
+async function writeUncertain(
+  { files }: DataPorts,
+  directory: string,
+  gids: readonly string[],
+): Promise<void> {
+  const path = `${directory}/${UNCERTAIN_NAME}`;
+  if ((await files.list(directory)).includes(UNCERTAIN_NAME)) await files.remove(path);
+  if (gids.length === 0) return;
+  const lines = gids.map((gid) => Buffer.from(`${JSON.stringify(gid)}\n`));
+  await withNewFile(files, path, (handle) => handle.writeAt(0, Buffer.concat(lines)));
 }
 
 async function* firstPairs(source: Source): AsyncGenerator<StatePair, void> {

@@ -1,5 +1,7 @@
 // What the release of a quarantine would do first with an unfinished transaction. The pattern is asked just as a
 // new leader asks it, so no rule is written down a second time here.
+//
+// It does not say whether that is right: the old cluster may have gone another way (docs/operations/restore.md).
 
 import { isParked } from '../machine/index.ts';
 import { createPatterns, type Knowledge, type NextActions } from '../patterns/index.ts';

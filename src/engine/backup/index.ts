@@ -1,7 +1,7 @@
 // The door of backups, and of making a new cluster from what is left of an old one.
 export { openBackup } from './backup-file.ts';
 export { type Census, takeCensus } from './census.ts';
-export { foundCluster, requireEmpty, resetDirectory } from './directory.ts';
+export { foundCluster, requireEmpty, resetDirectory, UNCERTAIN_NAME } from './directory.ts';
 export { type Backup, Rescue } from './rescue.ts';
 export { openSurvivor, type Survivor } from './survivor.ts';
 export { BackupError, type DataPorts, type Source } from './types.ts';

@@ -9,7 +9,13 @@ import { activeRange, dueOfKey, type Origin, originOf } from '../machine/index.t
 import type { OperationOutcome, Read, RefusalCode } from '../operations/index.ts';
 import type { LocalReplica } from '../replica/index.ts';
 import { readTransaction, StoreError } from '../store/index.ts';
-import { error, success, type TransactionDefaults, unknownGid } from '../transaction/index.ts';
+import {
+  error,
+  success,
+  type Transaction,
+  type TransactionDefaults,
+  unknownGid,
+} from '../transaction/index.ts';
 import { encodeBackup } from './backup-file.ts';
 import { type Forecast, forecastOf } from './forecast.ts';
 
@@ -89,10 +95,43 @@ export class Rescue {
   }
 
   /** Records a submit that the old cluster has got after the backup. Nobody is called before the release. */
-  async submit(
+  submit(gid: string, defaults: TransactionDefaults, timeoutMs: number): Promise<OperationOutcome> {
+    return this.#settle(gid, async (stored) => {
+      const { type, status } = stored.state;
+      if (status === 'submitted') return { kind: 'applied', result: success(stored) };
+      if (status !== 'prepared' || type === 'workflow')
+        return unfit('only a prepared saga, tcc, xa or msg can be submitted', stored);
+      const transaction = { ...AS_PREPARED, gid, type };
+      return this.#replica.coordinator.repair({ kind: 'submit', transaction, defaults }, timeoutMs);
+    });
+  }
+
+  /** Records a rollback of the old cluster. Left to the timeout, it could lose the race with a repeated submit. */
+  abort(gid: string, timeoutMs: number): Promise<OperationOutcome> {
+    return this.#settle(gid, async (stored) => {
+      const { type, status } = stored.state;
+      if (status === 'aborting') return { kind: 'applied', result: success(stored) };
+      if (status !== 'prepared' || (type !== 'tcc' && type !== 'xa'))
+        return unfit('only a prepared tcc or xa can be aborted', stored);
+      const rollbackReason = 'aborted by an operator during the quarantine';
+      return this.#replica.coordinator.repair(
+        { kind: 'abort', gid, type, rollbackReason },
+        timeoutMs,
+      );
+    });
+  }
+
+  /** Undefined: there is no quarantine. Then nothing is proposed, because the leader may be too old to know of it. */
+  async release(timeoutMs: number): Promise<OperationOutcome | undefined> {
+    const { coordinator, quarantine } = this.#replica;
+    const read = await coordinator.readNewest(async () => quarantine.isActive);
+    if (read.kind !== 'value') return read;
+    return read.value ? coordinator.repair({ kind: 'releaseQuarantine' }, timeoutMs) : undefined;
+  }
+
+  async #settle(
     gid: string,
-    defaults: TransactionDefaults,
-    timeoutMs: number,
+    decide: (stored: Transaction) => Promise<OperationOutcome>,
   ): Promise<OperationOutcome> {
     const { coordinator, store, quarantine } = this.#replica;
     const read = await coordinator.readNewest(() =>
@@ -102,22 +141,7 @@ export class Rescue {
     if (!quarantine.isActive)
       return { kind: 'applied', result: error('the cluster is not in quarantine') };
     if (read.value === undefined) return { kind: 'applied', result: unknownGid(gid) };
-    const { type, status } = read.value.state;
-    if (status === 'submitted') return { kind: 'applied', result: success(read.value) };
-    if (status !== 'prepared' || type === 'workflow') {
-      const message = `only a prepared saga, tcc, xa or msg can be submitted, and this is a ${type} with the status ${status}`;
-      return { kind: 'applied', result: error(message) };
-    }
-    const transaction = { ...AS_PREPARED, gid, type };
-    return coordinator.repair({ kind: 'submit', transaction, defaults }, timeoutMs);
-  }
-
-  /** Undefined: there is no quarantine. Then nothing is proposed, because the leader may be too old to know of it. */
-  async release(timeoutMs: number): Promise<OperationOutcome | undefined> {
-    const { coordinator, quarantine } = this.#replica;
-    const read = await coordinator.readNewest(async () => quarantine.isActive);
-    if (read.kind !== 'value') return read;
-    return read.value ? coordinator.repair({ kind: 'releaseQuarantine' }, timeoutMs) : undefined;
+    return decide(read.value);
   }
 
   /** Undefined: the state on disk is older than the applied one, and cannot be brought up to it now (B1). */
@@ -151,6 +175,11 @@ const AS_PREPARED = {
   rollbackReason: undefined,
   options: {},
 };
+
+function unfit(rule: string, { state }: Transaction): OperationOutcome {
+  const message = `${rule}, and this is a ${state.type} with the status ${state.status}`;
+  return { kind: 'applied', result: error(message) };
+}
 
 function refused(code: RefusalCode, message: string): Read<never> {
   return { kind: 'refused', code, message, retryAfterMs: 1000 };

@@ -1,12 +1,12 @@
 // The newest state that the data directory of one node can give: the stored one, and on it the rest of the log.
 //
-// The node does not know which of its last entries were committed. All are kept. If one was not committed, its
-// client got no answer, and must expect that it took effect. If a committed one were dropped, a promise would be
-// broken (P1).
+// The node does not know which of its last entries were committed. All are kept, because dropping a committed one
+// would break a promise (P1). But that is not harmless: a leader that was cut off may have appended a decision,
+// while the majority carried out the opposite. Only the services know, so a person is given these gids.
 //
 // Invariants
 //   SV1. Entries are laid only on a state that they continue, by index and term.
-//   SV2. The content of the directory is not changed. Only LevelDB rearranges its files when it is opened.
+//   SV2. No file of the directory is changed.
 
 import type { SnapshotMeta } from '../../raft/index.ts';
 import { type InspectedLog, initialConfiguration, inspectLog } from '../log/index.ts';
@@ -19,8 +19,8 @@ import { BackupError, type DataPorts, type Source } from './types.ts';
 export interface Survivor extends Source {
   /** The stored state reaches so far. So up to here, the entries were certainly committed. */
   readonly storedIndex: number;
-  /** How many transactions the entries behind `storedIndex` change. */
-  readonly changedCount: number;
+  /** The transactions that the entries behind `storedIndex` change. */
+  readonly uncertainGids: readonly string[];
   /** One sentence for each damage that was found so far. Reading `pairs` may find more. */
   readonly problems: readonly string[];
 }
@@ -46,13 +46,13 @@ export async function openSurvivor(ports: DataPorts, directory: string): Promise
       );
     }
     const start = stored?.meta ?? empty;
-    const { meta, changes, changedCount } = await readRest(log, start);
+    const { meta, changes, uncertainGids } = await readRest(log, start);
     return {
       clusterId: identity.clusterId,
       nodeId: identity.nodeId,
       meta,
       storedIndex: start.index,
-      changedCount,
+      uncertainGids,
       problems,
       pairs: () => changes.over(stored?.pairs() ?? []),
       close: async () => stored?.close(),
@@ -111,5 +111,5 @@ async function readRest(log: InspectedLog, start: SnapshotMeta) {
       );
     }
   }
-  return { meta, changes, changedCount: gids.size };
+  return { meta, changes, uncertainGids: [...gids] };
 }

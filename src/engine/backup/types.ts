@@ -1,7 +1,7 @@
 // What the parts of this folder have in common.
 
 import type { Files } from '../log/index.ts';
-import type { KvOpener, StateImage, StoreConfig } from '../store/index.ts';
+import type { CopyingKvOpener, StateImage, StoreConfig } from '../store/index.ts';
 
 /** The state of a cluster at one index: that of a running node, of a backup, or of a data directory. */
 export interface Source extends StateImage {
@@ -12,7 +12,7 @@ export interface Source extends StateImage {
 
 export interface DataPorts {
   readonly files: Files;
-  readonly opener: KvOpener;
+  readonly opener: CopyingKvOpener;
   readonly store: StoreConfig;
 }
 

@@ -42,7 +42,7 @@ export interface FormatOptions {
   readonly begin?: () => Promise<Installed>;
 }
 
-async function withNewFile(
+export async function withNewFile(
   files: Files,
   path: string,
   write: (handle: FileHandle) => Promise<void>,

@@ -1,7 +1,7 @@
 // The door of the durable log.
 export type { LogConfig } from './config.ts';
 export { LogError, type LogErrorCode } from './errors.ts';
-export { type FormatOptions, formatDirectory } from './format-directory.ts';
+export { type FormatOptions, formatDirectory, withNewFile } from './format-directory.ts';
 export type { Identity } from './identity.ts';
 export { initialConfiguration } from './identity.ts';
 export { type InspectedLog, inspectLog } from './inspection.ts';

@@ -124,10 +124,9 @@ export class Generation {
       const { index, term, timeMs, digest } = this.#flusher.flushed;
       if (index === 0) throw new StoreError('SNAPSHOT_EMPTY', 'nothing has been applied yet');
       const configuration = this.#flusher.flushedConfiguration;
-      const snapshot = this.#lease.acquire().snapshot();
       return new SnapshotSender(
         { meta: { index, term, timeMs, configuration }, digest },
-        { snapshot, reader: this.#sealed },
+        { kv: this.#lease.acquire(), reader: this.#sealed },
         this.#config,
         () => this.#lease.release(),
       );

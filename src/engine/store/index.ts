@@ -5,6 +5,7 @@ export { DEFAULT_STORE_CONFIG, type StoreConfig } from './config.ts';
 export { isStateLost, StoreError, type StoreErrorCode, StoreInvariantError } from './errors.ts';
 export { LevelKvOpener } from './level-kv.ts';
 export type {
+  CopyingKvOpener,
   Directories,
   FlushMark,
   KvErrorCode,

@@ -7,14 +7,16 @@
 // hold up the event loop. LevelDB still writes them as one record. `sync` is always given, because by default
 // LevelDB does not wait for the disk.
 
-import { readdir, readFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
 import type { StoreConfig } from './config.ts';
+import { copyLevel, TABLE_NAME } from './level-copy.ts';
 import type {
+  CopyingKvOpener,
   KvErrorCode,
   KvFileCheck,
-  KvOpener,
   KvOperation,
   KvPair,
   KvRange,
@@ -27,8 +29,6 @@ type Bytes = Uint8Array;
 type Db = Level<Bytes, Bytes>;
 type DbSnapshot = ReturnType<Db['snapshot']>;
 
-/** Tables hold about 2 MiB, or one write buffer with the largest flush. */
-const TABLE_NAME = /^\d+[.](ldb|sst)$/;
 /** Operations handed to the native batch per turn: about half a millisecond. */
 const SLICE_OPERATIONS = 512;
 /** The same for large values, which are copied. */
@@ -48,7 +48,7 @@ export class LevelKvError extends Error {
 }
 
 /** Opens LevelDB directories. */
-export class LevelKvOpener implements KvOpener {
+export class LevelKvOpener implements CopyingKvOpener {
   readonly #config: Pick<StoreConfig, 'writeBufferBytes'>;
 
   constructor(config: Pick<StoreConfig, 'writeBufferBytes'>) {
@@ -56,6 +56,26 @@ export class LevelKvOpener implements KvOpener {
   }
 
   async open(directory: string): Promise<OrderedKv> {
+    return new LevelKv(await this.#openDb(directory), directory);
+  }
+
+  async openCopy(directory: string): Promise<OrderedKv> {
+    // LevelDB would take it for a new, empty store.
+    if (!(await translated(readdir(directory))).includes('CURRENT'))
+      throw new LevelKvError('KV_CORRUPT', new Error(`${directory} lacks the file CURRENT`));
+    const scratch = await translated(mkdtemp(join(tmpdir(), 'assent-state-')));
+    const discard = () => rm(scratch, { recursive: true, force: true });
+    try {
+      await translated(copyLevel(directory, scratch));
+      // The original tables are the ones to check: a compaction of the copy gives damage new checksums.
+      return new LevelKv(await this.#openDb(scratch), directory, discard);
+    } catch (error) {
+      await discard();
+      throw error;
+    }
+  }
+
+  async #openDb(directory: string): Promise<Db> {
     const db: Db = new Level<Bytes, Bytes>(directory, {
       keyEncoding: 'view',
       valueEncoding: 'view',
@@ -65,17 +85,19 @@ export class LevelKvOpener implements KvOpener {
       compression: false,
     });
     await translated(db.open());
-    return new LevelKv(db, directory);
+    return db;
   }
 }
 
 class LevelKv implements OrderedKv {
   readonly #db: Db;
   readonly #directory: string;
+  readonly #afterClose: (() => Promise<void>) | undefined;
 
-  constructor(db: Db, directory: string) {
+  constructor(db: Db, directory: string, afterClose?: () => Promise<void>) {
     this.#db = db;
     this.#directory = directory;
+    this.#afterClose = afterClose;
   }
 
   get(key: Bytes): Promise<Bytes | undefined> {
@@ -146,7 +168,7 @@ class LevelKv implements OrderedKv {
   }
 
   close(): Promise<void> {
-    return translated(this.#db.close());
+    return translated(this.#db.close().finally(this.#afterClose));
   }
 
   /** Undefined: LevelDB has replaced the file meanwhile. */

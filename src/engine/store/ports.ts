@@ -59,6 +59,11 @@ export interface KvOpener {
   open(directory: string): Promise<OrderedKv>;
 }
 
+export interface CopyingKvOpener extends KvOpener {
+  /** Opens a scratch copy, because `open` rewrites and deletes files even if nothing is written. */
+  openCopy(directory: string): Promise<OrderedKv>;
+}
+
 /** The part of `Files` (src/engine/log) that generations need; `Files` satisfies it. */
 export interface Directories {
   /** Names in a directory, sorted; empty when it does not exist. */

@@ -7,7 +7,7 @@ import type { SnapshotMeta, SnapshotSource } from '../../raft/index.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
 import { KEYS_FROM, KEYS_TO, toBytes, toKey } from './layout.ts';
-import type { KvPair, KvSnapshot } from './ports.ts';
+import type { KvPair, KvSnapshot, OrderedKv } from './ports.ts';
 import type { SealedReader } from './sealed-reader.ts';
 import {
   ChunkWriter,
@@ -21,6 +21,7 @@ import type { StateImage, StatePair } from './state-image.ts';
 
 export class SnapshotSender implements SnapshotSource, StateImage {
   readonly #header: SnapshotHeader;
+  readonly #kv: OrderedKv;
   readonly #snapshot: KvSnapshot;
   readonly #reader: SealedReader;
   readonly #config: StoreConfig;
@@ -29,12 +30,13 @@ export class SnapshotSender implements SnapshotSource, StateImage {
 
   constructor(
     header: SnapshotHeader,
-    parts: { readonly snapshot: KvSnapshot; readonly reader: SealedReader },
+    parts: { readonly kv: OrderedKv; readonly reader: SealedReader },
     config: StoreConfig,
     onClose: () => void,
   ) {
     this.#header = header;
-    this.#snapshot = parts.snapshot;
+    this.#kv = parts.kv;
+    this.#snapshot = parts.kv.snapshot();
     this.#reader = parts.reader;
     this.#config = config;
     this.#onClose = onClose;
@@ -53,9 +55,12 @@ export class SnapshotSender implements SnapshotSource, StateImage {
     );
   }
 
-  /** @throws as `chunks` does. */
+  /**
+   * Also checks the files of LevelDB, because a damaged block can hide keys, which no checksum of a value shows.
+   * @throws as `chunks` does.
+   */
   pairs(): AsyncIterable<StatePair> {
-    return this.#read(([key], value) => [toKey(key), value]);
+    return this.#read(([key], value) => [toKey(key), value], checkFiles(this.#kv));
   }
 
   async close(): Promise<void> {
@@ -65,10 +70,15 @@ export class SnapshotSender implements SnapshotSource, StateImage {
     this.#onClose();
   }
 
-  async *#read<T>(shape: (pair: KvPair, value: Uint8Array) => T): AsyncGenerator<T, void> {
+  async *#read<T>(
+    shape: (pair: KvPair, value: Uint8Array) => T,
+    checks?: AsyncIterator<void>,
+  ): AsyncGenerator<T, void> {
     let from = toBytes(KEYS_FROM);
     try {
       for (;;) {
+        // One file for each page, so that the reader of a large state is not left without a byte for minutes.
+        const isChecked = checks === undefined || (await checks.next()).done === true;
         const page = await this.#snapshot.range({
           gte: from,
           lt: toBytes(KEYS_TO),
@@ -77,14 +87,23 @@ export class SnapshotSender implements SnapshotSource, StateImage {
         });
         for (const pair of page) yield shape(pair, this.#reader.open(pair));
         const last = page.at(-1);
-        if (last === undefined) return;
-        from = Buffer.concat([last[0], Uint8Array.of(0)]);
+        if (last !== undefined) from = Buffer.concat([last[0], Uint8Array.of(0)]);
+        else if (isChecked) return;
       }
     } catch (error) {
       // LevelDB refuses to read an image that was closed meanwhile. The state is not damaged.
       if (this.#closed) throw new StoreError('STORE_CLOSED', 'the snapshot was given up');
       throw this.#reader.failure(error, KEYS_FROM);
     }
+  }
+}
+
+/** Each step checks one file. */
+async function* checkFiles(kv: OrderedKv): AsyncGenerator<void, void> {
+  let checked = await kv.checkFile?.(undefined);
+  while (checked?.kind === 'whole') {
+    yield;
+    checked = await kv.checkFile?.(checked.file);
   }
 }
 

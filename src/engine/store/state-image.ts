@@ -8,8 +8,8 @@ import type { Key } from '../machine/index.ts';
 import type { Stale } from './audit.ts';
 import type { StoreConfig } from './config.ts';
 import { kvErrorCode, StoreError } from './errors.ts';
-import { KEYS_FROM, seal, toBytes } from './layout.ts';
-import type { KvOpener, KvPair, OrderedKv } from './ports.ts';
+import { seal, toBytes } from './layout.ts';
+import type { CopyingKvOpener, KvOpener, KvPair } from './ports.ts';
 import { SealedReader } from './sealed-reader.ts';
 import { receiveSnapshot } from './snapshot-receiver.ts';
 import { SnapshotSender, snapshotChunks } from './snapshot-sender.ts';
@@ -36,48 +36,35 @@ export interface StoredImage extends StateImage {
 }
 
 /**
- * Undefined: the generation does not exist.
+ * Changes nothing in the directory. Undefined: the generation does not exist.
  * @throws as `openStore` does.
  */
 export async function openImage(
   location: StoreLocation,
   expected: OpenExpectation,
-  ports: DiskPorts,
+  { opener, directories }: DiskPorts & { readonly opener: CopyingKvOpener },
   config: StoreConfig,
 ): Promise<StoredImage | Stale | undefined> {
   const { directory, generation } = location;
-  const paths = (await ports.directories.list(directory)).map((name) => `${directory}/${name}`);
+  const paths = (await directories.list(directory)).map((name) => `${directory}/${name}`);
   if (!paths.includes(generationPath(directory, generation))) return undefined;
+  const ports = { directories, opener: { open: (path: string) => opener.openCopy(path) } };
   const opened = await openSound(location, expected, { ports, config });
   if (opened.kind === 'stale') return opened;
   const { kv, configuration } = opened;
   const { index = 0, term = 0, timeMs = 0, digest = 0n } = opened.meta ?? {};
   const meta = { index, term, timeMs, configuration };
   const reader = new SealedReader(() => undefined);
-  const parts = { snapshot: kv.snapshot(), reader };
-  const sender = new SnapshotSender({ meta, digest }, parts, config, () => undefined);
+  const sender = new SnapshotSender({ meta, digest }, { kv, reader }, config, () => undefined);
   return {
     kind: 'image',
     meta,
-    async *pairs() {
-      await checkFiles(kv, reader);
-      yield* sender.pairs();
-    },
+    pairs: () => sender.pairs(),
     async close() {
       await sender.close();
       await kv.close();
     },
   };
-}
-
-/** A damaged block can hide keys, which no checksum of a value shows. */
-async function checkFiles(kv: OrderedKv, reader: SealedReader): Promise<void> {
-  try {
-    let checked = await kv.checkFile?.(undefined);
-    while (checked?.kind === 'whole') checked = await kv.checkFile?.(checked.file);
-  } catch (error) {
-    throw reader.failure(error, KEYS_FROM);
-  }
 }
 
 /** Resolves when the generation is on disk, and was read again and compared. */

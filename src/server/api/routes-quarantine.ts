@@ -34,6 +34,7 @@ export function quarantineRoutes(
   return [
     route('GET', '/v1/quarantine', report),
     route('POST', '/v1/quarantine/submit', submit),
+    route('POST', '/v1/quarantine/abort', abort),
     route('POST', '/v1/quarantine/release', release),
   ];
 }
@@ -72,6 +73,17 @@ async function submit(
   if (gid === '') return wrong('gid', gid, 'the gid of a prepared transaction');
   const outcome = await rescue.submit(gid, options.defaults, options.operationTimeoutMs);
   return problemOf(outcome) ?? valueAnswer({ gid, status: 'submitted' });
+}
+
+async function abort(
+  rescue: Rescue,
+  { parameters }: ApiRequest,
+  options: RequestsOptions,
+): Promise<Answer> {
+  const gid = parameters.text('gid');
+  if (gid === '') return wrong('gid', gid, 'the gid of a prepared tcc or xa');
+  const outcome = await rescue.abort(gid, options.operationTimeoutMs);
+  return problemOf(outcome) ?? valueAnswer({ gid, status: 'aborting' });
 }
 
 async function release(

@@ -9,6 +9,7 @@ import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import {
   BackupError,
+  type Census,
   type DataPorts,
   foundCluster,
   type Identity,
@@ -100,7 +101,7 @@ class DataWork {
   async #verify(command: DataCommand): Promise<void> {
     const source = await this.#open(command);
     const census = await this.#count(source);
-    if (problemsOf(source).length + census.problems.length > 0) {
+    if (isDamaged(source, census)) {
       throw new BackupError('DATA_REFUSED', `${command.path} is damaged`);
     }
     this.#say([`${command.path} is whole.`]);
@@ -117,6 +118,12 @@ class DataWork {
     const source = await this.#open(command);
     const census = await this.#count(source);
     this.#say(lossLines(source, census));
+    if (isDamaged(source, census) && !command.acceptsDamage) {
+      throw new BackupError(
+        'DATA_REFUSED',
+        `${command.path} is damaged, so more may be lost than these numbers say. Nothing was changed. Use another node or backup; if there is none, add --accept-damage.`,
+      );
+    }
     if (!command.isAgreed)
       throw notAgreed('If the old cluster is stopped for good, add --accept-data-loss');
     await files.makeDirectory(directory);
@@ -164,7 +171,7 @@ class DataWork {
     return census;
   }
 
-  #watched(source: Source, describe: (count: number) => string): Source {
+  #watched<S extends Source>(source: S, describe: (count: number) => string): S {
     let count = 0;
     this.#describe = () => describe(count);
     return {
@@ -196,6 +203,10 @@ function explained(error: unknown, { action, path }: DataCommand): unknown {
 
 function problemsOf(source: Source | Survivor): readonly string[] {
   return 'problems' in source ? source.problems : [];
+}
+
+function isDamaged(source: Source, census: Census): boolean {
+  return problemsOf(source).length + census.problems.length > 0;
 }
 
 function notAgreed(advice: string): BackupError {

@@ -1,7 +1,9 @@
 // What the commands of `assent-node data` say about a backup or a data directory.
 
-import type { Census, Source, Survivor } from '../../engine/index.ts';
-import { clusterVersionOf } from '../../raft/index.ts';
+import { type Census, type Source, type Survivor, UNCERTAIN_NAME } from '../../engine/index.ts';
+import { CLUSTER_VERSION_MAX, clusterVersionOf } from '../../raft/index.ts';
+
+const GIDS_SHOWN_MAX = 20;
 
 function timeText(timeMs: number): string {
   return new Date(timeMs).toISOString();
@@ -44,10 +46,25 @@ export function lossLines(source: Source | Survivor, census: Census): readonly s
     `  New transactions in the minute before: ${census.lastMinuteCount}. Expect as many for each minute that it went on.`,
     `- Unfinished transactions, which may have gone on or ended since then: ${census.unfinishedCount}.`,
   ];
+  if (clusterVersionOf(source.meta.configuration) < CLUSTER_VERSION_MAX)
+    lines.push(
+      '- The way back to the older release: the old cluster was not finalised, but the new one is.',
+    );
   if (!('storedIndex' in source)) return lines;
   return [
     ...lines,
     `- Entries that are kept, although they may not have been committed: ${index - source.storedIndex}.`,
-    `  Transactions that they change: ${source.changedCount}.`,
+    `  Transactions that they change: ${source.uncertainGids.length}.`,
+    ...uncertainLines(source.uncertainGids),
+  ];
+}
+
+function uncertainLines(gids: readonly string[]): readonly string[] {
+  if (gids.length === 0) return [];
+  return [
+    '  The old cluster may have decided the opposite for these. Compare each with your services before the release:',
+    ...gids.slice(0, GIDS_SHOWN_MAX).map((gid) => `    ${JSON.stringify(gid)}`),
+    ...(gids.length > GIDS_SHOWN_MAX ? [`    and ${gids.length - GIDS_SHOWN_MAX} more`] : []),
+    `  The recovery writes all of them to the file ${UNCERTAIN_NAME} in node.dataDir.`,
   ];
 }

@@ -129,12 +129,18 @@ function randomId(): string {
 }
 
 /** @throws ForeignDataError */
-async function birthIdOf(directory: string): Promise<string> {
+export async function birthIdOf(directory: string): Promise<string> {
   const names = await readdir(directory);
   const others = names.filter((name) => name !== BIRTH_NAME && name !== 'lost+found');
   if (others.length > 0 && !names.includes(FORMATTING_NAME)) {
     throw new ForeignDataError(
       `${directory} is neither formatted nor empty (it holds ${others.slice(0, 3).join(', ')}); only a node with an empty directory can join a cluster`,
+    );
+  }
+  // Formatting for a join makes no state. Going on would put an empty cluster in the place of the restored one.
+  if (names.some((name) => name.startsWith('state-'))) {
+    throw new ForeignDataError(
+      `${directory} holds what an interrupted "data restore" or "data recover" has left; run that command again, or empty the directory with "data reset"`,
     );
   }
   const kept = names.includes(BIRTH_NAME)

@@ -8,12 +8,15 @@ import {
   originOf,
   sessionRange,
 } from '../../../../src/engine/machine/index.ts';
+import { writeImage } from '../../../../src/engine/store/index.ts';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../helpers/memory-files.ts';
 import { START_MS } from '../machine/fixtures.ts';
 import { Disk, sourceOf, TARGET, withSagas } from './fixture.ts';
 
 const { directory } = TARGET;
-const found = (disk: Disk) => foundCluster(disk, sourceOf(withSagas('a', 'b')), TARGET);
+const REST = { storedIndex: 2, uncertainGids: ['b'], problems: [] };
+const found = (disk: Disk) =>
+  foundCluster(disk, { ...sourceOf(withSagas('a', 'b')), ...REST }, TARGET);
 const reset = (disk: Disk) => resetDirectory(disk, directory);
 
 function seenByNode(disk: Disk) {
@@ -68,8 +71,37 @@ describe('founding a cluster on an old state', () => {
         await found(disk);
       }
       expect(await seenByNode(disk)).toEqual(FOUNDED);
+      expect(Buffer.from(disk.files.content(`${directory}/uncertain-gids`)).toString()).toBe(
+        '"b"\n',
+      );
     }
   });
+
+  it.each([`${directory}/state-1`, directory])(
+    'does not call a state written unless the names in %s are on disk',
+    async (unsyncable) => {
+      const {
+        files: { states },
+        opener,
+        store,
+      } = new Disk();
+      const directories = {
+        list: (path: string) => states.list(path),
+        removeDirectory: (path: string) => states.removeDirectory(path),
+        async syncDirectory(path: string) {
+          const isWritten = (await states.list(directory)).includes('state-1');
+          if (isWritten && path === unsyncable) throw new Error('the sync failed');
+        },
+      };
+      const writing = writeImage(
+        { directory, generation: 1 },
+        sourceOf(withSagas('a')),
+        { opener, directories },
+        store,
+      );
+      await expect(writing).rejects.toThrow('the sync failed');
+    },
+  );
 
   it('refuses a directory with data, even if only the state is left', async () => {
     const disk = new Disk();

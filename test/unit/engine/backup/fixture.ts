@@ -65,7 +65,11 @@ class FilesWithStates extends MemoryFiles {
 
 export class Disk implements DataPorts {
   readonly files = new FilesWithStates();
-  readonly opener = this.files.states.opener;
+  /** A state in memory has no files that opening could change. data-commands.test.ts has real ones. */
+  readonly opener = {
+    ...this.files.states.opener,
+    openCopy: (path: string) => this.files.states.opener.open(path),
+  };
   readonly store = DEFAULT_STORE_CONFIG;
   readonly #clock = new ManualClock();
 

@@ -111,6 +111,21 @@ describe('a node that was restored from a backup of last week', () => {
     expect(await statusOf('late')).toBe('succeed');
   });
 
+  it('lets an operator abort a prepared TCC, so that no repeated submit confirms it', async () => {
+    const abort = (gid: string) => of(rescue.abort(gid, 5_000));
+    expect(await abort('running')).toMatchObject({ result: { kind: 'error' } });
+    expect(await abort('late')).toMatchObject({ result: { kind: 'success' } });
+    expect(await abort('late')).toMatchObject({ result: { kind: 'success' } });
+    expect(await statusOf('late')).toBe('aborting');
+    await of(rescue.release(5_000));
+    const transaction = bareInput('late', { type: 'tcc' });
+    await of(
+      replica.coordinator.execute({ kind: 'submit', transaction, defaults: DEFAULTS }, 5_000),
+    );
+    await pass(1_000);
+    expect(await statusOf('late')).toBe('failed');
+  });
+
   it('stays released after a restart, and then proposes no further release', async () => {
     await of(rescue.release(5_000));
     await of(replica.stop());

@@ -77,19 +77,19 @@ async function read(disk: Disk) {
 
 describe('the directory of a survivor', () => {
   it.each([
-    [0, 4],
-    [1, 2],
-    [2, 1],
-    [3, 0],
+    [0, ['b', 'c', 'd', 'a']],
+    [1, ['a', 'b']],
+    [2, ['b']],
+    [3, []],
   ])(
     'gives the state after its whole log when %i entries are stored',
-    async (storedIndex, changedCount) => {
+    async (storedIndex, uncertainGids) => {
       const disk = await diskWith(ENTRIES, ENTRIES.slice(0, storedIndex));
       expect(await read(disk)).toMatchObject({
         content: AFTER_ALL,
         meta: { index: 3, term: 2 },
         storedIndex,
-        changedCount,
+        uncertainGids,
         problems: [],
       });
     },
