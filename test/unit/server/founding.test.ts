@@ -48,6 +48,14 @@ describe('a cluster is founded', () => {
     });
   });
 
+  it('with the highest cluster version that all of its nodes know', async () => {
+    const { nodes, second } = world('a');
+    nodes.set('10.0.0.3', waiting('c', { clusterVersionMax: 3 }));
+    expect(await second()).toMatchObject({ version: 2 });
+    nodes.set('10.0.0.1', waiting('b', { clusterVersionMax: 1 }));
+    expect(await second()).toMatchObject({ version: 1 });
+  });
+
   it('only after two rounds with the same answers', async () => {
     const { nodes, rounds } = world('a');
     expect((await rounds.next()).kind).toBe('wait');

@@ -1,0 +1,47 @@
+// When the scheduler may begin, on a restored state whose leader changes.
+
+import { describe, expect, it } from 'vitest';
+import { foundCluster } from '../../../../src/engine/backup/index.ts';
+import { encodeOrigin, ORIGIN_KEY, originOf } from '../../../../src/engine/machine/index.ts';
+import { Quarantine } from '../../../../src/engine/replica/quarantine.ts';
+import { SILENT } from '../../../helpers/raft-memory.ts';
+import { Disk, sourceOf, TARGET, withSagas } from '../backup/fixture.ts';
+
+/** The terms for which the scheduler begins, if the quarantine is released after `events`. */
+async function termsBegun(events: (quarantine: Quarantine) => void): Promise<readonly number[]> {
+  const disk = new Disk();
+  const source = sourceOf(withSagas('a'));
+  await foundCluster(disk, source, TARGET);
+  return disk.asNode(async ({ store }) => {
+    const terms: number[] = [];
+    const scheduler = { becomeLeader: (term: number) => void terms.push(term) };
+    const fatal = (error: Error): void => {
+      throw error;
+    };
+    const quarantine = new Quarantine({ store, scheduler, logger: SILENT, fatal });
+    events(quarantine);
+    store.apply.put(ORIGIN_KEY, encodeOrigin({ ...originOf(store.apply)!, isQuarantined: false }));
+    store.apply.commitBatch({ index: source.meta.index + 1, term: 9, timeMs: source.meta.timeMs });
+    quarantine.look();
+    return terms;
+  });
+}
+
+describe('the release of a quarantine', () => {
+  it('does not start the scheduler of a node that has stopped leading', async () => {
+    const terms = await termsBegun((quarantine) => {
+      quarantine.lead(8);
+      quarantine.stopLeading();
+    });
+    expect(terms).toEqual([]);
+  });
+
+  it('starts that of a node that leads again, for its new term', async () => {
+    const terms = await termsBegun((quarantine) => {
+      quarantine.lead(8);
+      quarantine.stopLeading();
+      quarantine.lead(9);
+    });
+    expect(terms).toEqual([9]);
+  });
+});

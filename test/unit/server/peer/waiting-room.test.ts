@@ -1,0 +1,52 @@
+// A node without data on a loopback port, greeted as a member of a cluster would do it.
+
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { Identity } from '../../../../src/engine/index.ts';
+import { dial } from '../../../../src/server/peer/dialer.ts';
+import { encodeHello } from '../../../../src/server/peer/handshake.ts';
+import { DEFAULT_PEER_LIMITS, plainTcp, WaitingRoom } from '../../../../src/server/peer/index.ts';
+import { freePort } from '../../../helpers/free-ports.ts';
+import { ManualClock } from '../../../helpers/manual-clock.ts';
+
+const SELF = { birthId: 'new', clusterVersionMax: 2, expect: 0 };
+const FOUNDER = { nodeId: 1, birthId: 'founder' };
+const FOUNDING = { voters: [FOUNDER], version: 2 };
+const HELLO = {
+  ...FOUNDER,
+  clusterId: 'c',
+  bootId: 1,
+  lane: 'control',
+  toNodeId: 2,
+  founding: FOUNDING,
+} as const;
+
+/** The identities that the node takes when one is offered for this birth id. */
+async function offer(toBirthId: string): Promise<readonly Identity[]> {
+  const deps = { sockets: plainTcp(), clock: new ManualClock(), limits: DEFAULT_PEER_LIMITS };
+  const address = { host: '127.0.0.1', port: await freePort() };
+  const taken: Identity[] = [];
+  const room = new WaitingRoom(deps, SELF, (identity) => {
+    taken.push(identity);
+    room.close();
+  });
+  onTestFinished(() => room.close());
+  await room.listen(address);
+  const hello = () => encodeHello({ ...HELLO, toBirthId });
+  const judge = () => expect.unreachable('a node that waits welcomes nobody');
+  await new Promise((ended) => {
+    dial(deps, { ...address, hello, judge }, { opened: ended, failed: ended });
+  });
+  return taken;
+}
+
+describe('a node that waits', () => {
+  it('takes the identity that is meant for its birth id', async () => {
+    expect(await offer('new')).toEqual([
+      { clusterId: 'c', nodeId: 2, birthId: 'new', ...FOUNDING, isIdAssigned: true },
+    ]);
+  });
+
+  it('does not take that of the node which was at its address before', async () => {
+    expect(await offer('wiped')).toEqual([]);
+  });
+});
