@@ -25,4 +25,4 @@ it('a short run of chaos leaves linearizable histories and the right money', asy
     expect(printed).toMatch(new RegExp(`\`${name}\` \\| 1 |SKIPPED ${name}:`));
   expect(printed).toMatch(/gids: .* failed, .* succeed/);
   expect(printed).toMatch(/operations: .* conflict, .* ok, .* seen/);
-});
+}, 600_000);

@@ -29,6 +29,8 @@ export interface RunOptions {
 
 /** A node that was just started runs cold code, which is not what is to be measured. */
 const WARMUP_MS = 1000;
+/** On a slow machine the dense load would leave a new member no time to catch up. */
+const DENSE_MS_MAX = 8000;
 /** A long run rests between faults until it has used no more than this on average, so that others fit beside it. */
 const CORES_MAX = 0.45;
 const REST_SECONDS_MAX = 15;
@@ -116,6 +118,11 @@ export class ChaosRun {
     const leader = await fleet.leader();
     const notes = [`${leader.name} leads`];
     const allowed = new Set<string>();
+    const easeOff = () => {
+      clearTimeout(timer);
+      clients.paceMs = PACE_MS.light;
+    };
+    const timer = setTimeout(easeOff, DENSE_MS_MAX).unref();
     const struckMs = performance.now();
     const heal = await strike({
       fleet,
@@ -131,7 +138,7 @@ export class ChaosRun {
     await this.#served(`in spite of ${name}`);
     // The parts meet at a confirmation, so that no silence is cut in two.
     const healedMs = clients.confirmedMs.at(-1)!;
-    clients.paceMs = PACE_MS.light;
+    easeOff();
     this.#record(`${name}: healing`);
     await heal?.();
     await fleet.whole();

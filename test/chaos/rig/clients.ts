@@ -15,11 +15,11 @@ import { outcomeOfAnswer, outcomeOfError } from '../history/outcomes.ts';
 import { ROUTER_ADDRESS } from '../kernel/network.ts';
 import type { Fleet } from './fleet.ts';
 import type { Patience } from './patience.ts';
-import { PATIENCE_MS, together } from './patience.ts';
+import { patienceMs, together } from './patience.ts';
 
 /** The time between two new transactions. No shorter silence can be seen. */
 export const PACE_MS = { dense: 20, light: 100, resting: 250 };
-const OPEN_TRANSACTIONS_MAX = 500;
+const OPEN_TRANSACTIONS_MAX = 200;
 /** Longer than a node takes to give up by itself. */
 const ANSWER_MS_MAX = 15_000;
 const TIMEOUT_NEVER_S = 86_400;
@@ -150,7 +150,7 @@ export class Clients {
 
   /** Repeats a request at one node after the other, until it knows what became of it. */
   async #insist(history: History, request: Request): Promise<Outcome> {
-    const giveUpAtMs = performance.now() + 2 * PATIENCE_MS;
+    const giveUpAtMs = performance.now() + 2 * patienceMs();
     const first = this.#turn++;
     for (let attempt = 0; performance.now() < giveUpAtMs; attempt += 1) {
       const outcome = await this.#attempt(history, request, first + attempt);

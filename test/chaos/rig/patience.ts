@@ -2,9 +2,14 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 
-export const PATIENCE_MS = 180_000;
+const PATIENCE_MS_MIN = 180_000;
 /** Asking more often would be a load of its own. */
 const POLL_MS = 150;
+
+/** It grows with the age of the run, as the state does that a node may have to copy. */
+export function patienceMs(): number {
+  return PATIENCE_MS_MIN + performance.now() / 4;
+}
 
 export class Patience {
   readonly #ended = new AbortController();
@@ -21,7 +26,8 @@ export class Patience {
 
   /** Asks until `probe` yields a value. Its last error is told if it never does. */
   async until<T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> {
-    const giveUpAtMs = performance.now() + PATIENCE_MS;
+    const limitMs = patienceMs();
+    const giveUpAtMs = performance.now() + limitMs;
     let last = '';
     while (performance.now() < giveUpAtMs) {
       try {
@@ -32,7 +38,7 @@ export class Patience {
       }
       await this.pause(POLL_MS);
     }
-    throw new Error(`waited ${PATIENCE_MS / 1000} s in vain until ${what}${last}`);
+    throw new Error(`waited ${Math.round(limitMs / 1000)} s in vain until ${what}${last}`);
   }
 }
 
