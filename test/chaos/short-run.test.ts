@@ -12,6 +12,7 @@ const FAULTS = [
   'partition-one-way',
   'disk-stalled',
   'power-cut-all',
+  'member-replace',
 ];
 
 it('a short run of chaos leaves linearizable histories and the right money', async ({ signal }) => {
