@@ -18,7 +18,8 @@ export function outcomeOfAnswer(request: Request, { status, text }: Answer): Out
   const why = `${status} ${text.slice(0, 200)}`;
   // These words are reserved for transactions (P7).
   if (/FAILURE|ONGOING/.test(text)) return { kind: 'wrong', why };
-  if (status === 503) return { kind: 'nothingDone', why };
+  // On a very slow machine, a node gives up waiting for a request (408).
+  if (status === 503 || status === 408) return { kind: 'nothingDone', why };
   return { kind: status === 504 ? 'unknown' : 'wrong', why };
 }
 

@@ -11,6 +11,7 @@ import { FAULTS, withSequel } from '../../chaos/rig/faults.ts';
 describe('the outcome of a request', () => {
   it.each([
     [503, '{"code":"NO_LEADER"}', { kind: 'nothingDone' }],
+    [408, '{"code":"RECEIVE_TIMEOUT"}', { kind: 'nothingDone' }],
     [504, '{"code":"OUTCOME_UNKNOWN"}', { kind: 'unknown' }],
     [500, '{"code":"INTERNAL"}', { kind: 'wrong' }],
     [503, '{"message":"FAILURE"}', { kind: 'wrong' }],
