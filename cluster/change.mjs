@@ -56,7 +56,7 @@ async function check(id) {
   if (status === 404 || list.clusterVersion === 1) {
     fail(
       EXIT.refused,
-      'members cannot change before the upgrade is finalised: run cluster/upgrade.sh, and then cluster/upgrade.sh --finalize',
+      'members cannot change before the upgrade is finalized: run cluster/upgrade.sh, and then cluster/upgrade.sh --finalize',
     );
   }
   if (status !== 200) fail(EXIT.unknown, list.message);

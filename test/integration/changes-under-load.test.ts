@@ -63,7 +63,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
 
   it('keeps its members while it is on the last release', async ({ skip }) => {
     skip(lacksRelease);
-    expect(await refusalOf('cluster/add.sh')).toContain('before the upgrade is finalised');
+    expect(await refusalOf('cluster/add.sh')).toContain('before the upgrade is finalized');
   });
 
   it('is upgraded, goes back, and is upgraded for good, with either version as leader', async ({
@@ -77,7 +77,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     skip,
   }) => {
     skip(lacksRelease);
-    await until('node 3 knows that the upgrade is finalised', 60_000, async () => {
+    await until('node 3 knows that the upgrade is finalized', 60_000, async () => {
       const response = await fetch(`http://127.0.0.1:${cluster.basePort + 20}/v1/members`);
       return (await response.text()).includes('"clusterVersion":2') ? true : undefined;
     });

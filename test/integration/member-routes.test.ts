@@ -1,8 +1,10 @@
 // Changes of the members, with whole nodes in this process and through their routes.
 
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
+import { FRAME, makeFrame } from '../../src/server/peer/frames.ts';
 import { freePorts } from '../helpers/free-ports.ts';
 import { type RealCluster, type RealNode, startCluster, until } from '../unit/server/real-nodes.ts';
 
@@ -103,6 +105,29 @@ describe('a removed node', () => {
   });
 });
 
+describe('a stranger at the address of a member', () => {
+  it('cannot stop a cluster that works by saying that its nodes were removed', async () => {
+    cluster = await startCluster([1], { 'raft.electionTimeoutMs': '400' });
+    const voter = await cluster.leader();
+    const learner = await cluster.startAnother(JOIN);
+    await ask(voter, 'POST /v1/members', { ...addressOf(learner), learner: true });
+    await isReady(learner);
+    const alias = { address: `localhost:${learner.config.listen.peerPort}` };
+    expect(await ask(voter, 'POST /v1/members/1/address', alias)).toMatchObject({ status: 422 });
+    await learner.node.stop();
+    let lieCount = 0;
+    const liar = createServer((socket) => {
+      lieCount += 1;
+      socket.on('error', () => undefined).resume();
+      socket.end(makeFrame(FRAME.refuse, Buffer.from('{"code":"removed"}')));
+    }).listen(learner.config.listen.peerPort, '127.0.0.1');
+    // So many attempts take longer than the node doubts.
+    await until(async () => lieCount > 80).finally(() => liar.close());
+    expect((await voter.submit(saga('still'))).status).toBe(200);
+    expect(readdirSync(voter.config.node.dataDir)).not.toContain('removed');
+  });
+});
+
 describe('a wrong address of the leader', () => {
   it('can be corrected for a new node, which gets no entries before', async () => {
     const first = await single();
@@ -152,6 +177,15 @@ describe('the routes that change the cluster', () => {
     },
   );
 
+  it('do not overlook the header of a proxy behind many others', async () => {
+    const { config } = await single();
+    const padding = Array.from({ length: 110 }, (_, at) => [`a${at}`, '1']);
+    const url = `http://127.0.0.1:${config.listen.httpPort}/v1/upgrade/finalize`;
+    const headers = [...padding, ['x-forwarded-for', '10.0.0.1']];
+    // Newer versions of Node refuse so many headers themselves.
+    expect([403, 431]).toContain((await fetch(url, { method: 'POST', headers })).status);
+  });
+
   it('say what is wrong with a request, and change nothing', async () => {
     const node = await single();
     const cases = [
@@ -163,6 +197,12 @@ describe('the routes that change the cluster', () => {
       ['POST /v1/members', { address: '127.0.0.1:1' }, 422, 'nobody listens there'],
       ['POST /v1/members/1/replace', {}, 422, 'has data already'],
       ['POST /v1/members/1/address', { address: '127.0.0.1:1' }, 422, 'node 1 runs, but'],
+      [
+        'POST /v1/members',
+        { address: `127.0.0.1:${node.config.listen.httpPort}` },
+        422,
+        'for HTTP',
+      ],
       ['POST /v1/members/7/replace', {}, 404, 'the members are 1'],
       ['POST /v1/members/one/promote', {}, 400, 'the id in the path'],
       ['DELETE /v1/members/1?acceptNoTolerance=true', undefined, 422, 'no voter left'],

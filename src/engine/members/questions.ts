@@ -8,7 +8,7 @@
 import { Buffer } from 'node:buffer';
 import type { Clock, NodeId } from '../../raft/index.ts';
 import { type ForwardTransport, MEMBERS_QUESTION_FORMAT } from '../operations/index.ts';
-import { MEMBERS_VERSION } from './next-step.ts';
+import { MEMBERS_VERSION, refused } from './next-step.ts';
 import type { SelfReport, Wish, WishOutcome } from './types.ts';
 
 interface StepQuestion {
@@ -58,7 +58,8 @@ export class Questions {
   }
 
   async serve(request: Uint8Array, reply: (bytes: Uint8Array) => void): Promise<void> {
-    reply(encode(await this.#answer(decode(request) as Question)));
+    const question = decode(request);
+    reply(encode(isQuestion(question) ? await this.#answer(question) : UNKNOWN));
   }
 
   async #answer(question: Question): Promise<SelfReport | WishOutcome> {
@@ -85,6 +86,36 @@ function encode(value: object): Uint8Array {
   return Buffer.concat([Buffer.of(MEMBERS_QUESTION_FORMAT), Buffer.from(JSON.stringify(value))]);
 }
 
+/** Undefined: it is not readable. */
 function decode(bytes: Uint8Array): unknown {
-  return JSON.parse(Buffer.from(bytes).toString('utf8', 1));
+  try {
+    return JSON.parse(Buffer.from(bytes).toString('utf8', 1)) ?? undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+const UNKNOWN = refused('the version of the leader does not know this request');
+
+const FIELD_TYPES: Readonly<Record<Wish['kind'], Readonly<Record<string, string>>>> = {
+  add: { address: 'string', birthId: 'string' },
+  promote: { id: 'number' },
+  demote: { id: 'number' },
+  remove: { id: 'number' },
+  move: { id: 'number', address: 'string' },
+  lead: { id: 'number' },
+  resign: { id: 'number' },
+  finalize: { clusterVersion: 'number' },
+};
+
+/** A newer node may ask for something that this one does not know. */
+function isQuestion(value: unknown): value is Question {
+  const { kind, wish, leftMs } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  if (kind !== 'step' || typeof leftMs !== 'number') return kind === 'report';
+  const fields = (wish ?? {}) as Readonly<Record<string, unknown>>;
+  return Object.entries(FIELD_TYPES).some(
+    ([known, types]) =>
+      fields['kind'] === known &&
+      Object.entries(types).every(([name, type]) => typeof fields[name] === type),
+  );
 }

@@ -22,7 +22,7 @@ import { type Answer, errorAnswer, invalidAnswer, overloadedAnswer } from './ans
 import { registerBackupRoute } from './backup-route.ts';
 import { closeCheaply, endInTurn } from './connection-ends.ts';
 import { DirectExchange, type Exchange, RoutedExchange } from './exchange.ts';
-import { refusalOfStranger } from './local-only.ts';
+import { HEADERS_MAX, refusalOfStranger } from './local-only.ts';
 import { answerClientError, clientErrorCode, registerUnknownRoutes } from './not-served.ts';
 import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-routes.ts';
 import { discardBeforeClosing, Parameters, readRequestBody } from './request-body.ts';
@@ -158,7 +158,7 @@ export class ApiServer {
     for (const method of ['POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS'] as const) {
       app.addHttpMethod(method, { hasBody: false, overrideExisting: true });
     }
-    app.server.maxHeadersCount = 100;
+    app.server.maxHeadersCount = HEADERS_MAX;
     app.server.on('connection', (socket: Socket) => {
       closeCheaply(socket);
       endInTurn(socket, this.#endTurns);

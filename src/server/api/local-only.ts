@@ -11,6 +11,9 @@ import { isCallOfNode } from '../../engine/index.ts';
 import { isLoopback } from '../config/checks.ts';
 import { type Answer, errorAnswer } from './answer.ts';
 
+/** The server ignores further headers, so those of a proxy could be hidden behind so many. */
+export const HEADERS_MAX = 100;
+
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via'] as const;
 
 /** Undefined: the request may be served. */
@@ -21,9 +24,10 @@ export function refusalOfStranger(request: IncomingMessage): Answer | undefined 
   return errorAnswer('LOCAL_ONLY', message);
 }
 
-function strangenessOf({ socket, headers }: IncomingMessage): string | undefined {
+function strangenessOf({ socket, headers, rawHeaders }: IncomingMessage): string | undefined {
   const address = (socket.remoteAddress ?? '').replace(/^::ffff:/, '');
   if (!isLoopback(address)) return `the request came from ${address}`;
+  if (rawHeaders.length >= 2 * HEADERS_MAX) return 'the request has too many headers to check them';
   const { host = '', origin, 'sec-fetch-site': site = 'none' } = headers;
   if (!isLoopback(host.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1'))) {
     return `the header Host is "${host.slice(0, 80)}", and not localhost or a loopback address`;

@@ -20,7 +20,7 @@ import type { ApiRequest, Method, Route } from './route.ts';
 export interface Cluster {
   readonly clusterId: string;
   readonly members: Pick<Members, 'describe' | 'configuration' | 'change'>;
-  readonly probe: (address: HostPort) => Promise<Probe>;
+  readonly probe: (address: HostPort, soughtId?: NodeId) => Promise<Probe>;
   readonly leaderId: () => NodeId | undefined;
 }
 
@@ -181,8 +181,9 @@ function lossOfVote(kind: 'demote' | 'remove', given: Given): Wish {
 async function move(given: Given, cluster: Cluster): Promise<Wish | Answer> {
   const at = given.address();
   const wish = { kind: 'move', id: given.id(), address: addressText(at) } as const;
-  if (given.flag('acceptUnreachable') || (await cluster.probe(at)).kind === 'formatted')
-    return wish;
+  if (given.flag('acceptUnreachable')) return wish;
+  const found = await cluster.probe(at, wish.id);
+  if (found.kind === 'formatted' && found.isSought === true) return wish;
   const { members } = await cluster.members.describe();
   if (!members.some(({ id, state }) => id === wish.id && state !== 'unreachable')) return wish;
   const message = `node ${wish.id} runs, but does not answer at ${wish.address}; stop it first, or say acceptUnreachable if it is about to move there`;

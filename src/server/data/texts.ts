@@ -48,7 +48,7 @@ export function lossLines(source: Source | Survivor, census: Census): readonly s
   ];
   if (clusterVersionOf(source.meta.configuration) < CLUSTER_VERSION_MAX)
     lines.push(
-      '- The way back to the older release: the old cluster was not finalised, but the new one is.',
+      '- The way back to the older release: the old cluster was not finalized, but the new one is.',
     );
   if (!('storedIndex' in source)) return lines;
   return [

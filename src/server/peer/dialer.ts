@@ -98,7 +98,8 @@ export function dial(deps: DialDeps, target: DialTarget, handlers: DialHandlers)
       parser.push(chunk);
     } catch (cause) {
       if (!(cause instanceof PeerError)) throw cause;
-      fail({ kind: 'unreachable', reason: cause.message });
+      const isHttp = chunk.toString('latin1', 0, 5) === 'HTTP/';
+      fail({ kind: 'unreachable', reason: isHttp ? 'this is a port for HTTP' : cause.message });
     }
   });
   socket.on('error', (error) => {

@@ -84,7 +84,8 @@ export class Peer {
   #answeredAt: HostPort | undefined;
   /** It has said that it waits to be admitted. */
   #isWaiting = false;
-  #lastRefusal = '';
+  /** Each kind is logged once, until a connection stands again. */
+  readonly #toldRefusals = new Set<RefusalCode>();
   #closed = false;
 
   constructor(contact: Contact, deps: PeerDeps) {
@@ -217,7 +218,7 @@ export class Peer {
       opened: (identity) => {
         this.#answeredAt = address;
         this.#isWaiting = false;
-        this.#lastRefusal = '';
+        this.#toldRefusals.clear();
         this.#versionMax[name] = identity.clusterVersionMax ?? 1;
         this.#bootId = Math.max(identity.bootId, this.#bootId ?? identity.bootId);
         observer.connected(nodeId, name);
@@ -269,11 +270,11 @@ export class Peer {
     this.#isWaiting = newcomer?.birthId === this.contact.birthId && this.#bootId === undefined;
     if (this.#isWaiting) return;
     observer.handshakeRefused(code);
-    if (this.#lastRefusal === code) return;
-    this.#lastRefusal = code;
+    if (code === 'removed') removed();
+    if (this.#toldRefusals.has(code)) return;
+    this.#toldRefusals.add(code);
     const peer = this.contact.nodeId;
     logger.warn({ peer, code, message }, 'a connection to another node was refused');
-    if (code === 'removed') removed();
   }
 
   #broke(lane: Lane, error: PeerError): void {

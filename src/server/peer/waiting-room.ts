@@ -10,11 +10,12 @@ import type { Buffer } from 'node:buffer';
 import { once } from 'node:events';
 import type { Server, Socket } from 'node:net';
 import type { Identity } from '../../engine/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../raft/index.ts';
 import type { HostPort } from '../addresses.ts';
 import { type DialDeps, dial } from './dialer.ts';
 import { PeerError } from './errors.ts';
 import { FRAME, FrameParser, makeFrame } from './frames.ts';
-import { encodeHello, encodeRefusal, type Newcomer, readHello } from './handshake.ts';
+import { encodeHello, encodeRefusal, type Hello, type Newcomer, readHello } from './handshake.ts';
 
 export class WaitingRoom {
   readonly #deps: DialDeps;
@@ -82,20 +83,32 @@ export class WaitingRoom {
 
 export type Probe =
   | { readonly kind: 'waiting'; readonly newcomer: Newcomer }
-  /** A node of some cluster. */
-  | { readonly kind: 'formatted' }
+  /** A node of some cluster, and whether it is the one that was sought. */
+  | { readonly kind: 'formatted'; readonly isSought?: boolean }
   | { readonly kind: 'unreachable'; readonly reason: string };
 
-const NOBODY = { nodeId: 0, birthId: '', clusterId: '', bootId: 0, toNodeId: 0, toBirthId: '' };
+const NOBODY = {
+  nodeId: 0,
+  birthId: '',
+  clusterId: '',
+  bootId: 0,
+  clusterVersionMax: CLUSTER_VERSION_MAX,
+  toNodeId: 0,
+  toBirthId: '',
+};
 
 /** Says hello as nobody. Every node refuses that, and its refusal shows what it is. */
-export function probe(deps: DialDeps, address: HostPort): Promise<Probe> {
+export function probe(
+  deps: DialDeps,
+  address: HostPort,
+  sought: Partial<Pick<Hello, 'clusterId' | 'toNodeId'>> = {},
+): Promise<Probe> {
   return new Promise((resolve) => {
     dial(
       deps,
       {
         ...address,
-        hello: () => encodeHello({ ...NOBODY, lane: 'control' }),
+        hello: () => encodeHello({ ...NOBODY, ...sought, lane: 'control' }),
         judge: () => ({
           ok: false,
           refusal: { code: 'malformed', message: 'nobody was welcomed' },
@@ -105,8 +118,14 @@ export function probe(deps: DialDeps, address: HostPort): Promise<Probe> {
         opened: (socket) => socket.destroy(),
         failed: (failure) => {
           if (failure.kind === 'handshake') {
-            const { newcomer } = failure.refusal;
-            resolve(newcomer === undefined ? { kind: 'formatted' } : { kind: 'waiting', newcomer });
+            const { code, newcomer } = failure.refusal;
+            // The right node finds nothing wrong with the hello but its sender.
+            const isSought = code === 'unknownPeer' || code === 'notReady';
+            resolve(
+              newcomer === undefined
+                ? { kind: 'formatted', isSought }
+                : { kind: 'waiting', newcomer },
+            );
           } else {
             const reason = failure.kind === 'refused' ? 'nobody listens there' : failure.reason;
             resolve({ kind: 'unreachable', reason });

@@ -21,6 +21,7 @@ import {
   Rescue,
 } from '../../engine/index.ts';
 import {
+  type Cancel,
   CLUSTER_VERSION_MAX,
   clusterVersionOf,
   highestId,
@@ -71,7 +72,7 @@ class ProcessReplica implements Replica {
   #replica: LocalReplica | undefined;
   #claim: DataDirectoryClaim | undefined;
   #joining: Joining | undefined;
-  #isRemoved = false;
+  #cancelDoubt: Cancel | undefined;
 
   constructor(ports: ReplicaPorts) {
     this.#ports = ports;
@@ -162,6 +163,7 @@ class ProcessReplica implements Replica {
         await this.#caller.close();
         await this.#webHook?.close();
         await this.#network?.close();
+        this.#cancelDoubt?.();
         await this.#claim?.release();
       })(),
     );
@@ -187,14 +189,31 @@ class ProcessReplica implements Replica {
     this.cluster = {
       clusterId: identity.clusterId,
       members,
-      probe: (address) => probe(this.#dialing, address),
+      probe: (address, toNodeId) =>
+        probe(
+          this.#dialing,
+          address,
+          toNodeId === undefined ? {} : { clusterId: identity.clusterId, toNodeId },
+        ),
       leaderId: () => raft.leadership().leaderId,
     };
   }
 
+  /**
+   * Whoever listens at the address of a member can say this. So it is believed only if no leader is heard for a while, and it
+   * is not noted on disk.
+   */
+  #calledRemoved(): void {
+    const doubtMs = 2 * this.#ports.config.raft.electionTimeoutMs;
+    const sinceMs = systemClock.monotonicMs();
+    this.#cancelDoubt ??= systemClock.after(doubtMs, () => {
+      this.#cancelDoubt = undefined;
+      if ((this.status.raft()?.leaderContactMs ?? 0) < sinceMs) this.#ports.removed();
+    });
+  }
+
+  /** The log of this node says so. */
   async #removed(): Promise<void> {
-    if (this.#isRemoved) return;
-    this.#isRemoved = true;
     const { config, logger, removed } = this.#ports;
     // Without the note, the others tell this node again at its next start.
     await markRemoved(config.node.dataDir).catch((error: unknown) => {
@@ -223,7 +242,7 @@ class ProcessReplica implements Replica {
       },
       // Longer than the ten election timeouts for which the leader sends a removed node the log.
       limits: { farewellMs: 15 * config.raft.electionTimeoutMs },
-      removed: () => void this.#removed(),
+      removed: () => this.#calledRemoved(),
       listen: { host: config.listen.peerHost, port: config.listen.peerPort },
       clock: systemClock,
       random: systemRandom,

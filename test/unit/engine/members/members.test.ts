@@ -179,6 +179,22 @@ describe('a change of the voters', () => {
 });
 
 describe('a leader', () => {
+  it('refuses a question that it does not know, and goes on', async () => {
+    await begin(3);
+    const wishes = ['null', '{"kind":"paint","id":1}', '{"kind":"add"}'];
+    for (const text of [
+      '{',
+      'null',
+      ...wishes.map((wish) => `{"kind":"step","leftMs":9,"wish":${wish}}`),
+    ]) {
+      let answer = '';
+      await world.members.get(1)!.serve(Buffer.from(`\x02${text}`), (bytes) => {
+        answer = Buffer.from(bytes).toString();
+      });
+      expect(answer).toContain('does not know this request');
+    }
+  });
+
   it('that is cut off calls no wish fulfilled', async () => {
     await begin(3);
     world.cluster.network.isolate(1, [2, 3]);
