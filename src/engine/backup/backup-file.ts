@@ -26,6 +26,8 @@ const PAIR_HEAD_BYTES = 6;
 const FRAME_BYTES = 128 * 1024;
 /** Above the largest record that a state can be given. Nothing is allocated for a longer frame. */
 const FRAME_BYTES_MAX = 65 * 1024 * 1024;
+/** No cluster gets this far, and a restored one has room to count on from here. */
+const HEADER_NUMBER_MAX = 2 ** 47;
 
 type Header = Pick<Source, 'clusterId' | 'nodeId' | 'meta'>;
 
@@ -87,7 +89,7 @@ export async function openBackup(files: Files, path: string): Promise<Source> {
       );
     }
     const first = await frameAfter(file, { hash: START, endOffset: START.length });
-    const { clusterId, nodeId, meta } = JSON.parse(first.content.toString()) as Header;
+    const { clusterId, nodeId, meta } = headerOf(file, first);
     const version = clusterVersionOf(meta.configuration);
     if (version > CLUSTER_VERSION_MAX) {
       throw new BackupError(
@@ -106,6 +108,55 @@ export async function openBackup(files: Files, path: string): Promise<Source> {
     await file.close();
     throw error;
   }
+}
+
+/** Anybody can compute the hashes, so they do not prove that a node wrote the header. */
+function headerOf(file: FileHandle, { content }: Frame): Header {
+  let header: unknown;
+  try {
+    header = JSON.parse(content.toString());
+  } catch {
+    throw damaged(file, 'has a header that is not JSON');
+  }
+  const check = (path: string, allowed: string, fits: (value: unknown) => boolean): void => {
+    const value = path.split('.').reduce(fieldOf, header);
+    if (fits(value)) return;
+    const shown = value === undefined ? 'missing' : JSON.stringify(value).slice(0, 80);
+    throw damaged(file, `has a header in which ${path} is ${shown}, but must be ${allowed}`);
+  };
+  check('clusterId', 'a text that is not empty', (id) => typeof id === 'string' && id !== '');
+  for (const path of ['nodeId', 'meta.index', 'meta.term', 'meta.timeMs']) {
+    check(path, `a whole number from 0 to ${HEADER_NUMBER_MAX}`, isInRange);
+  }
+  for (const name of ['voters', 'outgoing', 'learners', 'learnersNext']) {
+    check(
+      `meta.configuration.${name}`,
+      'a list of node ids',
+      (ids) => Array.isArray(ids) && ids.every(isInRange),
+    );
+  }
+  check(
+    'meta.configuration.members',
+    'a list of members',
+    (members) =>
+      Array.isArray(members) && members.every((member) => isInRange(fieldOf(member, 'nodeId'))),
+  );
+  check(
+    'meta.configuration.version',
+    'a whole number from 1',
+    (version = 1) => isInRange(version) && version !== 0,
+  );
+  return header as Header;
+}
+
+function fieldOf(value: unknown, name: string): unknown {
+  return (value as Record<string, unknown> | null | undefined)?.[name];
+}
+
+function isInRange(value: unknown): boolean {
+  return (
+    typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= HEADER_NUMBER_MAX
+  );
 }
 
 async function* pairsAfter(file: FileHandle, header: Frame): AsyncGenerator<StatePair, void> {

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { encodeBackup } from '../../../../src/engine/backup/backup-file.ts';
 import { openBackup, type Source, takeCensus } from '../../../../src/engine/backup/index.ts';
@@ -68,6 +69,26 @@ describe('a backup file', () => {
       await expect(read(...pieces.toSpliced(at, 0, piece))).rejects.toMatchObject(DAMAGED);
     }
   });
+
+  it.each([
+    [/.*/, 'null', 'clusterId is missing'],
+    [/.*/, '{', 'not JSON'],
+    ['"term":7', '"term":9007199254740991', 'meta.term is 9007199254740991'],
+    [/"index":\d+/, '"index":-1', 'meta.index is -1'],
+    [/"timeMs":\d+/, '"timeMs":0.5', 'meta.timeMs is 0.5'],
+    ['"configuration"', '"other"', 'voters is missing'],
+    ['"members":[', '"members":[null,', 'members is [null'],
+  ])(
+    'is refused when %s in its header becomes %s, though the hash fits',
+    async (old, put, said) => {
+      const header = Buffer.from(JSON.stringify(sourceOf(withSagas())).replace(old, put));
+      const bytes = Buffer.concat([Buffer.from('ASSENTBK\x00\x01'), Buffer.alloc(4), header]);
+      bytes.writeUInt32BE(header.length, 10);
+      const reading = read(bytes, createHash('sha256').update(bytes).digest());
+      await expect(reading).rejects.toMatchObject(DAMAGED);
+      await expect(reading).rejects.toThrow(said);
+    },
+  );
 
   it('is refused when it comes from a cluster of a newer version', async () => {
     const source = sourceOf(withSagas());
