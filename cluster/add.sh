@@ -20,5 +20,7 @@ if [ "${1:-}" = --waiting ]; then
   dir="$(spare_folder)"
   exec "$CLUSTER_DIR/start.sh" "$(name_in "$dir")"
 fi
+resume_with "$@"
 dir="$(folder_for add || spare_folder)"
 admit "$dir" add /v1/members "$more"
+rm "$dir/purpose"

@@ -24,6 +24,19 @@ leader_id() { ask leader; }
 node_live() { ask livez "$1"; }
 node_ready() { ask readyz "$1"; }
 
+# Whether so many voters have lost their data that the rest cannot agree to replace them.
+majority_is_lost() {
+  local id kept=0 voters=0
+  for id in $(ask voters); do
+    voters=$((voters + 1))
+    if [ -f "$(node_dir "$id")/data/identity" ]; then kept=$((kept + 1)); fi
+  done
+  [ $((2 * kept)) -le "$voters" ]
+}
+lost_majority_advice() {
+  echo "too few voters have their data to form a majority: go on from a survivor (docs/operations/lost-quorum.md) or from a backup (docs/operations/restore.md)"
+}
+
 # Resolves "leader" or a number to a node number.
 resolve_node() {
   if [ "${1:-}" = leader ]; then

@@ -74,6 +74,9 @@ async function showProgress() {
     const news = members
       .filter(({ role, state }) => role === 'learner' || state !== 'well')
       .map(({ id, role, state, appliedIndex }) => {
+        // A node that was just admitted does not answer until it has prepared its data.
+        if (role === 'learner' && state === 'unreachable')
+          return `waiting for learner ${id} to answer`;
         const place = appliedIndex ? `, at entry ${appliedIndex} of ${newest}` : '';
         return `${role} ${id} is ${state}${place}`;
       });
@@ -87,7 +90,10 @@ async function change() {
   const { status, body: said } = await insist(target, { method, body, timeoutMs: CHANGE_MS_MAX });
   const { tolerance, voters, learners, clusterVersion } = said;
   if (tolerance) {
-    console.log(`voters that may fail: ${tolerance.before} before, ${tolerance.after} after`);
+    const [before, after] = [tolerance.before, tolerance.after].map((count) =>
+      count < 0 ? 'none (no majority)' : count,
+    );
+    console.log(`voters that may fail: ${before} before, ${after} after`);
   }
   if (status >= 500) fail(EXIT.unknown, `not finished: ${said.message}`);
   if (status !== 200) {

@@ -43,7 +43,7 @@ node_dir() {
   [ -n "$found" ] && echo "$found"
 }
 
-# A node notes its removal among its data. For one that was down, the script that removed it does so beside them.
+# A node notes its removal among its data. For one that was down, the scripts do so beside them.
 holds_removed() { [ -f "$1/data/removed" ] || [ -f "$1/removed" ]; }
 is_removed() { holds_removed "$(node_dir "$1")"; }
 

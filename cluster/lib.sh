@@ -35,7 +35,7 @@ usage() {
 require_cluster() {
   local ids id
   ids="$(node_ids)"
-  [ -n "$ids" ] || die "no cluster here; run cluster/up.sh first"
+  [ -n "$ids" ] || die "no cluster in $DATA_DIR; run cluster/up.sh first, or name another folder in ASSENT_CLUSTER_DATA"
   # Outside a subshell, an id that has two folders ends the whole script.
   for id in $ids; do node_dir "$id" >/dev/null || true; done
 }

@@ -9,6 +9,15 @@ resolve_member() {
   if [[ "$1" =~ ^[1-9][0-9]*$ ]]; then echo "$1"; else resolve_node "$1"; fi
 }
 
+# Ctrl-C ends only the script, so it then says how to go on: resume_with ARGUMENT…
+resume_with() {
+  RESUME="cluster/${0##*/}${*:+ $*}"
+  [ "$DATA_DIR" = "$CLUSTER_DIR/data" ] || RESUME="ASSENT_CLUSTER_DATA=${DATA_DIR@Q} $RESUME"
+  # The signal may come while the output of a command is hidden.
+  exec 3>&2
+  trap 'echo "${0##*/}: interrupted, but the change may go on in the cluster; to finish it, run: $RESUME" >&3; exit 130' INT
+}
+
 # The folder that an earlier command has left for this purpose; fails if there is none.
 folder_for() {
   local dir
@@ -45,11 +54,10 @@ admit() {
   "$CLUSTER_DIR/start.sh" "$node" >/dev/null
   echo "asking the cluster to admit the node at $address"
   change POST "$3" "{\"address\":\"$address\"${4:+,$4}}" || code=$?
-  [ "$code" -ne 2 ] || die "the node in $dir still runs; run the same command again when the reason is gone"
-  [ "$code" -eq 0 ] || die "run the same command again to go on"
-  rm "$dir/purpose"
+  [ "$code" -ne 2 ] || die "the node in $dir still runs; when the reason is gone, run: $RESUME"
+  [ "$code" -eq 0 ] || die "to go on, run: $RESUME"
   wait_for 60 node_ready "$node" ||
-    die "node $(name_in "$dir") is a member, but not ready after 60 s; see $dir/node.log"
+    die "node $(name_in "$dir") is a member, but not ready after 60 s; see $dir/node.log, and then run: $RESUME"
   echo "node $(name_in "$dir") is ready (http 127.0.0.1:$(http_port "$node"), grpc 127.0.0.1:$(grpc_port "$node"))"
 }
 

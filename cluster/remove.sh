@@ -14,6 +14,7 @@ case "${2:-}" in
 esac
 require_cluster
 id="$(resolve_member "${1:-}")"
+resume_with "$id" "${@:2}"
 if [[ "$id" = new-* ]]; then
   # No cluster knows it.
   "$CLUSTER_DIR/stop.sh" "$id"

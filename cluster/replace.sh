@@ -10,6 +10,7 @@ source "$CLUSTER_DIR/members.sh"
 usage 1 "cluster/replace.sh N|leader" "$@"
 require_cluster
 id="$(resolve_member "${1:-}")"
+resume_with "$id"
 if ! dir="$(folder_for "replace $id")"; then
   change check "$id" '' || exit 1
   if dir="$(node_dir "$id")" && [ -z "$(ls --almost-all --ignore=birth "$dir/data" 2>/dev/null)" ]; then
@@ -23,3 +24,4 @@ fi
 admit "$dir" "replace $id" "/v1/members/$id/replace"
 retire "$id"
 echo "node $(name_in "$dir") has replaced node $id"
+rm "$dir/purpose"

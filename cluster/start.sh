@@ -41,8 +41,10 @@ failed() {
     *EADDRINUSE*) hint="
 another process has that port: end it; the ports of this node are set in $dir/node.yaml" ;;
   esac
-  if [ "$(cat "$dir/node.exit" 2>/dev/null)" = 65 ] && [ ! -f "$dir/data/identity" ]; then hint="
-a node that has lost its data comes back as a new member: run cluster/replace.sh $id"; fi
+  if [ "$(cat "$dir/node.exit" 2>/dev/null)" = 65 ] && [ ! -f "$dir/data/identity" ]; then
+    hint=$'\n'"a node that has lost its data comes back as a new member: run cluster/replace.sh $id"
+    if majority_is_lost; then hint=$'\n'"$(lost_majority_advice)"; fi
+  fi
   die "node $id $1${words:+: $words}
 see $log$hint"
 }

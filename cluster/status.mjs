@@ -45,6 +45,12 @@ function printTable(seen) {
     if (node.recovering)
       console.log(`node ${node.id} recovers: ${JSON.stringify(node.recovering)}`);
   }
+  const held = (leader ? [leader] : seen).find(({ quarantined }) => quarantined);
+  if (held) {
+    console.log(`
+The cluster is in quarantine: it calls nobody, and refuses new transactions.
+See http://${held.http}/v1/quarantine and docs/operations/restore.md.`);
+  }
 }
 
 /** Undefined: a majority works. */
@@ -57,7 +63,8 @@ function majorityProblem(seen, voters) {
     ? 'cluster/resume.sh leader wakes the paused ones, and cluster/up.sh starts those that are down'
     : 'cluster/up.sh starts those that are down';
   return `There is no majority: ${working} of ${size} nodes work, and ${needed} are needed. Until then no request is carried out.
-${remedy}.`;
+${remedy}.
+If their data is lost, see docs/operations/lost-quorum.md and restore.md.`;
 }
 
 if (mode === 'livez' || mode === 'readyz') {

@@ -6,12 +6,14 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 usage 1 "cluster/stop.sh N|leader" "$@"
 id="$(resolve_node "${1:-}")"
-if supervisor="$(supervisor_pid "$id")" && ! node_pid "$id" >/dev/null; then
+# new-P names one folder, even if another holds the same id.
+if [[ "$1" = new-* ]]; then node="$1"; else node="$id"; fi
+if supervisor="$(supervisor_pid "$node")" && ! node_pid "$node" >/dev/null; then
   kill -TERM "$supervisor" # between two restarts
   exit 0
 fi
-pid="$(node_pid "$id")" || { echo "node $id does not run"; exit 0; }
+pid="$(node_pid "$node")" || { echo "node $id does not run"; exit 0; }
 kill -CONT "$pid" # a paused node cannot stop
 kill -TERM "$pid"
-wait_for 30 has_ended "$id" || die "node $id (pid $pid) did not stop within 30 s"
+wait_for 30 has_ended "$node" || die "node $id (pid $pid) did not stop within 30 s"
 echo "node $id stopped"

@@ -14,6 +14,7 @@ echo $$ >"$dir/supervisor.pid"
 backoff=1
 while true; do
   started=$SECONDS
+  log_before="$(stat --format=%s "$dir/node.log")"
   node --enable-source-maps "$program" --config "$dir/node.yaml" >>"$dir/node.log" 2>&1 &
   echo $! >"$dir/node.pid"
   wait $!
@@ -25,6 +26,11 @@ while true; do
   sleep "$backoff"
   backoff=$((backoff * 2 > 30 ? 30 : backoff * 2))
 done
+# A node that has only a peer's word for its removal does not note it. Here all its peers are our own.
+if [ "$code" -eq 65 ] &&
+  grep --quiet 'this node was removed from the cluster' <(tail --bytes="+$((log_before + 1))" "$dir/node.log"); then
+  touch "$dir/removed"
+fi
 # Left for start.sh, which may look only after the end.
 echo "$code" >"$dir/node.exit"
 rm --force "$dir/supervisor.pid"

@@ -77,6 +77,7 @@ give_up() {
   done
   die "$*; the nodes that were just started are stopped again"
 }
+if [ "$fresh" -eq 0 ] && majority_is_lost; then give_up "$(lost_majority_advice)"; fi
 majority_runs || give_up "node ${failing[*]} did not start (see above), and without it there is no majority"
 [ "$fresh" -eq 0 ] || [ ${#failing[@]} -eq 0 ] || give_up "node ${failing[*]} did not start (see above)"
 leads_or_hopeless() { leader_id || ! majority_runs; }

@@ -3,7 +3,7 @@
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -165,5 +165,20 @@ describe(`the cluster scripts, on the ports from ${basePort}`, () => {
     expect(up.err).toContain('node 2 does not work; the other nodes do, and they are a majority');
     expect(up.out).toMatch(/^2 +down/m);
     expect(up.out).toMatch(/^[13] +up +leader/m);
+  });
+
+  it('advise no replacement where the majority lost its data', async () => {
+    await script('kill.sh 3');
+    rmSync(join(data, 'node-3/data'), { recursive: true });
+    const { code, err } = await script('up.sh');
+    expect([code, err]).toEqual([1, expect.stringContaining('lost-quorum.md')]);
+    expect(err).not.toContain('replace.sh');
+  });
+
+  it('stop a node whose id another folder has too', async () => {
+    writeFileSync(join(data, 'node-2/node.id'), '1\n');
+    const { code, out, err } = await script('down.sh');
+    expect([code, out, err]).toEqual([0, expect.stringContaining('node 1 stopped'), '']);
+    expect(existsSync(join(data, 'node-1/node.pid'))).toBe(false);
   });
 });

@@ -49,7 +49,7 @@ interface OpenOperation {
 
 const SWEEP_MS = 25;
 const QUARANTINED =
-  'this cluster was restored from older data, and changes nothing until an operator releases its quarantine';
+  'this cluster was restored from older data, and changes nothing until an operator releases its quarantine; see GET /v1/quarantine';
 
 export class OpenOperations {
   readonly #nodeId: number;
