@@ -10,6 +10,7 @@ import {
   count,
   flag,
   ms,
+  peerList,
   port,
   type Setting,
   text,
@@ -39,12 +40,9 @@ export const SCHEMA = {
     ),
   },
   cluster: {
-    peers: {
-      kind: 'peers',
-      default: [],
-      description:
-        'For `--format`, the nodes with which the cluster begins, this one included: a list of `{id, host, port}`, or `1=host:port,2=host:port`. If it is empty, this node is a cluster of its own. From then on the cluster keeps the addresses itself. A cluster of 0.3 or 0.4 needs this list until its upgrade is finalized.',
-    },
+    peers: peerList(
+      'For `--format`, the nodes with which the cluster begins, this one included: a list of `{id, host, port}`, or `1=host:port,2=host:port`. If it is empty, this node is a cluster of its own. From then on the cluster keeps the addresses itself. A cluster of 0.3 or 0.4 needs this list until its upgrade is finalized.',
+    ),
     join: flag(
       false,
       'With an empty data directory, wait until a cluster admits this node as a new member. It has no effect on a node with data.',
@@ -59,12 +57,9 @@ export const SCHEMA = {
       '',
       'The peer ports of the nodes of `cluster.expect`, this one included: `host:port,host:port`. A name with several addresses in DNS stands for all of them. These IP addresses are then recorded, unless the nodes have a `listen.advertisedAddress`.',
     ),
-    peerOverrides: {
-      kind: 'peers',
-      default: [],
-      description:
-        'Where this node reaches some members, instead of the addresses that the cluster keeps. It has the form of `cluster.peers`. Use it behind NAT, or when a majority has moved at once.',
-    },
+    peerOverrides: peerList(
+      'Where this node reaches some members, instead of the addresses that the cluster keeps. It has the form of `cluster.peers`. Use it behind NAT, or when a majority has moved at once.',
+    ),
   },
   listen: {
     host: text('0.0.0.0', 'Address on which the HTTP and gRPC APIs listen.'),
@@ -513,9 +508,3 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
     ]),
   ),
 );
-
-/** `raft.electionTimeoutMs` → `ASSENT_RAFT__ELECTION_TIMEOUT_MS`. */
-export function environmentName(path: string): string {
-  const snake = path.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase();
-  return `ASSENT_${snake.replace('.', '__')}`;
-}

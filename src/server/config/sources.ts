@@ -16,7 +16,7 @@ import {
   parseDocument,
 } from 'yaml';
 import { DTM_KEYS, dtmEnvironmentName, isInEnvironment } from './dtm-keys.ts';
-import { environmentName, SETTINGS } from './schema.ts';
+import { SETTINGS } from './schema.ts';
 import { scaleDtmValue } from './values.ts';
 
 export type SourceRank = 'file' | 'environment' | 'flag';
@@ -272,4 +272,10 @@ function suggestion(unknown: string, known: Iterable<string>, section?: string):
     }
   }
   return best === undefined ? '' : ` (did you mean "${best}"?)`;
+}
+
+/** `raft.electionTimeoutMs` → `ASSENT_RAFT__ELECTION_TIMEOUT_MS`. */
+export function environmentName(path: string): string {
+  const snake = path.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase();
+  return `ASSENT_${snake.replace('.', '__')}`;
 }

@@ -2,7 +2,8 @@
 
 import { DTM_KEYS, dtmEnvironmentName, isInEnvironment } from './dtm-keys.ts';
 import type { LoadedConfig } from './index.ts';
-import { environmentName, SCHEMA } from './schema.ts';
+import { SCHEMA } from './schema.ts';
+import { environmentName } from './sources.ts';
 import type { Setting } from './values.ts';
 
 function valueText(value: unknown): string {

@@ -79,6 +79,9 @@ export function flag(value: boolean, description: string): BooleanSetting {
 export function text(value: string, description: string): TextSetting {
   return { kind: 'text', default: value, description };
 }
+export function peerList(description: string): PeersSetting {
+  return { kind: 'peers', default: [], description };
+}
 export function choice<const C extends string>(
   allowed: readonly C[],
   value: NoInfer<C>,

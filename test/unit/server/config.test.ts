@@ -3,7 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { DTM_KEYS, dtmEnvironmentName } from '../../../src/server/config/dtm-keys.ts';
 import { ConfigError, type LoadedConfig, loadConfig } from '../../../src/server/config/index.ts';
 import { transactionDefaults } from '../../../src/server/config/input-defaults.ts';
-import { environmentName, SETTINGS } from '../../../src/server/config/schema.ts';
+import { SETTINGS } from '../../../src/server/config/schema.ts';
+import { environmentName } from '../../../src/server/config/sources.ts';
 import { dtmKeysTable, printConfig, settingsTable } from '../../../src/server/config/text.ts';
 
 interface Given {
