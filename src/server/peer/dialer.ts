@@ -98,8 +98,7 @@ export function dial(deps: DialDeps, target: DialTarget, handlers: DialHandlers)
       parser.push(chunk);
     } catch (cause) {
       if (!(cause instanceof PeerError)) throw cause;
-      const isHttp = chunk.toString('latin1', 0, 5) === 'HTTP/';
-      fail({ kind: 'unreachable', reason: isHttp ? 'this is a port for HTTP' : cause.message });
+      fail({ kind: 'unreachable', reason: whyUnreadable(chunk, cause) });
     }
   });
   socket.on('error', (error) => {
@@ -113,6 +112,11 @@ export function dial(deps: DialDeps, target: DialTarget, handlers: DialHandlers)
     parser.close();
     socket.destroy();
   };
+}
+
+/** Operators easily name the wrong one of the ports of a node. */
+function whyUnreadable(chunk: Buffer, cause: PeerError): string {
+  return chunk.toString('latin1', 0, 5) === 'HTTP/' ? 'this is a port for HTTP' : cause.message;
 }
 
 // ------------------------------------------------------------------------------------------------
