@@ -33,20 +33,31 @@ export {
   NodeFiles,
 } from './log/index.ts';
 export type {
+  Actor,
   AppliedEntry,
+  AuditRecord,
   CommandEntry,
+  Deed,
+  DirectiveAnswer,
+  DirectiveInput,
+  DirectiveName,
   OperationRequest,
+  ReadableState,
+  SettingValues,
   Topic,
   TopicPage,
 } from './machine/index.ts';
 export {
+  AUDIT_LOG,
   describeTransaction,
   lastError,
   positionAfter,
   positionAfterTopic,
   REMARK_BYTES_MAX,
   rowError,
+  SETTINGS_HISTORY,
   SUBSCRIBER_URL_BYTES_MAX,
+  settingChanges,
   validateInput,
 } from './machine/index.ts';
 export { type Members, noSuchMember, type Wish, type WishOutcome } from './members/index.ts';

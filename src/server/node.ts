@@ -8,7 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Coordinator } from '../engine/index.ts';
 import type { Fatal, Logger } from '../raft/index.ts';
 import { type ApiServer, createApiServer } from './api/index.ts';
-import type { Config } from './config/index.ts';
+import { type Config, LiveSettings } from './config/index.ts';
 import { createGrpcServer, type GrpcServer } from './grpc/index.ts';
 import { Health } from './health.ts';
 import { listening } from './listening.ts';
@@ -48,14 +48,22 @@ export class Node {
       parts.removed();
     };
     const metrics = new Metrics(version);
-    this.#replica = parts.replicas.create({ config, logger, metrics, fatal, removed });
+    const settings = new LiveSettings(config);
+    this.#replica = parts.replicas.create({ config, settings, logger, metrics, fatal, removed });
     const { status } = this.#replica;
     metrics.observeNode(status);
     this.#health = new Health(status, config.raft.electionTimeoutMs);
-    const shared = { coordinator: () => this.#coordinator, health: this.#health, metrics, logger };
+    const shared = {
+      coordinator: () => this.#coordinator,
+      health: this.#health,
+      metrics,
+      logger,
+      settings,
+    };
     this.#api = createApiServer(config, {
       ...shared,
       cluster: () => this.#replica.cluster,
+      replica: () => this.#replica.engine,
       rescue: () => this.#replica.rescue,
       status,
       version,

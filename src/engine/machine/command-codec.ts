@@ -8,6 +8,7 @@ import {
   TRANSACTION_STATUSES,
 } from '../transaction/index.ts';
 import { packComparison, unpackComparison } from './comparison-codec.ts';
+import type { Actor } from './directives/types.ts';
 import { absent, codeOf, FormatError, packVersioned, unpackVersioned, wordOf } from './format.ts';
 import { packDefaults, packInput, unpackDefaults, unpackInput } from './input-codec.ts';
 import type { Command, OperationRequest } from './types.ts';
@@ -37,6 +38,7 @@ const REQUEST_KINDS = [
   'unsubscribe',
   'deleteTopic',
   'releaseQuarantine',
+  'directive',
 ] as const satisfies readonly OperationRequest['kind'][];
 
 const REGISTRATIONS = ['tcc', 'xa', 'workflow'] as const satisfies readonly Registration['kind'][];
@@ -123,6 +125,8 @@ function sizeOfRequest(request: OperationRequest): number {
       return request.payload.length + request.branchId.length;
     case 'resetNextCronTime':
       return request.gids.reduce((sum, gid) => sum + gid.length, 0);
+    case 'directive':
+      return request.input.length;
     case 'abort':
     case 'forceStop':
     case 'subscribe':
@@ -216,6 +220,8 @@ function packRequest(request: OperationRequest): readonly unknown[] {
       return [kind, request.topic];
     case 'releaseQuarantine':
       return [kind];
+    case 'directive':
+      return [kind, request.name, request.input, JSON.stringify(request.actor), request.reason];
     case 'resetNextCronTime':
       return [kind, request.gids, request.mustExist];
   }
@@ -265,6 +271,16 @@ function unpackRequest(fields: readonly unknown[]): OperationRequest {
       return { kind, topic: fields[1] as string };
     case 'releaseQuarantine':
       return { kind };
+    case 'directive': {
+      const [, name, input, actor, reason] = fields as readonly [
+        number,
+        string,
+        string,
+        string,
+        string,
+      ];
+      return { kind, name, input, actor: JSON.parse(actor) as Actor, reason };
+    }
     case 'resetNextCronTime': {
       const [, gids, mustExist] = fields as readonly [number, readonly string[], boolean];
       return { kind, gids, mustExist };

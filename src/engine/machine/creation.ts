@@ -11,6 +11,7 @@ import {
   type TransactionDefaults,
   type TransactionInput,
 } from '../transaction/index.ts';
+import type { Actor } from './directives/types.ts';
 import { gidProblem } from './keyspace.ts';
 import { publishProblem, subscribersFor, type TopicTable } from './topics.ts';
 import type { TransactionTable } from './transaction-table.ts';
@@ -23,7 +24,14 @@ export interface OperationContext {
   readonly patterns: Patterns;
   readonly timeMs: number;
   readonly term: number;
+  /** Of the entry in the log. */
+  readonly index: number;
   readonly opId: OperationId;
+}
+
+export interface DirectiveContext extends OperationContext {
+  readonly actor: Actor;
+  readonly reason: string;
 }
 
 /** Nothing can be stored under a gid that is not allowed. */

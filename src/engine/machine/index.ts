@@ -5,10 +5,23 @@ export { decodeAnswer, encodeAnswer } from './comparison-codec.ts';
 export { validateInput } from './creation.ts';
 export type { BranchDescription, TransactionDescription } from './describe.ts';
 export { describeTransaction, holdsUp, lastError, rowError } from './describe.ts';
+export { AUDIT_LOG, type AuditRecord } from './directives/audit.ts';
+export type { DirectiveAnswer, DirectiveInput, DirectiveName } from './directives/directives.ts';
+export { SETTINGS_HISTORY, type SettingValues, settingChanges } from './directives/settings.ts';
+export {
+  type Actor,
+  CLUSTER_ACTOR,
+  type Deed,
+  DIRECTIVES_VERSION,
+  type DirectiveRefusal,
+  type Role,
+} from './directives/types.ts';
+export type { ReadableState } from './documents.ts';
 export { FormatError } from './format.ts';
 export type { ErrorClass, KeyRange } from './keyspace.ts';
 export {
   activeRange,
+  collectionOfKey,
   createTimeOfListingKey,
   definitionKey,
   definitionRange,

@@ -25,6 +25,8 @@
 //   0x0b part gid                         the progress of those rows
 //   0x0c part gid                         a payload that is stored apart
 //   0x0d                                  where a restored cluster comes from, and its quarantine
+//   0x0e catalog [00 name]                the names in a catalog, and its documents (documents.ts)
+//   0x0f journal [00 seq]                 the bounds of a journal, and its records (documents.ts)
 //
 // A transaction that ends soon costs four keys in the end: definition, state, listing, expiry.
 
@@ -52,6 +54,8 @@ const ROWS = '\x0a';
 const PROGRESS = '\x0b';
 const PAYLOAD = '\x0c';
 export const ORIGIN_KEY: Key = '\x0d';
+const CATALOG = '\x0e';
+const JOURNAL = '\x0f';
 const END = '\xff';
 
 /** Times and counters in keys are below this: 48 bits, some 8,900 years in milliseconds. */
@@ -286,6 +290,25 @@ export function topicKey(name: string): Key {
 export function topicRange(after = ''): KeyRange {
   const { gte, lt } = prefixRange(TOPIC);
   return { gte: after === '' ? gte : `${topicKey(after)}\x00`, lt };
+}
+
+// ----------------------------------------------------------------------------------- documents
+
+/** Without a name: the key of the list of names. */
+export function catalogKey(catalog: string, name?: string): Key {
+  return CATALOG + catalog + (name === undefined ? '' : `\x00${gidBytes(name)}`);
+}
+
+/** Without a number: the key of the journal's bounds. */
+export function journalKey(journal: string, seq?: number): Key {
+  return JOURNAL + journal + (seq === undefined ? '' : `\x00${u48(seq)}`);
+}
+
+/** The catalog or journal to which a key belongs. Undefined: it is another kind of key. */
+export function collectionOfKey(key: Key): string | undefined {
+  if (key[0] !== CATALOG && key[0] !== JOURNAL) return undefined;
+  const end = key.indexOf('\x00');
+  return key.slice(1, end < 0 ? undefined : end);
 }
 
 // --------------------------------------------------------------------------------------- parts

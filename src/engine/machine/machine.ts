@@ -174,7 +174,8 @@ export class Execution {
     if (admission.kind === 'repeat') this.#operations.push({ opId, result: admission.result });
     if (admission.kind !== 'run') return;
     const { state, table, topics, patterns, timeMs, term } = this.#context;
-    const context = { state, table, topics, patterns, timeMs, term, opId };
+    const { index } = this.#position;
+    const context = { state, table, topics, patterns, timeMs, term, index, opId };
     const run = (): OperationResult => runOperation(context, request);
     const result = this.#try(gidsOf(request)[0] ?? '', run) ?? this.#unchanged();
     this.#sessions.remember(opId, result);

@@ -35,6 +35,7 @@ import {
   withoutFailure,
 } from '../transaction/index.ts';
 import { create, load, type OperationContext, validateInput } from './creation.ts';
+import { runDirective } from './directives/directives.ts';
 import { releaseQuarantine } from './origin.ts';
 import { differingField, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
@@ -69,6 +70,8 @@ export function runOperation(
       return resetNextCronTime(context, request);
     case 'releaseQuarantine':
       return releaseQuarantine(context.state);
+    case 'directive':
+      return runDirective(context, request);
   }
 }
 
@@ -89,6 +92,7 @@ export function gidsOf(request: OperationRequest): readonly string[] {
     case 'unsubscribe':
     case 'deleteTopic':
     case 'releaseQuarantine':
+    case 'directive':
       return [];
   }
 }

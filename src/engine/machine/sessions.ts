@@ -182,30 +182,40 @@ const RESULT_KINDS = [
 
 export function encodeResult(result: OperationResult): Uint8Array {
   const kind = RESULT_KINDS.indexOf(result.kind);
-  if (result.kind === 'error') return packVersioned(RESULT_VERSION, [kind, result.message]);
+  if (result.kind === 'error') {
+    const more = result.code === undefined ? [] : [result.code];
+    return packVersioned(RESULT_VERSION, [kind, result.message, ...more]);
+  }
   if (result.kind === 'failure') {
     const { message, differsIn } = result;
     const more = differsIn === undefined ? [] : [differsIn];
     return packVersioned(RESULT_VERSION, [kind, message, ...more]);
   }
   const status = TRANSACTION_STATUSES.indexOf(result.status);
-  return packVersioned(RESULT_VERSION, [kind, result.gid, status, result.count, result.waitResult]);
+  const fields = [kind, result.gid, status, result.count, result.waitResult];
+  if (result.answer !== undefined) fields.push(result.answer);
+  return packVersioned(RESULT_VERSION, fields);
 }
 
 export function decodeResult(bytes: Uint8Array): OperationResult {
   const fields = unpackVersioned('operation result', RESULT_VERSION, bytes);
   const kind = wordOf(RESULT_KINDS, fields[0]);
-  if (kind === 'error') return { kind, message: fields[1] as string };
+  if (kind === 'error') {
+    const [, message, code] = fields as readonly [number, string, string?];
+    return code === undefined ? { kind, message } : { kind, message, code };
+  }
   if (kind === 'failure') {
     const [, message, differsIn] = fields as readonly [number, string, string?];
     return differsIn === undefined ? { kind, message } : { kind, message, differsIn };
   }
-  const [, gid, status, count, waitResult] = fields as readonly [
+  const [, gid, status, count, waitResult, answer] = fields as readonly [
     number,
     string,
     number,
     number,
     boolean,
+    string?,
   ];
-  return { kind, gid, status: wordOf(TRANSACTION_STATUSES, status), count, waitResult };
+  const result = { kind, gid, status: wordOf(TRANSACTION_STATUSES, status), count, waitResult };
+  return answer === undefined ? result : { ...result, answer };
 }

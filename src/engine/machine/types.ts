@@ -11,6 +11,7 @@ import type {
   TransactionInput,
   TransactionStatus,
 } from '../transaction/index.ts';
+import type { Actor } from './directives/types.ts';
 
 /** The id of an operation: the node that received it, which start of that node it was, and a counter. */
 export interface OperationId {
@@ -19,7 +20,18 @@ export interface OperationId {
   readonly seq: number;
 }
 
+/** What an operator tells the cluster to do (directives/directives.ts). */
+export interface DirectiveRequest {
+  readonly kind: 'directive';
+  readonly name: string;
+  /** JSON. */
+  readonly input: string;
+  readonly actor: Actor;
+  readonly reason: string;
+}
+
 export type OperationRequest =
+  | DirectiveRequest
   | {
       readonly kind: 'prepare' | 'submit';
       readonly transaction: TransactionInput;

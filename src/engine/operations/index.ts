@@ -2,6 +2,7 @@
 
 export type { CoordinatorConfig, TransactionReads } from './coordinator.ts';
 export { LocalCoordinator } from './coordinator.ts';
+export { type Directed, Directives } from './directives.ts';
 export type { ForwardHandler, ForwardResult, ForwardTransport } from './forwarding.ts';
 export { forwardAnswer, forwardLateResult, MEMBERS_QUESTION_FORMAT } from './forwarding.ts';
 export type * from './types.ts';

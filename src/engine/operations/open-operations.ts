@@ -393,6 +393,7 @@ function laneOf(request: OperationRequest): Lane {
     case 'registerBranch':
     case 'resetNextCronTime':
     case 'releaseQuarantine':
+    case 'directive':
       return 'progress';
     case 'submit':
       return isNewBySubmit(request.transaction.type) ? 'admission' : 'progress';

@@ -43,6 +43,7 @@ import { Members } from '../members/index.ts';
 import {
   type Consensus,
   type CoordinatorConfig,
+  Directives,
   type ForwardTransport,
   forwardAnswer,
   forwardLateResult,
@@ -122,6 +123,7 @@ export class LocalReplica {
   readonly scheduler: Scheduler;
   readonly alerts: AlertDesk | undefined;
   readonly coordinator: LocalCoordinator;
+  readonly directives: Directives;
   readonly comparison: StateComparison;
   readonly members: Members;
   readonly quarantine: Quarantine;
@@ -188,33 +190,19 @@ export class LocalReplica {
     this.#remoteWaits = new RemoteWaits(identity.nodeId, (peer, index) =>
       this.raft.commitInterest(peer, index),
     );
+    this.directives = new Directives({
+      store,
+      coordinator: () => this.coordinator,
+      timeoutMs: config.coordinator.waitLeaderMs,
+    });
     const source = new StateTransactionSource(() => store.reader);
     this.alerts = this.#makeAlertDesk();
     this.scheduler = this.#makeScheduler(source, forward);
     this.quarantine = new Quarantine({ store, scheduler: this.scheduler, logger, fatal });
     this.comparison = this.#makeComparison(forward);
     this.members = this.#makeMembers(forward);
-    this.coordinator = new LocalCoordinator(
-      { nodeId: identity.nodeId, bootId: opened.bootId },
-      {
-        consensus: this.#consensus(),
-        forward,
-        reads: new StateQueries(() => store.reader, clock),
-        clock,
-        logTimeNowMs: () => this.raft.logTimeNowMs(),
-        isQuarantined: () => this.quarantine.isActive,
-        onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
-        onAnswer: (from, answer) => this.comparison.answered(from, answer),
-        onMembersQuestion: (_from, request, reply) => void this.members.serve(request, reply),
-      },
-      config.coordinator,
-    );
-    this.raft.onRole((change) => this.#roleChanged(change));
-    this.raft.onHandOver((to, reason) => {
-      // With a disk that hangs, it is no use to wait for calls: their results could not be recorded.
-      void this.handOverLeadership(reason === 'diskHangs' ? 0 : config.raft.electionTimeoutMs, to);
-    });
-    this.raft.onInstalled(() => this.coordinator.snapshotInstalled());
+    this.coordinator = this.#makeCoordinator(forward);
+    this.#followConsensus();
   }
 
   start(): void {
@@ -292,6 +280,7 @@ export class LocalReplica {
         this.comparison.applied(entry);
         this.#ports.onApplied?.(entry);
       },
+      onDocuments: (collections) => this.directives.changed(collections),
       onNoop: (term) => {
         if (term !== this.#leadingTerm) return;
         this.#execution.lead(term);
@@ -309,6 +298,38 @@ export class LocalReplica {
       commitInterest: (peer, index) => raft.commitInterest(peer, index),
       leadership: () => raft.leadership(),
     };
+  }
+
+  #followConsensus(): void {
+    const { electionTimeoutMs } = this.#config.raft;
+    this.raft.onRole((change) => this.#roleChanged(change));
+    this.raft.onHandOver((to, reason) => {
+      // With a disk that hangs, it is no use to wait for calls: their results could not be recorded.
+      void this.handOverLeadership(reason === 'diskHangs' ? 0 : electionTimeoutMs, to);
+    });
+    this.raft.onInstalled(() => {
+      this.directives.changed();
+      this.coordinator.snapshotInstalled();
+    });
+  }
+
+  #makeCoordinator(forward: ForwardTransport): LocalCoordinator {
+    const { clock } = this.#ports;
+    return new LocalCoordinator(
+      { nodeId: this.identity.nodeId, bootId: this.bootId },
+      {
+        consensus: this.#consensus(),
+        forward,
+        reads: new StateQueries(() => this.store.reader, clock),
+        clock,
+        logTimeNowMs: () => this.raft.logTimeNowMs(),
+        isQuarantined: () => this.quarantine.isActive,
+        onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
+        onAnswer: (from, answer) => this.comparison.answered(from, answer),
+        onMembersQuestion: (_from, request, reply) => void this.members.serve(request, reply),
+      },
+      this.#config.coordinator,
+    );
   }
 
   #makeComparison(forward: ForwardTransport): StateComparison {

@@ -19,7 +19,7 @@ import type {
   StateMachine,
   Term,
 } from '../../raft/index.ts';
-import { type AppliedEntry, gidOfStateKey } from '../machine/index.ts';
+import { type AppliedEntry, collectionOfKey, gidOfStateKey, type Key } from '../machine/index.ts';
 import type { Store } from '../store/index.ts';
 import { applyEffects, makeChange } from './effects.ts';
 import type { LeaderExecution } from './leader-execution.ts';
@@ -32,12 +32,15 @@ export interface ReplicatedMachineDeps {
   readonly sliceMsMax: number;
   readonly fatal: Fatal;
   readonly onApplied: (entry: AppliedEntry) => void;
+  /** An entry has changed these catalogs and journals. This is told before `onApplied`. */
+  readonly onDocuments: (collections: ReadonlySet<string>) => void;
   /** The first entry of a leader has been applied. So everything that was committed before is applied, too. */
   readonly onNoop: (term: Term) => void;
 }
 
 export class ReplicatedMachine implements StateMachine {
   readonly #deps: ReplicatedMachineDeps;
+  readonly #changedCollections = new Set<string>();
 
   constructor(deps: ReplicatedMachineDeps) {
     this.#deps = deps;
@@ -94,6 +97,10 @@ export class ReplicatedMachine implements StateMachine {
       timeMs,
       ...(entry.kind === 'configuration' ? { configuration: entry.configuration } : {}),
     });
+    if (this.#changedCollections.size > 0) {
+      this.#deps.onDocuments(this.#changedCollections);
+      this.#changedCollections.clear();
+    }
     if (applied !== undefined) onApplied(applied);
     if (entry.kind === 'noop') onNoop(term);
   }
@@ -102,9 +109,17 @@ export class ReplicatedMachine implements StateMachine {
     const { execution, store } = this.#deps;
     const executed = execution.find(entry);
     if (executed === undefined) return this.#readChanges(entry);
-    for (const change of executed.changes) makeChange(change, store.apply);
+    for (const change of executed.changes) {
+      makeChange(change, store.apply);
+      if (change.kind === 'put') this.#noteCollection(change.key);
+    }
     execution.forget(executed);
     return executed.applied;
+  }
+
+  #noteCollection(key: Key): void {
+    const collection = collectionOfKey(key);
+    if (collection !== undefined) this.#changedCollections.add(collection);
   }
 
   /** This node did not make the entry, or has stopped leading since. So the changes are read from its bytes. */
@@ -116,6 +131,7 @@ export class ReplicatedMachine implements StateMachine {
     const outcomes = applyEffects(content, apply, (key) => {
       const gid = gidOfStateKey(key);
       if (gid !== undefined) changedGids.push(gid);
+      else this.#noteCollection(key);
     });
     const { operations, refusedOperations, sessionsOpened, comparison } = outcomes;
     return {

@@ -252,6 +252,8 @@ export type OperationResult =
        * (docs/protocol.md §11.7).
        */
       readonly waitResult: boolean;
+      /** What a directive answers, as JSON. */
+      readonly answer?: string;
     }
   /** 409 on the wire: an answer about the transaction. */
   | {
@@ -261,7 +263,12 @@ export type OperationResult =
       readonly differsIn?: string;
     }
   /** 500 on the wire: the request cannot be carried out. */
-  | { readonly kind: 'error'; readonly message: string };
+  | {
+      readonly kind: 'error';
+      readonly message: string;
+      /** Why a directive was refused. */
+      readonly code?: string;
+    };
 
 /** The result of one call, as the leader proposes it. */
 export interface BranchResult extends Attempt {

@@ -17,7 +17,7 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *   1  releases 0.3 and 0.4
  *   2  release 0.5: addresses in the configuration, changes of members, the quarantine
  */
-export const CLUSTER_VERSION_MAX = 2;
+export const CLUSTER_VERSION_MAX = 3;
 
 export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
   return version;

@@ -18,6 +18,7 @@ import { topicRoutes } from './routes-topics.ts';
 import { transactionRoutes } from './routes-transactions.ts';
 import { TransactionBodyReader } from './transaction-body.ts';
 import { timeFormatOf } from './transaction-view.ts';
+import { type V1Parts, v1Routes } from './v1/index.ts';
 
 export type { ErrorCode } from '../requests/index.ts';
 export { Admission, type AdmissionLimits, type Lane } from './admission.ts';
@@ -26,7 +27,7 @@ export { ApiServer } from './api-server.ts';
 export { RequestTurns } from './request-turns.ts';
 export type { Cluster } from './routes-members.ts';
 
-export interface ApiParts {
+export interface ApiParts extends V1Parts {
   readonly cluster: () => Cluster | undefined;
   readonly coordinator: () => Coordinator | undefined;
   readonly status: NodeStatusSource;
@@ -63,6 +64,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
     ...topicRoutes({ ...answers, time, topics }),
     ...memberRoutes({ ...parts, operationTimeoutMs: api.operationTimeoutMs }),
     ...quarantineRoutes(parts.rescue, requestsOptions),
+    ...v1Routes(parts),
     jsonRpcRoute({
       reader: new TransactionBodyReader(limits, { cleansGids: false }),
       limits,

@@ -13,6 +13,7 @@ import { type Assignment, type Findings, readEnvironment, readFlags, readYaml } 
 import type { SettingValue } from './values.ts';
 import { parseSetting } from './values.ts';
 
+export { LiveSettings } from './live-settings.ts';
 export type { Config } from './schema.ts';
 export type { PeerAddress } from './values.ts';
 

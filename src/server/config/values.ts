@@ -3,6 +3,13 @@
 
 import type { DtmScale } from './dtm-keys.ts';
 
+export const KIB = 1024;
+export const MIB = 1024 * KIB;
+export const GIB = 1024 * MIB;
+export const HOUR_MS = 3_600_000;
+export const DAY_MS = 24 * HOUR_MS;
+export const YEAR_MS = 365 * DAY_MS;
+
 export interface PeerAddress {
   readonly id: number;
   readonly host: string;
@@ -11,6 +18,8 @@ export interface PeerAddress {
 
 interface SettingBase {
   readonly description: string;
+  readonly isLive?: true;
+  readonly isSecret?: true;
 }
 export interface IntegerSetting extends SettingBase {
   readonly kind: 'integer';
@@ -50,6 +59,15 @@ export type ValueOf<S> = S extends { kind: 'integer' }
         : string;
 
 export type SettingValue = number | boolean | string | readonly PeerAddress[];
+
+/** It can be changed for the whole cluster while it runs. Whoever uses it must follow `LiveSettings`. */
+export function live<S extends Setting>(setting: S): S {
+  return { ...setting, isLive: true };
+}
+/** Its value is never shown. */
+export function secret(setting: TextSetting): TextSetting {
+  return { ...setting, isSecret: true };
+}
 
 export function ms(value: number, min: number, max: number, description: string): IntegerSetting {
   return { kind: 'integer', unit: 'ms', default: value, min, max, description };

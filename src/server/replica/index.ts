@@ -1,15 +1,17 @@
 // The replica of a node, as the server needs it: the seam between the composition of the server
 // (node.ts) and that of the engine.
 
-import type { Coordinator, Rescue } from '../../engine/index.ts';
+import type { Coordinator, LocalReplica, Rescue } from '../../engine/index.ts';
 import type { Fatal, Logger } from '../../raft/index.ts';
 import type { Cluster } from '../api/index.ts';
-import type { Config } from '../config/index.ts';
+import type { Config, LiveSettings } from '../config/index.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { NodeStatusSource } from './status-source.ts';
 
 export interface ReplicaPorts {
   readonly config: Config;
+  /** The replica tells them what the cluster has changed. */
+  readonly settings: LiveSettings;
   readonly logger: Logger;
   /** Durations are observed here as they happen. */
   readonly metrics: Metrics;
@@ -25,6 +27,8 @@ export interface Replica {
   readonly cluster: Cluster | undefined;
   /** Absent until the replica is open. */
   readonly rescue?: Rescue;
+  /** Absent until the replica is open. */
+  readonly engine?: LocalReplica;
   /** Rejects, before anything is opened or listens, where the data directory cannot be this node's. */
   claim(): Promise<void>;
   /** An empty node first waits to be admitted. Opens log and state, starts consensus and the peer port. Rejects: the process ends. */

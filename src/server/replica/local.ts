@@ -19,6 +19,7 @@ import {
   ProtocolCaller,
   type ReplicaSelf,
   Rescue,
+  SETTINGS_HISTORY,
 } from '../../engine/index.ts';
 import {
   type Cancel,
@@ -64,6 +65,7 @@ class ProcessReplica implements Replica {
   readonly status: ReplicaStatus;
   cluster: Cluster | undefined;
   rescue?: Rescue;
+  engine?: LocalReplica;
   readonly #ports: ReplicaPorts;
   readonly #dialing = { sockets: plainTcp(), clock: systemClock, limits: DEFAULT_PEER_LIMITS };
   readonly #caller: ParticipantCaller;
@@ -138,11 +140,15 @@ class ProcessReplica implements Replica {
     const network = this.#network;
     if (network === undefined) throw new Error('the replica opened without a network');
     this.#followMembers(replica, network);
+    replica.directives.watch(SETTINGS_HISTORY, (state) => {
+      this.#ports.settings.adopt(SETTINGS_HISTORY.newest(state)?.values ?? {});
+    });
     this.status.opened(replica, network);
     const { peerHost, peerPort } = config.listen;
     const peer = { host: peerHost, port: peerPort, keys: PEER_KEYS };
     await listening(peer, () => network.listen(), logger);
     replica.start();
+    this.engine = replica;
     this.rescue = new Rescue(replica);
     this.status.phase('running');
     return replica.coordinator;

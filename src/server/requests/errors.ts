@@ -146,6 +146,28 @@ export const ERROR_CODES = {
     outcome: 'none',
     meaning: 'The cluster has no member with this id.',
   },
+  FORBIDDEN: {
+    http: 403,
+    grpc: 7,
+    retryable: false,
+    outcome: 'none',
+    meaning: 'The client may not do this. The message says what it lacks.',
+  },
+  NO_SUCH_THING: {
+    http: 404,
+    grpc: 5,
+    retryable: false,
+    outcome: 'none',
+    meaning:
+      'A request to /v1 names a transaction, a job, a token or the like that does not exist.',
+  },
+  NOT_POSSIBLE: {
+    http: 422,
+    grpc: 3,
+    retryable: false,
+    outcome: 'none',
+    meaning: 'A request to /v1 does not fit the state of what it names. The message says why.',
+  },
   CHANGE_REFUSED: {
     http: 422,
     grpc: 3,

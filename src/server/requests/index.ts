@@ -46,5 +46,5 @@ export {
   TransactionInputs,
 } from './transaction-input.ts';
 export { type RequestsOptions, TransactionRequests } from './transaction-requests.ts';
-export { cleanGid, gidComplaint, newGid } from './validation.ts';
+export { cleanGid, gidComplaint, newGid, shownValue } from './validation.ts';
 export { NOT_FINISHED, RESULT_HINT } from './wait-reply.ts';

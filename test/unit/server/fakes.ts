@@ -18,7 +18,7 @@ import type {
 } from '../../../src/engine/transaction/index.ts';
 import type { Logger, RaftStatus } from '../../../src/raft/index.ts';
 import { type ApiServer, createApiServer } from '../../../src/server/api/index.ts';
-import { type Config, loadConfig } from '../../../src/server/config/index.ts';
+import { type Config, LiveSettings, loadConfig } from '../../../src/server/config/index.ts';
 import { Health } from '../../../src/server/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import type { NodeStatusSource } from '../../../src/server/replica/status-source.ts';
@@ -253,6 +253,8 @@ export function testApi(
   const health = new Health(status, config.raft.electionTimeoutMs);
   const logger = new RecordingLog();
   const api = createApiServer(config, {
+    settings: new LiveSettings(config),
+    replica: () => undefined,
     cluster: () => undefined,
     coordinator: () => (options.open === false ? undefined : coordinator),
     status,

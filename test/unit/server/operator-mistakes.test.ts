@@ -6,7 +6,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ConfigError, loadConfig } from '../../../src/server/config/index.ts';
+import { ConfigError, LiveSettings, loadConfig } from '../../../src/server/config/index.ts';
 import { EXIT, exitCodeOf } from '../../../src/server/exit.ts';
 import { createGrpcServer } from '../../../src/server/grpc/index.ts';
 import { Health } from '../../../src/server/health.ts';
@@ -70,6 +70,7 @@ function nodeOf(flags: Readonly<Record<string, string>> = {}) {
   });
   const replica = () =>
     localReplicas.create({
+      settings: new LiveSettings(config),
       config,
       removed: () => undefined,
       logger,

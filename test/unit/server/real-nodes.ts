@@ -8,6 +8,7 @@ import { Node } from '../../../src/server/node.ts';
 import { format } from '../../../src/server/replica/format.ts';
 import { localReplicas } from '../../../src/server/replica/local.ts';
 import { freePorts } from '../../helpers/free-ports.ts';
+import { type V1, v1At } from '../../helpers/v1.ts';
 import { configWith, RecordingLog } from './fakes.ts';
 
 type Flags = Readonly<Record<string, string>>;
@@ -24,6 +25,7 @@ export interface RealNode {
   /** The value of a metric, labels included in its name as Prometheus prints them. */
   readonly metric: (name: string) => Promise<number | undefined>;
   readonly get: (path: string) => Promise<{ readonly status: number; readonly text: string }>;
+  readonly v1: V1;
   readonly submit: (body: object) => Promise<{ readonly status: number; readonly text: string }>;
 }
 
@@ -82,6 +84,7 @@ function realNode(flags: Flags): RealNode {
     logger,
     fatals,
     get,
+    v1: v1At(base),
     metric: async (name) => {
       const { text } = await get('/api/metrics');
       const line = text.split('\n').find((one) => one.startsWith(`${name} `));

@@ -49,6 +49,7 @@ class Node {
       sliceMsMax: 5,
       fatal: (error) => void this.fatals.push(error),
       onApplied: (entry) => void this.applied.push(entry),
+      onDocuments: () => undefined,
       onNoop: never,
     });
   }

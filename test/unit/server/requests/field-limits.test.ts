@@ -334,6 +334,7 @@ function reasonOf(request: OperationRequest): string | undefined {
     case 'prepareWorkflow':
     case 'registerBranch':
     case 'releaseQuarantine':
+    case 'directive':
     case 'resetNextCronTime':
     case 'subscribe':
     case 'unsubscribe':

@@ -1,0 +1,25 @@
+// The contract of the operator's API: every endpoint of /v1, with the schemas of its input and its answer.
+//
+// The server checks requests by these schemas, and makes its OpenAPI file of them. The command imports only their types.
+
+import type { z } from 'zod';
+import { AUDIT_ENDPOINTS } from './audit.ts';
+import { SETTINGS_ENDPOINTS } from './settings.ts';
+
+export type { Endpoint } from './endpoint.ts';
+
+export const ENDPOINTS = {
+  ...AUDIT_ENDPOINTS,
+  ...SETTINGS_ENDPOINTS,
+} as const;
+
+export type EndpointName = keyof typeof ENDPOINTS;
+/** As a client gives it. */
+export type InputOf<N extends EndpointName> = z.input<(typeof ENDPOINTS)[N]['input']>;
+/** Checked, and with its defaults. */
+export type CheckedInputOf<N extends EndpointName> = z.output<(typeof ENDPOINTS)[N]['input']>;
+export type AnswerOf<N extends EndpointName> = Unchangeable<
+  z.output<(typeof ENDPOINTS)[N]['answer']>
+>;
+
+type Unchangeable<T> = T extends object ? { readonly [K in keyof T]: Unchangeable<T[K]> } : T;

@@ -1,0 +1,41 @@
+// A directive is what an operator tells the cluster to do. These are the types that all directives share.
+
+/** From this cluster version on there are directives, documents, and requests that name their actor. */
+export const DIRECTIVES_VERSION = 3;
+
+export type Role = 'viewer' | 'service' | 'operator' | 'admin';
+
+/** Who asks, as the node has found out at which the request arrived. */
+export interface Actor {
+  /** How this was proved. `cluster` stands for the work that a leader does by itself. */
+  readonly method: 'anonymous' | 'local' | 'token' | 'jwt' | 'certificate' | 'cluster';
+  readonly name: string;
+  readonly roles: readonly Role[];
+  readonly address: string;
+}
+
+export const CLUSTER_ACTOR: Actor = { method: 'cluster', name: 'cluster', roles: [], address: '' };
+
+/** What the audit log says of a change. It must have no payload and no secret, and must be short. */
+export interface Deed {
+  /** Such as `target.pause`. */
+  readonly action: string;
+  /** The gid, target, setting or the like. */
+  readonly subject: string;
+  readonly before?: unknown;
+  readonly after?: unknown;
+  /** Absent: it was done. */
+  readonly outcome?: 'denied' | 'begun' | 'failed';
+}
+
+export type DirectiveRefusal = 'BAD_REQUEST' | 'NO_SUCH_THING' | 'NOT_POSSIBLE' | 'FORBIDDEN';
+
+export type DirectiveOutcome<Answer> =
+  /** Without a deed, nothing goes into the audit log. As JSON, the answer has at most 32 KiB. */
+  | { readonly kind: 'done'; readonly answer: Answer; readonly deed?: Deed }
+  /** Nothing has been written. */
+  | { readonly kind: 'refused'; readonly code: DirectiveRefusal; readonly message: string };
+
+export function refuse(code: DirectiveRefusal, message: string): DirectiveOutcome<never> {
+  return { kind: 'refused', code, message };
+}

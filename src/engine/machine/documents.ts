@@ -1,0 +1,115 @@
+// What the cluster keeps for its operators, besides transactions and topics: catalogs of named documents, and
+// journals of numbered records. Both are called collections.
+//
+// These change seldom, so they are stored as JSON. A newer version can then add a field without a new format.
+//
+// Invariants
+//   D1. Every collection is bounded, and can be read by single keys. So a command can read all of it, although
+//       it cannot ask for a range.
+//   D2. The numbers of a journal have no gaps. Only its oldest records are ever deleted.
+
+import { packVersioned, unpackVersioned } from './format.ts';
+import { catalogKey, journalKey } from './keyspace.ts';
+import type { Key, MutableState } from './types.ts';
+
+export type ReadableState = Pick<MutableState, 'get'>;
+
+const DOCUMENT_VERSION = 1;
+
+function read(state: ReadableState, key: Key): unknown {
+  const bytes = state.get(key);
+  if (bytes === undefined) return undefined;
+  return JSON.parse(String(unpackVersioned('document', DOCUMENT_VERSION, bytes)[0]));
+}
+
+function write(state: MutableState, key: Key, value: unknown): void {
+  state.put(key, packVersioned(DOCUMENT_VERSION, [JSON.stringify(value)]));
+}
+
+/** The names of documents follow the rules of gids. Whoever writes one makes sure of that. */
+export class Catalog<T> {
+  /** In ASCII. It is part of the keys. */
+  readonly name: string;
+  readonly countMax: number;
+
+  constructor(name: string, countMax: number) {
+    this.name = name;
+    this.countMax = countMax;
+  }
+
+  get(state: ReadableState, name: string): T | undefined {
+    return read(state, catalogKey(this.name, name)) as T | undefined;
+  }
+
+  /** The oldest first. */
+  names(state: ReadableState): readonly string[] {
+    return (read(state, catalogKey(this.name)) ?? []) as readonly string[];
+  }
+
+  all(state: ReadableState): readonly T[] {
+    return this.names(state)
+      .map((name) => this.get(state, name))
+      .filter((document) => document !== undefined);
+  }
+
+  /** False: the name is new and the catalog is full, so nothing was written. */
+  put(state: MutableState, name: string, document: T): boolean {
+    const key = catalogKey(this.name, name);
+    if (state.get(key) === undefined) {
+      const names = this.names(state);
+      if (names.length >= this.countMax) return false;
+      write(state, catalogKey(this.name), [...names, name]);
+    }
+    write(state, key, document);
+    return true;
+  }
+
+  delete(state: MutableState, name: string): void {
+    const names = this.names(state);
+    if (!names.includes(name)) return;
+    const others = names.filter((other) => other !== name);
+    write(state, catalogKey(this.name), others);
+    state.delete(catalogKey(this.name, name));
+  }
+}
+
+/** Of an empty journal, `last` is 0 and `first` is 1. */
+export interface JournalBounds {
+  readonly first: number;
+  readonly last: number;
+}
+
+export class Journal<T> {
+  /** In ASCII. It is part of the keys. */
+  readonly name: string;
+  readonly countMax: number;
+
+  constructor(name: string, countMax: number) {
+    this.name = name;
+    this.countMax = countMax;
+  }
+
+  bounds(state: ReadableState): JournalBounds {
+    return (read(state, journalKey(this.name)) ?? { first: 1, last: 0 }) as JournalBounds;
+  }
+
+  get(state: ReadableState, seq: number): T | undefined {
+    return read(state, journalKey(this.name, seq)) as T | undefined;
+  }
+
+  newest(state: ReadableState): T | undefined {
+    return this.get(state, this.bounds(state).last);
+  }
+
+  /** Adds what `make` makes for the next number. If the journal is full, its oldest record goes. */
+  append(state: MutableState, make: (seq: number) => T): T {
+    const { first, last } = this.bounds(state);
+    const seq = last + 1;
+    const record = make(seq);
+    const isFull = seq - first >= this.countMax;
+    if (isFull) state.delete(journalKey(this.name, first));
+    write(state, journalKey(this.name, seq), record);
+    write(state, journalKey(this.name), { first: isFull ? first + 1 : first, last: seq });
+    return record;
+  }
+}

@@ -1,0 +1,56 @@
+// The settings as they are now: those with which the node was started, and above them those of the cluster.
+//
+// Owns: putting the two together, and telling those who follow. Does not own: how the cluster keeps its
+// settings (engine/machine/directives/settings.ts).
+
+import { type Config, SETTINGS } from './schema.ts';
+import { parseSetting } from './values.ts';
+
+export class LiveSettings {
+  readonly started: Config;
+  readonly #listeners: ((config: Config) => void)[] = [];
+  #current: Config;
+
+  constructor(started: Config) {
+    this.started = started;
+    this.#current = started;
+  }
+
+  get current(): Config {
+    return this.#current;
+  }
+
+  /** `listener` is called at once, and after every change. */
+  follow(listener: (config: Config) => void): void {
+    this.#listeners.push(listener);
+    listener(this.#current);
+  }
+
+  /** Returns a cheap function that gives what `make` makes of the current settings. */
+  derive<T>(make: (config: Config) => T): () => T {
+    let made = make(this.#current);
+    this.#listeners.push((config) => {
+      made = make(config);
+    });
+    return () => made;
+  }
+
+  /** The cluster has these values now, by path. */
+  adopt(values: Readonly<Record<string, unknown>>): void {
+    this.#current = this.with(values);
+    for (const listener of this.#listeners) listener(this.#current);
+  }
+
+  /** What `adopt` would make. A value that only a newer version understands is left out. */
+  with(values: Readonly<Record<string, unknown>>): Config {
+    const sections: Record<string, object> = { ...this.started };
+    for (const [path, value] of Object.entries(values)) {
+      const setting = SETTINGS.get(path);
+      const parsed = setting?.isLive === true ? parseSetting(value, setting) : undefined;
+      if (parsed?.ok !== true) continue;
+      const [section = '', key = ''] = path.split('.');
+      sections[section] = { ...sections[section], [key]: parsed.value };
+    }
+    return sections as Config;
+  }
+}

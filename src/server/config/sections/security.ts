@@ -1,0 +1,12 @@
+// The settings that say who may do what.
+
+import { flag } from '../values.ts';
+
+export const SECURITY_SECTIONS = {
+  security: {
+    insecurePeers: flag(
+      false,
+      'Allows listen.peerHost to be an address that other machines can reach, although nodes talk in plain text.',
+    ),
+  },
+} as const;

@@ -1,0 +1,149 @@
+// The settings of the work on transactions: their defaults, the calls of services, and alerts.
+
+import { bytes, count, DAY_MS, flag, HOUR_MS, KIB, MIB, ms, text, YEAR_MS } from '../values.ts';
+
+export const TRANSACTION_SECTIONS = {
+  transactions: {
+    timeoutToFailMs: ms(
+      35_000,
+      10_000,
+      YEAR_MS,
+      'Age at which an unfinished transaction is rolled back. Sagas have no such limit unless they ask for it.',
+    ),
+    retryIntervalMs: ms(
+      10_000,
+      10_000,
+      YEAR_MS,
+      'Pause before a service is called again. It doubles each time the result is unknown.',
+    ),
+    retryIntervalMsMax: ms(HOUR_MS, 10_000, YEAR_MS, 'Longest pause between two calls.'),
+    requestTimeoutMs: ms(3_000, 100, HOUR_MS, 'How long one call of a service may take.'),
+    rowsMax: count(
+      2_000,
+      10,
+      10_000,
+      'Rows of one transaction: two for a step of a saga and for a registered branch of TCC or XA; one for a step of a message, each subscriber of a topic that it names, and a recorded step of a workflow.',
+    ),
+    commitEachResult: flag(
+      false,
+      'Records each result on a majority before the next step starts. This is slower, and meant for services without barriers.',
+    ),
+  },
+  scheduler: {
+    runningMax: count(
+      10_000,
+      1,
+      1_000_000,
+      'How many transactions are worked on at the same time.',
+    ),
+    callsPerTransactionMax: count(
+      256,
+      1,
+      10_000,
+      'How many calls one transaction may make at the same time. At most half of them go to the same service.',
+    ),
+    dueEntriesMax: count(
+      50_000,
+      100,
+      10_000_000,
+      'For how many transactions the time of the next call is kept in memory.',
+    ),
+    dueHorizonMs: ms(
+      60_000,
+      1_000,
+      HOUR_MS,
+      'How far into the future these times may lie. Later ones are read from disk when it is time.',
+    ),
+    rampUpMs: ms(
+      5_000,
+      0,
+      HOUR_MS,
+      'How long a new leader takes to reach full speed, so that it does not call all services at once.',
+    ),
+  },
+  participants: {
+    connectionsPerTargetMax: count(
+      128,
+      1,
+      10_000,
+      'How many calls one service gets at the same time. Over gRPC it is never more than 100.',
+    ),
+    queuePerTargetMax: count(4_096, 1, 1_000_000, 'How many calls may wait for one service.'),
+    queueTotalMax: count(
+      65_536,
+      1,
+      10_000_000,
+      'How many calls may wait for all services together. HTTP and gRPC are counted separately.',
+    ),
+    answerBytesMax: bytes(
+      1 * MIB,
+      1 * KIB,
+      64 * MIB,
+      'Longest answer of a service. If it is longer, the result counts as unknown.',
+    ),
+    circuitFailuresMax: count(
+      5,
+      1,
+      1_000_000,
+      'After this many failed connections in a row, a service is not called for a while. This is called an open circuit.',
+    ),
+    circuitDelayMsMin: ms(
+      250,
+      10,
+      HOUR_MS,
+      'How long it is not called at first. The time doubles with each further failure.',
+    ),
+    circuitDelayMsMax: ms(10_000, 10, HOUR_MS, 'The longest time for which it is not called.'),
+    grpcIdleMs: ms(
+      300_000,
+      1_000,
+      DAY_MS,
+      'After this time without a call, a gRPC connection to a service is closed.',
+    ),
+    grpcTls: flag(
+      false,
+      'Calls gRPC services over TLS. Otherwise they are called in plain text, as by dtm.',
+    ),
+    grpcTlsAuthoritiesFile: text(
+      '',
+      "PEM file with the authorities that sign the services' certificates. If it is empty, those of Node are used.",
+    ),
+    grpcTlsCertificatesFile: text(
+      '',
+      'PEM file with the certificate of this node, for services that ask for one.',
+    ),
+    grpcTlsPrivateKeyFile: text('', 'PEM file with the private key of this certificate.'),
+  },
+  alerts: {
+    webHook: text(
+      '',
+      'URL to which alerts about calls that keep failing are sent. If it is empty, there are no alerts.',
+    ),
+    retryLimit: count(
+      3,
+      0,
+      1_000,
+      'How many errors in a row a call must have before there is an alert.',
+    ),
+    timeoutMs: ms(3_000, 100, HOUR_MS, 'How long one attempt to deliver an alert may take.'),
+    attemptsMax: count(
+      3,
+      1,
+      100,
+      'How often the delivery of an alert is tried. After that, the next error of the same call leads to a new alert.',
+    ),
+    retryDelayMs: ms(
+      1_000,
+      10,
+      HOUR_MS,
+      'Pause after the first failed attempt. It doubles each time.',
+    ),
+    queueMax: count(
+      1_000,
+      1,
+      1_000_000,
+      'How many alerts may wait. Beyond it an alert is dropped, and the next error of the same call leads to a new one.',
+    ),
+    inflightMax: count(2, 1, 100, 'How many alerts are delivered at the same time.'),
+  },
+} as const;
