@@ -127,6 +127,7 @@ export {
   isMetadataText,
   payloadBytes,
   REASON_BYTES_MAX,
+  targetNameOf,
   transportOf,
   truncateText,
 } from './transaction/index.ts';

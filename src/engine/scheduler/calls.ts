@@ -16,12 +16,12 @@
 import type { Cancel } from '../../raft/index.ts';
 import type { BranchCall, CallOutcome } from '../participants/index.ts';
 import type { Pattern } from '../patterns/index.ts';
-import type { BranchResult } from '../transaction/index.ts';
+import { type BranchResult, targetNameOf } from '../transaction/index.ts';
 import { branchCall, type CallEnd, progressOf, resultOf, type StartedCall } from './branch-call.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { SchedulerPorts } from './ports.ts';
 import type { Run } from './run.ts';
-import { type Room, TargetPlaces, targetNameOf } from './target-places.ts';
+import { type Room, TargetPlaces } from './target-places.ts';
 
 export interface CallEvents {
   /**

@@ -95,28 +95,3 @@ export class TargetPlaces {
     this.#waitingCount = 0;
   }
 }
-
-// ------------------------------------------------------------------------------------------------
-// Which target a branch URL belongs to. This only has to tell targets apart, and does so without parsing
-// thousands of URLs. Which calls really share connections is known in `participants`.
-
-/** Transactions name the same few URLs again and again, and maps find a name much faster if it is the very same text. */
-const targetNames = new Map<string, string>();
-const TARGET_NAMES_MAX = 256;
-
-/** `http://host:port/path` and `host:port/service/method`: what is before the path. */
-export function targetNameOf(url: string): string {
-  let name = targetNames.get(url);
-  if (name === undefined) {
-    name = beforePath(url);
-    if (targetNames.size >= TARGET_NAMES_MAX) targetNames.clear();
-    targetNames.set(url, name);
-  }
-  return name;
-}
-
-function beforePath(url: string): string {
-  const schemeAt = url.indexOf('://');
-  const slashAt = url.indexOf('/', schemeAt === -1 ? 0 : schemeAt + 3);
-  return slashAt === -1 ? url : url.slice(0, slashAt);
-}

@@ -2,6 +2,7 @@
 
 export * from './calls.ts';
 export * from './payloads.ts';
+export * from './target-name.ts';
 export * from './texts.ts';
 export type * from './types.ts';
 export * from './words.ts';

@@ -1,0 +1,44 @@
+// The name of the target that a URL belongs to: `scheme://host:port` for HTTP, and `host:port` for gRPC.
+//
+// Invariant: URLs that lead to the same host and port have the same name, however they are spelled. Otherwise a
+// client could get past a pause. A name has no user, password, path or query, so it can be shown to everybody.
+
+/** Stands for all URLs that cannot be read, and so are never dialled. */
+export const INVALID_TARGET = 'invalid';
+
+/** No longer name can be resolved. */
+const HOST_LENGTH_MAX = 253;
+const REMEMBERED_MAX = 256;
+
+/** Transactions name the same few URLs again and again, and maps find a name much faster if it is the very same text. */
+const remembered = new Map<string, string>();
+
+/** The name of a name is the name itself. An empty URL has an empty name. */
+export function targetNameOf(url: string): string {
+  let name = remembered.get(url);
+  if (name === undefined) {
+    name = url === '' ? '' : readName(url);
+    if (remembered.size >= REMEMBERED_MAX) remembered.clear();
+    remembered.set(url, name);
+  }
+  return name;
+}
+
+function readName(url: string): string {
+  const isHttp = /^https?:\/\//i.test(url);
+  // Without a port, gRPC is called at that of HTTPS.
+  const address = isHttp ? url : `https://${url}`;
+  const isOdd = !isHttp && (url === INVALID_TARGET || url.includes('://'));
+  if (isOdd) return INVALID_TARGET;
+  let parsed: URL;
+  try {
+    parsed = new URL(address);
+  } catch {
+    return INVALID_TARGET;
+  }
+  const { protocol, hostname, port } = parsed;
+  const host = hostname.replace(/(?<=[^.])\.$/, '');
+  if (host.length > HOST_LENGTH_MAX) return INVALID_TARGET;
+  const usualPort = protocol === 'http:' ? '80' : '443';
+  return `${isHttp ? `${protocol}//` : ''}${host}:${port === '' ? usualPort : port}`;
+}
