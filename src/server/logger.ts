@@ -136,10 +136,14 @@ function openOutput(name: string): DestinationStream {
   }
 }
 
+export interface NodeLog extends Logger {
+  setLevel(level: LogLevel): void;
+}
+
 export function createLog(
   options: { readonly level: LogLevel; readonly nodeId: () => number },
   destination: DestinationStream = pino.destination({ dest: 2, sync: true }),
-): Logger {
+): NodeLog {
   const logger = pino(
     {
       level: options.level,
@@ -155,6 +159,9 @@ export function createLog(
     destination,
   );
   return {
+    setLevel: (level) => {
+      logger.level = level;
+    },
     debug: (fields, message) => {
       if (logger.isLevelEnabled('debug')) logger.debug(allowed(fields), message);
     },
@@ -169,6 +176,6 @@ export function createLog(
  *
  * @throws ConfigError for a file that cannot be opened
  */
-export function nodeLog({ logging, node }: Config, nodeId = () => node.id): Logger {
+export function nodeLog({ logging, node }: Config, nodeId = () => node.id): NodeLog {
   return createLog({ level: logging.level, nodeId }, logDestination(logging.outputs));
 }

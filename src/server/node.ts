@@ -31,6 +31,7 @@ export interface NodeParts {
 }
 
 export class Node {
+  readonly settings: LiveSettings;
   readonly #parts: NodeParts;
   readonly #replica: Replica;
   readonly #health: Health;
@@ -49,6 +50,7 @@ export class Node {
     };
     const metrics = new Metrics(version);
     const settings = new LiveSettings(config);
+    this.settings = settings;
     this.#replica = parts.replicas.create({ config, settings, logger, metrics, fatal, removed });
     const { status } = this.#replica;
     metrics.observeNode(status);

@@ -11,14 +11,12 @@ import { PAGES_UNDER_LOAD, runPage } from './lib/operations-page.ts';
 import { type RunningLoad, startLoad } from './lib/running-load.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from './lib/script-cluster.ts';
 
-const LAST_RELEASE = '0.4.0';
+const LAST_RELEASE = '0.5.0';
 /** What cluster/build.sh ends with. */
 const COMMIT_IS_MISSING = 3;
 const SETTINGS = {
   // Some steps are about a certain leader, and a busy machine must not elect another one.
   ASSENT_RAFT__ELECTION_TIMEOUT_MS: '3000',
-  // Under load a node of 0.4 always takes the whole of this time to stop.
-  ASSENT_SHUTDOWN__DRAIN_TIMEOUT_MS: '1000',
 };
 
 describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
@@ -61,11 +59,6 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     return output;
   }
 
-  it('keeps its members while it is on the last release', async ({ skip }) => {
-    skip(lacksRelease);
-    expect(await refusalOf('cluster/add.sh')).toContain('before the upgrade is finalized');
-  });
-
   it('is upgraded, goes back, and is upgraded for good, with either version as leader', async ({
     skip,
   }) => {
@@ -79,7 +72,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     skip(lacksRelease);
     await until('node 3 knows that the upgrade is finalized', 60_000, async () => {
       const response = await fetch(`http://127.0.0.1:${cluster.basePort + 20}/v1/members`);
-      return (await response.text()).includes('"clusterVersion":2') ? true : undefined;
+      return (await response.text()).includes('"clusterVersion":3') ? true : undefined;
     });
     await cluster.run('cluster/stop.sh 3');
     const folder = join(cluster.data, 'node-3');
@@ -88,7 +81,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     const { code, output } = await cluster.attempt(
       `UV_THREADPOOL_SIZE=16 timeout 60 node .releases/${LAST_RELEASE}/dist/server/main.js --config '${folder}/node.yaml'`,
     );
-    expect([code, output]).toEqual([70, expect.stringContaining('configuration of version 2')]);
+    expect([code, output]).toEqual([70, expect.stringContaining('the cluster has version 3')]);
     expect(await checksums()).toBe(before);
   });
 

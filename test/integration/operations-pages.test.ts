@@ -5,7 +5,15 @@ import { operationsPages, PAGES_UNDER_LOAD, runPage } from './lib/operations-pag
 import { HANGS_AFTER_MS, ScriptCluster } from './lib/script-cluster.ts';
 
 /** They share a cluster of three nodes, so each finds it as the one before has left it. */
-const PAGES = ['README.md', 'bootstrap.md', 'backup.md', 'restore.md', 'lost-quorum.md'];
+const PAGES = [
+  'README.md',
+  'settings.md',
+  'audit.md',
+  'bootstrap.md',
+  'backup.md',
+  'restore.md',
+  'lost-quorum.md',
+];
 
 it('no page of docs/operations is left out', () => {
   expect([...PAGES, ...PAGES_UNDER_LOAD].toSorted()).toEqual(operationsPages().toSorted());

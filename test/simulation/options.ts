@@ -6,7 +6,7 @@
 // Sources: raft simulators' published ranges (TigerBeetle, openraft); Groce et al. 2012 (swarm).
 
 import type { StoreConfig } from '../../src/engine/store/index.ts';
-import type { RaftConfig } from '../../src/raft/index.ts';
+import { CLUSTER_VERSION_MAX, type RaftConfig } from '../../src/raft/index.ts';
 import type { Prng } from './prng.ts';
 import type { NetworkOptions } from './sim-network.ts';
 import type { ParticipantOptions } from './sim-participants.ts';
@@ -138,7 +138,7 @@ export function drawClusterOptions(random: Prng, nodes: number | undefined): Rep
     workload: { ...options.workload, sagaMeanMs: random.pick([100, 300, 1_000]) },
     yesterdayMs: random.pick([0, 3_000]),
     operator: {
-      firstVersion: random.pick([1, 2, 2]),
+      firstVersion: random.pick([1, CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX]),
       operators: random.pick([1, 2]),
       wishMeanMs: random.pick([300, 1_000, 3_000]),
       votersMin: options.nodes < 3 ? 1 : random.pick([1, 3, 3]),

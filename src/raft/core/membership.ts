@@ -16,6 +16,7 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *
  *   1  releases 0.3 and 0.4
  *   2  release 0.5: addresses in the configuration, changes of members, the quarantine
+ *   3  release 0.6: directives, and what they keep: the audit log, settings, tokens, targets, alerts and jobs
  */
 export const CLUSTER_VERSION_MAX = 3;
 

@@ -3,7 +3,7 @@
 import type { Coordinator, Rescue } from '../../engine/index.ts';
 import type { Logger } from '../../raft/index.ts';
 import type { Config } from '../config/index.ts';
-import { answerBytesMax, inputLimits, transactionDefaults } from '../config/input-defaults.ts';
+import { answerBytesMax, inputLimits, requestsOptionsOf } from '../config/input-defaults.ts';
 import type { Health } from '../health.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { NodeStatusSource } from '../replica/status-source.ts';
@@ -40,19 +40,16 @@ export interface ApiParts extends V1Parts {
 
 /** The whole HTTP API of a node, not listening yet. */
 export function createApiServer(config: Config, parts: ApiParts): ApiServer {
-  const { api, transactions } = config;
+  const { api } = config;
   const { health, metrics, status, version } = parts;
-  const requestsOptions = {
-    defaults: transactionDefaults(config),
-    operationTimeoutMs: api.operationTimeoutMs,
-  };
+  const requestsOptions = parts.settings.track(requestsOptionsOf);
   const requests = new TransactionRequests(requestsOptions);
   const topics = new TopicRequests(requestsOptions);
   const limits = inputLimits(config);
   const time = timeFormatOf(api.timeZoneOffset);
   const times = { format: time, nowMs: () => systemClock.wallMs() };
   const answers = { listLimitMax: api.listLimitMax, answerBytesMax: answerBytesMax(config) };
-  const { timeoutToFailMs } = transactions;
+  const timeoutToFailMs = (): number => requestsOptions.defaults.timeoutToFailMs;
   const routes = [
     ...transactionRoutes({
       reader: new TransactionBodyReader(limits, { cleansGids: true }),

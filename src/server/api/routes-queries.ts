@@ -28,7 +28,7 @@ export interface QueryRoutesOptions {
   readonly times: ViewTimes;
   readonly listLimitMax: number;
   readonly answerBytesMax: number;
-  readonly timeoutToFailMs: number;
+  readonly timeoutToFailMs: () => number;
   readonly requests: TransactionRequests;
 }
 
@@ -122,7 +122,7 @@ class QueryRoutes {
     const { coordinator, parameters } = request;
     const { timeoutToFailMs, requests } = this.#options;
     const timeoutS = parameters.integer('timeout');
-    const afterMs = timeoutS === undefined ? 3 * timeoutToFailMs : timeoutS * 1_000;
+    const afterMs = timeoutS === undefined ? 3 * timeoutToFailMs() : timeoutS * 1_000;
     const limit = parameters.limit(this.#options.listLimitMax);
     const reply = await this.#resets.serve(request, () =>
       requests.resetCronTime(coordinator, afterMs, limit),

@@ -2,7 +2,7 @@
 // count that received the request; and the limits of what every protocol accepts and the API answers.
 
 import type { TransactionDefaults } from '../../engine/index.ts';
-import type { InputLimits } from '../requests/index.ts';
+import type { InputLimits, RequestsOptions } from '../requests/index.ts';
 import type { Config } from './index.ts';
 
 export function transactionDefaults(config: Config): TransactionDefaults {
@@ -15,6 +15,13 @@ export function transactionDefaults(config: Config): TransactionDefaults {
     preparedExpiryMs: retention.preparedExpiryMs,
     strictResubmit: compat.strictResubmit,
     rowsMax: transactions.rowsMax,
+  };
+}
+
+export function requestsOptionsOf(config: Config): RequestsOptions {
+  return {
+    defaults: transactionDefaults(config),
+    operationTimeoutMs: config.api.operationTimeoutMs,
   };
 }
 

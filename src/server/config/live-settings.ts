@@ -35,6 +35,13 @@ export class LiveSettings {
     return () => made;
   }
 
+  /** As `derive`, for parts that are given an object and look into it at each use: its fields are kept current. */
+  track<T extends object>(make: (config: Config) => T): T {
+    const made = make(this.#current);
+    this.#listeners.push((config) => Object.assign(made, make(config)));
+    return made;
+  }
+
   /** The cluster has these values now, by path. */
   adopt(values: Readonly<Record<string, unknown>>): void {
     this.#current = this.with(values);

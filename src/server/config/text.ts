@@ -46,8 +46,9 @@ export function settingsTable(): string {
     for (const [key, setting] of Object.entries(settings) as [string, Setting][]) {
       const path = `${section}.${key}`;
       const value = valueText(setting.default);
+      const live = setting.isLive === true ? ' [Live](operations/settings.md).' : '';
       lines.push(
-        `| \`${path}\` | \`${environmentName(path)}\` | \`${value}\` | ${allowedText(setting)} | ${setting.description} |`,
+        `| \`${path}\` | \`${environmentName(path)}\` | \`${value}\` | ${allowedText(setting)} | ${setting.description}${live} |`,
       );
     }
   }

@@ -3,8 +3,8 @@
 import { ServerCredentials } from '@grpc/grpc-js';
 import type { Coordinator } from '../../engine/index.ts';
 import type { Logger } from '../../raft/index.ts';
-import type { Config } from '../config/index.ts';
-import { inputLimits, transactionDefaults } from '../config/input-defaults.ts';
+import type { Config, LiveSettings } from '../config/index.ts';
+import { inputLimits, requestsOptionsOf } from '../config/input-defaults.ts';
 import { readTlsFiles } from '../config/tls-files.ts';
 import type { Health } from '../health.ts';
 import type { Metrics } from '../metrics/index.ts';
@@ -19,6 +19,7 @@ export { GrpcServer } from './grpc-server.ts';
 
 export interface GrpcParts {
   readonly coordinator: () => Coordinator | undefined;
+  readonly settings: LiveSettings;
   readonly health: Health;
   readonly metrics: Metrics;
   readonly logger: Logger;
@@ -30,10 +31,7 @@ const dtmProto = loadService('dtmgimp.proto', 'dtmgimp.Dtm');
 export function createGrpcServer(config: Config, parts: GrpcParts): GrpcServer {
   const { api } = config;
   const { coordinator, health, metrics, logger } = parts;
-  const options = {
-    defaults: transactionDefaults(config),
-    operationTimeoutMs: api.operationTimeoutMs,
-  };
+  const options = parts.settings.track(requestsOptionsOf);
   const methods = dtmMethods({
     limits: inputLimits(config),
     requests: new TransactionRequests(options),

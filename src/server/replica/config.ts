@@ -8,7 +8,7 @@ import {
   type ReplicaConfig,
 } from '../../engine/index.ts';
 import { raftNodeConfig } from '../../raft/index.ts';
-import type { Config } from '../config/index.ts';
+import type { Config, LiveSettings } from '../config/index.ts';
 import { readTlsFiles } from '../config/tls-files.ts';
 
 /** dtm answers a waited-for submit within RequestTimeout + 4 s (docs/protocol.md §5.4). */
@@ -18,6 +18,15 @@ const RETRY_MS = 20;
 const ADMISSION_WAIT_SHARE = 0.8;
 /** Room for what encloses the largest body or entry: headers, lengths, options. */
 const ENTRY_OVERHEAD_BYTES = 1024 * 1024;
+
+/** The scheduler and the coordinator look up each setting that can change when they need it. */
+export function liveReplicaConfig(settings: LiveSettings): ReplicaConfig {
+  return {
+    ...replicaConfig(settings.started),
+    scheduler: settings.track((config) => replicaConfig(config).scheduler),
+    coordinator: settings.track((config) => replicaConfig(config).coordinator),
+  };
+}
 
 export function replicaConfig(config: Config): ReplicaConfig {
   const { raft, log, store, scheduler, transactions, api, retention, alerts } = config;

@@ -33,6 +33,7 @@ import {
 } from '../../raft/index.ts';
 import { addressText } from '../addresses.ts';
 import type { Cluster } from '../api/index.ts';
+import { configProblems } from '../config/checks.ts';
 import { type Config, ConfigError } from '../config/index.ts';
 import { listening } from '../listening.ts';
 import type { Metrics } from '../metrics/index.ts';
@@ -46,7 +47,7 @@ import {
 } from '../peer/index.ts';
 import { systemClock, systemRandom, withFlushDelay } from '../system-ports.ts';
 import { type AlertWebHook, alertWebHook } from './alert-web-hook.ts';
-import { participantsConfig, replicaConfig } from './config.ts';
+import { liveReplicaConfig, participantsConfig } from './config.ts';
 import { DataDirectoryClaim } from './data-directory-claim.ts';
 import { addressesOf, areTheNodesOf, nodesOf } from './format.ts';
 import type { Replica, ReplicaFactory, ReplicaPorts } from './index.ts';
@@ -97,7 +98,7 @@ class ProcessReplica implements Replica {
 
   async open(): Promise<Coordinator> {
     const { config, logger, fatal, metrics } = this.#ports;
-    const settings = { ...replicaConfig(config), addresses: addressesOf(config) };
+    const settings = { ...liveReplicaConfig(this.#ports.settings), addresses: addressesOf(config) };
     if (this.#joining !== undefined) {
       const { nodeId, clusterId } = await this.#joining.run();
       this.status.nodeId = nodeId;
@@ -140,9 +141,7 @@ class ProcessReplica implements Replica {
     const network = this.#network;
     if (network === undefined) throw new Error('the replica opened without a network');
     this.#followMembers(replica, network);
-    replica.directives.watch(SETTINGS_HISTORY, (state) => {
-      this.#ports.settings.adopt(SETTINGS_HISTORY.newest(state)?.values ?? {});
-    });
+    this.#followSettings(replica);
     this.status.opened(replica, network);
     const { peerHost, peerPort } = config.listen;
     const peer = { host: peerHost, port: peerPort, keys: PEER_KEYS };
@@ -173,6 +172,19 @@ class ProcessReplica implements Replica {
         await this.#claim?.release();
       })(),
     );
+  }
+
+  #followSettings({ directives }: LocalReplica): void {
+    const { settings, logger } = this.#ports;
+    directives.watch(SETTINGS_HISTORY, (state) => {
+      const newest = SETTINGS_HISTORY.newest(state);
+      if (newest === undefined) return;
+      settings.adopt(newest.values);
+      logger.info({ version: newest.version }, "this node has taken over the cluster's settings");
+      // The change was checked together with the own settings of another node.
+      for (const warning of configProblems(settings.current))
+        logger.warn({ warning }, 'configuration');
+    });
   }
 
   #followMembers({ identity, raft, members }: LocalReplica, network: PeerNetwork): void {

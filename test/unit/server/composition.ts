@@ -2,6 +2,7 @@
 // setting that is changed alone shows in it what it reaches, and what it should not.
 
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
+import { LiveSettings } from '../../../src/server/config/index.ts';
 import { createGrpcServer } from '../../../src/server/grpc/index.ts';
 import { Health } from '../../../src/server/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
@@ -34,6 +35,7 @@ async function submittedByHttp(flags: Flags) {
 async function submittedByGrpc(flags: Flags) {
   const coordinator = new FakeCoordinator();
   const server = createGrpcServer(configWith(flags), {
+    settings: new LiveSettings(configWith(flags)),
     coordinator: () => coordinator,
     health: new Health(statusSource(), 1_000),
     metrics: new Metrics('v0'),

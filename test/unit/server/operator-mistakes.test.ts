@@ -40,6 +40,7 @@ async function failureOf(work: Promise<unknown>): Promise<Error> {
 
 function grpcServer() {
   return createGrpcServer(configWith({}), {
+    settings: new LiveSettings(configWith({})),
     coordinator: () => new FakeCoordinator(),
     health: new Health(statusSource(), 1_000),
     metrics: new Metrics('v0'),

@@ -8,6 +8,7 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
+import { LiveSettings } from '../../../src/server/config/index.ts';
 import { createGrpcServer } from '../../../src/server/grpc/index.ts';
 import { Health } from '../../../src/server/health.ts';
 import { nodeLog } from '../../../src/server/logger.ts';
@@ -98,6 +99,7 @@ export async function connectionAgeEnds(flags: Flags): Promise<void> {
 
 async function withGrpc<T>(flags: Flags, use: (port: number) => Promise<T>): Promise<T> {
   const server = createGrpcServer(configWith(flags), {
+    settings: new LiveSettings(configWith(flags)),
     coordinator: () => new FakeCoordinator(),
     health: new Health(statusSource(), 1_000),
     metrics: new Metrics('v0'),

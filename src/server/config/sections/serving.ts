@@ -9,6 +9,7 @@ import {
   GIB,
   HOUR_MS,
   KIB,
+  live,
   MIB,
   ms,
   text,
@@ -117,17 +118,21 @@ export const SERVING_SECTIONS = {
     ),
   },
   retention: {
-    finishedMs: ms(
-      DAY_MS,
-      DAY_MS,
-      10 * YEAR_MS,
-      'How long a finished transaction can still be queried. After that it is deleted.',
+    finishedMs: live(
+      ms(
+        DAY_MS,
+        DAY_MS,
+        10 * YEAR_MS,
+        'How long a finished transaction can still be queried. After that it is deleted.',
+      ),
     ),
-    preparedExpiryMs: ms(
-      7 * DAY_MS,
-      HOUR_MS,
-      10 * YEAR_MS,
-      'Age at which a saga that was prepared but never submitted fails.',
+    preparedExpiryMs: live(
+      ms(
+        7 * DAY_MS,
+        HOUR_MS,
+        10 * YEAR_MS,
+        'Age at which a saga that was prepared but never submitted fails.',
+      ),
     ),
     purgeIntervalMs: ms(
       10_000,
@@ -135,16 +140,20 @@ export const SERVING_SECTIONS = {
       DAY_MS,
       'How often finished transactions are looked for and deleted.',
     ),
-    purgeBatchMax: count(500, 1, 10_000, 'How many are deleted at a time.'),
+    purgeBatchMax: live(count(500, 1, 10_000, 'How many are deleted at a time.')),
   },
   compat: {
-    strictResubmit: flag(
-      false,
-      'Answers a repeated submit of a finished transaction with 409, as dtm does. Otherwise the answer is 200 if it has succeeded.',
+    strictResubmit: live(
+      flag(
+        false,
+        'Answers a repeated submit of a finished transaction with 409, as dtm does. Otherwise the answer is 200 if it has succeeded.',
+      ),
     ),
   },
   logging: {
-    level: choice(LOG_LEVELS, 'info', 'The least severe records that are written to the log.'),
+    level: live(
+      choice(LOG_LEVELS, 'info', 'The least severe records that are written to the log.'),
+    ),
     outputs: text(
       'stderr',
       'Where the log is written: stderr, stdout, or files, separated by commas.',

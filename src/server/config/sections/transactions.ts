@@ -1,23 +1,39 @@
 // The settings of the work on transactions: their defaults, the calls of services, and alerts.
 
-import { bytes, count, DAY_MS, flag, HOUR_MS, KIB, MIB, ms, text, YEAR_MS } from '../values.ts';
+import {
+  bytes,
+  count,
+  DAY_MS,
+  flag,
+  HOUR_MS,
+  KIB,
+  live,
+  MIB,
+  ms,
+  text,
+  YEAR_MS,
+} from '../values.ts';
 
 export const TRANSACTION_SECTIONS = {
   transactions: {
-    timeoutToFailMs: ms(
-      35_000,
-      10_000,
-      YEAR_MS,
-      'Age at which an unfinished transaction is rolled back. Sagas have no such limit unless they ask for it.',
+    timeoutToFailMs: live(
+      ms(
+        35_000,
+        10_000,
+        YEAR_MS,
+        'Age at which an unfinished transaction is rolled back. Sagas have no such limit unless they ask for it.',
+      ),
     ),
-    retryIntervalMs: ms(
-      10_000,
-      10_000,
-      YEAR_MS,
-      'Pause before a service is called again. It doubles each time the result is unknown.',
+    retryIntervalMs: live(
+      ms(
+        10_000,
+        10_000,
+        YEAR_MS,
+        'Pause before a service is called again. It doubles each time the result is unknown.',
+      ),
     ),
-    retryIntervalMsMax: ms(HOUR_MS, 10_000, YEAR_MS, 'Longest pause between two calls.'),
-    requestTimeoutMs: ms(3_000, 100, HOUR_MS, 'How long one call of a service may take.'),
+    retryIntervalMsMax: live(ms(HOUR_MS, 10_000, YEAR_MS, 'Longest pause between two calls.')),
+    requestTimeoutMs: live(ms(3_000, 100, HOUR_MS, 'How long one call of a service may take.')),
     rowsMax: count(
       2_000,
       10,
@@ -30,11 +46,8 @@ export const TRANSACTION_SECTIONS = {
     ),
   },
   scheduler: {
-    runningMax: count(
-      10_000,
-      1,
-      1_000_000,
-      'How many transactions are worked on at the same time.',
+    runningMax: live(
+      count(10_000, 1, 1_000_000, 'How many transactions are worked on at the same time.'),
     ),
     callsPerTransactionMax: count(
       256,
@@ -54,11 +67,13 @@ export const TRANSACTION_SECTIONS = {
       HOUR_MS,
       'How far into the future these times may lie. Later ones are read from disk when it is time.',
     ),
-    rampUpMs: ms(
-      5_000,
-      0,
-      HOUR_MS,
-      'How long a new leader takes to reach full speed, so that it does not call all services at once.',
+    rampUpMs: live(
+      ms(
+        5_000,
+        0,
+        HOUR_MS,
+        'How long a new leader takes to reach full speed, so that it does not call all services at once.',
+      ),
     ),
   },
   participants: {

@@ -12,6 +12,7 @@ import {
 import { gzipSync } from 'node:zlib';
 import { Client, credentials, Metadata, status as Status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
+import { LiveSettings } from '../../../../src/server/config/index.ts';
 import { createGrpcServer, type GrpcServer } from '../../../../src/server/grpc/index.ts';
 import { Health } from '../../../../src/server/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
@@ -32,6 +33,7 @@ async function fixture(flags: Record<string, string>) {
   const coordinator = new FakeCoordinator();
   const health = new Health(statusSource({}), 1_000);
   const server = createGrpcServer(configWith(flags), {
+    settings: new LiveSettings(configWith(flags)),
     coordinator: () => coordinator,
     health,
     metrics,

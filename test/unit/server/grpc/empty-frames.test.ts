@@ -4,6 +4,7 @@ import { EventEmitter } from 'node:events';
 import { type ClientHttp2Stream, connect as connectHttp2 } from 'node:http2';
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
+import { LiveSettings } from '../../../../src/server/config/index.ts';
 import { EmptyFrames } from '../../../../src/server/grpc/empty-frames.ts';
 import { createGrpcServer, type GrpcServer } from '../../../../src/server/grpc/index.ts';
 import { Health } from '../../../../src/server/health.ts';
@@ -139,6 +140,7 @@ describe('the gRPC port', () => {
 
   async function listening(flags: Record<string, string> = {}): Promise<number> {
     const server = createGrpcServer(configWith(flags), {
+      settings: new LiveSettings(configWith(flags)),
       coordinator: () => new FakeCoordinator(),
       health: new Health(statusSource({}), 1_000),
       metrics: new Metrics('v0'),

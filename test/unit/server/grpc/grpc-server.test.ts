@@ -20,6 +20,7 @@ import {
 } from '@grpc/proto-loader';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { OperationOutcome, WaitOutcome } from '../../../../src/engine/operations/index.ts';
+import { LiveSettings } from '../../../../src/server/config/index.ts';
 import { createGrpcServer, type GrpcServer } from '../../../../src/server/grpc/index.ts';
 import { Health } from '../../../../src/server/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
@@ -72,6 +73,7 @@ async function fixture(
   const health = new Health(source, 1_000);
   const logger = new RecordingLog();
   const server = createGrpcServer(configWith(options.flags ?? {}), {
+    settings: new LiveSettings(configWith(options.flags ?? {})),
     coordinator: () => (options.open === false ? undefined : coordinator),
     health,
     metrics,

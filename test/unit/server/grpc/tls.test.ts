@@ -11,7 +11,7 @@ import {
   status as Status,
 } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
-import { ConfigError } from '../../../../src/server/config/index.ts';
+import { ConfigError, LiveSettings } from '../../../../src/server/config/index.ts';
 import { createGrpcServer, type GrpcServer } from '../../../../src/server/grpc/index.ts';
 import { Health } from '../../../../src/server/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
@@ -33,6 +33,7 @@ afterEach(async () => {
 
 function create(flags: Readonly<Record<string, string>>): GrpcServer {
   const server = createGrpcServer(configWith(flags), {
+    settings: new LiveSettings(configWith(flags)),
     coordinator: () => undefined,
     health: new Health(statusSource(), 1_000),
     metrics: new Metrics('v0'),
