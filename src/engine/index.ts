@@ -22,6 +22,7 @@ export {
   takeCensus,
   UNCERTAIN_NAME,
 } from './backup/index.ts';
+export { searchTransactions } from './insight/index.ts';
 export {
   type FileHandle,
   type Files,
@@ -50,7 +51,9 @@ export type {
 export {
   AUDIT_LOG,
   describeTransaction,
+  errorKindOf,
   lastError,
+  obstacleOf,
   positionAfter,
   positionAfterTopic,
   REMARK_BYTES_MAX,

@@ -17,6 +17,8 @@ export {
   type Role,
 } from './directives/types.ts';
 export type { ReadableState } from './documents.ts';
+export { errorKindOf } from './error-kind.ts';
+export { matches, type TransactionFilter } from './filter.ts';
 export { FormatError } from './format.ts';
 export type { ErrorClass, KeyRange } from './keyspace.ts';
 export {
@@ -42,8 +44,11 @@ export {
   topicKey,
   topicProblem,
 } from './keyspace.ts';
-export type { ListQuery, TopicPage } from './listing.ts';
+export type { ListQuery, Place, TopicPage } from './listing.ts';
 export {
+  gidPlace,
+  gidPrefixRange,
+  listingPlaces,
   listRanges,
   mergeListing,
   positionAfter,
@@ -52,6 +57,15 @@ export {
   topicPageRange,
 } from './listing.ts';
 export { type Execution, Machine, type MachineOptions } from './machine.ts';
+export {
+  awaitedRows,
+  type IsHeld,
+  type Obstacle,
+  obstacleOf,
+  obstaclesOf,
+  plannedActions,
+  targetOfRow,
+} from './obstacles.ts';
 export { decodeOrigin, encodeOrigin, type Origin, originOf } from './origin.ts';
 export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.ts';
 export { isParked, parkedUntilMs } from './parking.ts';

@@ -20,6 +20,7 @@ import {
   listingOrder,
   listingPrefix,
   newestFirst,
+  stateKey,
   topicRange,
 } from './keyspace.ts';
 import { decodeTopic } from './topics.ts';
@@ -62,14 +63,38 @@ export function mergeListing(
   keysOfRanges: readonly (readonly Key[])[],
   limit: number,
 ): { readonly gids: readonly string[]; readonly nextPosition: string } {
-  const orders = keysOfRanges.flatMap((keys) => keys.map(listingOrder));
-  orders.sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
-  const page = orders.slice(0, limit);
-  const last = page.at(-1);
+  const keys = keysOfRanges.flat();
+  const page = listingPlaces(keys, limit);
   return {
-    gids: page.map(gidOfListingOrder),
-    nextPosition: last === undefined || orders.length <= limit ? '' : toOpaque(last),
+    gids: page.map(({ gid }) => gid),
+    nextPosition: keys.length <= limit ? '' : (page.at(-1)?.position ?? ''),
   };
+}
+
+/** A transaction in a list, and the position just behind it. */
+export interface Place {
+  readonly gid: string;
+  readonly position: string;
+}
+
+/** The first `limit` of keys from several ranges. */
+export function listingPlaces(keys: readonly Key[], limit: number): readonly Place[] {
+  const orders = keys.map(listingOrder).sort().slice(0, limit);
+  return orders.map((order) => ({ gid: gidOfListingOrder(order), position: toOpaque(order) }));
+}
+
+/** The states of the gids that begin so, behind the position. Undefined: `gidPlace` has not given it out for such a gid. */
+export function gidPrefixRange(prefix: string, position: string): KeyRange | undefined {
+  const first = stateKey(prefix);
+  // UTF-8 never has this byte.
+  const lt = `${first}\xff`;
+  if (position === '') return { gte: first, lt };
+  const last = fromOpaque(position);
+  return last !== undefined && last >= first && last < lt ? { gte: `${last}\x00`, lt } : undefined;
+}
+
+export function gidPlace(key: Key): Place {
+  return { gid: nameOf(key), position: toOpaque(key) };
 }
 
 /** The position just behind a transaction, for a page that ends early. */

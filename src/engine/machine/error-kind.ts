@@ -1,0 +1,49 @@
+// What went wrong with an attempt, in one word. By this word operators group and choose transactions.
+//
+// An attempt stores only a text: this program's sentence (participants/call-error.ts), and behind it what the participant
+// said. The kind is read from the sentence, so attempts that older versions have recorded have one too.
+//
+// Invariants
+//   EK1. Nothing that a participant or a client wrote decides the kind, or becomes a part of it.
+
+import type { Attempt } from '../transaction/index.ts';
+
+/** The method and the path with which most sentences begin. A path has no spaces. */
+const REQUEST = /^(?:GET |POST )?\S*\/\S* /;
+
+const KINDS: readonly (readonly [RegExp, string])[] = [
+  [/^(?:answered \d+[^:;]*: |[^:;]*)refused by the egress policy/, 'egress_denied'],
+  [/^did not answer within/, 'timeout'],
+  [/^found no connection within|^got no answer: connecting timed out/, 'connect_timeout'],
+  [/^got no answer: connection refused/, 'connection_refused'],
+  [/^got no answer: host name/, 'dns'],
+  [/^got no answer: no route/, 'unreachable'],
+  [/^got no answer: TLS/, 'tls'],
+  [/^got no answer|^was refused unread/, 'connection_lost'],
+  [/^sent an answer/, 'bad_answer'],
+  [/^invalid |^unsupported protocol|^cannot be sent|^branch header/, 'invalid_call'],
+];
+
+/** Undefined: it succeeded. */
+export function errorKindOf(attempt: Pick<Attempt, 'outcome' | 'detail'>): string | undefined {
+  switch (attempt.outcome) {
+    case 'success':
+      return undefined;
+    case 'failure':
+      return 'refused';
+    case 'ongoing':
+      return 'ongoing';
+    case 'unknown':
+      return kindOfSentence(attempt.detail.replace(REQUEST, ''));
+  }
+}
+
+function kindOfSentence(sentence: string): string {
+  // What follows a 200 is the participant's text, also where it reads like one of ours (EK1).
+  if (sentence.startsWith('answered 200')) return 'bad_answer';
+  const known = KINDS.find(([pattern]) => pattern.test(sentence));
+  if (known !== undefined) return known[1];
+  const [, status, code] = /^answered (?:(\d{3})\b|([A-Z_]{2,20});)/.exec(sentence) ?? [];
+  if (status !== undefined) return `http_${status}`;
+  return code === undefined ? 'other' : `grpc_${code.toLowerCase()}`;
+}

@@ -1,0 +1,63 @@
+// The one way in which operators choose transactions, to list them or to change many of them.
+
+import {
+  isFinal,
+  type Transaction,
+  type TransactionStatus,
+  type TransactionType,
+} from '../transaction/index.ts';
+import { awaitedRows, type IsHeld, obstaclesOf, targetOfRow } from './obstacles.ts';
+
+/** All that is given must hold. It can be written as JSON. */
+export interface TransactionFilter {
+  readonly statuses?: readonly TransactionStatus[] | undefined;
+  readonly type?: TransactionType | undefined;
+  readonly gidPrefix?: string | undefined;
+  /** An unfinished transaction waits for a call to it. A finished one has called it. */
+  readonly target?: string | undefined;
+  /** It is stuck with this kind of error, and on `target` if that is given. */
+  readonly errorKind?: string | undefined;
+  readonly stuck?: boolean | undefined;
+  /** One of its rows was called so often. */
+  readonly attemptsMin?: number | undefined;
+  /** Both are inclusive. */
+  readonly createdFromMs?: number | undefined;
+  readonly createdToMs?: number | undefined;
+}
+
+export function matches(
+  filter: TransactionFilter,
+  transaction: Transaction,
+  nowMs: number,
+  isHeld?: IsHeld,
+): boolean {
+  if (!matchesState(filter, transaction)) return false;
+  const { target, errorKind, stuck } = filter;
+  if (stuck === false && obstaclesOf(transaction, nowMs, isHeld).length > 0) return false;
+  if (stuck === true || errorKind !== undefined) {
+    return obstaclesOf(transaction, nowMs, isHeld).some(
+      (one) =>
+        one.target === (target ?? one.target) && one.errorKind === (errorKind ?? one.errorKind),
+    );
+  }
+  if (target === undefined) return true;
+  const { status, branches } = transaction.state;
+  const rows = isFinal(status)
+    ? branches.flatMap(({ attemptCount }, row) => (attemptCount > 0 ? [row] : []))
+    : awaitedRows(transaction, nowMs);
+  return rows.some((row) => targetOfRow(transaction, row) === target);
+}
+
+function matchesState(filter: TransactionFilter, { state }: Transaction): boolean {
+  const { statuses, type = state.type, gidPrefix = '', attemptsMin = 0 } = filter;
+  // The index has whole milliseconds.
+  const createdMs = Math.floor(state.createTimeMs);
+  return (
+    statuses?.includes(state.status) !== false &&
+    type === state.type &&
+    state.gid.startsWith(gidPrefix) &&
+    createdMs >= (filter.createdFromMs ?? createdMs) &&
+    createdMs <= (filter.createdToMs ?? createdMs) &&
+    (attemptsMin === 0 || state.branches.some(({ attemptCount }) => attemptCount >= attemptsMin))
+  );
+}

@@ -1,0 +1,115 @@
+// Which calls a transaction waits for, and whether it is stuck on them.
+//
+// This follows from the committed state alone. So every node says the same, and a command can ask it too.
+
+import { createPatterns, type NextActions } from '../patterns/index.ts';
+import { isFinal, lastAttempt, type Transaction, targetNameOf } from '../transaction/index.ts';
+import { holdsUp } from './describe.ts';
+import { errorKindOf } from './error-kind.ts';
+
+export interface Obstacle {
+  /** Undefined, and the target is empty: it was parked although no call had failed. */
+  readonly row: number | undefined;
+  readonly target: string;
+  /** As `errorKindOf` gives it, or `parked`, or `not_called`. */
+  readonly errorKind: string;
+  readonly attemptCount: number;
+  /** Undefined: no time is planned. */
+  readonly nextTryMs: number | undefined;
+}
+
+/** Whether calls to a target are known to be held back. */
+export type IsHeld = (target: string) => boolean;
+
+const PATTERNS = createPatterns();
+const COMMITTED_ONLY = {
+  drivenSinceAccepted: true,
+  started: new Set<number>(),
+  inflight: new Set<number>(),
+  held: new Map<number, never>(),
+  commitEachResult: false,
+};
+/** The time that a result may take to be recorded, beyond the timeout of its call. */
+const RECORDING_MS = 1_000;
+
+/** The pattern of a parked transaction is not asked, because it might cause the same error again. */
+export function plannedActions(transaction: Transaction, nowMs: number): NextActions | undefined {
+  const { type, parked } = transaction.state;
+  return parked === undefined
+    ? PATTERNS[type]?.next(transaction, nowMs, COMMITTED_ONLY)
+    : undefined;
+}
+
+/** The rows whose calls it needs next: first those that have failed, then those whose turn has come. */
+export function awaitedRows(transaction: Transaction, nowMs: number): readonly number[] {
+  const { definition, state } = transaction;
+  if (isFinal(state.status)) return [];
+  const failing = [...state.branches.keys()].filter((row) => isFailing(transaction, row));
+  const due = plannedActions(transaction, nowMs)?.call ?? [];
+  return [...new Set([...failing, ...due])].filter((row) => definition.branches[row]?.url !== '');
+}
+
+function isFailing({ definition, state }: Transaction, row: number): boolean {
+  const branch = definition.branches[row];
+  const progress = state.branches[row];
+  if (progress === undefined) return false;
+  if (branch?.op !== 'callback') return holdsUp(state.status, branch, progress);
+  // No answer ends a workflow. What counts is whether it has recorded a step since it was called back.
+  const last = lastAttempt(progress);
+  if (last === undefined) return false;
+  const endMs = last.atMs + (last.outcome === 'success' ? 0 : last.durationMs);
+  return (state.branches.at(-1)?.createTimeMs ?? 0) <= endMs;
+}
+
+export function targetOfRow({ definition }: Transaction, row: number): string {
+  return targetNameOf(definition.branches[row]?.url ?? '');
+}
+
+/**
+ * One for each row on which it is stuck. A row without a failed attempt is `not_called` if its target is held back, or if a call
+ * that had begun in time would have been recorded by now.
+ */
+export function obstaclesOf(
+  transaction: Transaction,
+  nowMs: number,
+  isHeld?: IsHeld,
+): readonly Obstacle[] {
+  const { branches, parked } = transaction.state;
+  let overdue: ReadonlySet<number> | undefined;
+  const obstacles: Obstacle[] = [];
+  for (const row of awaitedRows(transaction, nowMs)) {
+    const progress = branches[row];
+    if (progress === undefined) continue;
+    const { attemptCount, retryAtMs } = progress;
+    const target = targetOfRow(transaction, row);
+    const last = isFailing(transaction, row) ? lastAttempt(progress) : undefined;
+    if (last !== undefined) {
+      const errorKind = errorKindOf(last) ?? 'ongoing';
+      obstacles.push({ row, target, errorKind, attemptCount, nextTryMs: retryAtMs });
+      continue;
+    }
+    overdue ??= overdueRows(transaction, nowMs);
+    if (overdue.has(row) || isHeld?.(target) === true) {
+      obstacles.push({ row, target, errorKind: 'not_called', attemptCount, nextTryMs: undefined });
+    }
+  }
+  if (parked === undefined) return obstacles;
+  const places =
+    obstacles.length > 0 ? obstacles : [{ row: undefined, target: '', attemptCount: 0 }];
+  return places.map((place) => ({ ...place, errorKind: 'parked', nextTryMs: parked.untilMs }));
+}
+
+function overdueRows(transaction: Transaction, nowMs: number): ReadonlySet<number> {
+  const thenMs = nowMs - transaction.definition.requestTimeoutMs - RECORDING_MS;
+  const wasSoThen = transaction.state.updateTimeMs <= thenMs;
+  return new Set(wasSoThen ? plannedActions(transaction, thenMs)?.call : []);
+}
+
+/** The first obstacle. Undefined: it is not stuck. */
+export function obstacleOf(
+  transaction: Transaction,
+  nowMs: number,
+  isHeld?: IsHeld,
+): Obstacle | undefined {
+  return obstaclesOf(transaction, nowMs, isHeld)[0];
+}
