@@ -8,7 +8,7 @@ import {
   TRANSACTION_STATUSES,
 } from '../transaction/index.ts';
 import { packComparison, unpackComparison } from './comparison-codec.ts';
-import type { Actor } from './directives/types.ts';
+import type { Actor, Asker } from './directives/types.ts';
 import { absent, codeOf, FormatError, packVersioned, unpackVersioned, wordOf } from './format.ts';
 import { packDefaults, packInput, unpackDefaults, unpackInput } from './input-codec.ts';
 import type { Command, OperationRequest } from './types.ts';
@@ -63,7 +63,9 @@ function commandFields(command: Command): readonly unknown[] {
       return [command.nodeId, command.bootId];
     case 'operation': {
       const { nodeId, bootId, seq } = command.opId;
-      return [nodeId, bootId, seq, command.lowestOpenSeq, packRequest(command.request)];
+      const { asker } = command.request;
+      const fields = [nodeId, bootId, seq, command.lowestOpenSeq, packRequest(command.request)];
+      return asker === undefined ? fields : [...fields, JSON.stringify(asker)];
     }
     case 'advance':
       return [
@@ -149,7 +151,15 @@ export function decodeCommand(bytes: Uint8Array): Command {
   }
 }
 
-type OperationFields = readonly [number, number, number, number, number, readonly unknown[]];
+type OperationFields = readonly [
+  number,
+  number,
+  number,
+  number,
+  number,
+  readonly unknown[],
+  string?,
+];
 type AdvanceFields = readonly [
   number,
   string,
@@ -166,9 +176,11 @@ function readCommand(kind: Command['kind'], fields: readonly unknown[]): Command
       return { kind, nodeId, bootId };
     }
     case 'operation': {
-      const [, nodeId, bootId, seq, lowestOpenSeq, request] = fields as OperationFields;
+      const [, nodeId, bootId, seq, lowestOpenSeq, packed, asker] = fields as OperationFields;
       const opId = { nodeId, bootId, seq };
-      return { kind, opId, lowestOpenSeq, request: unpackRequest(request) };
+      const bare = unpackRequest(packed);
+      const request = asker === undefined ? bare : { asker: JSON.parse(asker) as Asker, ...bare };
+      return { kind, opId, lowestOpenSeq, request };
     }
     case 'advance': {
       const [, gid, status, results, decision, retries] = fields as AdvanceFields;

@@ -1,15 +1,33 @@
 // The door of executing commands, which only the leader does.
 
+export { objectionTo } from './authority.ts';
 export { decodeCommand, encodeCommand, sizeOfCommand } from './command-codec.ts';
 export { decodeAnswer, encodeAnswer } from './comparison-codec.ts';
 export { validateInput } from './creation.ts';
 export type { BranchDescription, TransactionDescription } from './describe.ts';
 export { describeTransaction, holdsUp, lastError, rowError } from './describe.ts';
 export { AUDIT_LOG, type AuditRecord } from './directives/audit.ts';
+export {
+  BOOTSTRAP_NAME,
+  LOGINS,
+  shownToken,
+  stands,
+  TOKENS,
+  type Token,
+} from './directives/credentials.ts';
 export type { DirectiveAnswer, DirectiveInput, DirectiveName } from './directives/directives.ts';
+export {
+  isOwnGid,
+  lackForSettings,
+  lackOf,
+  may,
+  PERMISSIONS,
+  type Permission,
+} from './directives/permissions.ts';
 export { SETTINGS_HISTORY, type SettingValues, settingChanges } from './directives/settings.ts';
 export {
   type Actor,
+  type Asker,
   CLUSTER_ACTOR,
   type Deed,
   DIRECTIVES_VERSION,

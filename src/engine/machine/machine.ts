@@ -14,7 +14,8 @@
 import { createPatterns, type Patterns } from '../patterns/index.ts';
 import { error, type OperationResult } from '../transaction/index.ts';
 import { advance, park, postpone, purge } from './advance.ts';
-import { gidsOf, runOperation } from './operations.ts';
+import { runIfAllowed } from './authority.ts';
+import { gidsOf } from './operations.ts';
 import { guardPatterns, PatternFault, parkedUntilMs } from './parking.ts';
 import { Sessions } from './sessions.ts';
 import { TopicTable } from './topics.ts';
@@ -176,7 +177,7 @@ export class Execution {
     const { state, table, topics, patterns, timeMs, term } = this.#context;
     const { index } = this.#position;
     const context = { state, table, topics, patterns, timeMs, term, index, opId };
-    const run = (): OperationResult => runOperation(context, request);
+    const run = (): OperationResult => runIfAllowed(context, request);
     const result = this.#try(gidsOf(request)[0] ?? '', run) ?? this.#unchanged();
     this.#sessions.remember(opId, result);
     this.#operations.push({ opId, result });

@@ -11,7 +11,7 @@ import type {
   TransactionInput,
   TransactionStatus,
 } from '../transaction/index.ts';
-import type { Actor } from './directives/types.ts';
+import type { Actor, Asker } from './directives/types.ts';
 
 /** The id of an operation: the node that received it, which start of that node it was, and a counter. */
 export interface OperationId {
@@ -30,7 +30,12 @@ export interface DirectiveRequest {
   readonly reason: string;
 }
 
-export type OperationRequest =
+export type OperationRequest = BareRequest & {
+  /** Absent in the daily work of anonymous clients, and until the cluster knows directives (authority.ts). */
+  readonly asker?: Asker;
+};
+
+type BareRequest =
   | DirectiveRequest
   | {
       readonly kind: 'prepare' | 'submit';

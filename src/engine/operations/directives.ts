@@ -6,11 +6,13 @@
 import { clusterVersionOf } from '../../raft/index.ts';
 import {
   type Actor,
+  type Asker,
   DIRECTIVES_VERSION,
   type DirectiveAnswer,
   type DirectiveInput,
   type DirectiveName,
   type DirectiveRefusal,
+  type OperationRequest,
   type ReadableState,
 } from '../machine/index.ts';
 import type { Store } from '../store/index.ts';
@@ -53,6 +55,11 @@ export class Directives {
   /** The applied state of this node. It must not be kept, because a snapshot replaces it. */
   get state(): ReadableState {
     return this.#deps.store.apply;
+  }
+
+  /** The request in the name of the asker, so that the leader checks and audits it, if the cluster knows how. */
+  signed(request: OperationRequest, asker: Asker): OperationRequest {
+    return this.areKnown ? { asker, ...request } : request;
   }
 
   /** A quarantine does not hold it back. */

@@ -48,3 +48,8 @@ const METADATA_TEXT = /^(?:[!-~](?:[ -~]*[!-~])?)?$/;
 export function isMetadataText(text: string): boolean {
   return METADATA_TEXT.test(text);
 }
+
+/** Without the user, the password, the query and the fragment, in which clients keep secrets. */
+export function shownUrl(url: string): string {
+  return url.replace(/[?#].*/s, '').replace(/^([a-z][\w+.-]*:[/\\]+)?[^/]*@/i, '$1');
+}

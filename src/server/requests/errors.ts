@@ -146,6 +146,13 @@ export const ERROR_CODES = {
     outcome: 'none',
     meaning: 'The cluster has no member with this id.',
   },
+  UNAUTHENTICATED: {
+    http: 401,
+    grpc: 16,
+    retryable: false,
+    outcome: 'none',
+    meaning: 'The request needs credentials and has none, or they are wrong, expired or revoked.',
+  },
   FORBIDDEN: {
     http: 403,
     grpc: 7,

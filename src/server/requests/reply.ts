@@ -106,7 +106,9 @@ function resultReply(result: OperationResult): Reply {
       return differsIn === undefined ? reply : { ...reply, detail: gidTaken(differsIn) };
     }
     case 'error':
-      return invalidReply(result.message);
+      return result.code === 'FORBIDDEN' || result.code === 'UNAUTHENTICATED'
+        ? errorReply(result.code, result.message)
+        : invalidReply(result.message);
   }
 }
 

@@ -332,6 +332,10 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'retention.purgeIntervalMs': number(10_009, 'replica.scheduler.purgeIntervalMs'),
   'retention.purgeBatchMax': number(501, 'replica.scheduler.purgeBatchMax'),
   'compat.strictResubmit': transactionDefault(true, 'strictResubmit'),
+  'security.profile': {
+    shows: () =>
+      expect(configWith({ 'security.profile': 'strict' }).security.profile).toBe('strict'),
+  },
   'security.insecurePeers': {
     shows: () => {
       const open = { 'listen.peerHost': '0.0.0.0' };

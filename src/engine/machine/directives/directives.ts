@@ -7,6 +7,7 @@ import type { OperationResult } from '../../transaction/index.ts';
 import type { DirectiveContext, OperationContext } from '../creation.ts';
 import type { DirectiveRequest } from '../types.ts';
 import { audit, note } from './audit.ts';
+import { changeToken, logIn, logOut } from './credentials.ts';
 import { changeSettings } from './settings.ts';
 import { type DirectiveOutcome, refuse } from './types.ts';
 
@@ -14,6 +15,9 @@ type Run = (context: DirectiveContext, input: never) => DirectiveOutcome<unknown
 
 const DIRECTIVES = {
   changeSettings,
+  changeToken,
+  logIn,
+  logOut,
   note,
 } as const satisfies Readonly<Record<string, Run>>;
 

@@ -5,6 +5,7 @@
 
 import type { DirectiveContext } from '../creation.ts';
 import { Journal } from '../documents.ts';
+import { lackForSettings } from './permissions.ts';
 import { type DirectiveOutcome, refuse } from './types.ts';
 
 /** By the path of the setting. */
@@ -53,6 +54,8 @@ export function changeSettings(
   }
   const changes = settingChanges(newest.values, values);
   if (changes.length === 0) return { kind: 'done', answer: basedOn };
+  const lack = lackForSettings(actor, changes);
+  if (lack !== undefined) return refuse('FORBIDDEN', lack);
   const fields = { timeMs, by: actor.name, reason, values, changes };
   const { version } = SETTINGS_HISTORY.append(state, (seq) => ({ version: seq, ...fields }));
   const deed = {

@@ -12,6 +12,21 @@ export interface Actor {
   readonly name: string;
   readonly roles: readonly Role[];
   readonly address: string;
+  /** It may only use the gids that begin so. */
+  readonly gidPrefix?: string | undefined;
+  /** When its credentials end. */
+  readonly expiresAtMs?: number | undefined;
+  /** By these hashes the leader finds out whether its token and its login still hold. They are never shown. */
+  readonly secretHash?: string | undefined;
+  readonly loginHash?: string | undefined;
+}
+
+/** Who asks for one of dtm's operations, and why. */
+export interface Asker {
+  readonly actor: Actor;
+  readonly reason: string;
+  /** An operator decides in the place of a service, during a quarantine. */
+  readonly isRescue?: true;
 }
 
 export const CLUSTER_ACTOR: Actor = { method: 'cluster', name: 'cluster', roles: [], address: '' };
@@ -28,7 +43,12 @@ export interface Deed {
   readonly outcome?: 'denied' | 'begun' | 'failed';
 }
 
-export type DirectiveRefusal = 'BAD_REQUEST' | 'NO_SUCH_THING' | 'NOT_POSSIBLE' | 'FORBIDDEN';
+export type DirectiveRefusal =
+  | 'BAD_REQUEST'
+  | 'NO_SUCH_THING'
+  | 'NOT_POSSIBLE'
+  | 'FORBIDDEN'
+  | 'UNAUTHENTICATED';
 
 export type DirectiveOutcome<Answer> =
   /** Without a deed, nothing goes into the audit log. As JSON, the answer has at most 32 KiB. */

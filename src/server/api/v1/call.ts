@@ -9,6 +9,8 @@ import type {
   LocalReplica,
   ReadableState,
 } from '../../../engine/index.ts';
+import { type Coordinator, may, type Permission } from '../../../engine/index.ts';
+import { actingAs } from '../../access/index.ts';
 import type { LiveSettings } from '../../config/index.ts';
 import type { ErrorCode } from '../../requests/index.ts';
 import type { ApiRequest } from '../route.ts';
@@ -57,11 +59,21 @@ export class Call {
     };
   }
 
+  may(permission: Permission): boolean {
+    return may(this.actor, permission);
+  }
+
   /** @throws ApiError */
   get replica(): LocalReplica {
     const replica = this.parts.replica();
     if (replica === undefined) throw new ApiError('STARTING', 'the node is starting');
     return replica;
+  }
+
+  /** For dtm's operations. The leader checks them, and audits those of operators. @throws ApiError */
+  coordinator(reason = ''): Coordinator {
+    const { replica, actor } = this;
+    return actingAs(replica.coordinator, replica, { actor, reason });
   }
 
   /** Runs `load` when this node has applied all that was committed before. @throws ApiError */

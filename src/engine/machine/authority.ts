@@ -1,0 +1,156 @@
+// The leader's own check of who asks for an operation, and the audit records of those that are no directives.
+//
+// The node at which a request arrived has checked it already. But that node may not have heard yet that a token was
+// revoked, and it may run a version with other rules.
+
+import { type OperationResult, shownUrl } from '../transaction/index.ts';
+import { load, type OperationContext } from './creation.ts';
+import { audit } from './directives/audit.ts';
+import { stands } from './directives/credentials.ts';
+import type { DirectiveName } from './directives/directives.ts';
+import { isOwnGid, lackOf, type Permission } from './directives/permissions.ts';
+import type { Actor } from './directives/types.ts';
+import { gidsOf, runOperation } from './operations.ts';
+import { originOf } from './origin.ts';
+import type { OperationRequest } from './types.ts';
+
+/** Null: it needs no permission. The leader's own work has all of them. */
+const DIRECTIVE_NEEDS: Readonly<Record<DirectiveName, Permission | null>> = {
+  changeSettings: 'settings:write',
+  changeToken: 'security:admin',
+  logIn: null,
+  logOut: null,
+  note: null,
+};
+
+const OPERATION_NEEDS: Readonly<
+  Record<Exclude<OperationRequest['kind'], 'directive'>, Permission>
+> = {
+  prepare: 'txn:write',
+  submit: 'txn:write',
+  abort: 'txn:write',
+  registerBranch: 'txn:write',
+  prepareWorkflow: 'txn:write',
+  forceStop: 'txn:operate',
+  resetNextCronTime: 'txn:operate',
+  subscribe: 'topic:write',
+  unsubscribe: 'topic:write',
+  deleteTopic: 'topic:write',
+  releaseQuarantine: 'cluster:admin',
+};
+
+/** Says why the actor may not ask for this, or undefined. */
+export function objectionTo(request: OperationRequest, actor: Actor): string | undefined {
+  if (request.kind === 'directive') {
+    const { name } = request;
+    const needed = Object.hasOwn(DIRECTIVE_NEEDS, name)
+      ? DIRECTIVE_NEEDS[name as DirectiveName]
+      : null;
+    return needed === null ? undefined : lackOf(actor, needed);
+  }
+  const needed = request.asker?.isRescue === true ? 'cluster:admin' : OPERATION_NEEDS[request.kind];
+  // Whether dtm's routes are open is a setting of each node.
+  if (actor.method === 'anonymous' && needed !== 'cluster:admin') return undefined;
+  if (gidsOf(request).every((gid) => isOwnGid(actor, gid))) return lackOf(actor, needed);
+  return `${actor.name} may only use gids that begin with ${JSON.stringify(actor.gidPrefix)}`;
+}
+
+export function runIfAllowed(
+  context: OperationContext,
+  request: OperationRequest,
+): OperationResult {
+  const asker = request.kind === 'directive' ? request : request.asker;
+  if (asker === undefined) return runOperation(context, request);
+  const { actor, reason } = asker;
+  // What has happened is recorded even if the token was revoked meanwhile.
+  const isNote =
+    request.kind === 'directive' && request.name === 'note' && !isBeginning(request.input);
+  if (!isNote && !stands(context.state, actor, context.timeMs)) {
+    return {
+      kind: 'error',
+      code: 'UNAUTHENTICATED',
+      message: 'the credentials have expired or were revoked',
+    };
+  }
+  const objection = objectionTo(request, actor);
+  if (objection !== undefined) return { kind: 'error', code: 'FORBIDDEN', message: objection };
+  const audited = auditedOf(context, request);
+  if (audited === undefined) return runOperation(context, request);
+  const { action, subject, look } = audited;
+  const before = look();
+  const result = runOperation(context, request);
+  const after = look();
+  if (JSON.stringify(before) !== JSON.stringify(after)) {
+    audit({ ...context, actor, reason }, { action, subject, before, after });
+  }
+  return result;
+}
+
+/** Work outside of the state, such as a change of members, begins only after such a note. So this is its check. */
+function isBeginning(deed: string): boolean {
+  return (JSON.parse(deed) as { readonly outcome?: string }).outcome === 'begun';
+}
+
+interface Audited {
+  readonly action: string;
+  readonly subject: string;
+  /** What the operation can change. If this stays the same, there is no record. */
+  readonly look: () => unknown;
+}
+
+/** Undefined: it is the daily work of services, or a directive, which names its own deed. */
+function auditedOf(context: OperationContext, request: OperationRequest): Audited | undefined {
+  switch (request.kind) {
+    case 'forceStop':
+      return ofTransactions(context, 'txn.force-stop', [request.gid]);
+    case 'resetNextCronTime':
+      return ofTransactions(context, 'txn.retry', request.gids);
+    case 'submit':
+    case 'abort':
+      if (request.asker?.isRescue !== true) return undefined;
+      return ofTransactions(context, `quarantine.${request.kind}`, gidsOf(request));
+    case 'subscribe':
+    case 'unsubscribe':
+      return ofTopic(context, `topic.${request.kind}`, request);
+    case 'deleteTopic':
+      return ofTopic(context, 'topic.delete', request);
+    case 'releaseQuarantine': {
+      const look = () => ({ quarantined: originOf(context.state)?.isQuarantined === true });
+      return { action: 'quarantine.release', subject: 'cluster', look };
+    }
+    case 'prepare':
+    case 'prepareWorkflow':
+    case 'registerBranch':
+    case 'directive':
+      return undefined;
+  }
+}
+
+function ofTransactions(
+  context: OperationContext,
+  action: string,
+  gids: readonly string[],
+): Audited {
+  const look = (): unknown => {
+    const seen = gids.map((gid) => {
+      const state = load(context, gid)?.state;
+      return state && { status: state.status, dueMs: state.dueMs ?? null };
+    });
+    return seen.length === 1 ? seen[0] : seen;
+  };
+  return { action, subject: gids.join(', '), look };
+}
+
+/** A record is too short for all subscribers. So it has their number, and those that the request is about. */
+function ofTopic(
+  { topics }: OperationContext,
+  action: string,
+  { topic, url }: { readonly topic: string; readonly url?: string },
+): Audited {
+  const look = (): unknown => {
+    const all = topics.subscribersOf(topic);
+    const concerned = all?.filter((one) => url === undefined || one === url);
+    return all && { subscribers: all.length, urls: concerned?.map((one) => shownUrl(one)) };
+  };
+  return { action, subject: topic, look };
+}

@@ -1,0 +1,43 @@
+// The engine as one actor has it: operations go to the leader in its name, and the gids of others do not exist.
+
+import {
+  type Asker,
+  type Coordinator,
+  isOwnGid,
+  type LocalReplica,
+  type OperationRequest,
+  objectionTo,
+} from '../../engine/index.ts';
+
+export function actingAs(
+  engine: Coordinator,
+  replica: LocalReplica | undefined,
+  asker: Asker,
+): Coordinator {
+  const { actor } = asker;
+  const signed = (request: OperationRequest): OperationRequest => {
+    // dtm's forceStop brings its own reason.
+    const reason =
+      asker.reason === '' && request.kind === 'forceStop' ? request.reason : asker.reason;
+    return replica?.directives.signed(request, { actor, reason }) ?? request;
+  };
+  return {
+    execute: (request, timeoutMs) => {
+      const message = objectionTo(request, actor);
+      if (message === undefined) return engine.execute(signed(request), timeoutMs);
+      return Promise.resolve({
+        kind: 'applied',
+        result: { kind: 'error', code: 'FORBIDDEN', message },
+      });
+    },
+    query: (gid) =>
+      isOwnGid(actor, gid)
+        ? engine.query(gid)
+        : Promise.resolve({ kind: 'value', value: undefined }),
+    waitResult: (gid) => engine.waitResult(gid),
+    readBack: (gid) => engine.readBack(gid),
+    list: (filter) => engine.list(filter),
+    topics: (filter) => engine.topics(filter),
+    dueLaterThan: (afterMs, limit) => engine.dueLaterThan(afterMs, limit),
+  };
+}

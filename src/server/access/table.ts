@@ -1,0 +1,107 @@
+// What every route needs, in every protocol. A route that is not in this table is refused to everybody.
+
+import type { EndpointName } from '../../contract/index.ts';
+import type { Permission } from '../../engine/index.ts';
+
+export interface Rule {
+  /**
+   * `credentials`: any that are valid. `nothing`: everybody may ask, within the address lists and the rate limits.
+   * `probe`: not even these count, because a refused probe gets a healthy node restarted.
+   */
+  readonly needs: Permission | 'credentials' | 'nothing' | 'probe';
+  /** It needs no credentials unless security.profile is strict. */
+  readonly isOpen: boolean;
+}
+
+const closed = (needs: Rule['needs']): Rule => ({ needs, isOpen: false });
+const open = (needs: Permission): Rule => ({ needs, isOpen: true });
+const PROBE = closed('probe');
+
+const V1: Readonly<Record<EndpointName, Rule> & Record<string, Rule>> = {
+  'GET /v1/login': closed('nothing'),
+  'POST /v1/login/oidc': closed('nothing'),
+  'POST /v1/login/oidc/finish': closed('nothing'),
+  'POST /v1/login': closed('credentials'),
+  'POST /v1/logout': closed('credentials'),
+  'GET /v1/whoami': closed('credentials'),
+  'GET /v1/tokens': closed('security:admin'),
+  'POST /v1/tokens': closed('security:admin'),
+  'POST /v1/tokens/{name}/rotate': closed('security:admin'),
+  'POST /v1/tokens/{name}/revoke': closed('security:admin'),
+
+  'GET /v1/audit': closed('audit:read'),
+  'GET /v1/settings': closed('status:read'),
+  'GET /v1/settings/history': closed('status:read'),
+  'POST /v1/settings': closed('settings:write'),
+  'POST /v1/settings/rollback': closed('settings:write'),
+
+  'GET /v1/node': open('status:read'),
+  'GET /v1/members': open('status:read'),
+  'POST /v1/members': closed('cluster:admin'),
+  'POST /v1/members/{id}/replace': closed('cluster:admin'),
+  'POST /v1/members/{id}/promote': closed('cluster:admin'),
+  'POST /v1/members/{id}/demote': closed('cluster:admin'),
+  'POST /v1/members/{id}/address': closed('cluster:admin'),
+  'DELETE /v1/members/{id}': closed('cluster:admin'),
+  'POST /v1/raft/transfer-leader': closed('cluster:operate'),
+  'POST /v1/upgrade/finalize': closed('cluster:admin'),
+
+  'GET /v1/backup': closed('backup:read'),
+  'GET /v1/quarantine': closed('cluster:admin'),
+  'POST /v1/quarantine/submit': closed('cluster:admin'),
+  'POST /v1/quarantine/abort': closed('cluster:admin'),
+  'POST /v1/quarantine/release': closed('cluster:admin'),
+};
+
+export const RULES: Readonly<Record<string, Rule>> = {
+  ...V1,
+
+  'GET /api/dtmsvr/version': open('txn:query'),
+  'GET /api/dtmsvr/newGid': open('txn:query'),
+  'GET /api/dtmsvr/query': open('txn:query'),
+  'POST /api/dtmsvr/prepare': open('txn:write'),
+  'POST /api/dtmsvr/submit': open('txn:write'),
+  'POST /api/dtmsvr/abort': open('txn:write'),
+  'POST /api/dtmsvr/registerBranch': open('txn:write'),
+  'POST /api/dtmsvr/registerXaBranch': open('txn:write'),
+  'POST /api/dtmsvr/registerTccBranch': open('txn:write'),
+  'POST /api/dtmsvr/prepareWorkflow': open('txn:write'),
+  'GET /api/dtmsvr/all': open('txn:read'),
+  'GET /api/dtmsvr/scanKV': open('txn:read'),
+  'GET /api/dtmsvr/queryKV': open('txn:read'),
+  'POST /api/dtmsvr/forceStop': open('txn:operate'),
+  'POST /api/dtmsvr/resetNextCronTime': open('txn:operate'),
+  'GET /api/dtmsvr/resetCronTime': open('txn:operate'),
+  'GET /api/dtmsvr/subscribe': open('topic:write'),
+  'GET /api/dtmsvr/unsubscribe': open('topic:write'),
+  'DELETE /api/dtmsvr/topic/{name}': open('topic:write'),
+
+  'POST /api/json-rpc': open('txn:write'),
+  'JSON-RPC newGid': open('txn:write'),
+  'JSON-RPC prepare': open('txn:write'),
+  'JSON-RPC submit': open('txn:write'),
+  'JSON-RPC abort': open('txn:write'),
+  'JSON-RPC registerBranch': open('txn:write'),
+
+  'gRPC /dtmgimp.Dtm/NewGid': open('txn:query'),
+  'gRPC /dtmgimp.Dtm/Prepare': open('txn:write'),
+  'gRPC /dtmgimp.Dtm/Submit': open('txn:write'),
+  'gRPC /dtmgimp.Dtm/Abort': open('txn:write'),
+  'gRPC /dtmgimp.Dtm/RegisterBranch': open('txn:write'),
+  'gRPC /dtmgimp.Dtm/PrepareWorkflow': open('txn:write'),
+  'gRPC /dtmgimp.Dtm/Subscribe': open('topic:write'),
+  'gRPC /dtmgimp.Dtm/Unsubscribe': open('topic:write'),
+  'gRPC /dtmgimp.Dtm/DeleteTopic': open('topic:write'),
+  'gRPC /grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo': open('status:read'),
+  'gRPC /grpc.health.v1.Health/Check': PROBE,
+  'gRPC /grpc.health.v1.Health/Watch': PROBE,
+
+  'GET /metrics': open('status:read'),
+  'GET /api/metrics': open('status:read'),
+  'ANY /api/ping': PROBE,
+  'GET /api/health': PROBE,
+  'GET /livez': PROBE,
+  'GET /startupz': PROBE,
+  'GET /readyz': PROBE,
+  'GET /healthz': PROBE,
+};
