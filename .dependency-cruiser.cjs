@@ -85,6 +85,31 @@ module.exports = {
       to: { path: '^src/client/' },
     },
     {
+      name: 'command-talks-over-the-wire',
+      severity: 'error',
+      from: { path: '^src/cli/' },
+      to: { path: '^src/', pathNot: '^src/(cli|contract)/' },
+    },
+    {
+      // Loading the schemas would take longer than most commands do.
+      name: 'command-takes-only-types',
+      severity: 'error',
+      from: { path: '^src/cli/' },
+      to: { path: '^src/contract/', dependencyTypesNot: ['type-only'] },
+    },
+    {
+      name: 'nobody-needs-the-command',
+      severity: 'error',
+      from: { path: '^src/', pathNot: '^src/cli/' },
+      to: { path: '^src/cli/' },
+    },
+    {
+      name: 'contract-stands-alone',
+      severity: 'error',
+      from: { path: '^src/contract/' },
+      to: { path: '^src/', pathNot: '^src/contract/' },
+    },
+    {
       name: 'src-not-test',
       severity: 'error',
       from: { path: '^src' },

@@ -22,4 +22,6 @@ export type AnswerOf<N extends EndpointName> = Unchangeable<
   z.output<(typeof ENDPOINTS)[N]['answer']>
 >;
 
-type Unchangeable<T> = T extends object ? { readonly [K in keyof T]: Unchangeable<T[K]> } : T;
+export type Unchangeable<T> = T extends object
+  ? { readonly [K in keyof T]: Unchangeable<T[K]> }
+  : T;

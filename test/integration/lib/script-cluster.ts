@@ -1,5 +1,5 @@
 // A place for a cluster of cluster/up.sh, with a folder and ports of its own, and a shell in which the
-// scripts of cluster/ mean this cluster.
+// scripts of cluster/ and the command `assent` mean this cluster.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -40,8 +40,11 @@ export class ScriptCluster {
   launch(commands: string): { readonly child: ChildProcess; readonly ended: Promise<Ran> } {
     const env = {
       ...process.env,
+      // The shell of whoever runs the tests may point at a real cluster.
+      ASSENT_ENDPOINTS: undefined,
+      ASSENT_TOKEN: undefined,
       ...this.#environment,
-      PATH: `${dirname(process.execPath)}:${process.env['PATH'] ?? ''}`,
+      PATH: `${join(ROOT, 'cluster')}:${dirname(process.execPath)}:${process.env['PATH'] ?? ''}`,
       ASSENT_CLUSTER_DATA: this.data,
       ASSENT_BASE_PORT: String(this.basePort),
     };

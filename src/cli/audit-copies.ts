@@ -1,0 +1,137 @@
+// Reads whole copies of the audit log, from nodes and from files, and writes such files.
+//
+// A file has one JSON object on each line. The first says which records follow, so that a cut end shows.
+
+import { open } from 'node:fs/promises';
+import type { OutputOf } from '../contract/command.ts';
+import { type Anchor, type Bounds, Chain } from './audit-chain.ts';
+import type { Cluster } from './cluster.ts';
+import { Failure, fileFailure } from './failure.ts';
+import type { Progress } from './progress.ts';
+import { jsonLine, numberText, parsedOrUndefined } from './text.ts';
+import { writeWholeFile } from './whole-file.ts';
+
+type Copy = OutputOf<'auditCopies'>['copies'][number];
+
+const PAGE = { order: 'oldest', limit: 1_000 } as const;
+const UNKNOWN = { first: null, last: null, head: null };
+
+function copyOf(source: string, chain: Chain): Copy {
+  const verdict = chain.verdict();
+  return { source, state: verdict.problem === null ? 'whole' : 'broken', ...verdict };
+}
+
+function headline({ first, last }: Bounds): string {
+  return jsonLine({ format: 'assent-audit-1', first, last });
+}
+
+/** The records that there are now, page by page. */
+async function readLog(cluster: Cluster, progress: Progress) {
+  let page = await cluster.call('GET /v1/audit', PAGE);
+  const { first, last } = page;
+  async function* pages() {
+    for (let from = first; ; ) {
+      yield page.records.filter(({ seq }) => seq <= last);
+      if (page.next === null || page.next > last || page.next <= from) return;
+      from = page.next;
+      progress.update(
+        `record ${numberText(from)} of ${numberText(last)}`,
+        (from - first) / (last - first),
+      );
+      page = await cluster.call('GET /v1/audit', { ...PAGE, from });
+      if (page.first > from)
+        throw new Failure(
+          'failed',
+          'BROKEN_OFF',
+          'old records were dropped faster than they were read',
+          'Try again.',
+        );
+    }
+  }
+  return { bounds: { first, last }, pages: pages() };
+}
+
+/** A broken chain is saved as well, because it is evidence. */
+export async function exportLog(cluster: Cluster, path: string, progress: Progress): Promise<Copy> {
+  const { bounds, pages } = await readLog(cluster, progress);
+  const chain = new Chain(bounds, []);
+  async function* lines() {
+    yield `${headline(bounds)}\n`;
+    for await (const records of pages) {
+      for (const record of records) chain.add(record);
+      yield records.map((record) => `${jsonLine(record)}\n`).join('');
+    }
+  }
+  await writeWholeFile(path, lines());
+  return copyOf(path, chain);
+}
+
+/**
+ * The log may grow meanwhile, so the heads need not be equal. But a node answers with all that was committed before it was
+ * asked. So each copy must hold the heads that all nodes have named before.
+ */
+export async function checkNodes(
+  cluster: Cluster,
+  noted: readonly Anchor[],
+  progress: Progress,
+): Promise<Copy[]> {
+  const heads = await cluster.each(async (node, witness) => {
+    const { records } = await node.call('GET /v1/audit', { limit: 1 });
+    return records.map(({ seq, hash }) => ({ seq, hash, witness }));
+  });
+  const anchors = [...noted, ...heads.flatMap(({ answer }) => answer ?? [])];
+  const copies = await cluster.each(async (node, endpoint) => {
+    const failure = heads.find((head) => head.endpoint === endpoint)?.failure;
+    if (failure !== undefined) throw failure;
+    const { bounds, pages } = await readLog(node, progress);
+    const chain = new Chain(bounds, anchors);
+    for await (const records of pages) for (const record of records) chain.add(record);
+    return copyOf(endpoint, chain);
+  });
+  return copies.map(({ endpoint: source, answer, failure }) =>
+    failure === undefined
+      ? answer
+      : { source, state: 'unread', ...UNKNOWN, problem: failure.message },
+  );
+}
+
+export async function checkFile(
+  path: string,
+  noted: readonly Anchor[],
+  signal: AbortSignal,
+): Promise<Copy> {
+  let chain: Chain | undefined;
+  for await (const line of linesIn(path)) {
+    signal.throwIfAborted();
+    const value = parsedOrUndefined(line);
+    if (chain !== undefined) {
+      // A key that stands twice would show a reader something else than what the hash covers.
+      chain.add(value !== undefined && jsonLine(value) === line ? value : undefined);
+      continue;
+    }
+    const bounds = (value ?? {}) as Bounds;
+    if (line !== headline(bounds) || ![bounds.first, bounds.last].every(Number.isSafeInteger))
+      break;
+    chain = new Chain(bounds, noted);
+  }
+  if (chain !== undefined) return copyOf(path, chain);
+  return {
+    source: path,
+    state: 'broken',
+    ...UNKNOWN,
+    problem: 'its first line is not that of an exported audit log',
+  };
+}
+
+async function* linesIn(path: string): AsyncGenerator<string> {
+  try {
+    const file = await open(path);
+    try {
+      yield* file.readLines();
+    } finally {
+      await file.close();
+    }
+  } catch (error) {
+    throw fileFailure(path, error);
+  }
+}

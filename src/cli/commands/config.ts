@@ -1,0 +1,179 @@
+// assent config: the settings that are in effect, and changes of them on all nodes.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { command } from '../definition.ts';
+import { Failure } from '../failure.ts';
+import {
+  CHANGE_OPTIONS,
+  flag,
+  integer,
+  many,
+  optional,
+  parsed,
+  text,
+  type Values,
+} from '../parameters.ts';
+import type { Session } from '../session.ts';
+import { timeText } from '../text.ts';
+import type { Lines, View } from '../view.ts';
+
+type Changed = AnswerOf<'POST /v1/settings'>;
+
+const NAME = text('name', 'The name of a setting, as in docs/configuration.md.');
+
+function valueText(value: string | number | boolean | null): string {
+  return value === '' ? '""' : String(value ?? '(not set)');
+}
+
+const list = command({
+  name: 'config list',
+  summary: 'Lists the settings that are in effect on a node.',
+  details: 'Without a prefix, these are the ones that can be changed while the cluster runs.',
+  example: 'transactions.',
+  args: { prefix: optional(text('prefix', 'Shows all settings whose names begin so.')) },
+  options: { all: flag('Also shows those that need a restart.') },
+  prints: ['GET /v1/settings'],
+  async run({ prefix, all }, { cluster }) {
+    const answer = await cluster.call('GET /v1/settings', {});
+    const settings = answer.settings.filter(({ name, live }) =>
+      prefix === undefined ? all || live : name.startsWith(prefix),
+    );
+    return { ...answer, settings };
+  },
+  show: ({ nodeId, version, settings }, view) => [
+    settings.length === 0 && 'There are no such settings.',
+    view.table(settings, {
+      name: ({ name }) => name,
+      source: ({ source }) => source,
+      changes: ({ live }) => (live ? 'live' : 'by restart'),
+      value: ({ value }) => valueText(value),
+    }),
+    '',
+    `Node ${nodeId} has version ${version} of the settings.`,
+    view.next({ 'Change one': 'config set NAME=VALUE' }),
+  ],
+});
+
+const get = command({
+  name: 'config get',
+  summary: 'Prints the value of one setting, and nothing else.',
+  example: 'logging.level',
+  args: { name: NAME },
+  prints: ['GET /v1/settings'],
+  async run({ name }, { cluster }) {
+    const answer = await cluster.call('GET /v1/settings', {});
+    const settings = answer.settings.filter((one) => one.name === name);
+    if (settings.length > 0) return { ...answer, settings };
+    throw new Failure(
+      'notFound',
+      'NO_SUCH_THING',
+      `there is no setting ${JSON.stringify(name)}`,
+      'See "assent config list --all".',
+    );
+  },
+  show: ({ settings }) => settings.map(({ value }) => String(value)),
+});
+
+function showChanged({ changes, index, version }: Changed, view: View): Lines {
+  if (changes.length === 0) return 'The settings are like that already.';
+  if (index !== null)
+    return [
+      `The settings have version ${version} now.`,
+      view.next({ 'Undo it': `config rollback ${version - 1}` }),
+    ];
+  // No table, because nobody should agree to a value that is cut.
+  return changes.map(
+    ({ name, before, after }) =>
+      `${name}: ${valueText(before)} → ${view.colors.bold(valueText(after))}`,
+  );
+}
+
+/** By `basedOn`, the change is refused if somebody else has made one since the preview. */
+async function change(
+  { dryRun, reason }: Values<typeof CHANGE_OPTIONS>,
+  session: Session,
+  send: (how: { reason: string | undefined; dryRun?: true; basedOn?: number }) => Promise<Changed>,
+): Promise<Changed> {
+  const preview = await send({ reason, dryRun: true });
+  if (dryRun || preview.changes.length === 0) return preview;
+  await session.confirm(preview, showChanged);
+  return send({ reason, basedOn: preview.version });
+}
+
+const set = command({
+  name: 'config set',
+  summary: 'Changes settings on all nodes, while they run.',
+  example: 'logging.level=debug --reason "looking for a lost call"',
+  args: {
+    settings: many(
+      parsed(
+        'setting',
+        'NAME=VALUE. Several are changed together or not at all.',
+        'NAME=VALUE',
+        (word) => {
+          const at = word.indexOf('=');
+          return at < 1 ? undefined : ([word.slice(0, at), word.slice(at + 1)] as const);
+        },
+      ),
+    ),
+  },
+  options: CHANGE_OPTIONS,
+  prints: ['POST /v1/settings'],
+  run: (input, session) =>
+    change(input, session, (how) =>
+      session.cluster.call('POST /v1/settings', {
+        values: Object.fromEntries(input.settings),
+        ...how,
+      }),
+    ),
+  show: showChanged,
+});
+
+const unset = command({
+  name: 'config unset',
+  summary: 'Gives each node its own value of these settings again.',
+  example: 'logging.level',
+  args: { names: many(NAME) },
+  options: CHANGE_OPTIONS,
+  prints: ['POST /v1/settings'],
+  run(input, session) {
+    const values = Object.fromEntries(input.names.map((name) => [name, null]));
+    return change(input, session, (how) =>
+      session.cluster.call('POST /v1/settings', { values, ...how }),
+    );
+  },
+  show: showChanged,
+});
+
+const history = command({
+  name: 'config history',
+  summary: 'Lists the versions of the settings, the newest first.',
+  prints: ['GET /v1/settings/history'],
+  run: (_input, { cluster }) => cluster.call('GET /v1/settings/history', {}),
+  show: ({ versions }, view) => [
+    versions.length === 0 && 'The settings were never changed.',
+    versions.map(({ version, timeMs, by, reason, changes }) => [
+      `${view.colors.bold(`Version ${version}`)}, ${timeText(timeMs)}, by ${by}${reason && `: ${reason}`}`,
+      changes.map(
+        ({ name, before, after }) => `  ${name}: ${valueText(before)} → ${valueText(after)}`,
+      ),
+    ]),
+    view.next({ 'Go back': versions.length > 0 && 'config rollback VERSION' }),
+  ],
+});
+
+const rollback = command({
+  name: 'config rollback',
+  summary: 'Makes a new version of the settings with the values of an earlier one.',
+  example: '0',
+  args: { version: integer('The earlier version. Version 0 sets nothing.', 0) },
+  options: CHANGE_OPTIONS,
+  prints: ['POST /v1/settings/rollback'],
+  run: (input, session) =>
+    change(input, session, (how) =>
+      session.cluster.call('POST /v1/settings/rollback', { version: input.version, ...how }),
+    ),
+  show: showChanged,
+});
+
+export const CONFIG_COMMANDS = [list, get, set, unset, history, rollback];

@@ -1,0 +1,85 @@
+// How the command fails: with a stable code, a sentence, a hint at what to do, and an exit code.
+
+export const EXIT = {
+  ok: 0,
+  failed: 1,
+  usage: 2,
+  unreachable: 3,
+  unavailable: 4,
+  unhealthy: 5,
+  notFound: 6,
+  notPossible: 7,
+  partly: 8,
+  forbidden: 9,
+  notConfirmed: 10,
+  outcomeUnknown: 11,
+  interrupted: 130,
+} as const;
+
+export type Exit = keyof typeof EXIT;
+
+export class Failure extends Error {
+  override readonly name = 'Failure';
+  readonly exit: Exit;
+  /** One of docs/errors.md if a node has answered, and otherwise one of docs/cli.md. */
+  readonly code: string;
+  readonly hint: string | null;
+
+  constructor(exit: Exit, code: string, message: string, hint: string | null = null) {
+    super(message);
+    this.exit = exit;
+    this.code = code;
+    this.hint = hint;
+  }
+
+  /** Whether it may be gone when a node is back, or a leader is elected. */
+  get isPassing(): boolean {
+    return this.exit === 'unreachable' || this.exit === 'unavailable';
+  }
+}
+
+export function usageFailure(message: string, hint: string | null = null): Failure {
+  return new Failure('usage', 'USAGE', message, hint);
+}
+
+export function interruption(hint: string | null = null): Failure {
+  return new Failure('interrupted', 'INTERRUPTED', 'the command was interrupted', hint);
+}
+
+export function fileFailure(path: string, error: unknown): Failure {
+  if (error instanceof Failure) return error;
+  return new Failure('failed', 'FILE', `${path} cannot be used: ${messageOf(error)}`);
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+const BY_STATUS: Readonly<Record<number, readonly [exit: Exit, hint?: string]>> = {
+  400: ['usage'],
+  401: ['forbidden', 'Put a token into ASSENT_TOKEN, or use --token-file, or --cert and --key.'],
+  403: ['forbidden', '"assent whoami" shows who you are to the cluster.'],
+  404: ['notFound'],
+  413: ['usage'],
+  422: ['notPossible'],
+  429: ['unavailable'],
+  503: ['unavailable', '"assent member list" shows which nodes work, also without a leader.'],
+  504: ['outcomeUnknown', 'Look before you repeat it: "assent audit list" shows what was done.'],
+};
+
+/** What it means if a node answers with this error. */
+export function refusalOf(status: number, code: string, message: string): Failure {
+  // The command has options in the place of these fields.
+  const said = message
+    .replace(/acceptNoTolerance(=true)?/, '--accept-no-tolerance')
+    .replace(/acceptUnreachable(=true)?/, '--accept-unreachable');
+  if (code === 'NOT_FOUND')
+    return new Failure('failed', code, said, 'The node may be of an older release.');
+  if (code === 'QUARANTINED')
+    return new Failure('notPossible', code, said, 'See "assent quarantine status".');
+  if (code === 'CHANGE_UNSAFE') return new Failure('notConfirmed', code, said);
+  if (code === 'CHANGE_UNFINISHED')
+    return new Failure('outcomeUnknown', code, said, 'Run the same command again to go on.');
+  const [exit, hint] = BY_STATUS[status] ?? ['failed'];
+  return new Failure(exit, code, said, hint);
+}

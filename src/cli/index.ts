@@ -1,0 +1,164 @@
+// The command `assent` (docs/cli.md): from the words of a command line to an exit code.
+
+import { Command, CommanderError, Option } from 'commander';
+import type { OutputOf } from '../contract/command.ts';
+import { COMMANDS, GROUPS } from './commands/index.ts';
+import { argumentUsage, type Definition, helpOf, optionName, optionUsage } from './definition.ts';
+import { EXIT, Failure, interruption, messageOf, usageFailure } from './failure.ts';
+import { GLOBAL_OPTIONS, type Parameters, type Values } from './parameters.ts';
+import { columnsOf, type Terminal } from './terminal.ts';
+import { harmless, jsonLine } from './text.ts';
+
+export async function runCommand(
+  words: readonly string[],
+  terminal: Terminal,
+  version: string,
+): Promise<number> {
+  let code: number = EXIT.ok;
+  const program = programOf(terminal, version);
+  for (const definition of COMMANDS) {
+    const parser = add(program, definition).action(async () => {
+      const globals = valuesOf(GLOBAL_OPTIONS, parser, ({ key, variable = '' }) => [
+        optionName(key),
+        optionWords(program, key) ?? [terminal.environment[variable] ?? ''].filter(Boolean),
+      ]);
+      const input = inputOf(definition, parser);
+      // Help and mistakes need neither the network nor tables.
+      const { Session } = await import('./session.ts');
+      code = EXIT[await new Session(terminal, globals, input).perform(definition)];
+    });
+  }
+  try {
+    await program.parseAsync(words, { from: 'user' });
+    return code;
+  } catch (error) {
+    // The parser has printed the help or the version.
+    if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
+    return report(failureOf(error, terminal), terminal, program.opts()['json'] === true);
+  }
+}
+
+function programOf({ stdout, stderr }: Terminal, version: string): Command {
+  const program = new Command('assent')
+    .description('Shows what is wrong in a cluster of Assent, and puts it right.')
+    .version(version, '--version', 'Prints the version of this command.')
+    .helpOption('-h, --help', 'Shows this help.')
+    .helpCommand('help [command]', 'Shows the help of a command.')
+    .configureHelp({ showGlobalOptions: true, subcommandTerm: (one) => one.name() })
+    .configureOutput({
+      writeOut: (text) => stdout.write(text),
+      writeErr: (text) => stderr.write(text),
+      outputError: () => undefined,
+      getOutHelpWidth: () => columnsOf(stdout),
+      getErrHelpWidth: () => columnsOf(stderr),
+    })
+    .addHelpText('after', '\nIf something is wrong, begin with "assent check" and "assent stuck".');
+  addOptions(program, GLOBAL_OPTIONS);
+  return failingByThrow(program);
+}
+
+function add(
+  program: Command,
+  { name, summary, details = '', example, args = {}, options = {} }: Definition,
+): Command {
+  let parser = program;
+  for (const word of name.split(' ')) {
+    parser =
+      parser.commands.find((one) => one.name() === word) ??
+      failingByThrow(parser.command(word).description(GROUPS[word] ?? ''));
+  }
+  parser.summary(summary).description(`${summary} ${details}`.trim());
+  for (const [key, one] of Object.entries(args))
+    parser.argument(argumentUsage(key, one), helpOf(one));
+  addOptions(parser, options);
+  return example === undefined
+    ? parser
+    : parser.addHelpText('after', `\nExample:\n  assent ${name} ${example}`);
+}
+
+function addOptions(parser: Command, options: Parameters): void {
+  for (const [key, one] of Object.entries(options)) {
+    const option = new Option(optionUsage(key, one), helpOf(one));
+    // Here `--no-wait` is a flag like any other, and not the opposite of one.
+    option.negate = false;
+    if (option.required)
+      option.argParser((word, before: string[] | undefined) => [...(before ?? []), word]);
+    parser.addOption(option);
+  }
+}
+
+function failingByThrow(parser: Command): Command {
+  return parser.exitOverride((error) => {
+    if (error.exitCode === 0 || error.code === 'commander.help') throw error;
+    // The value of an unknown option may be a secret, as in --token=….
+    const message = error.message
+      .replace(/^error: /, '')
+      .replace(/(option '[^=']*)=.*'/, "$1'")
+      .replace('\n', ' ');
+    throw usageFailure(message, helpHint(parser));
+  });
+}
+
+function helpHint(parser: Command): string {
+  const path = [parser.parent?.parent, parser.parent, parser].flatMap((one) => one?.name() ?? []);
+  return `See "${path.join(' ')} --help".`;
+}
+
+function optionWords(parser: Command, key: string): readonly string[] | undefined {
+  const given = parser.getOptionValue(key) as true | string[] | undefined;
+  return given === true ? [''] : given;
+}
+
+function inputOf({ args = {}, options = {} }: Definition, parser: Command): object {
+  const given = parser.processedArgs as (string | string[] | undefined)[];
+  return {
+    ...valuesOf(args, parser, ({ key, at }) => [`<${key}>`, [given[at] ?? []].flat()]),
+    ...valuesOf(options, parser, ({ key }) => [optionName(key), optionWords(parser, key) ?? []]),
+  };
+}
+
+function valuesOf<P extends Parameters>(
+  parameters: P,
+  parser: Command,
+  find: (one: {
+    key: string;
+    at: number;
+    variable: string | undefined;
+  }) => [name: string, words: readonly string[]],
+): Values<P> {
+  const values = Object.entries(parameters).map(([key, { read, variable }], at) => {
+    const [name, words] = find({ key, at, variable });
+    try {
+      return [key, read(words)];
+    } catch (error) {
+      throw usageFailure(
+        `${name}${variable === undefined ? '' : ` or ${variable}`} ${messageOf(error)}`,
+        helpHint(parser),
+      );
+    }
+  });
+  return Object.fromEntries(values) as Values<P>;
+}
+
+function failureOf(error: unknown, { signal }: Terminal): Failure {
+  if (error instanceof Failure && (!signal.aborted || error.exit === 'interrupted')) return error;
+  if (signal.aborted) return interruption();
+  return new Failure(
+    'failed',
+    'UNEXPECTED',
+    messageOf(error),
+    'Are the command and the nodes of the same release?',
+  );
+}
+
+function report(
+  { exit, code, message, hint }: Failure,
+  { stderr }: Terminal,
+  isJson: boolean,
+): number {
+  const exitCode = EXIT[exit];
+  const json: OutputOf<'error'> = { error: { code, message, hint, exitCode } };
+  const lines = [`error: ${message} (${code})`, ...(hint === null ? [] : [`hint: ${hint}`])];
+  stderr.write(`${isJson ? jsonLine(json) : harmless(lines).join('\n')}\n`);
+  return exitCode;
+}

@@ -1,0 +1,164 @@
+// The kinds of arguments and options, and the options that many commands share.
+
+export interface Parameter<T> {
+  readonly help: string;
+  /** What the help shows for the value. A flag has none. */
+  readonly placeholder?: string;
+  readonly isOptional?: boolean;
+  readonly isMany?: boolean;
+  readonly short?: string;
+  /** The variable of the environment that counts if the option is not given. */
+  readonly variable?: string;
+  readonly fallback?: string;
+  readonly choices?: readonly string[];
+  /** Takes the words that were given for it. @throws RangeError whose message begins with "must" */
+  readonly read: (words: readonly string[]) => T;
+}
+
+export type Parameters = Readonly<Record<string, Parameter<unknown>>>;
+export type Values<P extends Parameters> = { readonly [K in keyof P]: ReturnType<P[K]['read']> };
+
+/** `parse` returns undefined for a word that is not `allowed`. */
+export function parsed<T>(
+  placeholder: string,
+  help: string,
+  allowed: string,
+  parse: (word: string) => T | undefined,
+): Parameter<T> {
+  const read = ([word, ...more]: readonly string[]): T => {
+    if (word === undefined) throw new RangeError('must be given');
+    if (more.length > 0) throw new RangeError('must be given only once');
+    const value = parse(word);
+    if (value === undefined)
+      throw new RangeError(`must be ${allowed}, got ${JSON.stringify(word)}`);
+    return value;
+  };
+  return { placeholder, help, read };
+}
+
+/** An empty word is mostly a variable of a script that was not set, and as a filter it would choose everything. */
+export function text(placeholder: string, help: string): Parameter<string> {
+  return parsed(placeholder, help, 'a text that is not empty', (word) =>
+    word === '' ? undefined : word,
+  );
+}
+
+export function integer(help: string, min = 1, max = Number.MAX_SAFE_INTEGER): Parameter<number> {
+  const allowed = `a whole number from ${min}${max === Number.MAX_SAFE_INTEGER ? '' : ` to ${max}`}`;
+  return parsed('n', help, allowed, (word) =>
+    /^\d+$/.test(word) && Number(word) >= min && Number(word) <= max ? Number(word) : undefined,
+  );
+}
+
+const UNITS_MS: Readonly<Record<string, number>> = {
+  ms: 1,
+  s: 1_000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+};
+
+/** In milliseconds. */
+export function duration(help: string): Parameter<number> {
+  return parsed('time', help, 'a time such as 500ms, 90s, 5m, 2h or 7d', millisecondsOf);
+}
+
+/** A duration for a timer of this process. */
+export function period(help: string): Parameter<number> {
+  return parsed('time', help, 'a time from 1ms to 24h, such as 10s', (word) => {
+    const ms = millisecondsOf(word) ?? 0;
+    return ms >= 1 && ms <= 86_400_000 ? ms : undefined;
+  });
+}
+
+function millisecondsOf(word: string): number | undefined {
+  const [, count, unit = ''] = /^(\d{1,8})(ms|[smhd])$/.exec(word) ?? [];
+  const unitMs = UNITS_MS[unit];
+  return unitMs === undefined ? undefined : Number(count) * unitMs;
+}
+
+export function choice<const C extends string>(
+  placeholder: string,
+  help: string,
+  choices: readonly C[],
+): Parameter<C> {
+  const allowed = `one of ${choices.join(', ')}`;
+  return {
+    ...parsed(placeholder, help, allowed, (word) => choices.find((one) => one === word)),
+    choices,
+  };
+}
+
+export function flag(help: string): Parameter<boolean> {
+  return { help, isOptional: true, read: (words) => words.length > 0 };
+}
+
+export function optional<T>(one: Parameter<T>): Parameter<T | undefined> {
+  return {
+    ...one,
+    isOptional: true,
+    read: (words) => (words.length === 0 ? undefined : one.read(words)),
+  };
+}
+
+export function orElse<T>(fallback: string, one: Parameter<T>): Parameter<T> {
+  return {
+    ...one,
+    fallback,
+    isOptional: true,
+    read: (words) => one.read(words.length === 0 ? [fallback] : words),
+  };
+}
+
+/** An argument that takes all remaining words. */
+export function many<T>(one: Parameter<T>): Parameter<T[]> {
+  return { ...one, isMany: true, read: (words) => words.map((word) => one.read([word])) };
+}
+
+/** An option whose values are separated by commas, or that is given several times. */
+export function list<T>(one: Parameter<T>): Parameter<T[]> {
+  const read = (words: readonly string[]): T[] =>
+    words.length === 0
+      ? [one.read([])]
+      : words.flatMap((word) => word.split(',')).map((word) => one.read([word.trim()]));
+  return { ...one, placeholder: `${one.placeholder ?? ''},…`, read };
+}
+
+const endpoint = parsed(
+  'url',
+  'The nodes to ask, in this order.',
+  'an address such as https://10.0.0.1:36789, without a path',
+  (word) => {
+    // The usual complaint would show the password.
+    if (word.includes('@')) throw new RangeError('must not have a user or a password');
+    const whole = word.includes('://') ? word : `http://${word}`;
+    if (!/^https?:/.test(whole) || !URL.canParse(whole)) return undefined;
+    const { origin, href } = new URL(whole);
+    return href === `${origin}/` ? origin : undefined;
+  },
+);
+
+function file(variable: string, help: string): Parameter<string | undefined> {
+  return { ...optional(text('file', help)), variable };
+}
+
+export const GLOBAL_OPTIONS = {
+  endpoints: { ...orElse('http://127.0.0.1:36789', list(endpoint)), variable: 'ASSENT_ENDPOINTS' },
+  tokenFile: optional(text('file', 'Reads the token from here, and not from ASSENT_TOKEN.')),
+  ca: file('ASSENT_CA', 'The authority that signs the certificates of the nodes.'),
+  cert: file('ASSENT_CERT', 'Your certificate, for mutual TLS.'),
+  key: file('ASSENT_KEY', 'The key of your certificate.'),
+  timeout: orElse('15s', period('How long to wait for a node, and for a leader.')),
+  json: flag('Prints JSON with a stable schema, for scripts.'),
+  wide: flag('Cuts nothing to fit the terminal.'),
+};
+
+export type Globals = Values<typeof GLOBAL_OPTIONS>;
+
+export const REASON = text('text', 'Why you do this. It goes into the audit log.');
+
+export const CHANGE_OPTIONS = {
+  reason: optional(REASON),
+  dryRun: flag('Only shows what would be done.'),
+  yes: { ...flag('Does not ask.'), short: 'y' },
+};

@@ -1,0 +1,50 @@
+// Shows how far long work is: as a bar on a terminal, and elsewhere as a line now and then, which suits a log.
+
+import cliProgress from 'cli-progress';
+import type { Terminal } from './terminal.ts';
+import { harmless } from './text.ts';
+
+const LINE_EVERY_MS = 5_000;
+
+export class Progress {
+  readonly #terminal: Terminal;
+  readonly #note: (sentence: string) => void;
+  #bar: cliProgress.SingleBar | undefined;
+  #notedAtMs: number;
+
+  constructor(terminal: Terminal, note: (sentence: string) => void) {
+    this.#terminal = terminal;
+    this.#note = note;
+    this.#notedAtMs = terminal.nowMs();
+  }
+
+  /** `share`: from 0 to 1, if it is known. */
+  update(text: string, share?: number): void {
+    const { stderr, nowMs } = this.#terminal;
+    if (stderr.isTTY !== true) {
+      if (nowMs() - this.#notedAtMs < LINE_EVERY_MS) return;
+      this.#notedAtMs = nowMs();
+      this.#note(`  ${text}`);
+      return;
+    }
+    const payload = { text: harmless(text) };
+    if (this.#bar === undefined) {
+      const format = share === undefined ? '{text}' : '{bar} {percentage}%  {text}';
+      // With `linewrap` the library cuts the line itself, and changes no mode of the terminal that a kill would leave behind.
+      const options = {
+        stream: stderr,
+        format,
+        barsize: 24,
+        clearOnComplete: true,
+        linewrap: true,
+      };
+      this.#bar = new cliProgress.SingleBar(options, cliProgress.Presets.shades_classic);
+      this.#bar.start(1, share ?? 0, payload);
+    }
+    this.#bar.update(share ?? 0, payload);
+  }
+
+  end(): void {
+    this.#bar?.stop();
+  }
+}

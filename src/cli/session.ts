@@ -1,0 +1,128 @@
+// One run of one command: its cluster, what it prints, and what it asks.
+//
+// Invariant: whatever comes from the cluster is made harmless here before a view gets it, so no command can forget that.
+
+import { Cluster } from './cluster.ts';
+import type { Definition } from './definition.ts';
+import { type Exit, Failure, fileFailure, interruption } from './failure.ts';
+import type { Globals } from './parameters.ts';
+import type { Progress } from './progress.ts';
+import type { Output, Terminal } from './terminal.ts';
+import { harmless, jsonLine } from './text.ts';
+import { type Lines, textOf, View } from './view.ts';
+import { credentialsOf } from './wire.ts';
+
+type Show<T> = (value: T, view: View) => Lines;
+
+interface Consent {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+}
+
+const NOTHING_CHANGED = 'This was a dry run. Nothing was changed.';
+
+export class Session {
+  readonly cluster: Cluster;
+  readonly terminal: Terminal;
+  readonly globals: Globals;
+  readonly #input: Consent;
+
+  /** @throws Failure */
+  constructor(terminal: Terminal, globals: Globals, input: object) {
+    const { endpoints, timeout: timeoutMs } = globals;
+    const credentials = credentialsOf(globals, terminal);
+    this.cluster = new Cluster(endpoints, { credentials, timeoutMs, signal: terminal.signal });
+    this.terminal = terminal;
+    this.globals = globals;
+    this.#input = input;
+    const open = endpoints.find((one) =>
+      /^http:\/\/(?!(127[\d.]+|localhost|\[::1\])(:|$))/.test(one),
+    );
+    if (credentials.token !== undefined && open !== undefined)
+      this.note(`Warning: ${open} has no TLS, so others can read your token on its way.`);
+  }
+
+  /** @throws Failure */
+  async perform(definition: Definition): Promise<Exit> {
+    const input = this.#input;
+    const plan = await definition.plan?.(input, this);
+    if (plan !== undefined && input.dryRun === true) {
+      await this.#print({ plan }, (shown, view) => view.wrapped(shown.plan));
+      return 'ok';
+    }
+    if (plan !== undefined && definition.asks === true)
+      await this.confirm(plan, (shown, view) => view.wrapped(shown));
+    const results = definition.run(input, this);
+    let exit: Exit = 'ok';
+    for await (const result of results instanceof Promise ? [results] : results) {
+      const isRead = await this.#print(result, (shown, view) =>
+        definition.show(shown, view, input),
+      );
+      exit = definition.exit?.(result) ?? 'ok';
+      if (!isRead) break;
+    }
+    return exit;
+  }
+
+  /** Shows what would be done, and returns if the user agrees. @throws Failure */
+  async confirm<T>(preview: T, show: Show<T>): Promise<void> {
+    const { stdin, stderr } = this.terminal;
+    const isAgreed = this.#input.yes === true;
+    const canAsk = !isAgreed && stderr.isTTY === true && stdin().isTTY === true;
+    if (canAsk || !this.globals.json) stderr.write(`${this.#text(stderr, preview, show)}\n`);
+    if (isAgreed) return;
+    if (!canAsk) {
+      throw new Failure(
+        'notConfirmed',
+        'NOT_CONFIRMED',
+        'nothing was changed, because there is no terminal to ask you on',
+        'Add --yes to go on without the question.',
+      );
+    }
+    stderr.write('Go on? [y/N] ');
+    if (!/^y(es)?$/i.test(await this.#answer()))
+      throw new Failure('notConfirmed', 'NOT_CONFIRMED', 'nothing was changed');
+  }
+
+  /** Tells a person something that is no result. */
+  note(sentence: string): void {
+    if (!this.globals.json) this.terminal.stderr.write(`${harmless(sentence)}\n`);
+  }
+
+  /** Shows how far `work` is, for as long as it runs. */
+  async withProgress<T>(work: (progress: Progress) => Promise<T>): Promise<T> {
+    const { Progress } = await import('./progress.ts');
+    const progress = new Progress(this.terminal, (sentence) => this.note(sentence));
+    return work(progress).finally(() => progress.end());
+  }
+
+  async #answer(): Promise<string> {
+    const { stdin, signal } = this.terminal;
+    const { createInterface } = await import('node:readline');
+    const lines = createInterface({ input: stdin(), terminal: false, signal });
+    const line = await new Promise<string>((resolve) =>
+      lines.once('line', resolve).once('close', () => resolve('')),
+    );
+    lines.close();
+    if (signal.aborted) throw interruption('Nothing was changed.');
+    return line.trim();
+  }
+
+  /** Waits for a slow reader, so that a stream does not pile up here. False: the reader has left, as `head` does. */
+  async #print<T>(result: T, show: Show<T>): Promise<boolean> {
+    const { stdout } = this.terminal;
+    const footer = textOf(this.#input.dryRun === true && ['', NOTHING_CHANGED]);
+    const text = this.globals.json
+      ? `${jsonLine(result)}\n`
+      : this.#text(stdout, result, show) + footer;
+    const error = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) =>
+      stdout.write(text, resolve),
+    );
+    if (error && error.code !== 'EPIPE') throw fileFailure('the standard output', error);
+    return !error;
+  }
+
+  #text<T>(output: Output, value: T, show: Show<T>): string {
+    return textOf(show(harmless(value), new View(this.terminal, output, this.globals.wide)));
+  }
+}

@@ -1,0 +1,26 @@
+// The port through which the command meets its user. main.ts gives it those of the process, and tests their own.
+
+export type Output = NodeJS.WritableStream & {
+  readonly isTTY?: boolean;
+  readonly columns?: number;
+  readonly rows?: number;
+};
+
+export interface Terminal {
+  /** A function, because opening the standard input takes time, and few commands need it. */
+  readonly stdin: () => NodeJS.ReadableStream & { readonly isTTY?: boolean };
+  /** Gets results, and nothing else. */
+  readonly stdout: Output;
+  readonly stderr: Output;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Ctrl-C. */
+  readonly signal: AbortSignal;
+  readonly nowMs: () => number;
+}
+
+/** For output that goes to no terminal. */
+const COLUMNS = 100;
+
+export function columnsOf({ columns = 0 }: Output): number {
+  return columns > 0 ? columns : COLUMNS;
+}

@@ -1,0 +1,135 @@
+// Tables, colours and hints, as they fit one output.
+
+import Table from 'cli-table3';
+import picocolors from 'picocolors';
+import { columnsOf, type Output, type Terminal } from './terminal.ts';
+import { durationText, numberText } from './text.ts';
+
+/** False is left out, so that a line can stand behind a condition. */
+export type Lines = string | false | readonly Lines[];
+type Cell = string | number | null | undefined;
+
+const GAP = '  ';
+const LAST_COLUMN_MIN = 24;
+/** The library takes a time that grows with the square of the rows. */
+const ROWS_AT_ONCE = 25;
+const BORDERS =
+  'top top-mid top-left top-right bottom bottom-mid bottom-left bottom-right left left-mid mid mid-mid right right-mid';
+const PLAIN = {
+  chars: { ...Object.fromEntries(BORDERS.split(' ').map((name) => [name, ''])), middle: GAP },
+  style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0 },
+};
+
+const GOOD = /^(ok|well|healthy|succeed|done|finished|leader|allowed|valid|whole|ended)$/;
+const BAD = /^(problem|failed|failing|down|denied|unreachable|open|expired|broken)$/;
+const DOUBTFUL =
+  /^(warning|paused|aborting|behind|recovering|releasing|stopped|parked|older|unread)$/;
+
+export function textOf(lines: Lines): string {
+  if (lines === false) return '';
+  return typeof lines === 'string' ? `${lines}\n` : lines.map(textOf).join('');
+}
+
+/** May be too large, which only makes a column wider. */
+function widthOf(text: string): number {
+  return text.replace(/\p{Cc}\[\d+m/gu, '').replace(/[\u1100-\u11ff\u2030-\uffff©®]/g, '  ').length;
+}
+
+function cellText(cell: Cell): string {
+  if (typeof cell === 'number') return numberText(cell);
+  return cell === '' ? '-' : (cell ?? '-');
+}
+
+export class View {
+  readonly colors: ReturnType<typeof picocolors.createColors>;
+  readonly output: Output;
+  readonly nowMs: number;
+  readonly #columns: number;
+
+  constructor({ environment, nowMs }: Terminal, output: Output, isWide: boolean) {
+    const { NO_COLOR = '', CLICOLOR_FORCE = '0', TERM } = environment;
+    const canColor = CLICOLOR_FORCE !== '0' || (output.isTTY === true && TERM !== 'dumb');
+    this.colors = picocolors.createColors(canColor && NO_COLOR === '');
+    this.output = output;
+    this.nowMs = nowMs();
+    this.#columns = isWide ? Number.POSITIVE_INFINITY : columnsOf(output);
+  }
+
+  /** Only the last column is ever cut, so names that people copy belong into the others. */
+  table<T>(items: readonly T[], columns: Readonly<Record<string, (item: T) => Cell>>): string[] {
+    if (items.length === 0) return [];
+    const heads = Object.keys(columns).map((head) => this.colors.dim(head.toUpperCase()));
+    const cells = items.map((item) => Object.values(columns).map((cellOf) => cellOf(item)));
+    const rows = [heads, ...cells.map((row) => row.map(cellText))];
+    const colWidths = heads.map((_, at) =>
+      rows.reduce((most, row) => Math.max(most, widthOf(row[at] ?? '')), 1),
+    );
+    const last = colWidths.pop() ?? 1;
+    const left = colWidths.reduce((rest, width) => rest - width - GAP.length, this.#columns);
+    colWidths.push(Math.min(last, Math.max(left, LAST_COLUMN_MIN)));
+    const colAligns = heads.map((_, at) =>
+      cells.some((row) => typeof row[at] === 'number') ? 'right' : 'left',
+    );
+    const lines: string[] = [];
+    for (let at = 0; at < rows.length; at += ROWS_AT_ONCE) {
+      const table = new Table({ ...PLAIN, colWidths, colAligns });
+      table.push(...rows.slice(at, at + ROWS_AT_ONCE));
+      lines.push(...table.toString().split('\n'));
+    }
+    return lines.map((line) => line.trimEnd());
+  }
+
+  /** One line for each value that there is. */
+  facts(values: Readonly<Record<string, Cell | false>>): string[] {
+    const known = Object.entries(values).flatMap(([name, value]) =>
+      value === 0 || value ? [{ name, text: cellText(value) }] : [],
+    );
+    const indent = Math.max(...known.map(({ name }) => name.length)) + GAP.length;
+    return known.flatMap(({ name, text }) =>
+      this.wrapped(text, this.colors.dim(name.padEnd(indent))),
+    );
+  }
+
+  /** Breaks lines between words. Further lines begin below the end of `label`. */
+  wrapped(text: string, label = ''): string[] {
+    const indent = widthOf(label);
+    const lines: string[] = [];
+    for (const word of text.split(' ')) {
+      const line = lines.pop();
+      if (line === undefined) lines.push(word);
+      else if (indent + widthOf(line) + widthOf(word) < this.#columns)
+        lines.push(`${line} ${word}`);
+      else lines.push(line, word);
+    }
+    return lines.map((line, at) => `${at === 0 ? label : ' '.repeat(indent)}${line}`);
+  }
+
+  /** The commands that may come next, by what they are for. */
+  next(commands: Readonly<Record<string, string | false | undefined>>): Lines {
+    const known = Object.entries(commands).filter(([, words]) => typeof words === 'string');
+    const width = Math.max(...known.map(([purpose]) => purpose.length)) + 2;
+    const { dim, cyan } = this.colors;
+    return (
+      known.length > 0 && [
+        '',
+        known.map(
+          ([purpose, words]) => dim(`${purpose}:`.padEnd(width)) + cyan(`assent ${String(words)}`),
+        ),
+      ]
+    );
+  }
+
+  state(word: string): string {
+    if (GOOD.test(word)) return this.colors.green(word);
+    if (BAD.test(word)) return this.colors.red(word);
+    return DOUBTFUL.test(word) ? this.colors.yellow(word) : word;
+  }
+
+  /** Such as "5m 3s ago" or "in 8s". */
+  when(timeMs: number | null | undefined): string | null {
+    if (timeMs === null || timeMs === undefined) return null;
+    const span = durationText(Math.abs(timeMs - this.nowMs));
+    if (span === '0s') return 'now';
+    return timeMs > this.nowMs ? `in ${span}` : `${span} ago`;
+  }
+}

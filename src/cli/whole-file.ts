@@ -1,0 +1,34 @@
+// Writes a file that only its owner can read, that appears only when it is whole and on disk, and that replaces no other.
+
+import { randomBytes } from 'node:crypto';
+import { link, lstat, open, rename, rm, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { Failure, fileFailure } from './failure.ts';
+
+/** `content` is not begun unless the file can be written. @throws Failure */
+export async function writeWholeFile(
+  path: string,
+  content: AsyncIterable<string | Uint8Array>,
+): Promise<void> {
+  await refuseToReplace(path);
+  const part = `${path}.part-${randomBytes(4).toString('hex')}`;
+  try {
+    await writeFile(part, content, { flag: 'wx', mode: 0o600, flush: true });
+    // A link fails if the name was taken meanwhile. But some file systems have no links.
+    await link(part, path).catch(async () => {
+      await refuseToReplace(path);
+      await rename(part, path);
+    });
+    const folder = await open(dirname(path));
+    await folder.sync().finally(() => folder.close());
+  } catch (error) {
+    throw fileFailure(path, error);
+  } finally {
+    await rm(part).catch(() => undefined);
+  }
+}
+
+async function refuseToReplace(path: string): Promise<void> {
+  if ((await lstat(path).catch(() => undefined)) === undefined) return;
+  throw new Failure('notPossible', 'FILE_EXISTS', `${path} exists already, and is not replaced`);
+}

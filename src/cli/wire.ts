@@ -1,0 +1,147 @@
+// One request to one node.
+//
+// Each request has a connection of its own. So it is certain that a request was not sent if its connection was not made,
+// which one cannot know of a connection that was kept open.
+
+import type { IncomingMessage } from 'node:http';
+import { Failure, fileFailure, messageOf, usageFailure } from './failure.ts';
+import type { Globals } from './parameters.ts';
+import type { Terminal } from './terminal.ts';
+
+export interface Credentials {
+  readonly token: string | undefined;
+  readonly tls: Readonly<Record<'ca' | 'cert' | 'key', Buffer | undefined>>;
+}
+
+export interface WireRequest {
+  readonly method: string;
+  readonly path: string;
+  readonly body?: string;
+  /** For how long the node may send nothing. */
+  readonly silenceMs: number;
+}
+
+const CONNECT_MS_MAX = 5_000;
+const ANSWER_BYTES_MAX = 128 * 1_024 * 1_024;
+
+const CAUSES: readonly (readonly [RegExp, string])[] = [
+  [/ECONNREFUSED/, 'nothing listens there'],
+  [/ENOTFOUND|EAI_AGAIN/, 'its name is not known'],
+  [/ALERT.*(CERTIFICATE|UNKNOWN.CA)/i, 'it wants a certificate that it trusts (--cert and --key)'],
+  [/SELF_SIGNED|UNABLE_TO_(GET|VERIFY)/, 'its certificate is not trusted (--ca)'],
+  [/WRONG.VERSION.NUMBER|PACKET.LENGTH.TOO.LONG/i, 'it does not speak TLS (use http://)'],
+  [/ECONNRESET|EPIPE/, 'it closed the connection'],
+];
+
+export class NoAnswer extends Failure {
+  readonly mayHaveArrived: boolean;
+
+  constructor(endpoint: string, error: unknown, mayHaveArrived: boolean) {
+    const said = `${(error as NodeJS.ErrnoException).code ?? ''} ${messageOf(error)}`;
+    const cause = CAUSES.find(([pattern]) => pattern.test(said))?.[1] ?? messageOf(error);
+    super('unreachable', 'UNREACHABLE', `${endpoint}: ${cause}`);
+    this.mayHaveArrived = mayHaveArrived;
+  }
+}
+
+/** @throws Failure */
+export function contentOf(path: string): Buffer {
+  try {
+    return process.getBuiltinModule('node:fs').readFileSync(path);
+  } catch (error) {
+    throw fileFailure(path, error);
+  }
+}
+
+/** @throws Failure */
+export function credentialsOf(
+  { tokenFile, ca, cert, key }: Globals,
+  { environment }: Terminal,
+): Credentials {
+  const read = (path: string | undefined) => (path === undefined ? undefined : contentOf(path));
+  const { ASSENT_TOKEN = '' } = environment;
+  const token = (read(tokenFile)?.toString() ?? (ASSENT_TOKEN || undefined))?.trim();
+  if (token !== undefined && !/^[!-~]+$/.test(token))
+    throw usageFailure(`${tokenFile ?? 'ASSENT_TOKEN'} must hold one token, and nothing else`);
+  if ((cert === undefined) !== (key === undefined))
+    throw usageFailure('--cert and --key must be given together');
+  const tls = { ca: read(ca), cert: read(cert), key: read(key) };
+  try {
+    if (cert !== undefined) process.getBuiltinModule('node:tls').createSecureContext(tls);
+  } catch (error) {
+    throw usageFailure(
+      `--cert and --key must be a certificate and its key, as PEM: ${messageOf(error)}`,
+    );
+  }
+  return { token, tls };
+}
+
+/** Resolves when the head of the answer is there. @throws NoAnswer */
+export function send(
+  endpoint: string,
+  { method, path, body, silenceMs }: WireRequest,
+  { token, tls }: Credentials,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
+  const isTls = endpoint.startsWith('https:');
+  // An import of node:http would load all that fetch needs, which takes longer than most commands.
+  const { request } = isTls
+    ? process.getBuiltinModule('node:https')
+    : process.getBuiltinModule('node:http');
+  const headers = {
+    'user-agent': 'assent-cli',
+    ...(body === undefined ? {} : { 'content-type': 'application/json' }),
+    ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
+  };
+  return new Promise((resolve, reject) => {
+    let isConnected = false;
+    let response: IncomingMessage | undefined;
+    const timeout = Math.min(silenceMs, CONNECT_MS_MAX);
+    const sent = request(endpoint, {
+      method,
+      path,
+      headers,
+      signal,
+      timeout,
+      agent: false,
+      ...tls,
+    });
+    sent.once('socket', (socket) =>
+      socket.once(isTls ? 'secureConnect' : 'connect', () => {
+        isConnected = true;
+        socket.setTimeout(silenceMs);
+      }),
+    );
+    sent.on('timeout', () => (response ?? sent).destroy(new Error('it did not answer in time')));
+    sent.on('error', (error) => reject(new NoAnswer(endpoint, error, isConnected)));
+    sent.once('response', (head) => {
+      response = head;
+      resolve(head);
+    });
+    sent.end(body);
+  });
+}
+
+/** @throws NoAnswer if the answer is broken off */
+export async function* piecesOf(
+  endpoint: string,
+  response: IncomingMessage,
+): AsyncGenerator<Buffer> {
+  try {
+    yield* response;
+  } catch (error) {
+    throw new NoAnswer(endpoint, error, true);
+  }
+}
+
+/** @throws NoAnswer */
+export async function bodyOf(endpoint: string, response: IncomingMessage): Promise<string> {
+  const pieces: Buffer[] = [];
+  let bytes = 0;
+  for await (const piece of piecesOf(endpoint, response)) {
+    pieces.push(piece);
+    bytes += piece.length;
+    if (bytes > ANSWER_BYTES_MAX) throw new NoAnswer(endpoint, 'its answer has no end', true);
+  }
+  return Buffer.concat(pieces).toString();
+}
