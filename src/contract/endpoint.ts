@@ -10,6 +10,12 @@ export interface Endpoint {
   readonly summary: string;
   readonly input: z.ZodObject;
   readonly answer: z.ZodType;
+  /** The content type of an answer that comes piece by piece. Of events, `answer` describes one. */
+  readonly stream?: 'application/octet-stream' | 'text/event-stream';
+  /** It is answered from memory, also while the node starts, stops or is overloaded. */
+  readonly isProbe?: boolean;
+  /** As in 0.5, this POST also takes its fields from the query, and numbers and flags as texts. */
+  readonly takesQuery?: boolean;
 }
 
 export type Endpoints = Readonly<Record<`${'GET' | 'POST' | 'DELETE'} /v1/${string}`, Endpoint>>;
@@ -28,3 +34,8 @@ export const reason = text(500).describe('Why this is done. It goes into the aud
 export const dryRun = z.boolean().default(false).describe('Only says what would be done.');
 export const limit = z.int().min(1).max(1_000).default(100).describe('The longest page.');
 export const raftIndex = z.int().describe('The index of the Raft log at which this took effect.');
+export const cursor = text(2_048).default('').describe('The `next` of the page before.');
+export const nextCursor = z
+  .string()
+  .nullable()
+  .describe('The cursor of the next page. A page can be short or empty although more follow.');

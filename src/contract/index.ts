@@ -4,16 +4,23 @@
 
 import type { z } from 'zod';
 import { AUDIT_ENDPOINTS } from './audit.ts';
+import { CLUSTER_ENDPOINTS } from './cluster.ts';
+import { RESCUE_ENDPOINTS } from './rescue.ts';
 import { SETTINGS_ENDPOINTS } from './settings.ts';
 
 export type { Endpoint } from './endpoint.ts';
 
 export const ENDPOINTS = {
   ...AUDIT_ENDPOINTS,
+  ...CLUSTER_ENDPOINTS,
+  ...RESCUE_ENDPOINTS,
   ...SETTINGS_ENDPOINTS,
 } as const;
 
 export type EndpointName = keyof typeof ENDPOINTS;
+export type StreamName = {
+  [N in EndpointName]: (typeof ENDPOINTS)[N] extends { stream: string } ? N : never;
+}[EndpointName];
 /** As a client gives it. */
 export type InputOf<N extends EndpointName> = z.input<(typeof ENDPOINTS)[N]['input']>;
 /** Checked, and with its defaults. */

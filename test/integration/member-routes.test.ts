@@ -189,9 +189,9 @@ describe('the routes that change the cluster', () => {
   it('say what is wrong with a request, and change nothing', async () => {
     const node = await single();
     const cases = [
-      ['POST /v1/members', {}, 400, 'address must be the host:port'],
+      ['POST /v1/members', {}, 400, 'address is missing'],
       ['POST /v1/members', { address: '0.0.0.0:5' }, 400, 'address must be the host:port'],
-      ['POST /v1/members', { address: 'a:1', lerner: true }, 400, 'one of address, learner'],
+      ['POST /v1/members', { address: 'a:1', lerner: true }, 400, 'takes address, learner'],
       ['POST /v1/members', { address: 'a:1', learner: 1 }, 400, 'learner must be true or false'],
       ['POST /v1/members', [], 400, 'a JSON object'],
       ['POST /v1/members', { address: '127.0.0.1:1' }, 422, 'nobody listens there'],
@@ -204,7 +204,7 @@ describe('the routes that change the cluster', () => {
         'for HTTP',
       ],
       ['POST /v1/members/7/replace', {}, 404, 'the members are 1'],
-      ['POST /v1/members/one/promote', {}, 400, 'the id in the path'],
+      ['POST /v1/members/one/promote', {}, 400, 'id must be a number'],
       ['DELETE /v1/members/1?acceptNoTolerance=true', undefined, 422, 'no voter left'],
       ['POST /v1/raft/transfer-leader', {}, 422, 'the only voter'],
       ['POST /v1/raft/transfer-leader', { timeoutMs: 0 }, 400, 'timeoutMs must be'],

@@ -4,11 +4,14 @@
 
 import { ERROR_CODES, type ErrorCode, type Reply } from '../requests/index.ts';
 import type { PartedText } from './long-json.ts';
+import type { Stream } from './stream.ts';
 
 export interface Answer {
   readonly status: number;
   /** JSON text; in parts where it may be long. */
   readonly body: string | PartedText;
+  /** It is sent in place of the body. */
+  readonly stream?: Stream;
   /** Undefined: JSON. */
   readonly contentType?: string;
   /** Undefined: an answer of the log. */
@@ -37,6 +40,10 @@ export function valueAnswer(value: unknown): Answer {
 /** `body`: JSON text, already without those words. */
 export function textAnswer(body: PartedText): Answer {
   return { status: 200, body, code: undefined, retryAfterMs: undefined };
+}
+
+export function streamAnswer(contentType: string, stream: Stream): Answer {
+  return { status: 200, body: '', stream, contentType, code: undefined, retryAfterMs: undefined };
 }
 
 /** An answer about the transaction: the text says which, and `detail` must not say otherwise. */

@@ -10,7 +10,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import Fastify, { type FastifyInstance } from 'fastify';
-import type { Coordinator, Rescue } from '../../engine/index.ts';
+import type { Coordinator } from '../../engine/index.ts';
 import type { Logger } from '../../raft/index.ts';
 import type { Health } from '../health.ts';
 import { Connections } from '../listening.ts';
@@ -19,7 +19,6 @@ import { bodyText, InvalidRequestError } from '../requests/index.ts';
 import { systemClock } from '../system-ports.ts';
 import { Admission, CrowdedError, type Lane } from './admission.ts';
 import { type Answer, errorAnswer, invalidAnswer, overloadedAnswer } from './answer.ts';
-import { registerBackupRoute } from './backup-route.ts';
 import { closeCheaply, endInTurn } from './connection-ends.ts';
 import { DirectExchange, type Exchange, RoutedExchange } from './exchange.ts';
 import { HEADERS_MAX, refusalOfStranger } from './local-only.ts';
@@ -28,6 +27,7 @@ import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-r
 import { discardBeforeClosing, Parameters, readRequestBody } from './request-body.ts';
 import { RequestTurns } from './request-turns.ts';
 import type { ApiRequest, Route } from './route.ts';
+import { sendStream } from './stream.ts';
 
 export interface ApiServerLimits {
   readonly bodyBytesMax: number;
@@ -46,7 +46,6 @@ export interface ApiServerDeps {
   /** Undefined until the engine is open. */
   readonly coordinator: () => Coordinator | undefined;
   readonly operator: OperatorRoutesOptions;
-  readonly rescue: () => Rescue | undefined;
   readonly health: Health;
   readonly metrics: Metrics;
   readonly logger: Logger;
@@ -167,11 +166,6 @@ export class ApiServer {
     this.#serveDirectly(app);
     for (const route of this.#deps.routes) this.#register(app, route);
     registerOperatorRoutes(app, this.#deps.operator);
-    registerBackupRoute(app, {
-      ...this.#deps,
-      connections: this.#connections,
-      send: (exchange, answer) => this.#send(exchange, answer),
-    });
     registerUnknownRoutes(app, this.#deps.metrics);
     app.setErrorHandler((error, request, reply) => {
       this.#deps.logger.error({ err: error }, 'an error occurred in the HTTP framework');
@@ -210,10 +204,16 @@ export class ApiServer {
       handler: (request, reply) => {
         const exchange = new RoutedExchange(request, reply);
         this.#connections.inTurn(request.raw.socket, request.raw, () =>
-          this.#serve(route, exchange),
+          route.isProbe === true ? this.#probe(route, exchange) : this.#serve(route, exchange),
         );
       },
     });
+  }
+
+  #probe(route: Route, exchange: Exchange): void {
+    const { remoteAddress } = exchange;
+    const arrived = { body: undefined, hold: () => undefined, remoteAddress, isCrowded: false };
+    void this.#answer(route, exchange, arrived).then((answer) => this.#send(exchange, answer));
   }
 
   /**
@@ -390,7 +390,14 @@ export class ApiServer {
       headers['connection'] = 'close';
       this.#connections.closeAfter(exchange.request.socket, exchange.request);
     }
-    exchange.send(answer.status, headers, answer.body);
+    if (answer.stream === undefined) {
+      exchange.send(answer.status, headers, answer.body);
+      return;
+    }
+    const taken = (): void => this.#connections.pieceTaken(exchange.request.socket);
+    sendStream(answer.stream, exchange.takeOver(), headers, taken).catch((error: unknown) => {
+      this.#deps.logger.warn({ error: String(error) }, 'a long answer was broken off');
+    });
   }
 
   #count(route: Route, startedMs: number, status: number, code: string | undefined): void {

@@ -13,6 +13,8 @@ export interface Exchange {
   readonly remoteAddress: string;
   /** May add to `headers`. */
   send(status: number, headers: Record<string, string>, body: string | PartedText): void;
+  /** For whoever writes the answer without `send`. */
+  takeOver(): ServerResponse;
 }
 
 const NOTHING = {};
@@ -27,6 +29,10 @@ export class DirectExchange implements Exchange {
   constructor(request: IncomingMessage, response: ServerResponse) {
     this.request = request;
     this.#response = response;
+  }
+
+  takeOver(): ServerResponse {
+    return this.#response;
   }
 
   get remoteAddress(): string {
@@ -57,6 +63,10 @@ export class RoutedExchange implements Exchange {
     this.parameters = request.params;
     this.remoteAddress = request.ip;
     this.#reply = reply;
+  }
+
+  takeOver(): ServerResponse {
+    return this.#reply.hijack().raw;
   }
 
   send(status: number, headers: Record<string, string>, body: string | PartedText): void {

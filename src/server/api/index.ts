@@ -1,18 +1,13 @@
 // The door of the HTTP API.
 
-import type { Coordinator, Rescue } from '../../engine/index.ts';
-import type { Logger } from '../../raft/index.ts';
+import type { Coordinator } from '../../engine/index.ts';
 import type { Config } from '../config/index.ts';
 import { answerBytesMax, inputLimits, requestsOptionsOf } from '../config/input-defaults.ts';
-import type { Health } from '../health.ts';
 import type { Metrics } from '../metrics/index.ts';
-import type { NodeStatusSource } from '../replica/status-source.ts';
 import { TopicRequests, TransactionRequests } from '../requests/index.ts';
 import { systemClock } from '../system-ports.ts';
 import { ApiServer } from './api-server.ts';
 import { jsonRpcRoute } from './json-rpc.ts';
-import { type Cluster, memberRoutes } from './routes-members.ts';
-import { quarantineRoutes } from './routes-quarantine.ts';
 import { queryRoutes } from './routes-queries.ts';
 import { topicRoutes } from './routes-topics.ts';
 import { transactionRoutes } from './routes-transactions.ts';
@@ -25,17 +20,11 @@ export { Admission, type AdmissionLimits, type Lane } from './admission.ts';
 export { jsonText } from './answer.ts';
 export { ApiServer } from './api-server.ts';
 export { RequestTurns } from './request-turns.ts';
-export type { Cluster } from './routes-members.ts';
+export type { Cluster } from './v1/call.ts';
 
 export interface ApiParts extends V1Parts {
-  readonly cluster: () => Cluster | undefined;
   readonly coordinator: () => Coordinator | undefined;
-  readonly status: NodeStatusSource;
-  readonly health: Health;
   readonly metrics: Metrics;
-  readonly logger: Logger;
-  readonly rescue: () => Rescue | undefined;
-  readonly version: string;
 }
 
 /** The whole HTTP API of a node, not listening yet. */
@@ -59,8 +48,6 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
     }),
     ...queryRoutes({ ...answers, times, timeoutToFailMs, requests }),
     ...topicRoutes({ ...answers, time, topics }),
-    ...memberRoutes({ ...parts, operationTimeoutMs: api.operationTimeoutMs }),
-    ...quarantineRoutes(parts.rescue, requestsOptions),
     ...v1Routes(parts),
     jsonRpcRoute({
       reader: new TransactionBodyReader(limits, { cleansGids: false }),
@@ -71,10 +58,9 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
   return new ApiServer(api, {
     routes,
     coordinator: parts.coordinator,
-    operator: { health, metrics, status, version },
+    operator: { health, metrics, status },
     health,
     metrics,
     logger: parts.logger,
-    rescue: parts.rescue,
   });
 }

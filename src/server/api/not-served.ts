@@ -39,7 +39,7 @@ export function answerClientError(error: { readonly code?: string }, socket: Soc
 }
 
 // ------------------------------------------------------------------------------------------------
-// What no route takes: 404 as Go's router says it, also for a wrong method; and a path with a slash too many
+// What no route takes: 404 as Go's router says it, also for a wrong method outside of /v1; and a path with a slash too many
 // is sent to the one without it (docs/protocol.md §1.1, §11.31).
 
 export function registerUnknownRoutes(app: FastifyInstance, metrics: Metrics): void {
@@ -48,6 +48,14 @@ export function registerUnknownRoutes(app: FastifyInstance, metrics: Metrics): v
     const queryAt = url.indexOf('?');
     const path = queryAt === -1 ? url : url.slice(0, queryAt);
     const query = queryAt === -1 ? '' : url.slice(queryAt);
+    const allowed = path.startsWith('/v1/') ? methodsAt(app, path) : '';
+    if (allowed !== '') {
+      const code = 'METHOD_NOT_ALLOWED';
+      const { status, body } = errorAnswer(code, `this path takes ${allowed}, got ${method}`);
+      metrics.requestAnswered({ api: 'other', status, durationMs: 0, code });
+      const headers = { allow: allowed, 'assent-code': code };
+      return reply.code(status).headers(headers).type('application/json').send(body);
+    }
     const target = path.slice(0, -1);
     // Only to routes that exist: never to a place that the client names.
     const isRoute = path.endsWith('/') && hasRoute(app, method, target);
@@ -73,4 +81,13 @@ function hasRoute(app: FastifyInstance, method: HTTPMethods, path: string): bool
   const nameAt = path.lastIndexOf('/') + 1;
   const isNamed = nameAt > 1 && nameAt < path.length;
   return isNamed && app.hasRoute({ url: `${path.slice(0, nameAt)}:segment`, method });
+}
+
+/** As the header Allow lists them. */
+function methodsAt(app: FastifyInstance, url: string): string {
+  if (url.endsWith('/')) return '';
+  // Fastify gives null where it finds nothing, although its types do not say so.
+  const isServed = (method: string): boolean =>
+    (app.findRoute({ method, url }) as unknown) !== null;
+  return ['GET', 'POST', 'DELETE'].filter(isServed).join(', ');
 }

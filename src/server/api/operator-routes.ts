@@ -1,8 +1,7 @@
-// Probes, metrics, and the state of this node: what operators and machines ask. Never refused for
+// Probes and metrics: what operators and machines ask. Never refused for
 // load, not counted in the API's metrics, answered from memory.
 
 import type { FastifyInstance, FastifyReply } from 'fastify';
-import { CLUSTER_VERSION_MAX, clusterVersionOf } from '../../raft/index.ts';
 import { type Check, checksText, type Health } from '../health.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { NodeStatusSource } from '../replica/status-source.ts';
@@ -12,7 +11,6 @@ export interface OperatorRoutesOptions {
   readonly health: Health;
   readonly metrics: Metrics;
   readonly status: NodeStatusSource;
-  readonly version: string;
 }
 
 function sendJson(reply: FastifyReply, status: number, value: unknown): void {
@@ -24,33 +22,8 @@ function sendText(reply: FastifyReply, status: number, text: string): void {
   void reply.code(status).header('content-type', 'text/plain; charset=utf-8').send(text);
 }
 
-/** What a node says of itself; `cluster/status.sh` reads it. */
-function nodeView(status: NodeStatusSource, version: string): Readonly<Record<string, unknown>> {
-  const raft = status.raft();
-  return {
-    nodeId: status.nodeId,
-    version,
-    ...status.startup(),
-    role: raft?.role,
-    term: raft?.term,
-    leaderId: raft?.leaderId,
-    commitIndex: raft?.commitIndex,
-    appliedIndex: raft?.appliedIndex,
-    lastIndex: raft?.lastIndex,
-    firstIndex: raft?.firstIndex,
-    voters: raft?.configuration.voters,
-    learners: raft?.configuration.learners,
-    clusterVersion: raft && clusterVersionOf(raft.configuration),
-    clusterVersionMax: CLUSTER_VERSION_MAX,
-    recovering: status.log()?.recovering,
-    admissionOpen: status.log()?.admissionOpen,
-    quarantined: status.store()?.isQuarantined,
-    targets: status.targets().filter(({ circuit }) => circuit !== 'closed'),
-  };
-}
-
 export function registerOperatorRoutes(app: FastifyInstance, options: OperatorRoutesOptions): void {
-  const { health, metrics, status, version } = options;
+  const { health, metrics, status } = options;
   const pong = '{"msg":"pong"}';
   app.all('/api/ping', (_request, reply) => {
     void reply.header('content-type', 'application/json; charset=utf-8').send(pong);
@@ -74,5 +47,4 @@ export function registerOperatorRoutes(app: FastifyInstance, options: OperatorRo
       sendText(reply, ready ? 200 : 503, verbose ? checksText(checks) : 'ok');
     });
   }
-  app.get('/v1/node', (_request, reply) => sendJson(reply, 200, nodeView(status, version)));
 }

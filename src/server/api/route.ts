@@ -36,6 +36,8 @@ export interface Route {
   readonly lane: Lane;
   /** Answered without the engine: also while it starts. */
   readonly standalone: boolean;
+  /** It is never refused for load, and not counted in the metrics. */
+  readonly isProbe?: boolean;
   /** Only for programs on this machine (local-only.ts). */
   readonly isLocalOnly?: boolean;
   readonly handle: Handle;

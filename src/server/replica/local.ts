@@ -187,7 +187,7 @@ class ProcessReplica implements Replica {
     });
   }
 
-  #followMembers({ identity, raft, members }: LocalReplica, network: PeerNetwork): void {
+  #followMembers({ identity, raft }: LocalReplica, network: PeerNetwork): void {
     const { config, logger } = this.#ports;
     let told = raft.members.view();
     // A node that has lost its log knows only how the cluster began.
@@ -205,15 +205,12 @@ class ProcessReplica implements Replica {
     });
     raft.members.onRemoved(() => void this.#removed());
     this.cluster = {
-      clusterId: identity.clusterId,
-      members,
       probe: (address, toNodeId) =>
         probe(
           this.#dialing,
           address,
           toNodeId === undefined ? {} : { clusterId: identity.clusterId, toNodeId },
         ),
-      leaderId: () => raft.leadership().leaderId,
     };
   }
 

@@ -36,6 +36,13 @@ export const ERROR_CODES = {
     outcome: 'none',
     meaning: 'There is no such route, or it does not take this method.',
   },
+  METHOD_NOT_ALLOWED: {
+    http: 405,
+    grpc: 12,
+    retryable: false,
+    outcome: 'none',
+    meaning: 'This path of /v1 takes other methods. The header Allow lists them.',
+  },
   RECEIVE_TIMEOUT: {
     http: 408,
     grpc: 4,

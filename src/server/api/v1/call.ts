@@ -1,6 +1,11 @@
 // One call of an endpoint of /v1, as its handler sees it.
 
-import type { AnswerOf, CheckedInputOf, EndpointName } from '../../../contract/index.ts';
+import type {
+  AnswerOf,
+  CheckedInputOf,
+  EndpointName,
+  StreamName,
+} from '../../../contract/index.ts';
 import type {
   Actor,
   DirectiveAnswer,
@@ -8,17 +13,35 @@ import type {
   DirectiveName,
   LocalReplica,
   ReadableState,
+  Rescue,
 } from '../../../engine/index.ts';
 import { type Coordinator, may, type Permission } from '../../../engine/index.ts';
+import type { Logger, NodeId } from '../../../raft/index.ts';
 import { actingAs } from '../../access/index.ts';
+import type { HostPort } from '../../addresses.ts';
 import type { LiveSettings } from '../../config/index.ts';
+import type { Health } from '../../health.ts';
+import type { Probe } from '../../peer/index.ts';
+import type { NodeStatusSource } from '../../replica/status-source.ts';
 import type { ErrorCode } from '../../requests/index.ts';
 import type { ApiRequest } from '../route.ts';
+import type { Stream } from '../stream.ts';
+
+/** Finds out who is at the address of a peer port. */
+export interface Cluster {
+  readonly probe: (address: HostPort, soughtId?: NodeId) => Promise<Probe>;
+}
 
 /** The parts of the node that handlers use. */
 export interface V1Parts {
   /** Undefined until it is open. */
   readonly replica: () => LocalReplica | undefined;
+  readonly cluster: () => Cluster | undefined;
+  readonly rescue: () => Rescue | undefined;
+  readonly status: NodeStatusSource;
+  readonly health: Health;
+  readonly logger: Logger;
+  readonly version: string;
   readonly settings: LiveSettings;
 }
 
@@ -26,7 +49,7 @@ export type Handlers = {
   readonly [N in EndpointName]: (
     input: CheckedInputOf<N>,
     call: Call,
-  ) => AnswerOf<N> | Promise<AnswerOf<N>>;
+  ) => N extends StreamName ? Stream | Promise<Stream> : AnswerOf<N> | Promise<AnswerOf<N>>;
 };
 
 /** A handler throws this to answer with an error. */
@@ -41,6 +64,12 @@ export class ApiError extends Error {
     this.code = code;
     this.details = details;
   }
+}
+
+/** For a part that a node has only when it has started. @throws ApiError */
+export function opened<T>(part: T | undefined): T {
+  if (part === undefined) throw new ApiError('STARTING', 'the node is starting');
+  return part;
 }
 
 export class Call {
@@ -65,9 +94,7 @@ export class Call {
 
   /** @throws ApiError */
   get replica(): LocalReplica {
-    const replica = this.parts.replica();
-    if (replica === undefined) throw new ApiError('STARTING', 'the node is starting');
-    return replica;
+    return opened(this.parts.replica());
   }
 
   /** For dtm's operations. The leader checks them, and audits those of operators. @throws ApiError */

@@ -1,40 +1,56 @@
 // The operator's API: a route for every endpoint of the contract.
 
-import { ENDPOINTS, type EndpointName } from '../../../contract/index.ts';
-import { errorAnswer, valueAnswer } from '../answer.ts';
+import { ENDPOINTS, type Endpoint, type EndpointName } from '../../../contract/index.ts';
+import { ERROR_CODES } from '../../requests/index.ts';
+import { type Answer, errorAnswer, streamAnswer, valueAnswer } from '../answer.ts';
 import type { Method, Route } from '../route.ts';
+import type { Stream } from '../stream.ts';
 import { auditHandlers } from './audit.ts';
 import { ApiError, Call, type Handlers, type V1Parts } from './call.ts';
+import { clusterHandlers } from './cluster.ts';
 import { checkedInput } from './input.ts';
+import { rescueHandlers } from './rescue.ts';
 import { settingsHandlers } from './settings.ts';
 
 export type { V1Parts } from './call.ts';
 
+const RETRY_MS = 1_000;
+
 export function v1Routes(parts: V1Parts): readonly Route[] {
   const handlers: Handlers = {
     ...auditHandlers,
+    ...clusterHandlers(),
+    ...rescueHandlers,
     ...settingsHandlers,
   };
   return (Object.keys(ENDPOINTS) as EndpointName[]).map((name) => {
     const [method, path] = name.split(' ') as [Method, string];
     const handle: (input: never, call: Call) => unknown = handlers[name];
+    const { stream, isProbe = false }: Endpoint = ENDPOINTS[name];
     return {
       method,
       path: path.replace(/\{\w+\}/, ':segment'),
       api: path.split('/')[2] ?? '',
       // Operators are needed most when a node is overloaded.
       lane: 'progress',
-      standalone: false,
-      isLocalOnly: true,
+      standalone: isProbe,
+      isProbe,
+      isLocalOnly: !isProbe && name !== 'GET /v1/members',
       handle: async (request) => {
         try {
           const input = checkedInput(name, ENDPOINTS[name], request);
-          return valueAnswer(await handle(input as never, new Call(parts, request)));
+          const value = await handle(input as never, new Call(parts, request));
+          return stream === undefined ? valueAnswer(value) : streamAnswer(stream, value as Stream);
         } catch (error) {
-          if (error instanceof ApiError) return errorAnswer(error.code, error.message, error);
+          if (error instanceof ApiError) return refusal(error);
           throw error;
         }
       },
     };
   });
+}
+
+function refusal({ code, message, details }: ApiError): Answer {
+  const retryAfterMs = ERROR_CODES[code].http === 503 ? RETRY_MS : undefined;
+  return errorAnswer(code, message, { details, retryAfterMs });
 }

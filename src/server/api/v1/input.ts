@@ -9,10 +9,14 @@ import { ApiError } from './call.ts';
 const JSON_LIMITS = { depthMax: 16, valuesMax: 2_000 };
 
 /** `name`: the method and the path. @throws ApiError */
-export function checkedInput(name: string, { input }: Endpoint, request: ApiRequest): unknown {
+export function checkedInput(
+  name: string,
+  { input, takesQuery = false }: Endpoint,
+  request: ApiRequest,
+): unknown {
   const { parameters, segment } = request;
   const isPost = name.startsWith('POST');
-  const [stray] = isPost ? parameters.names() : [];
+  const [stray] = isPost && !takesQuery ? parameters.names() : [];
   if (stray !== undefined) {
     throw new ApiError(
       'BAD_REQUEST',
@@ -20,10 +24,15 @@ export function checkedInput(name: string, { input }: Endpoint, request: ApiRequ
     );
   }
   const texts = new Map(parameters.names().map((key) => [key, parameters.text(key)]));
+  const body = isPost ? bodyOf(request) : {};
+  for (const [key, value] of takesQuery ? Object.entries(body) : []) {
+    if (typeof value === 'string') texts.set(key, value);
+    else texts.delete(key);
+  }
   const named = /\{(\w+)\}/.exec(name)?.[1];
   if (named !== undefined) texts.set(named, segment);
   const given = {
-    ...(isPost ? bodyOf(request) : {}),
+    ...body,
     ...Object.fromEntries([...texts].map(([key, text]) => [key, typed(text, input.shape[key])])),
   };
   const { data, error } = input.safeParse(given, { reportInput: true });
@@ -35,7 +44,7 @@ export function checkedInput(name: string, { input }: Endpoint, request: ApiRequ
 function bodyOf(request: ApiRequest): object {
   let body: unknown;
   try {
-    const text = request.text();
+    const text = request.text().trim();
     body = text === '' ? {} : parseJson(text, JSON_LIMITS);
   } catch (error) {
     throw error instanceof InvalidRequestError ? new ApiError('BAD_REQUEST', error.message) : error;

@@ -1,0 +1,59 @@
+// The endpoints for backups and the quarantine (docs/operations/restore.md). They keep the form that they had in 0.5.
+
+import { z } from 'zod';
+import { type Endpoints, limit, reason } from './endpoint.ts';
+import { gid, transactionStatus, transactionType } from './filter.ts';
+
+const why = { reason: reason.optional() };
+
+export const RESCUE_ENDPOINTS = {
+  'GET /v1/backup': {
+    summary: 'Sends a backup. The header assent-backup-index has its index.',
+    stream: 'application/octet-stream',
+    input: z.strictObject(why),
+    answer: z.unknown(),
+  },
+  'GET /v1/quarantine': {
+    summary: 'Says whether the cluster is in quarantine, and what the release would do.',
+    input: z.strictObject({
+      position: z
+        .string()
+        .regex(/^([0-9a-f]{2})*$/, 'must be the nextPosition of an earlier answer')
+        .default(''),
+      limit: limit.unwrap().default(1_000),
+    }),
+    answer: z.object({
+      quarantined: z.boolean(),
+      origin: z.object({ clusterId: z.string(), index: z.int(), time: z.string() }).optional(),
+      clusterTime: z.string().describe('As in RFC 3339.'),
+      unfinished: z.array(
+        z.object({
+          gid: z.string(),
+          type: transactionType,
+          status: transactionStatus,
+          onRelease: z.enum(['rollBack', 'goOn', 'wait']),
+          detail: z.string(),
+        }),
+      ),
+      nextPosition: z.string().describe('It is empty after the last page.'),
+    }),
+  },
+  'POST /v1/quarantine/submit': {
+    summary: 'Submits a prepared transaction during the quarantine.',
+    takesQuery: true,
+    input: z.strictObject({ gid, ...why }),
+    answer: z.object({ gid: z.string(), status: z.literal('submitted') }),
+  },
+  'POST /v1/quarantine/abort': {
+    summary: 'Aborts a prepared TCC or XA during the quarantine.',
+    takesQuery: true,
+    input: z.strictObject({ gid, ...why }),
+    answer: z.object({ gid: z.string(), status: z.literal('aborting') }),
+  },
+  'POST /v1/quarantine/release': {
+    summary: 'Ends the quarantine.',
+    takesQuery: true,
+    input: z.strictObject(why),
+    answer: z.object({ quarantined: z.literal(false) }),
+  },
+} as const satisfies Endpoints;
