@@ -55,6 +55,14 @@ export default defineConfig({
         },
       },
       {
+        test: {
+          name: 'abuse',
+          include: ['test/hostile/abuse/**/*.test.ts'],
+          ...STEADY,
+          ...SHARED_WORKERS,
+        },
+      },
+      {
         // Needs the servers of Debian's packages; says which one it did not find.
         test: {
           name: 'databases',

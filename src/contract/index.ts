@@ -5,6 +5,7 @@
 import type { z } from 'zod';
 import { AUDIT_ENDPOINTS } from './audit.ts';
 import { CLUSTER_ENDPOINTS } from './cluster.ts';
+import { EGRESS_ENDPOINTS } from './egress.ts';
 import { RESCUE_ENDPOINTS } from './rescue.ts';
 import { SETTINGS_ENDPOINTS } from './settings.ts';
 
@@ -14,6 +15,7 @@ export const ENDPOINTS = {
   ...AUDIT_ENDPOINTS,
   ...CLUSTER_ENDPOINTS,
   ...RESCUE_ENDPOINTS,
+  ...EGRESS_ENDPOINTS,
   ...SETTINGS_ENDPOINTS,
 } as const;
 

@@ -94,10 +94,12 @@ export type {
 } from './operations/index.ts';
 export {
   addPiece,
-  allowAllEgress,
   DEFAULT_PARTICIPANTS_CONFIG,
+  EGRESS_REFUSAL,
+  type EgressPolicy,
   GrpcCaller,
   HttpCaller,
+  hasComeBack,
   isCallOfNode,
   isToItself,
   type JsonLimits,
@@ -106,6 +108,7 @@ export {
   type ParticipantCaller,
   type ParticipantsConfig,
   ProtocolCaller,
+  parseCallUrl,
   parseGrpcUrl,
   scanJson,
   type TargetStatus,

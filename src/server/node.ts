@@ -5,15 +5,18 @@
 // over, requests in flight ended, then everything closed.
 
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Coordinator } from '../engine/index.ts';
+import { type Coordinator, NameLookups } from '../engine/index.ts';
 import type { Fatal, Logger } from '../raft/index.ts';
 import { type ApiServer, createApiServer } from './api/index.ts';
 import { type Config, LiveSettings } from './config/index.ts';
+import { Egress } from './egress/index.ts';
 import { createGrpcServer, type GrpcServer } from './grpc/index.ts';
 import { Health } from './health.ts';
 import { listening } from './listening.ts';
 import { Metrics } from './metrics/index.ts';
+import { isDocker } from './replica/config.ts';
 import type { Replica, ReplicaFactory } from './replica/index.ts';
+import { systemClock } from './system-ports.ts';
 
 const API_KEYS = {
   http: { host: 'listen.host', port: 'listen.httpPort' },
@@ -51,12 +54,31 @@ export class Node {
     const metrics = new Metrics(version);
     const settings = new LiveSettings(config);
     this.settings = settings;
-    this.#replica = parts.replicas.create({ config, settings, logger, metrics, fatal, removed });
+    const { lookup } = new NameLookups();
+    const dockerHost = isDocker();
+    const egress = new Egress({
+      settings,
+      lookup,
+      dockerHost,
+      clock: systemClock,
+      metrics,
+      logger,
+    });
+    this.#replica = parts.replicas.create({
+      egress,
+      config,
+      settings,
+      logger,
+      metrics,
+      fatal,
+      removed,
+    });
     const { status } = this.#replica;
     metrics.observeNode(status);
     this.#health = new Health(status, config.raft.electionTimeoutMs);
     const shared = {
       coordinator: () => this.#coordinator,
+      egress,
       health: this.#health,
       metrics,
       logger,

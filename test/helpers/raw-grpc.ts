@@ -10,11 +10,11 @@ import {
 } from 'node:http2';
 import type { AddressInfo, LookupFunction } from 'node:net';
 import {
-  allowAllEgress,
   DEFAULT_PARTICIPANTS_CONFIG,
   GrpcCaller,
   type ParticipantsConfig,
 } from '../../src/engine/participants/index.ts';
+import { OPEN_EGRESS } from './open-egress.ts';
 import { seededRandom } from './scheduler-clock.ts';
 import { branchCall } from './scheduler-http.ts';
 import { turnClock } from './turn-clock.ts';
@@ -79,7 +79,7 @@ export function caller(
       ),
     );
   const made = new GrpcCaller(
-    { clock: turnClock, random: seededRandom(1), egress: allowAllEgress, lookup },
+    { clock: turnClock, random: seededRandom(1), egress: OPEN_EGRESS, lookup },
     { ...DEFAULT_PARTICIPANTS_CONFIG, ...config },
   );
   closing.push(() => made.close());

@@ -9,6 +9,7 @@ const PAGES = [
   'README.md',
   'settings.md',
   'audit.md',
+  'egress.md',
   'bootstrap.md',
   'backup.md',
   'restore.md',

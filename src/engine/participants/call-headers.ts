@@ -21,12 +21,13 @@ const AUTHORIZATION: ReadonlySet<string> = new Set(['authorization']);
 const SECRET_HEADERS: ReadonlySet<string> = new Set(['authorization', 'cookie', 'cookie2']);
 
 const CALL_MARK = 'Assent-Call';
+const RECEIVED_MARK = CALL_MARK.toLowerCase();
 
 /** Whether a node has sent this request as the call of a service. No option of a transaction can hide that. */
 export function isCallOfNode(headers: Readonly<Record<string, unknown>>): boolean {
   return (
     headers['user-agent'] === DEFAULT_PARTICIPANTS_CONFIG.userAgent ||
-    headers[CALL_MARK.toLowerCase()] !== undefined
+    headers[RECEIVED_MARK] !== undefined
   );
 }
 

@@ -17,11 +17,12 @@ import type { GrpcRequest } from './grpc-request.ts';
 import type { AnswerKind } from './http-form.ts';
 import type { QueuedCall, Target } from './target.ts';
 import type { NotSent, Reach } from './target-table.ts';
-import type { CallOutcome } from './types.ts';
+import { type CallOutcome, EGRESS_REFUSAL, type EgressPolicy } from './types.ts';
 
 export type GrpcTarget = Target<GrpcChannel, GrpcCall>;
 
 export interface GrpcCallOwner {
+  readonly egress: EgressPolicy;
   readonly detailBytesMax: number;
   /** Without a connection for this long, a call is given up. */
   readonly connectTimeoutMs: number;
@@ -83,6 +84,13 @@ export class GrpcCall implements QueuedCall, ChannelCall {
       this.#neverWritten('lease');
       return;
     }
+    const refusal = this.#owner.egress.refusal(this.#request.url, connection.address);
+    if (refusal !== undefined) {
+      // The name may have an address by now that is allowed.
+      connection.retire(refusal);
+      this.notConnected(refusal);
+      return;
+    }
     this.#owner.connected(this);
     const { headers, message, timeoutMs } = this.#request;
     // However long it waited for its turn: that was not the service's fault.
@@ -99,7 +107,10 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   }
 
   notConnected(why: string): void {
-    this.#end('notConnected', this.#unknown(brokenOff(why), why));
+    // A refusal says nothing of the service, and an open circuit would hide its reason.
+    if (why.startsWith(EGRESS_REFUSAL))
+      this.#end('nothing', unknownOutcome(why, '', this.#durationMs()));
+    else this.#end('notConnected', this.#unknown(brokenOff(why), why));
   }
 
   refuseWrite(): void {

@@ -65,7 +65,6 @@ export class GrpcCaller implements ParticipantCaller {
     this.#metadata = new CallMetadata(config.userAgent);
     const channelParts = {
       clock,
-      lookup: ports.lookup,
       tls: tlsOf(config),
       answerBytesMax: config.answerBytesMax,
       connectTimeoutMs: config.connectTimeoutMs,
@@ -80,9 +79,13 @@ export class GrpcCaller implements ParticipantCaller {
       random: ports.random,
       config,
       inflightPerTargetMax: Math.min(config.connectionsPerTargetMax, STREAMS_MAX),
-      connect: (target) => new GrpcChannel(target, channelParts),
+      connect: (target) => {
+        const lookup = ports.egress.guard(ports.lookup, `grpc://${target}`);
+        return new GrpcChannel(target, { ...channelParts, lookup });
+      },
     });
     this.#owner = {
+      egress: ports.egress,
       detailBytesMax: config.detailBytesMax,
       connectTimeoutMs: config.connectTimeoutMs,
       deadlines: this.#deadlines,
@@ -166,16 +169,16 @@ export class GrpcCaller implements ParticipantCaller {
 
   /** A string says why nothing can be sent. */
   #requestOf(call: BranchCall, url: GrpcUrl): GrpcRequest | string {
-    const refused = this.#egress.allow(url.url);
+    const refused = this.#egress.refusal(url.url);
     if (refused !== undefined) {
-      return `refused by the egress policy: ${refused}`;
+      return refused;
     }
     const headers = this.#metadata.of(call, url);
     if (typeof headers === 'string') {
       return headers;
     }
     const message = call.type === 'workflow' ? encodeWorkflowData(call.payload) : call.payload;
-    return { method: url.method, message, headers, timeoutMs: call.timeoutMs };
+    return { url: url.url, method: url.method, message, headers, timeoutMs: call.timeoutMs };
   }
 }
 

@@ -84,6 +84,10 @@ export class GrpcConnection {
     this.#socket.on('close', () => this.#cancelGrace?.());
   }
 
+  get address(): string {
+    return this.#parts.host;
+  }
+
   get isFree(): boolean {
     // The session knows of its end before it tells.
     const { closed, destroyed } = this.#session;

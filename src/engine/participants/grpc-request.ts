@@ -97,6 +97,7 @@ export function metadataText(value: string): string {
 
 /** One call as it is sent. */
 export interface GrpcRequest {
+  readonly url: URL;
   readonly method: string;
   readonly message: Uint8Array;
   readonly headers: OutgoingHttpHeaders;

@@ -19,7 +19,7 @@ import type { HttpBody, HttpForm, HttpRequest } from './http-form.ts';
 import type { RequestController, ResponseHandler } from './plain-http-connection.ts';
 import type { Connections, QueuedCall, Target } from './target.ts';
 import type { NotSent, Reach } from './target-table.ts';
-import type { BranchCall, CallOutcome } from './types.ts';
+import { type BranchCall, type CallOutcome, EGRESS_REFUSAL, type EgressPolicy } from './types.ts';
 
 /**
  * There are as many connections as calls in flight. So a request is written at once, or as soon as its own
@@ -28,6 +28,8 @@ import type { BranchCall, CallOutcome } from './types.ts';
 export interface HttpConnections extends Connections {
   /** From now on the connection reports to the call. */
   dispatch(call: DispatchedCall): void;
+  /** All that its connections may lead to, where a request is not told which one it has got. */
+  addresses?(): Iterable<string>;
 }
 
 export interface DispatchedCall extends ResponseHandler {
@@ -41,6 +43,7 @@ export interface DispatchedCall extends ResponseHandler {
 export type HttpTarget = Target<HttpConnections, HttpCall>;
 
 export interface HttpCallOwner {
+  readonly egress: EgressPolicy;
   readonly answerBytesMax: number;
   readonly detailBytesMax: number;
   readonly answerMemory: AnswerMemory;
@@ -225,6 +228,8 @@ export class HttpCall implements DispatchedCall, QueuedCall {
 
   // Runs right before the request is written to its connection.
   onRequestStart(controller: RequestController): void {
+    const refusal = this.#refusalAt(controller.address);
+    if (refusal !== undefined) this.settle(unknownOutcome(refusal, '', this.#durationMs()));
     if (this.isSettled) {
       controller.abort(GIVEN_UP);
       return;
@@ -289,10 +294,22 @@ export class HttpCall implements DispatchedCall, QueuedCall {
     this.#owner.slotFreed(this, this.#reachAfter(error));
     if (this.#leaseEnded) {
       this.refuseWrite();
+    } else if (error.message.startsWith(EGRESS_REFUSAL)) {
+      this.settle(unknownOutcome(error.message, '', this.#durationMs()));
     } else {
       const text = errorText(error);
       this.settle(this.unknown(brokenOff(text), text));
     }
+  }
+
+  #refusalAt(address: string | undefined): string | undefined {
+    const { egress } = this.#owner;
+    if (address !== undefined) return egress.refusal(this.url, address);
+    for (const possible of this.target.connections.addresses?.() ?? []) {
+      const refusal = egress.refusal(this.url, possible);
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
   }
 
   #readAnswer(): CallOutcome {
@@ -320,7 +337,7 @@ export class HttpCall implements DispatchedCall, QueuedCall {
   }
 
   #reachAfter(error: Error): Reach {
-    const ours = error === GIVEN_UP;
+    const ours = error === GIVEN_UP || error.message.startsWith(EGRESS_REFUSAL);
     if (this.#status !== 0) {
       return 'answered';
     }

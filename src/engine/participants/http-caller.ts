@@ -5,7 +5,6 @@
 // Invariant: `done` runs once per call and never inside `call`.
 
 import type { LookupFunction } from 'node:net';
-import { type buildConnector, Pool } from 'undici';
 import type { Clock, Random } from '../../raft/index.ts';
 import { AnswerMemory } from './answer-text.ts';
 import { Answering, type Done } from './answering.ts';
@@ -16,14 +15,15 @@ import type { ParticipantsConfig } from './config.ts';
 import { Deadlines } from './deadlines.ts';
 import { FairTurns, PacedReading } from './fair-turns.ts';
 import {
-  type DispatchedCall,
   HttpCall,
   type HttpCallOwner,
   type HttpConnections,
   type HttpTarget,
 } from './http-call.ts';
-import { branchForm, type HttpForm, lengthOf } from './http-form.ts';
+import { branchForm, type HttpForm } from './http-form.ts';
+import { markedForRedirect } from './own-calls.ts';
 import { PlainHttpPool } from './plain-http-pool.ts';
+import { securePool } from './secure-pool.ts';
 import { QUEUE_FULL, TargetTable } from './target-table.ts';
 import { TlsConnections } from './tls-connections.ts';
 import type {
@@ -66,30 +66,28 @@ export class HttpCaller implements ParticipantCaller {
     this.#urls = new CallUrlCache(config.parsedUrlsMax, config.dockerHost);
     this.#headers = new CallHeaders(config.userAgent);
     const reading = new PacedReading(ports.clock);
-    const { lookup } = ports;
     const { connectTimeoutMs, sendDelayMsMax } = config;
     this.#secure = new TlsConnections({
       clock: ports.clock,
-      lookup,
       connectTimeoutMs,
       sendDelayMsMax,
       ...(ports.tlsThreadFile === undefined ? {} : { threadFile: ports.tlsThreadFile }),
     });
-    const connector = this.#secure.connect;
-    const plain = { clock: ports.clock, turns: new FairTurns(ports.clock), lookup };
+    const turns = new FairTurns(ports.clock);
     this.#targets = new TargetTable({
       clock: ports.clock,
       random: ports.random,
       config,
       inflightPerTargetMax: config.connectionsPerTargetMax,
-      connect: (origin) =>
-        origin.startsWith('http:')
-          ? new PlainHttpPool(origin, plain, config)
-          : new UndiciConnections(
-              poolOf(origin, pacedConnector(connector, reading, origin), config),
-            ),
+      connect: (origin) => {
+        const lookup = ports.egress.guard(ports.lookup, origin);
+        return origin.startsWith('http:')
+          ? new PlainHttpPool(origin, { clock: ports.clock, turns, lookup }, config)
+          : securePool(origin, { tls: this.#secure, reading, lookup }, config);
+      },
     });
     this.#owner = {
+      egress: ports.egress,
       answerBytesMax: config.answerBytesMax,
       detailBytesMax: config.detailBytesMax,
       answerMemory: new AnswerMemory(config.answersBytesMax),
@@ -130,7 +128,7 @@ export class HttpCaller implements ParticipantCaller {
       return;
     }
     const url = this.#urls.get(call.url);
-    const refused = typeof url === 'string' ? url : this.#refusedByEgress(url.url);
+    const refused = typeof url === 'string' ? url : this.#egress.refusal(url.url);
     if (typeof url === 'string' || refused !== undefined) {
       this.#refuse(done, refused ?? '');
       return;
@@ -156,11 +154,6 @@ export class HttpCaller implements ParticipantCaller {
     this.#answering.answer(done, unknownOutcome(detail, '', 0));
   }
 
-  #refusedByEgress(url: URL): string | undefined {
-    const reason = this.#egress.allow(url);
-    return reason === undefined ? undefined : `refused by the egress policy: ${reason}`;
-  }
-
   #headersFor(call: BranchCall, url: CallUrl): string[] {
     return withAuthorization(this.#headers.of(call.headers), url.authorization);
   }
@@ -172,7 +165,7 @@ export class HttpCaller implements ParticipantCaller {
       return;
     }
     const url = redirectUrl(location, call.url);
-    const refused = typeof url === 'string' ? url : this.#refusedByEgress(url);
+    const refused = typeof url === 'string' ? url : this.#egress.refusal(url);
     if (typeof url === 'string' || refused !== undefined) {
       call.settle(call.unknown(notFollowed(status), refused));
       return;
@@ -190,7 +183,7 @@ export class HttpCaller implements ParticipantCaller {
     const authorization = authorizationOf(url);
     // A relative address has the user information of the one before, which says nothing new.
     const isNew = authorization !== authorizationOf(call.url);
-    const headers = withAuthorization(kept, authorization, isNew);
+    const headers = markedForRedirect(withAuthorization(kept, authorization, isNew), url);
     call.follow({ target, url, headers, keepBody });
     this.#targets.enqueue(target, call);
   }
@@ -209,37 +202,6 @@ export class HttpCaller implements ParticipantCaller {
   }
 }
 
-function pacedConnector(
-  connect: buildConnector.connector,
-  reading: PacedReading,
-  origin: string,
-): buildConnector.connector {
-  return (options, callback) => {
-    connect(options, (...result) => {
-      if (result[0] === null) {
-        reading.pace(result[1], origin);
-      }
-      callback(...result);
-    });
-  };
-}
-
-function poolOf(
-  origin: string,
-  connect: buildConnector.connector,
-  config: ParticipantsConfig,
-): Pool {
-  return new Pool(origin, {
-    connect,
-    connections: config.connectionsPerTargetMax,
-    pipelining: 1,
-    keepAliveTimeout: config.keepAliveMs,
-    // One deadline for the whole call is kept in deadlines.ts. undici would start timers for each request.
-    headersTimeout: 0,
-    bodyTimeout: 0,
-  });
-}
-
 function notFollowed(status: number): string {
   return `answered ${status}, a redirect that was not followed`;
 }
@@ -254,31 +216,4 @@ function redirectUrl(location: string, from: URL): URL | string {
   return url.protocol === 'http:' || url.protocol === 'https:'
     ? url
     : `unsupported protocol scheme "${url.protocol.slice(0, -1)}"`;
-}
-
-// ------------------------------------------------------------------------------------------------
-// Connections to services with TLS. Those without have a cheaper client (plain-http-pool.ts).
-
-export class UndiciConnections implements HttpConnections {
-  readonly #pool: Pool;
-
-  constructor(pool: Pool) {
-    this.#pool = pool;
-  }
-
-  dispatch(call: DispatchedCall): void {
-    const { path, method, body } = call;
-    if (body === null || body instanceof Uint8Array) {
-      this.#pool.dispatch({ path, method, headers: call.headers, body }, call);
-      return;
-    }
-    const headers = [...call.headers, 'Content-Length', String(lengthOf(body))];
-    // undici takes anything that can be iterated, and its types do not say so.
-    const parts = body as unknown as Uint8Array;
-    this.#pool.dispatch({ path, method, headers, body: parts }, call);
-  }
-
-  async close(why?: string): Promise<void> {
-    await this.#pool.destroy(why === undefined ? null : new Error(why));
-  }
 }

@@ -1,6 +1,7 @@
 // The door of calling participants.
 
 export { isCallOfNode } from './call-headers.ts';
+export { parseCallUrl } from './call-url.ts';
 export { ProtocolCaller, type Transports } from './caller.ts';
 export { DEFAULT_PARTICIPANTS_CONFIG, type ParticipantsConfig } from './config.ts';
 export { GrpcCaller, type GrpcCallerPorts } from './grpc-caller.ts';
@@ -9,7 +10,8 @@ export { HttpCaller, type HttpCallerPorts } from './http-caller.ts';
 export { JsonRpcCaller } from './json-rpc-caller.ts';
 export { type JsonLimits, scanJson, topLevelMembers } from './json-scan.ts';
 export { NameLookups } from './names.ts';
+export { hasComeBack } from './own-calls.ts';
 export { addPiece } from './pieces.ts';
 export { isToItself } from './plain-http-connection.ts';
 export type * from './types.ts';
-export { allowAllEgress, type EgressPolicy } from './types.ts';
+export { EGRESS_REFUSAL } from './types.ts';

@@ -13,7 +13,6 @@ import type { Address, ErrorText, FromThread, ThreadData, ToThread } from './tls
 
 export interface TlsConnectionsParts {
   readonly clock: Clock;
-  readonly lookup: LookupFunction;
   readonly connectTimeoutMs: number;
   readonly sendDelayMsMax: number;
   /** PEM text; undefined: those of Node. */
@@ -37,7 +36,12 @@ export class TlsConnections {
     this.#parts = parts;
   }
 
-  readonly connect: buildConnector.connector = ({ hostname, port, servername }, callback) => {
+  /** The thread dials the addresses that `lookup` gives, and never looks a name up itself. */
+  connect(
+    { hostname, port, servername }: buildConnector.Options,
+    lookup: LookupFunction,
+    callback: buildConnector.Callback,
+  ): void {
     const { clock, connectTimeoutMs } = this.#parts;
     const at = { hostname, port: port === '' ? HTTPS_PORT : Number(port) };
     this.#lastId += 1;
@@ -54,7 +58,7 @@ export class TlsConnections {
         stream.destroy(new errors.ConnectTimeoutError(`Connect Timeout Error (${attempted})`));
       });
     });
-    this.#addressesOf(hostname, (error, addresses) => {
+    this.#addressesOf(hostname, lookup, (error, addresses) => {
       if (error !== null) stream.destroy(error);
       if (stream.destroyed) return;
       const name = isIP(hostname) === 0 ? (servername ?? hostname) : undefined;
@@ -65,7 +69,7 @@ export class TlsConnections {
         stream.destroy(asError(cause));
       }
     });
-  };
+  }
 
   async close(): Promise<void> {
     this.#breakAll(new Error('closed'));
@@ -76,13 +80,14 @@ export class TlsConnections {
 
   #addressesOf(
     hostname: string,
+    lookup: LookupFunction,
     done: (error: Error | null, addresses: readonly Address[]) => void,
   ): void {
     if (isIP(hostname) !== 0) {
       done(null, []);
       return;
     }
-    this.#parts.lookup(hostname, { all: true }, (error, found) => {
+    lookup(hostname, { all: true }, (error, found) => {
       done(error, Array.isArray(found) ? found : []);
     });
   }

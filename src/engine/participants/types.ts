@@ -1,6 +1,7 @@
 // How the scheduler reaches participants. The real callers speak HTTP, gRPC and JSON-RPC; the
 // simulator has its own.
 
+import type { LookupFunction } from 'node:net';
 import type { Protocol, TransactionType } from '../transaction/index.ts';
 
 export interface BranchCall {
@@ -63,12 +64,15 @@ export interface TargetStatus {
 }
 
 // ------------------------------------------------------------------------------------------------
-// Where calls may go. By default they may go everywhere, as with dtm. This is checked for every call, and for
-// every redirect that it follows.
+// Where calls may go. Callers ask when a call or a redirect begins, when they look a name up, and right before they write a
+// request. So a connection that is older than a change of the policy does not escape it.
+
+/** Every refusal begins with these words. */
+export const EGRESS_REFUSAL = 'refused by the egress policy';
 
 export interface EgressPolicy {
-  /** Undefined: allowed. Otherwise why not, for the outcome's detail. */
-  allow(url: URL): string | undefined;
+  /** Undefined: it is allowed. `address`: that of the connection, once there is one. */
+  refusal(url: URL, address?: string): string | undefined;
+  /** A look-up for connections to `origin`. It fails with a refusal unless every address is allowed. */
+  guard(lookup: LookupFunction, origin: string): LookupFunction;
 }
-
-export const allowAllEgress: EgressPolicy = { allow: () => undefined };

@@ -30,6 +30,7 @@ const V1: Readonly<Record<EndpointName, Rule> & Record<string, Rule>> = {
   'POST /v1/tokens/{name}/revoke': closed('security:admin'),
 
   'GET /v1/audit': closed('audit:read'),
+  'GET /v1/egress': closed('status:read'),
   'GET /v1/settings': closed('status:read'),
   'GET /v1/settings/history': closed('status:read'),
   'POST /v1/settings': closed('settings:write'),

@@ -10,12 +10,12 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import Fastify, { type FastifyInstance } from 'fastify';
-import type { Coordinator } from '../../engine/index.ts';
+import { type Coordinator, hasComeBack } from '../../engine/index.ts';
 import type { Logger } from '../../raft/index.ts';
 import type { Health } from '../health.ts';
 import { Connections } from '../listening.ts';
 import type { Metrics } from '../metrics/index.ts';
-import { bodyText, InvalidRequestError } from '../requests/index.ts';
+import { bodyText, ERROR_CODES, InvalidRequestError } from '../requests/index.ts';
 import { systemClock } from '../system-ports.ts';
 import { Admission, CrowdedError, type Lane } from './admission.ts';
 import { type Answer, errorAnswer, invalidAnswer, overloadedAnswer } from './answer.ts';
@@ -59,6 +59,12 @@ const BACKLOG = 4_096;
 const CLOSE_GRACE_MS = 200;
 const STARTING_RETRY_MS = 1_000;
 const JSON_TYPE = 'application/json; charset=utf-8';
+/** A browser must not run, keep or frame what operators are answered. The answers of dtm's routes stay as dtm gives them. */
+const BROWSER_HEADERS = new Map([
+  ['x-content-type-options', 'nosniff'],
+  ['cache-control', 'no-store'],
+  ['content-security-policy', "default-src 'none'; frame-ancestors 'none'"],
+]);
 /** Of a name in a path; Fastify's default of 100 is shorter than a topic's name may be. */
 const SEGMENT_LENGTH_MAX = 1_024;
 
@@ -239,11 +245,16 @@ export class ApiServer {
       this.#connections.requestBegan(socket, request);
       response.on('close', () => this.#connections.requestEnded(socket, request));
       const route = request.method === 'POST' ? direct.get(request.url ?? '') : undefined;
+      if (!request.url?.startsWith('/api/')) response.setHeaders(BROWSER_HEADERS);
       if (this.#connections.countOf(socket) > PIPELINED_MAX) {
         this.#connections.closeAfter(socket, request);
         const answer = overloadedAnswer('too many requests at once on this connection');
         this.#send(new DirectExchange(request, response), answer, true);
         this.#deps.metrics.requestRejected('OVERLOADED');
+      } else if (hasComeBack(request.headers, request.url ?? '')) {
+        const answer = errorAnswer('OWN_CALL', ERROR_CODES.OWN_CALL.meaning);
+        this.#send(new DirectExchange(request, response), answer);
+        this.#deps.metrics.requestRejected('OWN_CALL');
       } else if (route === undefined) {
         for (const listener of framework) listener(request, response);
       } else {

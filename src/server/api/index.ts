@@ -32,8 +32,8 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
   const { api } = config;
   const { health, metrics, status, version } = parts;
   const requestsOptions = parts.settings.track(requestsOptionsOf);
-  const requests = new TransactionRequests(requestsOptions);
-  const topics = new TopicRequests(requestsOptions);
+  const requests = new TransactionRequests(requestsOptions, parts.egress);
+  const topics = new TopicRequests(requestsOptions, parts.egress);
   const limits = inputLimits(config);
   const time = timeFormatOf(api.timeZoneOffset);
   const times = { format: time, nowMs: () => systemClock.wallMs() };

@@ -2,6 +2,7 @@
 
 import { isIP } from 'node:net';
 import { addressText, parseAddress, splitAddresses } from '../addresses.ts';
+import { egressProblems } from '../egress/rules.ts';
 import type { Config } from './schema.ts';
 
 /** True for addresses that only this machine can reach. */
@@ -196,6 +197,7 @@ function isDecodable(text: string): boolean {
 export function configProblems(config: Config): readonly string[] {
   return [
     ...transactionProblems(config),
+    ...egressProblems(config.egress),
     ...clusterProblems(config),
     ...joiningProblems(config),
     ...listenProblems(config),

@@ -5,6 +5,7 @@
 // Invariant: a setting's name ends in its unit (…Ms, …Bytes) wherever it has one.
 
 import { CLUSTER_SECTIONS } from './sections/cluster.ts';
+import { EGRESS_SECTIONS } from './sections/egress.ts';
 import { SECURITY_SECTIONS } from './sections/security.ts';
 import { SERVING_SECTIONS } from './sections/serving.ts';
 import { TRANSACTION_SECTIONS } from './sections/transactions.ts';
@@ -13,6 +14,7 @@ import type { Setting, ValueOf } from './values.ts';
 export const SCHEMA = {
   ...CLUSTER_SECTIONS,
   ...TRANSACTION_SECTIONS,
+  ...EGRESS_SECTIONS,
   ...SERVING_SECTIONS,
   ...SECURITY_SECTIONS,
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Setting>>>>;

@@ -20,13 +20,19 @@ import {
   type sendUnaryData,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import type { Coordinator } from '../../engine/index.ts';
+import { type Coordinator, isCallOfNode } from '../../engine/index.ts';
 import type { Logger } from '../../raft/index.ts';
 import { Admission, type AdmissionLimits, RequestTurns } from '../api/index.ts';
 import type { Health } from '../health.ts';
 import { Connections } from '../listening.ts';
 import type { Metrics } from '../metrics/index.ts';
-import { errorReply, InvalidRequestError, invalidReply, type Reply } from '../requests/index.ts';
+import {
+  ERROR_CODES,
+  errorReply,
+  InvalidRequestError,
+  invalidReply,
+  type Reply,
+} from '../requests/index.ts';
 import { systemClock } from '../system-ports.ts';
 import { countBytesUnderWay } from './bytes-under-way.ts';
 import { CallTurns } from './call-turns.ts';
@@ -274,6 +280,12 @@ export class GrpcServer {
   async #serve(method: Method, call: Call, answer: Answer): Promise<void> {
     const startedMs = performance.now();
     const { message, length, problem } = call.request;
+    // A service that passes its metadata on cannot pass this on: its library writes its own name there.
+    if (isCallOfNode({ 'user-agent': call.metadata.get('user-agent')[0] })) {
+      const reply = errorReply('OWN_CALL', ERROR_CODES.OWN_CALL.meaning);
+      this.#answer({ method, message }, reply, answer, startedMs);
+      return;
+    }
     if (!this.#admission.enter(method.lane)) {
       const reply = errorReply('OVERLOADED', 'this node serves too many calls at the moment', {
         retryAfterMs: RETRY_MS,

@@ -6,6 +6,7 @@ import type { Logger } from '../../raft/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
 import { inputLimits, requestsOptionsOf } from '../config/input-defaults.ts';
 import { readTlsFiles } from '../config/tls-files.ts';
+import type { Egress } from '../egress/index.ts';
 import type { Health } from '../health.ts';
 import type { Metrics } from '../metrics/index.ts';
 import { TopicRequests, TransactionRequests } from '../requests/index.ts';
@@ -18,6 +19,7 @@ import { ReflectionService, reflectionProto } from './reflection-service.ts';
 export { GrpcServer } from './grpc-server.ts';
 
 export interface GrpcParts {
+  readonly egress: Egress;
   readonly coordinator: () => Coordinator | undefined;
   readonly settings: LiveSettings;
   readonly health: Health;
@@ -34,8 +36,8 @@ export function createGrpcServer(config: Config, parts: GrpcParts): GrpcServer {
   const options = parts.settings.track(requestsOptionsOf);
   const methods = dtmMethods({
     limits: inputLimits(config),
-    requests: new TransactionRequests(options),
-    topics: new TopicRequests(options),
+    requests: new TransactionRequests(options, parts.egress),
+    topics: new TopicRequests(options, parts.egress),
   });
   const healthService = new HealthService(health, dtmProto.name);
   const reflection = new ReflectionService([

@@ -25,6 +25,7 @@ const CATALOGUED: ReadonlyMap<number, Status> = new Map(
   [
     Status.INVALID_ARGUMENT,
     Status.DEADLINE_EXCEEDED,
+    Status.PERMISSION_DENIED,
     Status.RESOURCE_EXHAUSTED,
     Status.UNIMPLEMENTED,
     Status.INTERNAL,

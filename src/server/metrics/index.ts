@@ -101,6 +101,11 @@ export class Metrics {
     'Times that a transaction was parked because driving it failed.',
     ['model'],
   );
+  readonly #egressRefusals = this.#tally(
+    'assent_egress_refusals_total',
+    'URLs and calls that the egress policy has refused, or would refuse outside the audit mode.',
+    ['stage', 'check', 'result'],
+  );
   readonly #handshakesRefused = this.#tally(
     'assent_peer_handshakes_refused_total',
     'Connections between nodes that one of them refused.',
@@ -230,6 +235,10 @@ export class Metrics {
   transactionProcessed(type: string, ok: boolean, ageMs: number): void {
     this.#dtmTransactions.add([type, ok ? 'ok' : 'fail']);
     this.#dtmHandled.record(ageMs, type);
+  }
+
+  egressRefused(stage: string, check: string, result: string): void {
+    this.#egressRefusals.add([stage, check, result]);
   }
 
   transactionParked(type: string): void {

@@ -31,6 +31,16 @@ export interface SelfIdentity {
   /** Its own address and the checksum of its founders, for a node that does not know it yet (roster.ts). */
   readonly address?: string | undefined;
   readonly origin?: number | undefined;
+  readonly listeners?: Listeners | undefined;
+}
+
+/** Where a node listens, so that no other calls it as a service. Version 0.5 neither says nor reads this. */
+export interface Listeners {
+  /** The addresses of its machine. */
+  readonly hosts: readonly string[];
+  readonly httpPort: number;
+  readonly grpcPort: number;
+  readonly peerPort: number;
 }
 
 /** How the cluster began. A node needs this to read the log from its first entry. */
@@ -143,6 +153,13 @@ function readFounding(value: unknown): Founding | undefined {
     voters.push(typeof address === 'string' ? { nodeId, birthId, address } : { nodeId, birthId });
   }
   return version > 1 ? { voters, version } : { voters };
+}
+
+function readListeners(value: unknown): Listeners | undefined {
+  const { hosts, httpPort, grpcPort, peerPort } = (value ?? {}) as Fields;
+  if (!isCount(httpPort) || !isCount(grpcPort) || !isCount(peerPort)) return undefined;
+  if (!Array.isArray(hosts)) return undefined;
+  return { hosts: hosts.filter((host) => typeof host === 'string'), httpPort, grpcPort, peerPort };
 }
 
 function isCount(value: unknown): value is number {
@@ -276,6 +293,7 @@ function readIdentity(content: Fields): SelfIdentity | undefined {
     clusterVersionMax: isCount(clusterVersionMax) ? clusterVersionMax : 1,
     address: typeof address === 'string' ? address : undefined,
     origin: typeof origin === 'number' ? origin : undefined,
+    listeners: readListeners(content['listeners']),
   };
 }
 

@@ -39,7 +39,7 @@ import {
 import { InboundConnection } from './inbound.ts';
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from './limits.ts';
 import { NO_PEER_OBSERVER, Peer, type PeerObserver } from './peer.ts';
-import { type Contact, Roster, type RosterSettings } from './roster.ts';
+import { type Contact, Roster, type RosterSettings, type Whereabouts } from './roster.ts';
 import { type SnapshotSending, sendSnapshot } from './snapshot-sender.ts';
 
 export interface PeerNetworkDeps {
@@ -47,6 +47,8 @@ export interface PeerNetworkDeps {
   readonly roster: RosterSettings;
   /** Another node says that this one was removed from the cluster. */
   readonly removed: () => void;
+  /** Is told where the members are, whenever this may have changed. */
+  readonly located?: (members: readonly Whereabouts[]) => void;
   readonly listen: { readonly host: string; readonly port: number };
   readonly clock: Clock;
   readonly random: Random;
@@ -201,6 +203,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
 
   #updatePeers(): void {
     if (this.#closed) return;
+    this.#deps.located?.(this.#roster.whereabouts());
     const contacts = this.#roster.contacts();
     for (const contact of contacts) {
       const peer = this.#peers.get(contact.nodeId);

@@ -19,7 +19,7 @@ import {
   wasRemoved,
 } from '../../raft/index.ts';
 import { type HostPort, parseAddress } from '../addresses.ts';
-import type { Founding, Refusal, SelfIdentity } from './handshake.ts';
+import type { Founding, Listeners, Refusal, SelfIdentity } from './handshake.ts';
 
 export interface RosterSettings {
   readonly founding: Founding;
@@ -38,6 +38,13 @@ export interface Contact {
   readonly founding: Founding | undefined;
 }
 
+/** All that is known of where a member is. */
+export interface Whereabouts {
+  /** Of its peer port. */
+  readonly addresses: readonly HostPort[];
+  readonly listeners: Listeners | undefined;
+}
+
 /** Twice as many as a cluster can have members. */
 const ANNOUNCED_MAX = 32;
 
@@ -48,6 +55,7 @@ export class Roster {
   readonly #settings: RosterSettings;
   /** What other nodes have said of themselves. */
   readonly #announced = new Map<NodeId, Member>();
+  readonly #listeners = new Map<NodeId, Listeners | undefined>();
   #view: MembersView | undefined;
 
   constructor(nodeId: NodeId, settings: RosterSettings) {
@@ -63,6 +71,9 @@ export class Roster {
 
   follow(view: MembersView): void {
     this.#view = view;
+    for (const id of this.#listeners.keys()) {
+      if (wasRemoved(view.committed, id)) this.#listeners.delete(id);
+    }
     for (const { nodeId, birthId } of this.#announced.values()) {
       const isContradicted = view.committed.members.some(
         (member) => member.nodeId === nodeId && member.birthId !== birthId,
@@ -94,8 +105,25 @@ export class Roster {
   }
 
   /** A node was let in. */
-  heard({ nodeId, birthId, address }: SelfIdentity): void {
+  heard({ nodeId, birthId, address, listeners }: SelfIdentity): void {
+    this.#listeners.set(nodeId, listeners);
     if (address !== undefined) this.#announced.set(nodeId, { nodeId, birthId, address });
+  }
+
+  /** Of all members, this node included. */
+  whereabouts(): readonly Whereabouts[] {
+    const { fallbacks, overrides } = this.#settings;
+    const members = this.#members();
+    return [...new Map([...members, ...this.#announced])].map(([id, { address }]) => {
+      const texts = new Set([
+        members.get(id)?.address,
+        address,
+        fallbacks.get(id),
+        overrides.get(id),
+      ]);
+      const addresses = [...texts].flatMap((text) => parseAddress(text ?? '') ?? []);
+      return { addresses, listeners: this.#listeners.get(id) };
+    });
   }
 
   contacts(): readonly Contact[] {

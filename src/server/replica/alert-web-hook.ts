@@ -8,6 +8,7 @@ import { Pool } from 'undici';
 import type { Alert, AlertOutcome, AlertSender } from '../../engine/index.ts';
 import { jsonText } from '../api/index.ts';
 import type { Config } from '../config/index.ts';
+import { type Egress, guardedConnections } from '../egress/index.ts';
 import { RESULT_HINT } from '../requests/index.ts';
 
 const ANSWER_BYTES_MAX = 64 * 1024;
@@ -37,9 +38,12 @@ export class AlertWebHook implements AlertSender {
   readonly #headers: Readonly<Record<string, string>>;
   readonly #timeoutMs: number;
 
-  constructor({ url, timeoutMs, connectionsMax }: WebHookOptions) {
+  constructor({ url, timeoutMs, connectionsMax }: WebHookOptions, egress: Egress) {
     const { origin, pathname, search, username, password } = new URL(url);
-    this.#pool = new Pool(origin, { connections: connectionsMax, connectTimeout: timeoutMs });
+    this.#pool = new Pool(origin, {
+      connections: connectionsMax,
+      ...guardedConnections(egress, new URL(url), timeoutMs),
+    });
     this.#path = pathname + search;
     this.#timeoutMs = timeoutMs;
     const credentials = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`;
@@ -83,7 +87,7 @@ export class AlertWebHook implements AlertSender {
 }
 
 /** Undefined where no web hook is set: then nobody is alerted. */
-export function alertWebHook({ alerts }: Config): AlertWebHook | undefined {
+export function alertWebHook({ alerts }: Config, egress: Egress): AlertWebHook | undefined {
   const { webHook: url, timeoutMs, inflightMax: connectionsMax } = alerts;
-  return url === '' ? undefined : new AlertWebHook({ url, timeoutMs, connectionsMax });
+  return url === '' ? undefined : new AlertWebHook({ url, timeoutMs, connectionsMax }, egress);
 }

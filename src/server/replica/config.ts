@@ -120,7 +120,7 @@ export function participantsConfig(config: Config): ParticipantsConfig {
     grpcIdleMs: participants.grpcIdleMs,
     grpcTls: participants.grpcTls ? grpcTls(config) : undefined,
     // A variable of dtm. It is set inside a container whose host runs the services (docs/protocol.md §4.2).
-    dockerHost: (process.env['IS_DOCKER'] ?? '') !== '',
+    dockerHost: isDocker(),
   };
 }
 
@@ -131,4 +131,9 @@ function grpcTls({ participants }: Config): ParticipantsConfig['grpcTls'] {
     certificates: participants.grpcTlsCertificatesFile,
     privateKey: participants.grpcTlsPrivateKeyFile,
   });
+}
+
+/** dtm reads this variable, too. */
+export function isDocker(): boolean {
+  return (process.env['IS_DOCKER'] ?? '') !== '';
 }

@@ -5,6 +5,7 @@ import type { Coordinator, LocalReplica, Rescue } from '../../engine/index.ts';
 import type { Fatal, Logger } from '../../raft/index.ts';
 import type { Cluster } from '../api/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
+import type { Egress } from '../egress/index.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { NodeStatusSource } from './status-source.ts';
 
@@ -15,6 +16,7 @@ export interface ReplicaPorts {
   readonly logger: Logger;
   /** Durations are observed here as they happen. */
   readonly metrics: Metrics;
+  readonly egress: Egress;
   readonly fatal: Fatal;
   /** This node is no member any more, and should stop. */
   readonly removed: () => void;

@@ -3,7 +3,6 @@
 // Owns: which port is served by what, and the status that health, metrics and operators read.
 
 import {
-  allowAllEgress,
   type Coordinator,
   GrpcCaller,
   HttpCaller,
@@ -13,7 +12,6 @@ import {
   LevelKvOpener,
   LocalReplica,
   LogError,
-  NameLookups,
   NodeFiles,
   type ParticipantCaller,
   ProtocolCaller,
@@ -35,6 +33,7 @@ import { addressText } from '../addresses.ts';
 import type { Cluster } from '../api/index.ts';
 import { configProblems } from '../config/checks.ts';
 import { type Config, ConfigError } from '../config/index.ts';
+import { listenersOf } from '../egress/index.ts';
 import { listening } from '../listening.ts';
 import type { Metrics } from '../metrics/index.ts';
 import { ObservedCaller } from '../metrics/observed-caller.ts';
@@ -79,8 +78,8 @@ class ProcessReplica implements Replica {
 
   constructor(ports: ReplicaPorts) {
     this.#ports = ports;
-    this.#caller = new ObservedCaller(participantCaller(ports.config), ports.metrics);
-    this.#webHook = alertWebHook(ports.config);
+    this.#caller = new ObservedCaller(participantCaller(ports), ports.metrics);
+    this.#webHook = alertWebHook(ports.config, ports.egress);
     this.status = new ReplicaStatus(ports.config.node.id, systemClock, this.#caller);
   }
 
@@ -168,6 +167,7 @@ class ProcessReplica implements Replica {
         await this.#caller.close();
         await this.#webHook?.close();
         await this.#network?.close();
+        this.#ports.egress.close();
         this.#cancelDoubt?.();
         await this.#claim?.release();
       })(),
@@ -249,6 +249,7 @@ class ProcessReplica implements Replica {
         bootId,
         clusterVersionMax: CLUSTER_VERSION_MAX,
         address: advertisedAddress === '' ? undefined : advertisedAddress,
+        listeners: listenersOf(config.listen),
       },
       roster: {
         founding: version === undefined ? { voters } : { voters, version },
@@ -258,6 +259,7 @@ class ProcessReplica implements Replica {
       // Longer than the ten election timeouts for which the leader sends a removed node the log.
       limits: { farewellMs: 15 * config.raft.electionTimeoutMs },
       removed: () => this.#calledRemoved(),
+      located: (members) => this.#ports.egress.followMembers(members),
       listen: { host: config.listen.peerHost, port: config.listen.peerPort },
       clock: systemClock,
       random: systemRandom,
@@ -318,10 +320,8 @@ function checkPeersSetting(
   }
 }
 
-function participantCaller(config: Config): ParticipantCaller {
-  // Shared, because its limits protect the threads of this process.
-  const { lookup } = new NameLookups();
-  const ports = { clock: systemClock, random: systemRandom, egress: allowAllEgress, lookup };
+function participantCaller({ config, egress }: ReplicaPorts): ParticipantCaller {
+  const ports = { clock: systemClock, random: systemRandom, egress, lookup: egress.lookup };
   const settings = participantsConfig(config);
   const http = new HttpCaller(ports, settings);
   return new ProtocolCaller({

@@ -146,6 +146,14 @@ export const ERROR_CODES = {
     outcome: 'none',
     meaning: 'This route of /v1 only answers programs on the machine of the node.',
   },
+  OWN_CALL: {
+    http: 403,
+    grpc: 7,
+    retryable: false,
+    outcome: 'none',
+    meaning:
+      'The request is a step of a transaction. Of a coordinator, a step may only call /api/ping.',
+  },
   NO_SUCH_MEMBER: {
     http: 404,
     grpc: 5,

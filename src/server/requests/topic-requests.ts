@@ -10,6 +10,8 @@ import {
   type TopicFilter,
   type TopicPage,
 } from '../../engine/index.ts';
+import type { Egress } from '../egress/index.ts';
+import { checkAllowed } from './allowed-urls.ts';
 import { InvalidRequestError } from './errors.ts';
 import { checkBytes } from './input-limits.ts';
 import { invalidReply, operationReply, type Reply, readReply } from './reply.ts';
@@ -30,8 +32,10 @@ function checkName(topic: string): void {
 
 export class TopicRequests {
   readonly #options: RequestsOptions;
+  readonly #egress: Egress;
 
-  constructor(options: RequestsOptions) {
+  constructor(options: RequestsOptions, egress: Egress) {
+    this.#egress = egress;
     this.#options = options;
   }
 
@@ -45,6 +49,7 @@ export class TopicRequests {
     checkName(topic);
     // A message to this topic would never end otherwise.
     checkBranchUrl(url, undefined, 'url');
+    checkAllowed(this.#egress, url, 'url');
     checkBytes('remark', Buffer.byteLength(remark), REMARK_BYTES_MAX);
     return this.#execute(coordinator, { kind: 'subscribe', topic, url, remark });
   }

@@ -12,6 +12,8 @@ import {
   type TransactionInput,
   validateInput,
 } from '../../engine/index.ts';
+import type { Egress } from '../egress/index.ts';
+import { checkRegistrationAllowed, checkTransactionAllowed } from './allowed-urls.ts';
 import type { RegistrationInput } from './registration-input.ts';
 import {
   type ErrorReply,
@@ -51,12 +53,15 @@ function problemOf(transaction: TransactionInput): ErrorReply | undefined {
 
 export class TransactionRequests {
   readonly #options: RequestsOptions;
+  readonly #egress: Egress;
 
-  constructor(options: RequestsOptions) {
+  constructor(options: RequestsOptions, egress: Egress) {
+    this.#egress = egress;
     this.#options = options;
   }
 
   async prepare(coordinator: Coordinator, transaction: TransactionInput): Promise<Reply> {
+    checkTransactionAllowed(this.#egress, transaction);
     const problem = problemOf(transaction);
     if (problem !== undefined) return problem;
     const { defaults } = this.#options;
@@ -71,6 +76,8 @@ export class TransactionRequests {
     if (isWorkflow && workflowEnd === undefined) {
       return invalidReply('req_extra.status must be succeed or failed to submit a workflow');
     }
+    // The submit of a workflow ends it, so nobody is called back any more.
+    if (!isWorkflow) checkTransactionAllowed(this.#egress, transaction);
     // After a prepare, a submit may have no steps. Then its custom_data can only be checked together with the
     // stored transaction, when the command is executed.
     const problem =
@@ -104,6 +111,7 @@ export class TransactionRequests {
   }
 
   async registerBranch(coordinator: Coordinator, branch: RegistrationInput): Promise<Reply> {
+    checkRegistrationAllowed(this.#egress, branch.registration);
     const { rowsMax } = this.#options.defaults;
     const bound = rowsMax === undefined ? {} : { rowsMax };
     const request = { kind: 'registerBranch', ...branch, ...bound } as const;
@@ -119,6 +127,7 @@ export class TransactionRequests {
     if (type !== 'workflow') {
       return invalidReply(`trans_type must be workflow to prepare a workflow, got '${type}'`);
     }
+    checkTransactionAllowed(this.#egress, transaction);
     const problem = problemOf(transaction);
     if (problem !== undefined) return problem;
     const { defaults } = this.#options;

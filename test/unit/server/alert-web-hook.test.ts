@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Alert, AlertOutcome } from '../../../src/engine/index.ts';
 import { AlertWebHook, alertBody } from '../../../src/server/replica/alert-web-hook.ts';
+import { testEgress } from './fakes.ts';
 
 const ALERT: Alert = {
   gid: 'pay-7',
@@ -50,7 +51,7 @@ async function serve(answer: (response: ServerResponse) => void) {
 }
 
 function send(url: string, timeoutMs = 30_000): Promise<AlertOutcome> {
-  const hook = new AlertWebHook({ url, timeoutMs, connectionsMax: 2 });
+  const hook = new AlertWebHook({ url, timeoutMs, connectionsMax: 2 }, testEgress());
   opened.hook = hook;
   return new Promise((resolve) => hook.send(ALERT, resolve));
 }

@@ -7,7 +7,15 @@ import { createGrpcServer } from '../../../src/server/grpc/index.ts';
 import { Health } from '../../../src/server/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import { participantsConfig, replicaConfig } from '../../../src/server/replica/config.ts';
-import { configWith, FakeCoordinator, RecordingLog, saga, statusSource, testApi } from './fakes.ts';
+import {
+  configWith,
+  FakeCoordinator,
+  RecordingLog,
+  saga,
+  statusSource,
+  testApi,
+  testEgress,
+} from './fakes.ts';
 
 export type Flags = Readonly<Record<string, string>>;
 export type Composition = ReadonlyMap<string, unknown>;
@@ -35,6 +43,7 @@ async function submittedByHttp(flags: Flags) {
 async function submittedByGrpc(flags: Flags) {
   const coordinator = new FakeCoordinator();
   const server = createGrpcServer(configWith(flags), {
+    egress: testEgress(),
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => coordinator,
     health: new Health(statusSource(), 1_000),

@@ -1,6 +1,7 @@
 // What the tests of the server stand on: a coordinator that answers as told, a status that is a
 // table, and a whole API over them that needs no socket.
 
+import { lookup } from 'node:dns';
 import type { InjectOptions } from 'fastify';
 import type { OperationRequest } from '../../../src/engine/machine/index.ts';
 import type {
@@ -19,9 +20,11 @@ import type {
 import type { Logger, RaftStatus } from '../../../src/raft/index.ts';
 import { type ApiServer, createApiServer } from '../../../src/server/api/index.ts';
 import { type Config, LiveSettings, loadConfig } from '../../../src/server/config/index.ts';
+import { Egress } from '../../../src/server/egress/index.ts';
 import { Health } from '../../../src/server/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import type { NodeStatusSource } from '../../../src/server/replica/status-source.ts';
+import { REAL_CLOCK } from '../../helpers/real-clock.ts';
 
 type TopicFilter = Parameters<Coordinator['topics']>[0];
 
@@ -238,6 +241,19 @@ export function configWith(flags: Readonly<Record<string, string>> = {}): Config
     .config;
 }
 
+export function testEgress(flags: Readonly<Record<string, string>> = {}): Egress {
+  // Without ports of its own, because the system may give the default ones to a service of a test.
+  const ports = { 'listen.httpPort': '0', 'listen.grpcPort': '0', 'listen.peerPort': '0' };
+  return new Egress({
+    settings: new LiveSettings(configWith({ ...ports, ...flags })),
+    lookup,
+    dockerHost: false,
+    clock: REAL_CLOCK,
+    metrics: { egressRefused: () => undefined },
+    logger: new RecordingLog(),
+  });
+}
+
 export function testApi(
   options: {
     readonly flags?: Readonly<Record<string, string>>;
@@ -256,6 +272,7 @@ export function testApi(
     settings: new LiveSettings(config),
     replica: () => undefined,
     cluster: () => undefined,
+    egress: testEgress(options.flags),
     coordinator: () => (options.open === false ? undefined : coordinator),
     status,
     health,

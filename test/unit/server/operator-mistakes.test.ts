@@ -17,7 +17,14 @@ import { openFilesWarning } from '../../../src/server/open-files.ts';
 import { DataDirectoryClaim } from '../../../src/server/replica/data-directory-claim.ts';
 import { format } from '../../../src/server/replica/format.ts';
 import { localReplicas } from '../../../src/server/replica/local.ts';
-import { configWith, FakeCoordinator, RecordingLog, statusSource, testApi } from './fakes.ts';
+import {
+  configWith,
+  FakeCoordinator,
+  RecordingLog,
+  statusSource,
+  testApi,
+  testEgress,
+} from './fakes.ts';
 
 const KEYS = { host: 'listen.host', port: 'listen.httpPort' };
 
@@ -40,6 +47,7 @@ async function failureOf(work: Promise<unknown>): Promise<Error> {
 
 function grpcServer() {
   return createGrpcServer(configWith({}), {
+    egress: testEgress(),
     settings: new LiveSettings(configWith({})),
     coordinator: () => new FakeCoordinator(),
     health: new Health(statusSource(), 1_000),
@@ -71,6 +79,7 @@ function nodeOf(flags: Readonly<Record<string, string>> = {}) {
   });
   const replica = () =>
     localReplicas.create({
+      egress: testEgress(),
       settings: new LiveSettings(config),
       config,
       removed: () => undefined,

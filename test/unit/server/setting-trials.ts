@@ -24,6 +24,7 @@ import {
   saga,
   statusSource,
   testApi,
+  testEgress,
   transaction,
 } from './fakes.ts';
 
@@ -99,6 +100,7 @@ export async function connectionAgeEnds(flags: Flags): Promise<void> {
 
 async function withGrpc<T>(flags: Flags, use: (port: number) => Promise<T>): Promise<T> {
   const server = createGrpcServer(configWith(flags), {
+    egress: testEgress(),
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => new FakeCoordinator(),
     health: new Health(statusSource(), 1_000),
@@ -186,6 +188,7 @@ export async function alertOf(flags: Flags) {
       ...flags,
       'alerts.webHook': `http://127.0.0.1:${port}/hook?a=1`,
     }),
+    testEgress(),
   );
   const startedMs = performance.now();
   const outcome = await new Promise((resolve) => {

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type SCHEMA, SETTINGS } from '../../../src/server/config/schema.ts';
 import { freePort, freePorts } from '../../helpers/free-ports.ts';
 import { type Composition, compose, differences } from './composition.ts';
-import { configWith, saga, testApi, transaction } from './fakes.ts';
+import { configWith, saga, testApi, testEgress, transaction } from './fakes.ts';
 import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
 import {
   accepts,
@@ -327,6 +327,10 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
       expect((await get('/api/dtmsvr/query?gid=pay-7')).text).toContain('+05:00"');
     },
   },
+  'egress.allow': turnsEgress('b', 'http://a/out'),
+  'egress.deny': turnsEgress('a:80', 'http://a/out'),
+  'egress.dangerousAllow': turnsEgress('169.254.1.1', 'http://169.254.1.1/out'),
+  'egress.mode': turnsEgress('audit', 'http://a/out', { 'egress.deny': 'a' }),
   'retention.finishedMs': transactionDefault(86_400_001, 'retentionMs'),
   'retention.preparedExpiryMs': transactionDefault(604_800_001, 'preparedExpiryMs'),
   'retention.purgeIntervalMs': number(10_009, 'replica.scheduler.purgeIntervalMs'),
@@ -396,6 +400,14 @@ async function withCluster(
 ): Promise<void> {
   const cluster = await startCluster(ids);
   await use(cluster).finally(cluster.close);
+}
+
+/** With this value, the decision about the URL is the opposite. */
+function turnsEgress(value: string, url: string, others: Readonly<Record<string, string>> = {}) {
+  const allows = (flags: typeof others) => testEgress(flags).refusalOfText(url) === undefined;
+  return {
+    shows: (path: string) => expect(allows({ ...others, [path]: value })).toBe(!allows(others)),
+  };
 }
 
 function waitsOnlyWithJoin(): Promise<void> {

@@ -20,6 +20,7 @@ import type { Logger, NodeId } from '../../../raft/index.ts';
 import { actingAs } from '../../access/index.ts';
 import type { HostPort } from '../../addresses.ts';
 import type { LiveSettings } from '../../config/index.ts';
+import type { Egress } from '../../egress/index.ts';
 import type { Health } from '../../health.ts';
 import type { Probe } from '../../peer/index.ts';
 import type { NodeStatusSource } from '../../replica/status-source.ts';
@@ -34,6 +35,7 @@ export interface Cluster {
 
 /** The parts of the node that handlers use. */
 export interface V1Parts {
+  readonly egress: Egress;
   /** Undefined until it is open. */
   readonly replica: () => LocalReplica | undefined;
   readonly cluster: () => Cluster | undefined;

@@ -8,6 +8,7 @@ import type { Stream } from '../stream.ts';
 import { auditHandlers } from './audit.ts';
 import { ApiError, Call, type Handlers, type V1Parts } from './call.ts';
 import { clusterHandlers } from './cluster.ts';
+import { egressHandlers } from './egress.ts';
 import { checkedInput } from './input.ts';
 import { rescueHandlers } from './rescue.ts';
 import { settingsHandlers } from './settings.ts';
@@ -21,6 +22,7 @@ export function v1Routes(parts: V1Parts): readonly Route[] {
     ...auditHandlers,
     ...clusterHandlers(),
     ...rescueHandlers,
+    ...egressHandlers,
     ...settingsHandlers,
   };
   return (Object.keys(ENDPOINTS) as EndpointName[]).map((name) => {

@@ -21,7 +21,6 @@ import {
   parseGrpcUrl,
 } from '../../../../src/engine/participants/grpc-request.ts';
 import {
-  allowAllEgress,
   DEFAULT_PARTICIPANTS_CONFIG,
   type EgressPolicy,
   GrpcCaller,
@@ -35,6 +34,7 @@ import {
   type GrpcTestService,
   startGrpcService,
 } from '../../../helpers/grpc-service.ts';
+import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
 import { realClock, seededRandom } from '../../../helpers/scheduler-clock.ts';
 import { branchCall, callOnce, until } from '../../../helpers/scheduler-http.ts';
 import { turnClock } from '../../../helpers/turn-clock.ts';
@@ -65,7 +65,7 @@ async function service(
 
 function caller(
   over: Partial<ParticipantsConfig> = {},
-  egress: EgressPolicy = allowAllEgress,
+  egress: EgressPolicy = OPEN_EGRESS,
   lookup: LookupFunction = dns.lookup,
   clock = turnClock,
 ) {
@@ -185,7 +185,7 @@ describe('the call (docs/protocol.md §3.4)', () => {
   it('3.4 tells the service its deadline, and is over when that has passed', async () => {
     const s = await service(() => undefined);
     // The service counts in real time, so the caller must too.
-    const c = caller({}, allowAllEgress, dns.lookup, realClock);
+    const c = caller({}, OPEN_EGRESS, dns.lookup, realClock);
     const outcome = await callOnce(c, grpcCall(s.address, { timeoutMs: 1_000 }));
     expect(outcome).toMatchObject({
       kind: 'unknown',
@@ -229,11 +229,11 @@ describe('the call (docs/protocol.md §3.4)', () => {
 
   it('asks the egress policy', async () => {
     const seen: string[] = [];
-    const allow = (url: URL): string => {
+    const refusal = (url: URL): string => {
       seen.push(url.host);
-      return 'not there';
+      return 'refused by the egress policy: not there';
     };
-    const c = caller({}, { allow });
+    const c = caller({}, { ...OPEN_EGRESS, refusal });
     expect(await callOnce(c, grpcCall('a.internal:81'))).toMatchObject({
       kind: 'unknown',
       detail: 'refused by the egress policy: not there',
@@ -544,7 +544,7 @@ describe('names', () => {
     const { address, authorities } = await countingService();
     const { asked, lookup } = namesAt('127.0.0.1');
     const call = underName(address);
-    const c = caller({}, allowAllEgress, lookup);
+    const c = caller({}, OPEN_EGRESS, lookup);
     expect((await callOnce(c, call)).kind).toBe('success');
     expect((await callOnce(c, call)).kind).toBe('success');
     expect(asked).toEqual(['orders.test']);
@@ -554,7 +554,7 @@ describe('names', () => {
   it('an address is not looked up', async () => {
     const { address } = await countingService();
     const { asked, lookup } = namesAt();
-    expect((await callOnce(caller({}, allowAllEgress, lookup), grpcCall(address))).kind).toBe(
+    expect((await callOnce(caller({}, OPEN_EGRESS, lookup), grpcCall(address))).kind).toBe(
       'success',
     );
     expect(asked).toEqual([]);
@@ -564,7 +564,7 @@ describe('names', () => {
     const one = await countingService();
     const port = Number(one.address.split(':')[1]);
     const other = await countingService('127.0.0.2', port);
-    const c = caller({}, allowAllEgress, namesAt('127.0.0.1', '127.0.0.2').lookup);
+    const c = caller({}, OPEN_EGRESS, namesAt('127.0.0.1', '127.0.0.2').lookup);
     while (one.authorities.length === 0 || other.authorities.length === 0) {
       expect((await callOnce(c, underName(one.address))).kind).toBe('success');
     }
@@ -573,7 +573,7 @@ describe('names', () => {
   it('one that is not found says so, and is looked up again by the next call', async () => {
     const { address } = await countingService();
     const { addresses, lookup } = namesAt();
-    const c = caller({}, allowAllEgress, lookup);
+    const c = caller({}, OPEN_EGRESS, lookup);
     expect(await callOnce(c, underName(address))).toMatchObject({
       kind: 'unknown',
       reason: 'busi.Busi/TransIn got no answer: host name not found',
@@ -585,7 +585,7 @@ describe('names', () => {
   it('one whose service has moved is found at its new address', async () => {
     const { address } = await countingService();
     const { addresses, lookup } = namesAt('127.0.0.2');
-    const c = caller({}, allowAllEgress, lookup);
+    const c = caller({}, OPEN_EGRESS, lookup);
     expect((await callOnce(c, underName(address))).kind).toBe('unknown');
     addresses.splice(0, 1, '127.0.0.1');
     expect((await callOnce(c, underName(address))).kind).toBe('success');
@@ -622,7 +622,7 @@ describe('TLS', () => {
   it('sends nothing to a service whose certificate is for another name than that of the URL', async () => {
     const s = await secured(false);
     const grpcTls = { authorities, certificates: undefined, privateKey: undefined };
-    const c = caller({ grpcTls }, allowAllEgress, namesAt('127.0.0.1').lookup);
+    const c = caller({ grpcTls }, OPEN_EGRESS, namesAt('127.0.0.1').lookup);
     const other = grpcCall(s.address.replace('127.0.0.1', 'orders.test'));
     expect(await callOnce(c, other)).toMatchObject({
       kind: 'unknown',

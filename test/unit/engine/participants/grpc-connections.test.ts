@@ -13,11 +13,11 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { GrpcChannel } from '../../../../src/engine/participants/grpc-channel.ts';
 import type { GrpcAnswer } from '../../../../src/engine/participants/grpc-exchange.ts';
 import {
-  allowAllEgress,
   DEFAULT_PARTICIPANTS_CONFIG,
   GrpcCaller,
 } from '../../../../src/engine/participants/index.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
 import {
   caller,
   callTo,
@@ -238,7 +238,7 @@ describe('the connections of a gRPC target', () => {
     const lookup: LookupFunction = (_name, _options, done) =>
       turnClock.after(100, () => done(null, [{ address: '127.0.0.1', family: 4 }]));
     const c = new GrpcCaller(
-      { clock: turnClock, random: seededRandom(1), egress: allowAllEgress, lookup },
+      { clock: turnClock, random: seededRandom(1), egress: OPEN_EGRESS, lookup },
       { ...DEFAULT_PARTICIPANTS_CONFIG, connectTimeoutMs: 30 },
     );
     closing.push(() => c.close());

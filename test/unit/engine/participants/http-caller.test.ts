@@ -10,7 +10,6 @@ import { Worker } from 'node:worker_threads';
 import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it } from 'vitest';
 import {
-  allowAllEgress,
   type CallOutcome,
   DEFAULT_PARTICIPANTS_CONFIG,
   type EgressPolicy,
@@ -19,6 +18,7 @@ import {
 } from '../../../../src/engine/participants/index.ts';
 import type { Clock } from '../../../../src/raft/index.ts';
 import { freePort } from '../../../helpers/free-ports.ts';
+import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
 import { seededRandom } from '../../../helpers/scheduler-clock.ts';
 import {
   type Answer,
@@ -47,7 +47,7 @@ async function service(answer: Answer, port?: number): Promise<TestService> {
 
 function caller(
   over: Partial<ParticipantsConfig> = {},
-  egress: EgressPolicy = allowAllEgress,
+  egress: EgressPolicy = OPEN_EGRESS,
   lookup: LookupFunction = dns.lookup,
   clock = turnClock,
 ) {
@@ -189,7 +189,7 @@ describe('the request', () => {
 
   it('looks names up only as the caller is told to, with TLS and without', async () => {
     const asked: string[] = [];
-    const c = caller({}, allowAllEgress, (name, _options, done) => {
+    const c = caller({}, OPEN_EGRESS, (name, _options, done) => {
       asked.push(name);
       done(new Error(`getaddrinfo ENOTFOUND ${name}`), '');
     });
@@ -204,7 +204,8 @@ describe('the request', () => {
   it('goes nowhere that the egress policy forbids', async () => {
     const s = await service(ok);
     const egress: EgressPolicy = {
-      allow: (url) => (url.pathname === '/no' ? 'not on the list' : undefined),
+      ...OPEN_EGRESS,
+      refusal: (url) => (url.pathname === '/no' ? 'refused by the egress policy' : undefined),
     };
     const outcome = await callOnce(caller({}, egress), branchCall(`${s.origin}/no`));
     expect(outcome).toMatchObject({ kind: 'unknown', detail: like(/egress/) });
@@ -420,7 +421,9 @@ describe('redirects', () => {
     const location = other.origin.replace('127.0.0.1', 'localhost');
     const s = await service(redirecting(302, location));
     const egress: EgressPolicy = {
-      allow: (url) => (url.hostname === 'localhost' ? 'not there' : undefined),
+      ...OPEN_EGRESS,
+      refusal: (url) =>
+        url.hostname === 'localhost' ? 'refused by the egress policy: not there' : undefined,
     };
     const call = branchCall(`${s.origin}/from`, { headers: { Authorization: 'Bearer x' } });
     expect(await callOnce(caller({}, egress), call)).toMatchObject({
@@ -515,7 +518,7 @@ describe('limits', () => {
       );
       const [port] = (await once(thread, 'message')) as [number];
       const clock = new SkippingClock();
-      const http = caller({ connectionsPerTargetMax: count }, allowAllEgress, dns.lookup, clock);
+      const http = caller({ connectionsPerTargetMax: count }, OPEN_EGRESS, dns.lookup, clock);
       const callAll = (path: string, timeoutMs: number, mayWrite = () => true) => {
         const call = branchCall(`http://127.0.0.1:${port}${path}`, { timeoutMs });
         return Promise.all(Array.from({ length: count }, () => callOnce(http, call, mayWrite)));

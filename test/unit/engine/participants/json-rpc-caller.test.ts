@@ -4,7 +4,6 @@ import dns from 'node:dns';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type CallUrl, parseCallUrl } from '../../../../src/engine/participants/call-url.ts';
 import {
-  allowAllEgress,
   DEFAULT_PARTICIPANTS_CONFIG,
   HttpCaller,
   JsonRpcCaller,
@@ -13,6 +12,7 @@ import {
   jsonRpcForm,
   readJsonRpcAnswer,
 } from '../../../../src/engine/participants/json-rpc-caller.ts';
+import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
 import { realClock, seededRandom } from '../../../helpers/scheduler-clock.ts';
 import {
   type Answer,
@@ -35,7 +35,7 @@ async function fixture(answer: Answer = (_request, response) => response.end('{"
   services.push(service);
   const random = seededRandom(1);
   const http = new HttpCaller(
-    { clock: realClock, random, egress: allowAllEgress, lookup: dns.lookup },
+    { clock: realClock, random, egress: OPEN_EGRESS, lookup: dns.lookup },
     DEFAULT_PARTICIPANTS_CONFIG,
   );
   callers.push(http);

@@ -19,10 +19,10 @@ import type {
   DispatchedCall,
   HttpConnections,
 } from '../../../../src/engine/participants/http-call.ts';
-import { UndiciConnections } from '../../../../src/engine/participants/http-caller.ts';
 import { NameLookups } from '../../../../src/engine/participants/names.ts';
 import type { RequestController } from '../../../../src/engine/participants/plain-http-connection.ts';
 import { PlainHttpPool } from '../../../../src/engine/participants/plain-http-pool.ts';
+import { UndiciConnections } from '../../../../src/engine/participants/secure-pool.ts';
 import { realClock } from '../../../helpers/scheduler-clock.ts';
 import { holdUp, until } from '../../../helpers/scheduler-http.ts';
 

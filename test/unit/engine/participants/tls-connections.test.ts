@@ -38,7 +38,6 @@ function connections(
 ): TlsConnections {
   const tls = new TlsConnections({
     clock: realClock,
-    lookup,
     connectTimeoutMs,
     sendDelayMsMax: SEND_DELAY_MS_MAX,
     threadFile,
@@ -62,14 +61,18 @@ async function service(
 }
 
 function poolTo(origin: string, tls = connections(fixture('authority.pem'))): Pool {
-  const pool = new Pool(origin, { connect: tls.connect, connections: 1, pipelining: 1 });
+  const pool = new Pool(origin, {
+    connect: (options, done) => tls.connect(options, lookup, done),
+    connections: 1,
+    pipelining: 1,
+  });
   ends.push(() => pool.destroy());
   return pool;
 }
 
 function connectedTo(port: string, tls: TlsConnections): Promise<Socket> {
   return new Promise((resolve, reject) => {
-    tls.connect({ hostname: 'localhost', port, protocol: 'https:' }, (error, socket) => {
+    tls.connect({ hostname: 'localhost', port, protocol: 'https:' }, lookup, (error, socket) => {
       if (error === null) resolve(socket);
       else reject(error);
     });
@@ -398,7 +401,7 @@ it('hears the answer to a long request before its end is confirmed, sends the ne
   const pool = new Pool('https://localhost', {
     connections: 1,
     connect: (options, done) =>
-      tls.connect(options, (...result) => {
+      tls.connect(options, lookup, (...result) => {
         if (result[0] === null) streams.push(result[1]);
         done(...result);
       }),

@@ -16,7 +16,14 @@ import { LiveSettings } from '../../../../src/server/config/index.ts';
 import { createGrpcServer, type GrpcServer } from '../../../../src/server/grpc/index.ts';
 import { Health } from '../../../../src/server/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
-import { configWith, FakeCoordinator, RecordingLog, statusSource, transaction } from '../fakes.ts';
+import {
+  configWith,
+  FakeCoordinator,
+  RecordingLog,
+  statusSource,
+  testEgress,
+  transaction,
+} from '../fakes.ts';
 
 const MIB = 1024 * 1024;
 const SHORT_TIMEOUT = { 'api.headersTimeoutMs': '800', 'api.receiveTimeoutMs': '800' };
@@ -33,6 +40,7 @@ async function fixture(flags: Record<string, string>) {
   const coordinator = new FakeCoordinator();
   const health = new Health(statusSource({}), 1_000);
   const server = createGrpcServer(configWith(flags), {
+    egress: testEgress(),
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => coordinator,
     health,

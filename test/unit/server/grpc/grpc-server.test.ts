@@ -32,6 +32,7 @@ import {
   RecordingLog,
   raftStatus,
   statusSource,
+  testEgress,
   transaction,
 } from '../fakes.ts';
 
@@ -73,6 +74,7 @@ async function fixture(
   const health = new Health(source, 1_000);
   const logger = new RecordingLog();
   const server = createGrpcServer(configWith(options.flags ?? {}), {
+    egress: testEgress(),
     settings: new LiveSettings(configWith(options.flags ?? {})),
     coordinator: () => (options.open === false ? undefined : coordinator),
     health,

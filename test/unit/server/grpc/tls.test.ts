@@ -15,7 +15,7 @@ import { ConfigError, LiveSettings } from '../../../../src/server/config/index.t
 import { createGrpcServer, type GrpcServer } from '../../../../src/server/grpc/index.ts';
 import { Health } from '../../../../src/server/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
-import { configWith, RecordingLog, statusSource } from '../fakes.ts';
+import { configWith, RecordingLog, statusSource, testEgress } from '../fakes.ts';
 
 const file = (name: string): string =>
   fileURLToPath(new URL(`../../../fixtures/tls/${name}`, import.meta.url));
@@ -33,6 +33,7 @@ afterEach(async () => {
 
 function create(flags: Readonly<Record<string, string>>): GrpcServer {
   const server = createGrpcServer(configWith(flags), {
+    egress: testEgress(),
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => undefined,
     health: new Health(statusSource(), 1_000),

@@ -1,0 +1,66 @@
+// Where the members of the cluster listen, under all names and addresses that this node can learn.
+//
+// The cluster records only the address of each peer port. The other ports and addresses of a member are in its greeting
+// (peer/handshake.ts). One that has not said them is taken to have the same ports as this node.
+
+import { hostname, networkInterfaces } from 'node:os';
+import { parseAddress } from '../addresses.ts';
+import type { Config } from '../config/index.ts';
+import type { Listeners, Whereabouts } from '../peer/index.ts';
+import type { MemberPorts } from './decision.ts';
+import { addressOf, isLoopbackAddress, isLoopbackName, plainHost } from './hosts.ts';
+
+/** A greeting is short. */
+const TOLD_HOSTS_MAX = 12;
+
+/** Without loopback and link-local ones, which mean something else on every machine. */
+function interfaceAddresses(): readonly string[] {
+  try {
+    return Object.values(networkInterfaces())
+      .flatMap((entries = []) => entries.map(({ address }) => address))
+      .filter((address) => !isLoopbackHost(address) && !address.startsWith('fe80:'));
+  } catch {
+    // A sandbox may forbid the question. A call that comes back is then refused where it arrives.
+    return [];
+  }
+}
+
+function isLoopbackHost(host: string): boolean {
+  const address = addressOf(host);
+  return address === undefined ? isLoopbackName(host) : isLoopbackAddress(address);
+}
+
+/** What this node tells the others. */
+export function listenersOf({ httpPort, grpcPort, peerPort }: Config['listen']): Listeners {
+  return { hosts: interfaceAddresses().slice(0, TOLD_HOSTS_MAX), httpPort, grpcPort, peerPort };
+}
+
+/** `found`: the addresses of the names of members. */
+export function clusterPorts(
+  listen: Config['listen'],
+  members: readonly Whereabouts[],
+  found: ReadonlyMap<string, readonly string[]>,
+): readonly MemberPorts[] {
+  const machine = [hostname(), ...interfaceAddresses()].map(plainHost);
+  const self: Whereabouts = {
+    addresses: [
+      { host: 'localhost', port: listen.peerPort },
+      ...[parseAddress(listen.advertisedAddress) ?? []].flat(),
+    ],
+    listeners: undefined,
+  };
+  return [self, ...members].map(({ addresses, listeners }) => {
+    const known = addresses
+      .flatMap(({ host }) => [host, ...(found.get(host) ?? [])])
+      .map(plainHost);
+    const isHere = known.some((host) => isLoopbackHost(host) || machine.includes(host));
+    const { httpPort, grpcPort, peerPort } = listeners ?? listen;
+    const told = (listeners?.hosts ?? []).map(plainHost);
+    return {
+      hosts: new Set([...known, ...told, ...(isHere ? machine : [])]),
+      isHere,
+      httpPort,
+      otherPorts: [grpcPort, peerPort, ...addresses.map(({ port }) => port)],
+    };
+  });
+}

@@ -1,0 +1,134 @@
+// Whether a node may call a place, step by step. Pure.
+//
+// A name is judged twice: alone, which refuses only what no answer of DNS could make right, and with each of its addresses.
+// Invariant: no setting opens the ports of the cluster, and the audit mode opens no dangerous address.
+
+import { addressText } from '../addresses.ts';
+import { type Address, dangerOf, isLoopbackAddress, isLoopbackName, meaningsOf } from './hosts.ts';
+import { findRule, hasPort, type Rule } from './rules.ts';
+
+/** The ports of one member. */
+export interface MemberPorts {
+  /** Its names and addresses, as `plainHost` spells them. */
+  readonly hosts: ReadonlySet<string>;
+  /** It runs on this machine, so loopback leads to it. */
+  readonly isHere: boolean;
+  readonly httpPort: number;
+  readonly otherPorts: readonly number[];
+}
+
+export interface Policy {
+  readonly allow: readonly Rule[];
+  readonly deny: readonly Rule[];
+  readonly dangerousAllow: readonly Rule[];
+  readonly isAudit: boolean;
+  readonly isStrict: boolean;
+  readonly members: readonly MemberPorts[];
+}
+
+export interface Place {
+  /** As `plainHost` spells it. */
+  readonly host: string;
+  readonly port: number;
+  /** Undefined: the host is a name that has not been looked up. */
+  readonly address: Address | undefined;
+  readonly isPing: boolean;
+}
+
+export interface Step {
+  readonly check: 'form' | 'lookup' | keyof typeof CHECKS;
+  readonly subject: string;
+  readonly result: 'passed' | 'denied' | 'audited';
+  readonly message: string;
+}
+
+/** The words continue a sentence that begins with the place. */
+type Finding = readonly [passes: boolean, words: string];
+type Check = (policy: Policy, place: Place, meanings: readonly Address[]) => Finding;
+
+function isLoopback({ host }: Place, meanings: readonly Address[]): boolean {
+  return isLoopbackName(host) || meanings.some(isLoopbackAddress);
+}
+
+const cluster: Check = ({ members }, place, meanings) => {
+  const { host, port, isPing } = place;
+  const spellings = [host, ...meanings.map(String)];
+  const isLocal = isLoopback(place, meanings);
+  const there = members.filter(
+    ({ hosts, isHere }) => (isHere && isLocal) || spellings.some((one) => hosts.has(one)),
+  );
+  const isHttp = there.some(({ httpPort }) => httpPort === port);
+  if (isHttp && isPing) return [true, 'is a port of this cluster, but /api/ping may be called'];
+  return isHttp || there.some(({ otherPorts }) => otherPorts.includes(port))
+    ? [false, 'is a port of this cluster, of which only /api/ping may be called']
+    : [true, 'is no port of this cluster'];
+};
+
+const dangerous: Check = ({ dangerousAllow }, place, meanings) => {
+  const danger = meanings.map(dangerOf).find((what) => what !== undefined);
+  if (danger === undefined) return [true, 'is in no dangerous range'];
+  const rule = findRule(dangerousAllow, place, meanings.slice(0, 1));
+  return rule === undefined
+    ? [false, `is ${danger}; only egress.dangerousAllow can open it`]
+    : [true, `is ${danger}, but matches ${rule.text} in egress.dangerousAllow`];
+};
+
+const deny: Check = (policy, place, meanings) => {
+  const rule = findRule(policy.deny, place, meanings);
+  return rule === undefined
+    ? [true, 'matches nothing in egress.deny']
+    : [false, `matches ${rule.text} in egress.deny`];
+};
+
+/** `*` and 0.0.0.0/0 do not mean loopback, and neither does a name that somebody has pointed there. */
+function namesLoopback({ host }: Rule): boolean {
+  return typeof host === 'string' ? isLoopbackName(host) : host[0].range() === 'loopback';
+}
+
+const loopback: Check = ({ isStrict, allow }, place, meanings) => {
+  if (!isLoopback(place, meanings)) return [true, 'is not loopback'];
+  if (!isStrict) return [true, 'is loopback, which is open unless security.profile is strict'];
+  return (
+    listed(allow.filter(namesLoopback), place) ?? [
+      false,
+      'is loopback, which security.profile strict closes unless egress.allow names it',
+    ]
+  );
+};
+
+const allow: Check = (policy, place) =>
+  policy.allow.length === 0
+    ? [true, 'needs no entry, because egress.allow is empty']
+    : (listed(policy.allow, place) ?? [false, 'matches nothing in egress.allow']);
+
+/** Only the address that is dialled counts here. Anybody can make an IPv6 address that carries an allowed one. */
+function listed(rules: readonly Rule[], place: Place): Finding | undefined {
+  const { address, port } = place;
+  const rule = findRule(rules, place, address === undefined ? [] : [address]);
+  if (rule !== undefined) return [true, `matches ${rule.text} in egress.allow`];
+  const mayMatch =
+    address === undefined &&
+    rules.some((one) => typeof one.host !== 'string' && hasPort(one, port));
+  return mayMatch ? [true, 'must have all its addresses in egress.allow'] : undefined;
+}
+
+const CHECKS = { cluster, dangerous, deny, loopback, allow } as const;
+
+/** They end with the first that denies. */
+export function stepsFor(policy: Policy, place: Place): readonly Step[] {
+  const { host, port, address } = place;
+  const meanings = address === undefined ? [] : meaningsOf(address);
+  const dialled = address?.toString() ?? host;
+  const subject = addressText({ host: dialled, port });
+  const named = dialled === host ? subject : `${host} at ${subject}`;
+  const steps: Step[] = [];
+  for (const check of Object.keys(CHECKS) as (keyof typeof CHECKS)[]) {
+    const [passes, words] = CHECKS[check](policy, place, meanings);
+    const isAudited = policy.isAudit && check !== 'cluster' && check !== 'dangerous';
+    const otherwise = isAudited ? 'audited' : 'denied';
+    const result = passes ? 'passed' : otherwise;
+    steps.push({ check, subject, result, message: `${named} ${words}` });
+    if (result === 'denied') break;
+  }
+  return steps;
+}

@@ -1,0 +1,265 @@
+// The egress policy of a running node (docs/operations/egress.md).
+//
+// Owns: the policy as settings and members make it now, what is remembered of its decisions, and telling of refusals.
+// Does not own: the decision (decision.ts), and asking before every request (engine/participants).
+// Invariant: nothing is remembered beyond a change of the policy.
+
+import { isIP, type LookupFunction } from 'node:net';
+import {
+  EGRESS_REFUSAL,
+  type EgressPolicy,
+  isHttpUrl,
+  parseCallUrl,
+  parseGrpcUrl,
+} from '../../engine/index.ts';
+import type { Cancel, Clock, Logger } from '../../raft/index.ts';
+import { addressText } from '../addresses.ts';
+import type { LiveSettings } from '../config/index.ts';
+import type { Metrics } from '../metrics/index.ts';
+import type { Whereabouts } from '../peer/index.ts';
+import { clusterPorts } from './cluster-ports.ts';
+import { type Place, type Policy, type Step, stepsFor } from './decision.ts';
+import { addressOf, plainHost } from './hosts.ts';
+import { rulesOf } from './rules.ts';
+
+export interface EgressParts {
+  readonly settings: LiveSettings;
+  readonly lookup: LookupFunction;
+  /** Loopback names in URLs mean the host of the container, as they do for the callers. */
+  readonly dockerHost: boolean;
+  readonly clock: Clock;
+  readonly metrics: Pick<Metrics, 'egressRefused'>;
+  readonly logger: Logger;
+}
+
+export interface Explanation {
+  readonly addresses: readonly string[];
+  readonly steps: readonly Step[];
+}
+
+/** The step that speaks against a call, or null. */
+type Objection = Step | null;
+
+const PING_PATH = '/api/ping';
+/** Further addresses of a name are not used, so they need no check (P8). */
+const ADDRESSES_MAX = 16;
+const REMEMBERED_MAX = 2_048;
+/** Machines and the names of members can get other addresses. */
+const REFRESH_MS = 30_000;
+const WARN_EVERY_MS = 1_000;
+/** Programs disagree about the host of such a URL. */
+const AMBIGUOUS_HOST = /^https?:\/\/[^/?#]*[\\\s]/i;
+
+export class Egress implements EgressPolicy {
+  /** It is not guarded. All callers share it, because its limits protect the threads of this process. */
+  readonly lookup: LookupFunction;
+  readonly #parts: EgressParts;
+  #policy: Policy;
+  #members: readonly Whereabouts[] = [];
+  #memberAddresses = new Map<string, readonly string[]>();
+  #cancelRefresh: Cancel | undefined;
+  /** The same URLs come again and again, and others at least have the same host. */
+  readonly #byText = new Map<string, Objection>();
+  readonly #byPlace = new Map<string, Objection>();
+  /** The address with which a URL has last passed. Callers keep their parsed URLs. */
+  #passed = new WeakMap<URL, string>();
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: EgressParts) {
+    this.#parts = parts;
+    this.lookup = parts.lookup;
+    this.#policy = this.#currentPolicy();
+    parts.settings.follow(() => this.#renew());
+  }
+
+  /** For a URL that a client registers; its name is not looked up. The text continues a sentence that begins with the field. */
+  refusalOfText(text: string): string | undefined {
+    let objection = this.#byText.get(text);
+    if (objection === undefined) {
+      const url = this.#urlOf(text);
+      // What is no URL, such as an empty action or a topic, is never dialled.
+      objection =
+        typeof url === 'string' ? null : (this.#flawOf(text, url) ?? this.#objectionTo(url, ''));
+      remember(this.#byText, text, objection);
+    }
+    const refusal = this.#tell(objection, 'registration');
+    return refusal === undefined ? undefined : `is ${refusal}`;
+  }
+
+  refusal(url: URL, address = ''): string | undefined {
+    const passed = this.#passed.get(url);
+    if (passed === address || (passed !== undefined && address === '')) return undefined;
+    const objection = this.#objectionTo(url, address);
+    if (objection === null) this.#passed.set(url, address);
+    // A call that goes on is asked about again with its address, and is counted then.
+    return address === '' && objection?.result === 'audited'
+      ? undefined
+      : this.#tell(objection, 'call');
+  }
+
+  guard(lookup: LookupFunction, origin: string): LookupFunction {
+    // The connection may be for a ping. Each request on it is asked about with its own path.
+    const url = new URL(PING_PATH, origin);
+    return (name, options, done) => {
+      lookup(name, { ...options, all: true }, (error, found) => {
+        const answers = Array.isArray(found) ? found.slice(0, ADDRESSES_MAX) : [];
+        const denial = answers
+          .map(({ address }) => this.#objectionTo(url, address))
+          .find((objection) => objection?.result === 'denied');
+        const [first] = answers;
+        if (first === undefined) done(error ?? new Error(`getaddrinfo ENOTFOUND ${name}`), '');
+        else if (denial !== undefined) done(new Error(this.#tell(denial, 'call')), '');
+        else if (options.all === true) done(null, answers);
+        else done(null, first.address, first.family);
+      });
+    };
+  }
+
+  /** Takes the steps of a registration and of a call, without counting them. */
+  async explain(text: string): Promise<Explanation> {
+    const url = this.#urlOf(text);
+    if (typeof url === 'string') return { addresses: [], steps: [wrongForm(url)] };
+    const flaw = this.#flawOf(text, url);
+    if (flaw !== undefined) return { addresses: [], steps: [flaw] };
+    const place = placeOf(url, '');
+    const subject = addressText(place);
+    const message = `the URL leads to ${subject} by ${url.protocol.slice(0, -1)}`;
+    const form: Step = { check: 'form', subject, result: 'passed', message };
+    const unresolved = stepsFor(this.#policy, place);
+    if (place.address !== undefined || unresolved.at(-1)?.result === 'denied') {
+      return { addresses: [], steps: [form, ...unresolved] };
+    }
+    const addresses = await this.#addressesOf(url.hostname);
+    const isFound = addresses.length > 0;
+    const lookup: Step = {
+      check: 'lookup',
+      subject,
+      result: isFound ? 'passed' : 'denied',
+      message: `${place.host} ${isFound ? `stands for ${addresses.join(', ')}` : 'was not found, so it cannot be called now'}`,
+    };
+    const each = addresses.flatMap((address) => stepsFor(this.#policy, placeOf(url, address)));
+    return { addresses, steps: [form, lookup, ...each] };
+  }
+
+  /** Whoever calls this must call `close` in the end. */
+  followMembers(members: readonly Whereabouts[]): void {
+    if (JSON.stringify(members) === JSON.stringify(this.#members)) return;
+    this.#members = members;
+    this.#refresh();
+  }
+
+  close(): void {
+    this.#cancelRefresh?.();
+  }
+
+  #refresh(): void {
+    this.#cancelRefresh?.();
+    this.#cancelRefresh = this.#parts.clock.after(REFRESH_MS, () => this.#refresh());
+    const names = this.#members
+      .flatMap(({ addresses }) => addresses.map(({ host }) => host))
+      .filter((host) => isIP(host) === 0);
+    const known = new Map(names.map((name) => [name, this.#memberAddresses.get(name) ?? []]));
+    this.#memberAddresses = known;
+    this.#renew();
+    for (const name of known.keys()) {
+      void this.#addressesOf(name).then((addresses) => {
+        // A member stays where it was while its name server is away.
+        if (addresses.length === 0) return;
+        known.set(name, addresses);
+        this.#renew();
+      });
+    }
+  }
+
+  #renew(): void {
+    this.#policy = this.#currentPolicy();
+    this.#byText.clear();
+    this.#byPlace.clear();
+    this.#passed = new WeakMap();
+  }
+
+  #currentPolicy(): Policy {
+    const { egress, security, listen } = this.#parts.settings.current;
+    return {
+      allow: rulesOf(egress.allow),
+      deny: rulesOf(egress.deny),
+      dangerousAllow: rulesOf(egress.dangerousAllow),
+      isAudit: egress.mode === 'audit',
+      isStrict: security.profile === 'strict',
+      members: clusterPorts(listen, this.#members, this.#memberAddresses),
+    };
+  }
+
+  #addressesOf(name: string): Promise<readonly string[]> {
+    return new Promise((resolve) => {
+      this.lookup(name, { all: true }, (_error, found) => {
+        const answers = Array.isArray(found) ? found : [];
+        resolve(answers.slice(0, ADDRESSES_MAX).map(({ address }) => address));
+      });
+    });
+  }
+
+  /** As the callers will read it. A string says why they cannot. */
+  #urlOf(text: string): URL | string {
+    const { dockerHost } = this.#parts;
+    const parsed = (isHttpUrl(text) ? parseCallUrl : parseGrpcUrl)(text, dockerHost);
+    return typeof parsed === 'string' ? parsed : parsed.url;
+  }
+
+  #flawOf(text: string, url: URL): Step | undefined {
+    if (AMBIGUOUS_HOST.test(text))
+      return wrongForm('its host must not have a backslash or a blank');
+    if (url.port === '0') return wrongForm('its port must be from 1 to 65535, not 0');
+    if (!this.#policy.isStrict || (url.username === '' && url.password === '')) return undefined;
+    return wrongForm(
+      'security.profile strict allows no user or password in a URL; use branch_headers',
+    );
+  }
+
+  #objectionTo(url: URL, address: string): Objection {
+    const key = `${url.protocol}${url.host} ${address} ${url.pathname === PING_PATH}`;
+    let objection = this.#byPlace.get(key);
+    if (objection === undefined) {
+      const steps = stepsFor(this.#policy, placeOf(url, address));
+      objection = steps.find(({ result }) => result !== 'passed') ?? null;
+      remember(this.#byPlace, key, objection);
+    }
+    return objection;
+  }
+
+  /** Counts and logs an objection. Returns the refusal, if it is one. */
+  #tell(objection: Objection, stage: 'registration' | 'call'): string | undefined {
+    if (objection === null) return undefined;
+    const { clock, logger, metrics } = this.#parts;
+    const { check, result, message } = objection;
+    metrics.egressRefused(stage, check, result);
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#warnedAtMs >= WARN_EVERY_MS) {
+      this.#warnedAtMs = nowMs;
+      const verb = result === 'denied' ? 'has refused' : 'would refuse';
+      logger.warn({ reason: message }, `the egress policy ${verb} a ${stage}`);
+    }
+    return result === 'denied' ? `${EGRESS_REFUSAL}: ${message}` : undefined;
+  }
+}
+
+/** `address`: empty if there is none but the host of the URL. */
+function placeOf(url: URL, address: string): Place {
+  const host = plainHost(url.hostname);
+  const usualPort = url.protocol === 'http:' ? 80 : 443;
+  return {
+    host,
+    port: url.port === '' ? usualPort : Number(url.port),
+    address: addressOf(address === '' ? host : address),
+    isPing: url.protocol !== 'grpc:' && url.pathname === PING_PATH,
+  };
+}
+
+function wrongForm(message: string): Step {
+  return { check: 'form', subject: '', result: 'denied', message };
+}
+
+function remember(memory: Map<string, Objection>, key: string, objection: Objection): void {
+  if (memory.size >= REMEMBERED_MAX) memory.clear();
+  memory.set(key, objection);
+}

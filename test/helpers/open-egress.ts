@@ -1,0 +1,5 @@
+// An egress policy that refuses nothing, for tests of callers that are about something else.
+
+import type { EgressPolicy } from '../../src/engine/index.ts';
+
+export const OPEN_EGRESS: EgressPolicy = { refusal: () => undefined, guard: (lookup) => lookup };
