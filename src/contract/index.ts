@@ -4,6 +4,7 @@
 
 import type { z } from 'zod';
 import { AUDIT_ENDPOINTS } from './audit.ts';
+import { CERTIFICATES_ENDPOINTS } from './certificates.ts';
 import { CLUSTER_ENDPOINTS } from './cluster.ts';
 import { EGRESS_ENDPOINTS } from './egress.ts';
 import { RESCUE_ENDPOINTS } from './rescue.ts';
@@ -16,6 +17,7 @@ export const ENDPOINTS = {
   ...CLUSTER_ENDPOINTS,
   ...RESCUE_ENDPOINTS,
   ...EGRESS_ENDPOINTS,
+  ...CERTIFICATES_ENDPOINTS,
   ...SETTINGS_ENDPOINTS,
 } as const;
 

@@ -162,7 +162,7 @@ export class Connections<Request> {
         socket.destroy();
         return false;
       }
-      this.#forget(idle);
+      this.forget(idle);
       idle.destroy();
     }
     this.#all.set(socket, {
@@ -172,7 +172,7 @@ export class Connections<Request> {
       isPausing: false,
     });
     this.#idle.add(socket);
-    socket.once('close', () => this.#forget(socket));
+    socket.once('close', () => this.forget(socket));
     this.#checkLater();
     return true;
   }
@@ -269,7 +269,8 @@ export class Connections<Request> {
     return true;
   }
 
-  #forget(socket: Socket): void {
+  /** It has ended, or goes on as another socket, with TLS. */
+  forget(socket: Socket): void {
     const requests = this.#all.get(socket)?.requests ?? [];
     this.#all.delete(socket);
     this.#idle.delete(socket);

@@ -17,6 +17,7 @@ import { Metrics } from './metrics/index.ts';
 import { isDocker } from './replica/config.ts';
 import type { Replica, ReplicaFactory } from './replica/index.ts';
 import { systemClock } from './system-ports.ts';
+import { Certificates } from './tls/index.ts';
 
 const API_KEYS = {
   http: { host: 'listen.host', port: 'listen.httpPort' },
@@ -34,6 +35,7 @@ export interface NodeParts {
 }
 
 export class Node {
+  readonly certificates: Certificates;
   readonly settings: LiveSettings;
   readonly #parts: NodeParts;
   readonly #replica: Replica;
@@ -52,6 +54,8 @@ export class Node {
       parts.removed();
     };
     const metrics = new Metrics(version);
+    const certificates = new Certificates(config, { clock: systemClock, logger, metrics });
+    this.certificates = certificates;
     const settings = new LiveSettings(config);
     this.settings = settings;
     const { lookup } = new NameLookups();
@@ -66,6 +70,7 @@ export class Node {
     });
     this.#replica = parts.replicas.create({
       egress,
+      certificates,
       config,
       settings,
       logger,
@@ -86,13 +91,14 @@ export class Node {
     };
     this.#api = createApiServer(config, {
       ...shared,
+      certificates,
       cluster: () => this.#replica.cluster,
       replica: () => this.#replica.engine,
       rescue: () => this.#replica.rescue,
       status,
       version,
     });
-    this.#grpc = createGrpcServer(config, shared);
+    this.#grpc = createGrpcServer(config, { ...shared, tls: certificates.grpc });
   }
 
   get nodeId(): number {
@@ -102,6 +108,7 @@ export class Node {
   async start(): Promise<void> {
     const { config, logger, version } = this.#parts;
     const { host, httpPort, grpcPort } = config.listen;
+    this.certificates.start();
     await this.#replica.claim();
     const http = { host, port: httpPort, keys: API_KEYS.http };
     const bound = await listening(http, (address) => this.#api.listen(address), logger);
@@ -122,6 +129,7 @@ export class Node {
   async #stop(): Promise<void> {
     const { logger } = this.#parts;
     const { drainDelayMs, handOverTimeoutMs, drainTimeoutMs } = this.#parts.config.shutdown;
+    this.certificates.stop();
     this.#health.drain();
     logger.info({}, 'stopping');
     // A removed node gets the log only for a short while, and could not answer what it would accept later.

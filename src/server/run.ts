@@ -81,5 +81,9 @@ export async function runNode(loaded: LoadedConfig): Promise<void> {
       stop(() => process.exit(EXIT.ok));
     });
   }
+  process.on('SIGHUP', (signal) => {
+    logger.info({ signal }, 'asked to read the files for TLS again');
+    node.certificates.reload();
+  });
   await node.start();
 }

@@ -21,10 +21,11 @@ const pem = (name: string): Buffer => readFileSync(file(name));
 process.env['NODE_EXTRA_CA_CERTS'] = file('authority.pem');
 const on = threeNodes(
   `
-api:
-  grpcTlsCertificatesFile: "${file('server.pem')}"
-  grpcTlsPrivateKeyFile: "${file('server-key.pem')}"
-  grpcTlsClientAuthoritiesFile: "${file('authority.pem')}"
+tls:
+  apis: grpc
+  certificatesFile: "${file('server.pem')}"
+  privateKeyFile: "${file('server-key.pem')}"
+  clientAuthoritiesFile: "${file('authority.pem')}"
 participants:
   grpcTls: true
   grpcTlsAuthoritiesFile: "${file('authority.pem')}"

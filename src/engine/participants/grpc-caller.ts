@@ -51,6 +51,7 @@ export class GrpcCaller implements ParticipantCaller {
   readonly #inflight = new SlotMap<number, GrpcCall>();
   #lastDispatch = 0;
   readonly #deadlines: Deadlines;
+  #tls: ConnectionOptions | undefined;
   #closed = false;
   #cancelIdleCheck: Cancel | undefined;
 
@@ -63,9 +64,10 @@ export class GrpcCaller implements ParticipantCaller {
     this.#answering = new Answering(clock);
     this.#urls = new GrpcUrlCache(config.parsedUrlsMax, config.dockerHost);
     this.#metadata = new CallMetadata(config.userAgent);
+    this.#tls = tlsOf(config.grpcTls);
     const channelParts = {
       clock,
-      tls: tlsOf(config),
+      tls: () => this.#tls,
       answerBytesMax: config.answerBytesMax,
       connectTimeoutMs: config.connectTimeoutMs,
       breakOff: (channel: GrpcChannel, why: string) => {
@@ -112,6 +114,11 @@ export class GrpcCaller implements ParticipantCaller {
 
   targets(): readonly TargetStatus[] {
     return this.#targets.statuses();
+  }
+
+  /** Calls that run end on the connections that they have. Later ones get new connections. */
+  replaceTls(grpcTls: ParticipantsConfig['grpcTls']): void {
+    this.#tls = tlsOf(grpcTls);
   }
 
   async close(): Promise<void> {
@@ -182,7 +189,7 @@ export class GrpcCaller implements ParticipantCaller {
   }
 }
 
-function tlsOf({ grpcTls }: ParticipantsConfig): ConnectionOptions | undefined {
+function tlsOf(grpcTls: ParticipantsConfig['grpcTls']): ConnectionOptions | undefined {
   if (grpcTls === undefined) return undefined;
   const { authorities, certificates, privateKey } = grpcTls;
   const bytes = (pem: Uint8Array): Buffer => Buffer.from(pem);

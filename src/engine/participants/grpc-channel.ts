@@ -26,8 +26,8 @@ export interface ChannelCall {
 export interface GrpcChannelParts {
   readonly clock: Clock;
   readonly lookup: LookupFunction;
-  /** Undefined: plain text. */
-  readonly tls: ConnectionOptions | undefined;
+  /** The same object until the certificates are replaced. Undefined: plain text. */
+  readonly tls: () => ConnectionOptions | undefined;
   readonly answerBytesMax: number;
   readonly connectTimeoutMs: number;
   /** Ends the calls that run on the channel. */
@@ -43,6 +43,8 @@ export class GrpcChannel implements Connections {
   /** The same, in the order in which they take turns. */
   #turns: GrpcConnection[] = [];
   #nextTurn = 0;
+  /** With which the connections were made. */
+  #tls: ConnectionOptions | undefined;
   #waiting: ChannelCall[] = [];
   #isLookingUp = false;
   /** What a look-up finds is of no interest when the channel was closed since it began. */
@@ -71,6 +73,10 @@ export class GrpcChannel implements Connections {
 
   /** Hands the call a connection. False: it waits for one. */
   take(call: ChannelCall): boolean {
+    if (this.#tls !== this.#parts.tls()) {
+      this.#tls = this.#parts.tls();
+      for (const connection of [...this.#connections.values()]) connection.retire();
+    }
     // Nobody waits for them any more, and this call would wait in vain.
     if (this.#waiting.length === 0 && !this.isConnected) this.giveUpConnecting();
     if (this.#isIncomplete) this.#connect();
@@ -133,7 +139,8 @@ export class GrpcChannel implements Connections {
   }
 
   #connectTo(addresses: readonly string[]): void {
-    const { clock, tls, answerBytesMax } = this.#parts;
+    const { clock, answerBytesMax } = this.#parts;
+    const tls = this.#tls;
     const wanted = new Set(addresses.slice(0, CONNECTIONS_MAX));
     const unwanted = [...this.#connections].filter(([address]) => !wanted.has(address));
     for (const host of wanted) {

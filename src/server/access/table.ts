@@ -29,6 +29,9 @@ const V1: Readonly<Record<EndpointName, Rule> & Record<string, Rule>> = {
   'POST /v1/tokens/{name}/rotate': closed('security:admin'),
   'POST /v1/tokens/{name}/revoke': closed('security:admin'),
 
+  'GET /v1/certificates': closed('status:read'),
+  'POST /v1/certificates/reload': closed('cluster:operate'),
+
   'GET /v1/audit': closed('audit:read'),
   'GET /v1/egress': closed('status:read'),
   'GET /v1/settings': closed('status:read'),

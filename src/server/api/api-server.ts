@@ -17,10 +17,12 @@ import { Connections } from '../listening.ts';
 import type { Metrics } from '../metrics/index.ts';
 import { bodyText, ERROR_CODES, InvalidRequestError } from '../requests/index.ts';
 import { systemClock } from '../system-ports.ts';
+import type { Handshakes, PortTls } from '../tls/index.ts';
 import { Admission, CrowdedError, type Lane } from './admission.ts';
 import { type Answer, errorAnswer, invalidAnswer, overloadedAnswer } from './answer.ts';
 import { closeCheaply, endInTurn } from './connection-ends.ts';
 import { DirectExchange, type Exchange, RoutedExchange } from './exchange.ts';
+import { serveHttps } from './https.ts';
 import { HEADERS_MAX, refusalOfStranger } from './local-only.ts';
 import { answerClientError, clientErrorCode, registerUnknownRoutes } from './not-served.ts';
 import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-routes.ts';
@@ -43,6 +45,8 @@ export interface ApiServerLimits {
 
 export interface ApiServerDeps {
   readonly routes: readonly Route[];
+  /** Undefined: plain text. */
+  readonly tls: PortTls | undefined;
   /** Undefined until the engine is open. */
   readonly coordinator: () => Coordinator | undefined;
   readonly operator: OperatorRoutesOptions;
@@ -82,6 +86,7 @@ export class ApiServer {
   readonly #admission: Admission;
   readonly #app: FastifyInstance;
   readonly #connections: Connections<IncomingMessage>;
+  readonly #handshakes: Handshakes | undefined;
   readonly #turns = new RequestTurns(systemClock);
   /** Apart from the requests, which shall not wait behind clients that have gone. */
   readonly #endTurns = new RequestTurns(systemClock);
@@ -93,6 +98,9 @@ export class ApiServer {
     this.#admission = new Admission(limits);
     this.#connections = new Connections(limits);
     this.#app = this.#createApp();
+    this.#handshakes =
+      deps.tls &&
+      serveHttps(this.#app.server, deps.tls, this.#connections, limits.headersTimeoutMs);
     deps.metrics.observeApi({
       requests: () => this.#admission.requests,
       bytes: () => this.#admission.bytes,
@@ -106,7 +114,9 @@ export class ApiServer {
   }
 
   async listen(address: { readonly host: string; readonly port: number }): Promise<AddressInfo> {
-    await this.#app.listen({ ...address, backlog: BACKLOG });
+    // For this name Fastify would start a second server at ::1, which has neither TLS nor our limits.
+    const host = address.host === 'localhost' ? '127.0.0.1' : address.host;
+    await this.#app.listen({ host, port: address.port, backlog: BACKLOG });
     const bound = this.#app.server.address();
     if (bound === null || typeof bound === 'string') throw new Error('not bound to a port');
     return bound;
@@ -127,7 +137,10 @@ export class ApiServer {
   }
 
   async close(): Promise<void> {
-    const timer = setTimeout(() => this.#app.server.closeAllConnections(), CLOSE_GRACE_MS);
+    const timer = setTimeout(() => {
+      this.#handshakes?.close();
+      this.#app.server.closeAllConnections();
+    }, CLOSE_GRACE_MS);
     await this.#app.close();
     clearTimeout(timer);
   }

@@ -57,6 +57,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
   ];
   return new ApiServer(api, {
     routes,
+    tls: parts.certificates.http,
     coordinator: parts.coordinator,
     operator: { health, metrics, status },
     health,

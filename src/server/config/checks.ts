@@ -4,6 +4,7 @@ import { isIP } from 'node:net';
 import { addressText, parseAddress, splitAddresses } from '../addresses.ts';
 import { egressProblems } from '../egress/rules.ts';
 import type { Config } from './schema.ts';
+import { exposedApiProblems, exposedPeerProblems, tlsProblems } from './tls-checks.ts';
 
 /** True for addresses that only this machine can reach. */
 export function isLoopback(host: string): boolean {
@@ -97,11 +98,8 @@ function listenProblems(config: Config): readonly string[] {
       `listen.httpPort (${httpPort}), listen.grpcPort (${grpcPort}) and listen.peerPort (${peerPort}) must differ`,
     );
   }
-  if (!isLoopback(peerHost) && !config.security.insecurePeers) {
-    problems.push(
-      `listen.peerHost (${peerHost}) is not loopback, and peers speak plain text: set security.insecurePeers if the network between the nodes is trusted`,
-    );
-  }
+  if (!isLoopback(peerHost)) problems.push(...exposedPeerProblems(config));
+  if (!isLoopback(config.listen.host)) problems.push(...exposedApiProblems(config));
   return problems;
 }
 
@@ -127,36 +125,6 @@ function sizeProblems(config: Config): readonly string[] {
     ['api.headersTimeoutMs', api.headersTimeoutMs],
     ['api.receiveTimeoutMs', api.receiveTimeoutMs],
   );
-  return problems;
-}
-
-function needEachOther(
-  left: readonly [string, string],
-  right: readonly [string, string],
-): string[] {
-  if ((left[1] === '') === (right[1] === '')) return [];
-  return [`${left[0]} ("${left[1]}") and ${right[0]} ("${right[1]}") need each other`];
-}
-
-function grpcProblems({ api, participants }: Config): readonly string[] {
-  const { grpcTls } = participants;
-  const problems = [
-    ...needEachOther(
-      ['api.grpcTlsCertificatesFile', api.grpcTlsCertificatesFile],
-      ['api.grpcTlsPrivateKeyFile', api.grpcTlsPrivateKeyFile],
-    ),
-    ...needEachOther(
-      ['participants.grpcTlsCertificatesFile', participants.grpcTlsCertificatesFile],
-      ['participants.grpcTlsPrivateKeyFile', participants.grpcTlsPrivateKeyFile],
-    ),
-  ];
-  if (api.grpcTlsCertificatesFile === '' && api.grpcTlsClientAuthoritiesFile !== '') {
-    problems.push('api.grpcTlsClientAuthoritiesFile needs api.grpcTlsCertificatesFile');
-  }
-  const certificates = participants.grpcTlsCertificatesFile;
-  if (!grpcTls && (certificates !== '' || participants.grpcTlsAuthoritiesFile !== '')) {
-    problems.push('participants.grpcTls is false, but files for it are named');
-  }
   return problems;
 }
 
@@ -202,7 +170,7 @@ export function configProblems(config: Config): readonly string[] {
     ...joiningProblems(config),
     ...listenProblems(config),
     ...sizeProblems(config),
-    ...grpcProblems(config),
+    ...tlsProblems(config),
     ...alertProblems(config),
     ...textProblems(config),
   ];

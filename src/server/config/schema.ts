@@ -8,6 +8,7 @@ import { CLUSTER_SECTIONS } from './sections/cluster.ts';
 import { EGRESS_SECTIONS } from './sections/egress.ts';
 import { SECURITY_SECTIONS } from './sections/security.ts';
 import { SERVING_SECTIONS } from './sections/serving.ts';
+import { TLS_SECTIONS } from './sections/tls.ts';
 import { TRANSACTION_SECTIONS } from './sections/transactions.ts';
 import type { Setting, ValueOf } from './values.ts';
 
@@ -16,6 +17,7 @@ export const SCHEMA = {
   ...TRANSACTION_SECTIONS,
   ...EGRESS_SECTIONS,
   ...SERVING_SECTIONS,
+  ...TLS_SECTIONS,
   ...SECURITY_SECTIONS,
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Setting>>>>;
 

@@ -223,8 +223,17 @@ export function readFlags(flags: ReadonlyMap<string, string>, findings: Findings
 // ------------------------------------------------------------------------------------------------
 // "Did you mean …": what took the place of a setting, or the nearest of the known names to an unknown one.
 
-/** Settings of earlier versions, and those that took their place. */
-const REPLACED = [['api.stepsMax', 'transactions.rowsMax']] as const;
+/** Settings of earlier versions, those that took their place, and what else to know. */
+const REPLACED = [
+  ['api.stepsMax', 'transactions.rowsMax', ''],
+  [
+    'api.grpcTlsCertificatesFile',
+    'tls.certificatesFile',
+    '; also set tls.apis to grpc, unless HTTP shall become HTTPS',
+  ],
+  ['api.grpcTlsPrivateKeyFile', 'tls.privateKeyFile', ''],
+  ['api.grpcTlsClientAuthoritiesFile', 'tls.clientAuthoritiesFile', ''],
+] as const;
 
 function editDistance(left: string, right: string): number {
   let previous = Array.from({ length: right.length + 1 }, (_, column) => column);
@@ -247,9 +256,9 @@ function editDistance(left: string, right: string): number {
 
 /** `unknown`: a whole path, or the variable of one. */
 function replacement(unknown: string): string | undefined {
-  for (const [before, now] of REPLACED) {
-    if (unknown === before) return now;
-    if (unknown === environmentName(before)) return environmentName(now);
+  for (const [before, now, advice] of REPLACED) {
+    if (unknown === before) return `"${now}"${advice}`;
+    if (unknown === environmentName(before)) return `"${environmentName(now)}"${advice}`;
   }
   return undefined;
 }
@@ -260,7 +269,7 @@ function replacement(unknown: string): string | undefined {
  */
 function suggestion(unknown: string, known: Iterable<string>, section?: string): string {
   const now = replacement(section === undefined ? unknown : `${section}.${unknown}`);
-  if (now !== undefined) return ` (replaced by "${now}", see docs/configuration.md)`;
+  if (now !== undefined) return ` (replaced by ${now}, see docs/configuration.md)`;
   const wanted = unknown.slice(0, 100).toLowerCase();
   let best: string | undefined;
   let bestDistance = Math.max(2, Math.floor(wanted.length / 3)) + 1;

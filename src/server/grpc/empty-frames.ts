@@ -26,6 +26,8 @@ interface Watched {
 }
 
 interface Traffic {
+  /** Below TLS, whose records can be empty as well. */
+  readonly wire: Watched;
   /** Until the last look. */
   readBytes: number;
   /** Since the last look: what belongs to calls. */
@@ -43,8 +45,8 @@ export class EmptyFrames {
     this.#headerBytesMax = headerBytesMax;
   }
 
-  watch(socket: Watched): void {
-    this.#all.set(socket, { readBytes: socket.bytesRead, callBytes: 0, emptyBytes: 0 });
+  watch(socket: Watched, wire = socket): void {
+    this.#all.set(socket, { wire, readBytes: wire.bytesRead, callBytes: 0, emptyBytes: 0 });
     socket.once('close', () => {
       this.#all.delete(socket);
       if (this.#all.size > 0) return;
@@ -75,7 +77,7 @@ export class EmptyFrames {
   /** Closes those that have sent too much. The timer calls it. */
   look(): void {
     for (const [socket, traffic] of this.#all) {
-      const { bytesRead } = socket;
+      const { bytesRead } = traffic.wire;
       const explainedBytes = traffic.callBytes + EMPTY_BYTES_PER_LOOK;
       const emptyBytes = traffic.emptyBytes + bytesRead - traffic.readBytes - explainedBytes;
       traffic.readBytes = bytesRead;

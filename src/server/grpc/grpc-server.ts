@@ -4,7 +4,7 @@
 // (dtm-methods.ts), what a reply is as a status (status.ts).
 //
 // The sockets are accepted here and handed to the library, so that connections can be counted and
-// bounded, which it does not do.
+// bounded, which it does not do. TLS ends here as well, so the library sees only plain text.
 
 import { once } from 'node:events';
 import type { ServerOptions as Http2Options, Http2Session, ServerHttp2Stream } from 'node:http2';
@@ -12,7 +12,7 @@ import { type AddressInfo, createServer, type Server as NetServer, type Socket }
 import {
   type ConnectionInjector,
   Server,
-  type ServerCredentials,
+  ServerCredentials,
   type ServerOptions,
   type ServerUnaryCall,
   type ServiceDefinition,
@@ -34,6 +34,7 @@ import {
   type Reply,
 } from '../requests/index.ts';
 import { systemClock } from '../system-ports.ts';
+import { Handshakes, type PortTls } from '../tls/index.ts';
 import { countBytesUnderWay } from './bytes-under-way.ts';
 import { CallTurns } from './call-turns.ts';
 import { type DtmMessage, type Method, newGidMethod } from './dtm-methods.ts';
@@ -49,6 +50,7 @@ export interface GrpcServerLimits extends AdmissionLimits {
   readonly connectionsMax: number;
   readonly grpcConnectionAgeMs: number;
   readonly headerBytesMax: number;
+  readonly headersTimeoutMs: number;
   readonly jsonValuesMax: number;
   readonly receiveTimeoutMs: number;
   readonly sendTimeoutMs: number;
@@ -56,8 +58,8 @@ export interface GrpcServerLimits extends AdmissionLimits {
 
 export interface GrpcServerDeps {
   readonly service: LoadedService;
-  /** TLS or plain text. */
-  readonly credentials: ServerCredentials;
+  /** Undefined: plain text. */
+  readonly tls: PortTls | undefined;
   /** Told to those who speak HTTP/1 here. */
   readonly httpPort: number;
   readonly methods: readonly Method[];
@@ -120,6 +122,8 @@ export class GrpcServer {
   /** By the address of the client. The library shows no more of a call's socket. */
   readonly #sockets = new Map<string, Socket>();
   readonly #socketOfSession = new WeakMap<Http2Session, Socket>();
+  readonly #sessionOfSocket = new WeakMap<Socket, Http2Session>();
+  readonly #handshakes: Handshakes | undefined;
   #idle: (() => void) | undefined;
   #allClosed: (() => void) | undefined;
 
@@ -152,7 +156,19 @@ export class GrpcServer {
     for (const { service, implementation } of deps.others) {
       this.#server.addService(withShortRequests(service.definition), implementation);
     }
-    this.#injector = this.#server.createConnectionInjector(deps.credentials);
+    this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
+    this.#handshakes =
+      deps.tls &&
+      new Handshakes(deps.tls, {
+        protocol: { ALPNProtocols: ['h2'] },
+        timeoutMs: limits.headersTimeoutMs,
+        explain: () => undefined,
+        secured: (socket, wire) => {
+          this.#connections.forget(wire);
+          if (this.#keep(socket)) this.#inject(socket, wire);
+          return (isLate) => this.#retire(socket, isLate);
+        },
+      });
     this.#listener = createServer({ noDelay: true }, (socket) =>
       this.#accept(socket, limits.receiveTimeoutMs),
     );
@@ -177,6 +193,7 @@ export class GrpcServer {
    */
   async drain(timeoutMs: number): Promise<number> {
     this.#listener.close();
+    this.#handshakes?.close();
     this.#injector.drain(timeoutMs);
     if (this.#admission.requests > 0) {
       await new Promise<void>((resolve) => {
@@ -193,6 +210,7 @@ export class GrpcServer {
   async close(): Promise<void> {
     this.#deps.closing();
     this.#listener.close();
+    this.#handshakes?.close();
     this.#injector.drain(CLOSE_GRACE_MS);
     await this.#connectionsClosed(CLOSE_GRACE_MS);
     this.#server.forceShutdown();
@@ -201,7 +219,16 @@ export class GrpcServer {
   }
 
   #accept(socket: Socket, timeoutMs: number): void {
-    if (!this.#connections.accept(socket)) return;
+    if (!this.#keep(socket)) return;
+    const { httpPort } = this.#deps;
+    const accept = () => this.#inject(socket, socket);
+    if (this.#handshakes === undefined) readFirstBytes(socket, { httpPort, timeoutMs, accept });
+    else this.#handshakes.accept(socket);
+  }
+
+  /** False: there is no room for it. */
+  #keep(socket: Socket): boolean {
+    if (!this.#connections.accept(socket)) return false;
     const name = addressOf(socket);
     this.#sockets.set(name, socket);
     socket.once('close', () => {
@@ -211,13 +238,22 @@ export class GrpcServer {
     });
     // What a broken connection reports is told by the end of its calls.
     socket.on('error', () => undefined);
-    const { httpPort } = this.#deps;
-    const accept = () => {
-      this.#emptyFrames.watch(socket);
-      this.#callTurns.watch(socket);
-      this.#injector.injectConnection(socket);
-    };
-    readFirstBytes(socket, { httpPort, timeoutMs, accept });
+    return true;
+  }
+
+  #inject(socket: Socket, wire: Socket): void {
+    this.#emptyFrames.watch(socket, wire);
+    this.#callTurns.watch(socket);
+    this.#injector.injectConnection(socket);
+  }
+
+  /** After a GOAWAY, calls that have begun are answered, and the client sends later ones again on a new connection. */
+  #retire(socket: Socket, isLate: boolean): void {
+    const session = this.#sessionOfSocket.get(socket);
+    if (session === undefined || session.destroyed) {
+      if (isLate) socket.destroy();
+    } else if (isLate) session.close();
+    else session.goaway();
   }
 
   #arrived(stream: ServerHttp2Stream, begin: () => void): void {
@@ -245,7 +281,9 @@ export class GrpcServer {
     let socket = this.#socketOfSession.get(session);
     if (socket === undefined) {
       socket = this.#sockets.get(addressOf(session.socket));
-      if (socket !== undefined) this.#socketOfSession.set(session, socket);
+      if (socket === undefined) return undefined;
+      this.#socketOfSession.set(session, socket);
+      this.#sessionOfSocket.set(socket, session);
     }
     return socket;
   }

@@ -1,15 +1,14 @@
 // The door of the gRPC API: dtm's service, health, and reflection where it is wanted.
 
-import { ServerCredentials } from '@grpc/grpc-js';
 import type { Coordinator } from '../../engine/index.ts';
 import type { Logger } from '../../raft/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
 import { inputLimits, requestsOptionsOf } from '../config/input-defaults.ts';
-import { readTlsFiles } from '../config/tls-files.ts';
 import type { Egress } from '../egress/index.ts';
 import type { Health } from '../health.ts';
 import type { Metrics } from '../metrics/index.ts';
 import { TopicRequests, TransactionRequests } from '../requests/index.ts';
+import type { PortTls } from '../tls/index.ts';
 import { dtmMethods } from './dtm-methods.ts';
 import { GrpcServer } from './grpc-server.ts';
 import { HealthService, healthProto } from './health-service.ts';
@@ -20,6 +19,8 @@ export { GrpcServer } from './grpc-server.ts';
 
 export interface GrpcParts {
   readonly egress: Egress;
+  /** Absent: plain text, as with dtm. */
+  readonly tls?: PortTls | undefined;
   readonly coordinator: () => Coordinator | undefined;
   readonly settings: LiveSettings;
   readonly health: Health;
@@ -53,7 +54,7 @@ export function createGrpcServer(config: Config, parts: GrpcParts): GrpcServer {
   ];
   return new GrpcServer(api, {
     service: dtmProto,
-    credentials: serverCredentials(config),
+    tls: parts.tls,
     httpPort: config.listen.httpPort,
     methods,
     others,
@@ -63,21 +64,4 @@ export function createGrpcServer(config: Config, parts: GrpcParts): GrpcServer {
     logger,
     closing: () => healthService.close(),
   });
-}
-
-// ------------------------------------------------------------------------------------------------
-// Plain text, as with dtm, or TLS where certificates are named; then clients may be asked for theirs.
-
-/** @throws ConfigError */
-function serverCredentials({ api }: Config): ServerCredentials {
-  const { authorities, certificates, privateKey } = readTlsFiles('api.grpcTls', {
-    authorities: api.grpcTlsClientAuthoritiesFile,
-    certificates: api.grpcTlsCertificatesFile,
-    privateKey: api.grpcTlsPrivateKeyFile,
-  });
-  if (certificates === undefined || privateKey === undefined) {
-    return ServerCredentials.createInsecure();
-  }
-  const pair = { cert_chain: certificates, private_key: privateKey };
-  return ServerCredentials.createSsl(authorities ?? null, [pair], authorities !== undefined);
 }

@@ -18,6 +18,7 @@ import {
   Timing,
 } from './hot-path.ts';
 import { registerNodeMetrics } from './node-figures.ts';
+import { TlsFigures } from './tls-figures.ts';
 
 /** One answered request. `api` comes from the table of routes. */
 export interface ApiObservation {
@@ -54,6 +55,7 @@ const EVENT_LOOP_SAMPLE_MS = 100;
 
 export class Metrics {
   readonly registry = new Registry();
+  readonly tls = new TlsFigures(this.registry);
   readonly #branchIds = new Set<string>();
   readonly #processed: Tally<'type' | 'api' | 'status'>;
   readonly #requests: Tally<'api' | 'status'>;

@@ -41,77 +41,119 @@ export interface DialHandlers {
 
 /** Starts an attempt; the result cancels it silently. */
 export function dial(deps: DialDeps, target: DialTarget, handlers: DialHandlers): Cancel {
-  const { clock, limits, sockets } = deps;
-  const socket = sockets.connect(target.host, target.port);
-  const parser = new FrameParser(limits.helloBytesMax, (type, payload) => answered(type, payload));
-  let ended = false;
-  let cancelTimer = clock.after(limits.connectMsMax, () =>
-    fail({ kind: 'unreachable', reason: 'connecting took too long' }),
-  );
+  const attempt = new Attempt(deps, target, handlers);
+  return () => void attempt.giveUp();
+}
 
-  const end = (): boolean => {
-    if (ended) return false;
-    ended = true;
-    cancelTimer();
-    for (const event of ['connect', 'data', 'error', 'close']) socket.removeAllListeners(event);
-    // Errors of a socket that is given up have been judged already.
-    socket.on('error', () => undefined);
+class Attempt {
+  readonly #deps: DialDeps;
+  readonly #target: DialTarget;
+  readonly #handlers: DialHandlers;
+  readonly #parser: FrameParser;
+  #socket: Socket;
+  #cancelTimer: Cancel;
+  #isSecuring = false;
+  #hasEnded = false;
+
+  constructor(deps: DialDeps, target: DialTarget, handlers: DialHandlers) {
+    this.#deps = deps;
+    this.#target = target;
+    this.#handlers = handlers;
+    const { clock, limits, sockets } = deps;
+    this.#parser = new FrameParser(limits.helloBytesMax, (type, payload) =>
+      this.#answered(type, payload),
+    );
+    this.#cancelTimer = clock.after(limits.connectMsMax, () =>
+      this.#unreachable('connecting took too long'),
+    );
+    this.#socket = this.#watched(sockets.connect(target.host, target.port));
+    this.#socket.once('connect', () => this.#connected());
+  }
+
+  /** False: it had ended before. */
+  giveUp(): boolean {
+    if (!this.#end()) return false;
+    this.#parser.close();
+    this.#socket.destroy();
     return true;
-  };
-  const fail = (failure: DialFailure): void => {
-    if (!end()) return;
-    parser.close();
-    socket.destroy();
-    handlers.failed(failure);
-  };
-  const answered = (type: number, payload: Buffer): void => {
+  }
+
+  #watched(socket: Socket): Socket {
+    socket.on('error', (error) => {
+      const code = systemCode(error);
+      if (code === 'ECONNREFUSED') this.#fail({ kind: 'refused' });
+      else this.#unreachable(code ?? error.message);
+    });
+    return socket.on('close', () => this.#unreachable('closed before the welcome'));
+  }
+
+  #connected(): void {
+    if (this.#hasEnded) return;
+    const { clock, limits, sockets } = this.#deps;
+    if (isToItself(this.#socket)) {
+      this.#socket.resetAndDestroy();
+      this.#fail({ kind: 'refused' });
+      return;
+    }
+    this.#cancelTimer();
+    this.#cancelTimer = clock.after(limits.handshakeMsMax, () =>
+      this.#unreachable('no welcome in time'),
+    );
+    if (sockets.secure === undefined) {
+      this.#greet();
+      return;
+    }
+    this.#isSecuring = true;
+    const secured = (message: string | undefined): void => {
+      this.#isSecuring = false;
+      if (message === undefined) this.#greet();
+      else this.#fail({ kind: 'handshake', refusal: { code: 'tls', message } });
+    };
+    this.#socket = this.#watched(sockets.secure(this.#socket, secured));
+  }
+
+  #greet(): void {
+    this.#socket.on('data', (chunk: Buffer) => {
+      try {
+        this.#parser.push(chunk);
+      } catch (cause) {
+        if (!(cause instanceof PeerError)) throw cause;
+        this.#unreachable(whyUnreadable(chunk, cause));
+      }
+    });
+    this.#socket.write(makeFrame(FRAME.hello, this.#target.hello()));
+  }
+
+  #answered(type: number, payload: Buffer): void {
     if (type === FRAME.refuse) {
-      fail({ kind: 'handshake', refusal: decodeRefusal(payload) });
+      this.#fail({ kind: 'handshake', refusal: decodeRefusal(payload) });
       return;
     }
     if (type !== FRAME.welcome) {
-      fail({ kind: 'unreachable', reason: `frame ${type} instead of a welcome` });
+      this.#unreachable(`frame ${type} instead of a welcome`);
       return;
     }
-    const judged = target.judge(payload);
-    if (!judged.ok) {
-      fail({ kind: 'handshake', refusal: judged.refusal });
-    } else if (end()) {
-      handlers.opened(socket, parser, judged.value);
-    }
-  };
+    const judged = this.#target.judge(payload);
+    if (!judged.ok) this.#fail({ kind: 'handshake', refusal: judged.refusal });
+    else if (this.#end()) this.#handlers.opened(this.#socket, this.#parser, judged.value);
+  }
 
-  socket.on('connect', () => {
-    if (isToItself(socket)) {
-      socket.resetAndDestroy();
-      fail({ kind: 'refused' });
-      return;
-    }
-    cancelTimer();
-    cancelTimer = clock.after(limits.handshakeMsMax, () =>
-      fail({ kind: 'unreachable', reason: 'no welcome in time' }),
-    );
-    socket.write(makeFrame(FRAME.hello, target.hello()));
-  });
-  socket.on('data', (chunk: Buffer) => {
-    try {
-      parser.push(chunk);
-    } catch (cause) {
-      if (!(cause instanceof PeerError)) throw cause;
-      fail({ kind: 'unreachable', reason: whyUnreadable(chunk, cause) });
-    }
-  });
-  socket.on('error', (error) => {
-    const code = systemCode(error);
-    if (code === 'ECONNREFUSED') fail({ kind: 'refused' });
-    else fail({ kind: 'unreachable', reason: code ?? error.message });
-  });
-  socket.on('close', () => fail({ kind: 'unreachable', reason: 'closed before the welcome' }));
-  return () => {
-    if (!end()) return;
-    parser.close();
-    socket.destroy();
-  };
+  #unreachable(reason: string): void {
+    const hint = this.#isSecuring ? ' (in the TLS handshake; is peerTls set there?)' : '';
+    this.#fail({ kind: 'unreachable', reason: reason + hint });
+  }
+
+  #fail(failure: DialFailure): void {
+    if (this.giveUp()) this.#handlers.failed(failure);
+  }
+
+  #end(): boolean {
+    if (this.#hasEnded) return false;
+    this.#hasEnded = true;
+    this.#cancelTimer();
+    this.#socket.removeAllListeners('data');
+    return true;
+  }
 }
 
 /** Operators easily name the wrong one of the ports of a node. */
@@ -120,11 +162,16 @@ function whyUnreadable(chunk: Buffer, cause: PeerError): string {
 }
 
 // ------------------------------------------------------------------------------------------------
-// Where connections come from. They are plain TCP.
+// Where connections come from. They begin as plain TCP, so that a port that refuses is seen as such with TLS, too.
+
+/** Begins TLS on a connection. `done` is told after the handshake, and gets the reason if the other side is rejected. */
+export type Secure = (wire: Socket, done: (rejection: string | undefined) => void) => Socket;
 
 export interface SocketFactory {
   /** A socket that emits `connect` once it may be written to. */
   connect(host: string, port: number): Socket;
+  /** Absent: this node dials in plain text. */
+  readonly secure?: Secure | undefined;
   createServer(onSocket: (socket: Socket) => void): Server;
 }
 

@@ -81,6 +81,7 @@ export const REFUSAL_CODES = [
   'notReady',
   'removed',
   'waiting',
+  'tls',
 ] as const;
 export type RefusalCode = (typeof REFUSAL_CODES)[number];
 

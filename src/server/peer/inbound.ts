@@ -72,7 +72,9 @@ export class InboundConnection {
     });
     // The close that follows an error is what counts.
     socket.on('error', () => undefined);
-    socket.on('close', () => this.#end(undefined));
+    socket.on('close', () => {
+      if (this.#link === undefined) this.#end(undefined);
+    });
   }
 
   /** Undefined: a stranger. */
@@ -106,7 +108,7 @@ export class InboundConnection {
     }
     this.#hello = judged.value;
     this.#cancelGreeting();
-    for (const event of ['data', 'error', 'close']) this.#socket.removeAllListeners(event);
+    this.#socket.removeAllListeners('data');
     this.#socket.write(makeFrame(FRAME.welcome, this.#deps.welcome()));
     this.#open(judged.value);
     this.#deps.accepted(this, judged.value);

@@ -36,6 +36,8 @@ export interface OutboundDeps {
 const FIRST_PAUSES_MS = [0, 4, 10, 20, 40] as const;
 /** A connection that breaks sooner than this counts as a failed attempt, so that we do not reconnect without a pause. */
 const STABLE_MS = 50;
+/** An attempt with a wrong certificate costs both nodes milliseconds, and only an operator can mend it. */
+const REJECTED_PAUSE_MS = 500;
 
 export class OutboundLane {
   readonly #deps: OutboundDeps;
@@ -110,7 +112,8 @@ export class OutboundLane {
       failed: (failure) => {
         this.#cancelAttempt = undefined;
         this.#failures += 1;
-        this.#pause();
+        const isRejected = failure.kind === 'handshake' && failure.refusal.code === 'tls';
+        this.#pause(isRejected ? REJECTED_PAUSE_MS : 0);
         this.#deps.failed(failure);
       },
     });
@@ -124,13 +127,13 @@ export class OutboundLane {
     this.#deps.lost(error);
   }
 
-  #pause(): void {
+  #pause(pauseMsMin = 0): void {
     const { clock, limits, random } = this.#deps;
     const last = FIRST_PAUSES_MS.length - 1;
     const base =
       FIRST_PAUSES_MS[this.#failures] ??
       FIRST_PAUSES_MS[4] * 2 ** Math.min(20, this.#failures - last);
     const pauseMs = Math.min(base, limits.reconnectMsMax) * (0.5 + 0.5 * random.next());
-    this.#cancelPause = clock.after(pauseMs, () => this.#attempt());
+    this.#cancelPause = clock.after(Math.max(pauseMsMin, pauseMs), () => this.#attempt());
   }
 }

@@ -117,7 +117,9 @@ export function probe(
       {
         opened: (socket) => socket.destroy(),
         failed: (failure) => {
-          if (failure.kind === 'handshake') {
+          if (failure.kind === 'handshake' && failure.refusal.code === 'tls') {
+            resolve({ kind: 'unreachable', reason: failure.refusal.message });
+          } else if (failure.kind === 'handshake') {
             const { code, newcomer } = failure.refusal;
             // The right node finds nothing wrong with the hello but its sender.
             const isSought = code === 'unknownPeer' || code === 'notReady';

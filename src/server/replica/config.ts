@@ -9,7 +9,7 @@ import {
 } from '../../engine/index.ts';
 import { raftNodeConfig } from '../../raft/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
-import { readTlsFiles } from '../config/tls-files.ts';
+import type { Certificates } from '../tls/index.ts';
 
 /** dtm answers a waited-for submit within RequestTimeout + 4 s (docs/protocol.md §5.4). */
 const WAIT_GRACE_MS = 4_000;
@@ -100,7 +100,7 @@ export function replicaConfig(config: Config): ReplicaConfig {
 /** A leader calls services for four fifths of the shortest election timeout. This stays within the rest. */
 const SEND_DELAY_SHARE = 0.15;
 
-export function participantsConfig(config: Config): ParticipantsConfig {
+export function participantsConfig(config: Config, certificates: Certificates): ParticipantsConfig {
   const { participants, raft } = config;
   return {
     ...DEFAULT_PARTICIPANTS_CONFIG,
@@ -118,19 +118,10 @@ export function participantsConfig(config: Config): ParticipantsConfig {
     circuitDelayMsMin: participants.circuitDelayMsMin,
     circuitDelayMsMax: participants.circuitDelayMsMax,
     grpcIdleMs: participants.grpcIdleMs,
-    grpcTls: participants.grpcTls ? grpcTls(config) : undefined,
+    grpcTls: certificates.participants?.material.pem,
     // A variable of dtm. It is set inside a container whose host runs the services (docs/protocol.md §4.2).
     dockerHost: isDocker(),
   };
-}
-
-/** @throws ConfigError */
-function grpcTls({ participants }: Config): ParticipantsConfig['grpcTls'] {
-  return readTlsFiles('participants.grpcTls', {
-    authorities: participants.grpcTlsAuthoritiesFile,
-    certificates: participants.grpcTlsCertificatesFile,
-    privateKey: participants.grpcTlsPrivateKeyFile,
-  });
 }
 
 /** dtm reads this variable, too. */

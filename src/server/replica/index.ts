@@ -7,9 +7,11 @@ import type { Cluster } from '../api/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
 import type { Egress } from '../egress/index.ts';
 import type { Metrics } from '../metrics/index.ts';
+import type { Certificates } from '../tls/index.ts';
 import type { NodeStatusSource } from './status-source.ts';
 
 export interface ReplicaPorts {
+  readonly certificates: Certificates;
   readonly config: Config;
   /** The replica tells them what the cluster has changed. */
   readonly settings: LiveSettings;

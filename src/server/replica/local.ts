@@ -39,6 +39,8 @@ import type { Metrics } from '../metrics/index.ts';
 import { ObservedCaller } from '../metrics/observed-caller.ts';
 import {
   DEFAULT_PEER_LIMITS,
+  type DialDeps,
+  mutualTls,
   PeerNetwork,
   type PeerObserver,
   plainTcp,
@@ -67,7 +69,7 @@ class ProcessReplica implements Replica {
   rescue?: Rescue;
   engine?: LocalReplica;
   readonly #ports: ReplicaPorts;
-  readonly #dialing = { sockets: plainTcp(), clock: systemClock, limits: DEFAULT_PEER_LIMITS };
+  readonly #dialing: DialDeps;
   readonly #caller: ParticipantCaller;
   readonly #webHook: AlertWebHook | undefined;
   #network: PeerNetwork | undefined;
@@ -80,6 +82,9 @@ class ProcessReplica implements Replica {
     this.#ports = ports;
     this.#caller = new ObservedCaller(participantCaller(ports), ports.metrics);
     this.#webHook = alertWebHook(ports.config, ports.egress);
+    const { peer } = ports.certificates;
+    const sockets = peer === undefined ? plainTcp() : mutualTls(peer, ports.config.peerTls.stage);
+    this.#dialing = { sockets, clock: systemClock, limits: DEFAULT_PEER_LIMITS };
     this.status = new ReplicaStatus(ports.config.node.id, systemClock, this.#caller);
   }
 
@@ -265,6 +270,7 @@ class ProcessReplica implements Replica {
       random: systemRandom,
       logger,
       observer: peerObserver(metrics),
+      sockets: this.#dialing.sockets,
     });
     this.#network = network;
     return network;
@@ -320,13 +326,15 @@ function checkPeersSetting(
   }
 }
 
-function participantCaller({ config, egress }: ReplicaPorts): ParticipantCaller {
+function participantCaller({ config, egress, certificates }: ReplicaPorts): ParticipantCaller {
   const ports = { clock: systemClock, random: systemRandom, egress, lookup: egress.lookup };
-  const settings = participantsConfig(config);
+  const settings = participantsConfig(config, certificates);
   const http = new HttpCaller(ports, settings);
+  const grpc = new GrpcCaller(ports, settings);
+  certificates.participants?.onReplaced(({ pem }) => grpc.replaceTls(pem));
   return new ProtocolCaller({
     http,
-    grpc: new GrpcCaller(ports, settings),
+    grpc,
     'json-rpc': new JsonRpcCaller(http, systemRandom),
   });
 }

@@ -8,6 +8,7 @@ import { Health } from '../../../src/server/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import { participantsConfig, replicaConfig } from '../../../src/server/replica/config.ts';
 import {
+  certificatesWith,
   configWith,
   FakeCoordinator,
   RecordingLog,
@@ -66,7 +67,7 @@ export async function compose(flags: Flags): Promise<Composition> {
   const config = configWith(flags);
   const table = new Map<string, unknown>();
   flatten(replicaConfig(config), 'replica', table);
-  flatten(participantsConfig(config), 'participants', table);
+  flatten(participantsConfig(config, certificatesWith(flags)), 'participants', table);
   flatten(await submittedByHttp(flags), 'http', table);
   flatten(await submittedByGrpc(flags), 'grpc', table);
   return table;

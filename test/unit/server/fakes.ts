@@ -24,6 +24,8 @@ import { Egress } from '../../../src/server/egress/index.ts';
 import { Health } from '../../../src/server/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import type { NodeStatusSource } from '../../../src/server/replica/status-source.ts';
+import { systemClock } from '../../../src/server/system-ports.ts';
+import { Certificates } from '../../../src/server/tls/index.ts';
 import { REAL_CLOCK } from '../../helpers/real-clock.ts';
 
 type TopicFilter = Parameters<Coordinator['topics']>[0];
@@ -273,6 +275,7 @@ export function testApi(
     replica: () => undefined,
     cluster: () => undefined,
     egress: testEgress(options.flags),
+    certificates: new Certificates(config, { clock: systemClock, logger, metrics }),
     coordinator: () => (options.open === false ? undefined : coordinator),
     status,
     health,
@@ -395,4 +398,9 @@ export function transaction(changes: Partial<TransactionState> = {}): Transactio
       ...changes,
     },
   };
+}
+
+export function certificatesWith(flags: Readonly<Record<string, string>>): Certificates {
+  const parts = { clock: systemClock, logger: new RecordingLog(), metrics: new Metrics('v0') };
+  return new Certificates(configWith(flags), parts);
 }

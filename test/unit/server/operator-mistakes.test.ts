@@ -18,6 +18,7 @@ import { DataDirectoryClaim } from '../../../src/server/replica/data-directory-c
 import { format } from '../../../src/server/replica/format.ts';
 import { localReplicas } from '../../../src/server/replica/local.ts';
 import {
+  certificatesWith,
   configWith,
   FakeCoordinator,
   RecordingLog,
@@ -80,6 +81,7 @@ function nodeOf(flags: Readonly<Record<string, string>> = {}) {
   const replica = () =>
     localReplicas.create({
       egress: testEgress(),
+      certificates: certificatesWith({}),
       settings: new LiveSettings(config),
       config,
       removed: () => undefined,

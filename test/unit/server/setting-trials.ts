@@ -18,6 +18,7 @@ import { alertWebHook } from '../../../src/server/replica/alert-web-hook.ts';
 import type { Flags } from './composition.ts';
 import {
   applied,
+  certificatesWith,
   configWith,
   FakeCoordinator,
   RecordingLog,
@@ -104,6 +105,7 @@ async function withGrpc<T>(flags: Flags, use: (port: number) => Promise<T>): Pro
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => new FakeCoordinator(),
     health: new Health(statusSource(), 1_000),
+    tls: certificatesWith(flags).grpc,
     metrics: new Metrics('v0'),
     logger: new RecordingLog(),
   });

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type SCHEMA, SETTINGS } from '../../../src/server/config/schema.ts';
 import { freePort, freePorts } from '../../helpers/free-ports.ts';
 import { type Composition, compose, differences } from './composition.ts';
-import { configWith, saga, testApi, testEgress, transaction } from './fakes.ts';
+import { certificatesWith, configWith, saga, testApi, testEgress, transaction } from './fakes.ts';
 import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
 import {
   accepts,
@@ -62,6 +62,23 @@ function transactionDefault(value: number | boolean, name: string): Handed {
     value,
   ]);
   return { value: String(value), reaches: Object.fromEntries(places) };
+}
+
+/** A node whose peer port is open to other machines starts with TLS, but not with this value. */
+function refusesAsPeer(value: string, message: string): Tried {
+  const flags = {
+    'listen.peerHost': '0.0.0.0',
+    'peerTls.certificatesFile': pemFile('server.pem'),
+    'peerTls.privateKeyFile': pemFile('server-key.pem'),
+    'peerTls.authoritiesFile': pemFile('authority.pem'),
+    'peerTls.allowedNames': 'localhost',
+  };
+  return {
+    shows: (path) => {
+      expect(certificatesWith(flags).peer).toBeDefined();
+      expect(() => certificatesWith({ ...flags, [path]: value })).toThrow(message);
+    },
+  };
 }
 
 /** A saga with these fields is refused for this limit, which the refusal names, and for nothing else. */
@@ -296,24 +313,45 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
     // It ends only when the server asks the client to reconnect.
     shows: () => connectionAgeEnds({ 'api.grpcConnectionAgeMs': '50' }),
   },
-  'api.grpcTlsCertificatesFile': {
+  'tls.certificatesFile': {
     shows: async () => expect(await certificateOfGrpc(SERVER_TLS)).toBe(pem('server.pem').trim()),
   },
-  'api.grpcTlsPrivateKeyFile': {
+  'tls.privateKeyFile': {
     shows: async () => {
       // No handshake succeeds without the key of the certificate.
       expect(await certificateOfGrpc(SERVER_TLS)).toBeDefined();
-      const other = { ...SERVER_TLS, 'api.grpcTlsPrivateKeyFile': pemFile('client-key.pem') };
+      const other = { ...SERVER_TLS, 'tls.privateKeyFile': pemFile('client-key.pem') };
       await expect(certificateOfGrpc(other)).rejects.toThrow('mismatch');
     },
   },
-  'api.grpcTlsClientAuthoritiesFile': {
+  'tls.clientAuthoritiesFile': {
     shows: async () => {
-      const flags = { ...SERVER_TLS, 'api.grpcTlsClientAuthoritiesFile': pemFile('authority.pem') };
+      const flags = { ...SERVER_TLS, 'tls.clientAuthoritiesFile': pemFile('authority.pem') };
       expect(await isClosedAtOnce(SERVER_TLS)).toBe(false);
       expect(await isClosedAtOnce(flags)).toBe(true);
     },
   },
+  'tls.clientCertificates': {
+    shows: async (path) => {
+      const flags = { ...SERVER_TLS, 'tls.clientAuthoritiesFile': pemFile('authority.pem') };
+      expect(await isClosedAtOnce({ ...flags, [path]: 'optional' })).toBe(false);
+    },
+  },
+  'tls.apis': {
+    shows: (path) => {
+      const secured = (value: string) => {
+        const { http, grpc } = certificatesWith({ ...SERVER_TLS, [path]: value });
+        return [http && 'http', grpc && 'grpc'].join();
+      };
+      expect(['both', 'http', 'grpc'].map(secured)).toEqual(['http,grpc', 'http,', ',grpc']);
+    },
+  },
+  'peerTls.certificatesFile': refusesAsPeer(pemFile('README.md'), 'holds no certificate'),
+  'peerTls.privateKeyFile': refusesAsPeer(pemFile('client-key.pem'), 'mismatch'),
+  'peerTls.authoritiesFile': refusesAsPeer(pemFile('client.pem'), 'is from no root authority'),
+  'peerTls.allowedNames': refusesAsPeer('a, b', 'but peerTls.allowedNames is "a,b"'),
+  // What each stage does is tried in test/integration/peer-tls.test.ts.
+  'peerTls.stage': refusesAsPeer('dial', 'peers speak plain text'),
   'api.grpcReflection': {
     shows: async () => {
       expect(await reflectionStatus({})).toBe('0');
@@ -372,8 +410,8 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
 };
 
 const SERVER_TLS = {
-  'api.grpcTlsCertificatesFile': pemFile('server.pem'),
-  'api.grpcTlsPrivateKeyFile': pemFile('server-key.pem'),
+  'tls.certificatesFile': pemFile('server.pem'),
+  'tls.privateKeyFile': pemFile('server-key.pem'),
 };
 
 let real: RealCluster;

@@ -25,6 +25,7 @@ import type { Health } from '../../health.ts';
 import type { Probe } from '../../peer/index.ts';
 import type { NodeStatusSource } from '../../replica/status-source.ts';
 import type { ErrorCode } from '../../requests/index.ts';
+import type { Certificates } from '../../tls/index.ts';
 import type { ApiRequest } from '../route.ts';
 import type { Stream } from '../stream.ts';
 
@@ -36,6 +37,7 @@ export interface Cluster {
 /** The parts of the node that handlers use. */
 export interface V1Parts {
   readonly egress: Egress;
+  readonly certificates: Certificates;
   /** Undefined until it is open. */
   readonly replica: () => LocalReplica | undefined;
   readonly cluster: () => Cluster | undefined;

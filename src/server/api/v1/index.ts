@@ -7,6 +7,7 @@ import type { Method, Route } from '../route.ts';
 import type { Stream } from '../stream.ts';
 import { auditHandlers } from './audit.ts';
 import { ApiError, Call, type Handlers, type V1Parts } from './call.ts';
+import { certificatesHandlers } from './certificates.ts';
 import { clusterHandlers } from './cluster.ts';
 import { egressHandlers } from './egress.ts';
 import { checkedInput } from './input.ts';
@@ -23,6 +24,7 @@ export function v1Routes(parts: V1Parts): readonly Route[] {
     ...clusterHandlers(),
     ...rescueHandlers,
     ...egressHandlers,
+    ...certificatesHandlers,
     ...settingsHandlers,
   };
   return (Object.keys(ENDPOINTS) as EndpointName[]).map((name) => {

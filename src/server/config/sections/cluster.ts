@@ -43,7 +43,7 @@ export const CLUSTER_SECTIONS = {
     grpcPort: port(36_790, "Port for gRPC: dtm's API and health checks."),
     peerHost: text(
       '127.0.0.1',
-      'Address on which this node listens for the other nodes. See security.insecurePeers.',
+      'Address on which this node listens for the other nodes. Any other than loopback needs peerTls, or security.insecurePeers.',
     ),
     peerPort: port(36_791, 'Port on which this node listens for the other nodes.'),
     advertisedAddress: text(

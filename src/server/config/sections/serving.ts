@@ -83,7 +83,12 @@ export const SERVING_SECTIONS = {
       'How long a request waits for a leader and for a majority. After that the answer is a refusal, or "outcome unknown". A new transaction is refused when the leader has not got to it after 80 % of this time.',
     ),
     receiveTimeoutMs: ms(30_000, 100, HOUR_MS, 'How long a request may take to arrive.'),
-    headersTimeoutMs: ms(10_000, 100, HOUR_MS, 'How long its headers may take to arrive.'),
+    headersTimeoutMs: ms(
+      10_000,
+      100,
+      HOUR_MS,
+      'How long its headers may take to arrive, and how long a TLS handshake may take.',
+    ),
     sendTimeoutMs: ms(
       60_000,
       100,
@@ -101,15 +106,6 @@ export const SERVING_SECTIONS = {
       0,
       DAY_MS,
       'Age at which a gRPC client is asked to connect again, so that clients spread over the nodes. 0 means never.',
-    ),
-    grpcTlsCertificatesFile: text(
-      '',
-      'PEM file with the certificate of the gRPC API. If it is empty, the API uses plain text, as dtm does.',
-    ),
-    grpcTlsPrivateKeyFile: text('', 'PEM file with the private key of this certificate.'),
-    grpcTlsClientAuthoritiesFile: text(
-      '',
-      'PEM file with authorities. Every gRPC client must then have a certificate from one of them. If it is empty, clients need no certificate.',
     ),
     grpcReflection: flag(true, 'Offers gRPC server reflection, as dtm does.'),
     timeZoneOffset: text(

@@ -632,6 +632,18 @@ describe('TLS', () => {
     expect(s.seen).toHaveLength(1);
   });
 
+  it('leaves a connection when the authority on which it rests is dropped', async () => {
+    const s = await secured(false);
+    const grpcTls = { authorities, certificates, privateKey };
+    const c = caller({ grpcTls });
+    expect((await callOnce(c, named(s))).kind).toBe('success');
+    c.replaceTls({ ...grpcTls, authorities: certificates });
+    expect((await callOnce(c, named(s))).kind).toBe('unknown');
+    c.replaceTls(grpcTls);
+    expect((await callOnce(c, named(s))).kind).toBe('success');
+    expect(s.seen).toHaveLength(2);
+  });
+
   it('sends nothing to a service that it cannot trust', async () => {
     const s = await secured(false);
     const none = { authorities: undefined, certificates: undefined, privateKey: undefined };

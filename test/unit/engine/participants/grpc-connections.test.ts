@@ -264,7 +264,7 @@ describe('the connections of a gRPC target', () => {
           ),
         );
       },
-      tls: undefined,
+      tls: () => undefined,
       answerBytesMax: 1_000,
       connectTimeoutMs: 3_000,
       breakOff: () => undefined,

@@ -15,15 +15,15 @@ import { ConfigError, LiveSettings } from '../../../../src/server/config/index.t
 import { createGrpcServer, type GrpcServer } from '../../../../src/server/grpc/index.ts';
 import { Health } from '../../../../src/server/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
-import { configWith, RecordingLog, statusSource, testEgress } from '../fakes.ts';
+import { certificatesWith, configWith, RecordingLog, statusSource, testEgress } from '../fakes.ts';
 
 const file = (name: string): string =>
   fileURLToPath(new URL(`../../../fixtures/tls/${name}`, import.meta.url));
 const pem = (name: string): Buffer => readFileSync(file(name));
 
 const SERVER = {
-  'api.grpcTlsCertificatesFile': file('server.pem'),
-  'api.grpcTlsPrivateKeyFile': file('server-key.pem'),
+  'tls.certificatesFile': file('server.pem'),
+  'tls.privateKeyFile': file('server-key.pem'),
 };
 const servers: GrpcServer[] = [];
 
@@ -37,6 +37,7 @@ function create(flags: Readonly<Record<string, string>>): GrpcServer {
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => undefined,
     health: new Health(statusSource(), 1_000),
+    tls: certificatesWith(flags).grpc,
     metrics: new Metrics('v0'),
     logger: new RecordingLog(),
   });
@@ -83,7 +84,7 @@ describe('TLS of the gRPC API', () => {
   it('asks every client for a certificate where authorities of clients are named', async () => {
     const port = await listening({
       ...SERVER,
-      'api.grpcTlsClientAuthoritiesFile': file('authority.pem'),
+      'tls.clientAuthoritiesFile': file('authority.pem'),
     });
     const authority = pem('authority.pem');
     const known = credentials.createSsl(authority, pem('client-key.pem'), pem('client.pem'));
@@ -101,30 +102,26 @@ describe('TLS of the gRPC API', () => {
   });
 
   it.each([
-    [
-      'a missing file',
-      { ...SERVER, 'api.grpcTlsPrivateKeyFile': '/nowhere.pem' },
-      /cannot be read/,
-    ],
+    ['a missing file', { ...SERVER, 'tls.privateKeyFile': '/nowhere.pem' }, /cannot be read/],
     [
       'a key of another certificate',
-      { ...SERVER, 'api.grpcTlsPrivateKeyFile': file('client-key.pem') },
-      /api\.grpcTls….*mismatch/,
+      { ...SERVER, 'tls.privateKeyFile': file('client-key.pem') },
+      /tls\.privateKeyFile.*mismatch/,
     ],
     [
       'a file that holds no certificate',
-      { ...SERVER, 'api.grpcTlsCertificatesFile': file('README.md') },
-      /api\.grpcTls…/,
+      { ...SERVER, 'tls.certificatesFile': file('README.md') },
+      /tls\.certificatesFile.*holds no certificate/,
     ],
     [
       'a certificate without a key',
-      { 'api.grpcTlsCertificatesFile': file('server.pem') },
+      { 'tls.certificatesFile': file('server.pem') },
       /need each other/,
     ],
     [
       'authorities of clients without a certificate',
-      { 'api.grpcTlsClientAuthoritiesFile': file('authority.pem') },
-      /needs api\.grpcTlsCertificatesFile/,
+      { 'tls.clientAuthoritiesFile': file('authority.pem') },
+      /needs tls\.certificatesFile/,
     ],
   ])('refuses to start with %s', (_name, flags, message) => {
     expect(() => create(flags)).toThrow(ConfigError);

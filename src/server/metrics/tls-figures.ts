@@ -1,0 +1,42 @@
+// The metrics of TLS: when certificates expire, whether their files can be used, and who was rejected.
+
+import { Gauge, type Registry } from 'prom-client';
+import { Tally } from './hot-path.ts';
+
+export class TlsFigures {
+  readonly #expiry: Gauge<'use' | 'kind'>;
+  readonly #usable: Gauge<'use'>;
+  readonly #rejected: Tally<'port' | 'reason'>;
+
+  constructor(registry: Registry) {
+    this.#expiry = new Gauge({
+      name: 'assent_tls_expiry_timestamp_seconds',
+      help: 'When the first of the certificates, or of the authorities, that are in use expires.',
+      labelNames: ['use', 'kind'],
+      registers: [registry],
+    });
+    this.#usable = new Gauge({
+      name: 'assent_tls_files_usable',
+      help: '0 while the files cannot be used, and the node goes on with what it has read before.',
+      labelNames: ['use'],
+      registers: [registry],
+    });
+    this.#rejected = new Tally(registry, {
+      name: 'assent_tls_rejected_total',
+      help: 'Connections that this node rejected before or in their TLS handshake.',
+      labelNames: ['port', 'reason'],
+    });
+  }
+
+  expires(use: string, kind: 'certificate' | 'authority', timesMs: readonly number[]): void {
+    if (timesMs.length > 0) this.#expiry.set({ use, kind }, Math.min(...timesMs) / 1_000);
+  }
+
+  filesRead(use: string, areUsable: boolean): void {
+    this.#usable.set({ use }, Number(areUsable));
+  }
+
+  rejected(port: string, reason: string): void {
+    this.#rejected.add([port, reason]);
+  }
+}

@@ -1,0 +1,80 @@
+// Connections between nodes with TLS 1.3, in which both sides show a certificate.
+//
+// A certificate says that its holder is a node. Which node of which cluster, the hello says afterwards (handshake.ts). So the
+// name in it need not be the address that was dialled, and a node can move without a new certificate.
+//
+// Invariants: nothing is sent to a node whose certificate was not accepted. What is dialled with TLS is never tried again in
+// plain text, so nobody on the way can force that.
+
+import { connect, createSecureContext, type SecureContext } from 'node:tls';
+import type { Config } from '../config/index.ts';
+import {
+  Handshakes,
+  optionsOf,
+  type PortTls,
+  REJECTIONS,
+  rejectionOf,
+  shownBy,
+} from '../tls/index.ts';
+import { plainTcp, type Secure, type SocketFactory } from './dialer.ts';
+import { FRAME, makeFrame } from './frames.ts';
+import { encodeRefusal } from './handshake.ts';
+import { DEFAULT_PEER_LIMITS } from './limits.ts';
+
+const PROTOCOL = { minVersion: 'TLSv1.3' } as const;
+
+export function mutualTls(tls: PortTls, stage: Config['peerTls']['stage']): SocketFactory {
+  const tcp = plainTcp();
+  return {
+    ...tcp,
+    secure: stage === 'accept' ? undefined : securing(tls),
+    createServer: (onSocket) => {
+      const take: typeof onSocket = (socket) => {
+        if (server.listening) onSocket(socket);
+        else socket.destroy();
+      };
+      const handshakes = new Handshakes(tls, {
+        protocol: PROTOCOL,
+        timeoutMs: DEFAULT_PEER_LIMITS.handshakeMsMax,
+        pendingMax: DEFAULT_PEER_LIMITS.strangersMax,
+        plain: stage === 'require' ? undefined : take,
+        secured: (socket) => {
+          take(socket);
+          // Nodes connect again at once, and repeat what was under way.
+          return () => socket.destroy();
+        },
+        explain: (reason) => {
+          const message = `the other node has rejected this one: ${REJECTIONS[reason]}`;
+          return makeFrame(FRAME.refuse, encodeRefusal({ code: 'tls', message }));
+        },
+      });
+      const server = tcp.createServer((wire) => handshakes.accept(wire));
+      return server;
+    },
+  };
+}
+
+function securing(tls: PortTls): Secure {
+  const { keyring } = tls;
+  const newContext = (): SecureContext =>
+    createSecureContext({ ...PROTOCOL, ...optionsOf(keyring.material.pem) });
+  let secureContext = newContext();
+  keyring.onReplaced(() => {
+    secureContext = newContext();
+  });
+  return (wire, done) => {
+    const { material } = keyring;
+    // The certificate is judged below, by the same rules as that of a node that dials.
+    const lenient = { rejectUnauthorized: false, checkServerIdentity: () => undefined };
+    const socket = connect({ socket: wire, secureContext, ...lenient });
+    socket.on('error', () => socket.destroy());
+    socket.once('secureConnect', () => {
+      const shown = shownBy(socket);
+      const reason = rejectionOf(socket, shown, tls);
+      if (reason === undefined) keyring.watch(socket, material, shown, () => socket.destroy());
+      else tls.rejected(reason, socket.remoteAddress);
+      done(reason && `this node has rejected the other one: ${REJECTIONS[reason]}`);
+    });
+    return socket;
+  };
+}

@@ -1,0 +1,134 @@
+// All TLS of a node, as its settings say: which port uses which files, and when these are read again.
+//
+// Invariant: files that cannot be used refuse the start, as a wrong setting does. Later they never stop the node.
+
+import type { Cancel, Clock, Logger } from '../../raft/index.ts';
+import { splitAddresses } from '../addresses.ts';
+import { type Config, ConfigError } from '../config/index.ts';
+import { usesTls } from '../config/tls-checks.ts';
+import type { Metrics } from '../metrics/index.ts';
+import type { PortTls } from './handshakes.ts';
+import { Keyring, type KeyringParts, type Use } from './keyring.ts';
+import { expiryMsOf, type Files, UnusableFilesError } from './material.ts';
+import { REJECTIONS, type Rejection, requireOwnPeer, type Trust } from './trust.ts';
+
+interface CertificatesParts {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+/** The files are read, and not watched, because a watch misses a link that is pointed elsewhere. */
+const READ_EVERY_MS = 2_000;
+/** Anybody who reaches a port can cause a rejection. */
+const WARN_EVERY_MS = 10_000;
+
+export class Certificates {
+  readonly #parts: CertificatesParts;
+  readonly #isStrict: boolean;
+  #cancelReading: Cancel | undefined;
+  readonly keyrings: Keyring[] = [];
+  /** Each is undefined where plain text is spoken. */
+  readonly http: PortTls | undefined;
+  readonly grpc: PortTls | undefined;
+  readonly peer: PortTls | undefined;
+  readonly participants: Keyring | undefined;
+
+  /** @throws ConfigError */
+  constructor(config: Config, parts: CertificatesParts) {
+    this.#parts = parts;
+    this.#isStrict = config.security.profile === 'strict';
+    const { tls, peerTls } = config;
+    const files = filesOf(config);
+    if (tls.certificatesFile !== '') {
+      const keyring = this.#open('api', { files: files.api });
+      const isCertificateRequired =
+        tls.clientAuthoritiesFile !== '' && tls.clientCertificates === 'required';
+      const trust = { isCertificateRequired };
+      if (usesTls(config, 'http')) this.http = this.#port('http', keyring, trust);
+      if (usesTls(config, 'grpc')) this.grpc = this.#port('grpc', keyring, trust);
+    }
+    if (peerTls.certificatesFile !== '') {
+      const peerNames = splitAddresses(peerTls.allowedNames);
+      const keyring = this.#open('peer', {
+        files: files.peer,
+        check: (material) => requireOwnPeer(files.peer, material, peerNames),
+      });
+      this.peer = this.#port('peer', keyring, { isCertificateRequired: true, peerNames });
+    }
+    if (config.participants.grpcTls) {
+      this.participants = this.#open('participants', { files: files.participants });
+    }
+    this.#report();
+  }
+
+  /** From now on the files are read again and again. */
+  start(): void {
+    if (this.keyrings.length === 0) return;
+    this.#cancelReading = this.#parts.clock.after(READ_EVERY_MS, () => {
+      this.reload('whenSettled');
+      this.start();
+    });
+  }
+
+  stop(): void {
+    this.#cancelReading?.();
+  }
+
+  reload(when: 'now' | 'whenSettled' = 'now'): void {
+    for (const keyring of this.keyrings) keyring.reload(when);
+    this.#report();
+  }
+
+  #open(use: Use, own: Pick<KeyringParts, 'files' | 'check'>): Keyring {
+    try {
+      const keyring = new Keyring(use, { ...this.#parts, ...own, isStrict: this.#isStrict });
+      this.keyrings.push(keyring);
+      return keyring;
+    } catch (error) {
+      throw error instanceof UnusableFilesError ? new ConfigError([error.message]) : error;
+    }
+  }
+
+  #port(name: 'http' | 'grpc' | 'peer', keyring: Keyring, trust: Trust): PortTls {
+    const { clock, logger, metrics } = this.#parts;
+    const warnedAtMs = new Map<Rejection, number>();
+    const rejected = (code: Rejection, address: string | undefined): void => {
+      metrics.tls.rejected(name, code);
+      const nowMs = clock.monotonicMs();
+      if (nowMs - (warnedAtMs.get(code) ?? -Infinity) < WARN_EVERY_MS) return;
+      warnedAtMs.set(code, nowMs);
+      logger.warn({ type: name, address, code, reason: REJECTIONS[code] }, 'rejected a connection');
+    };
+    return { ...trust, keyring, clock, rejected };
+  }
+
+  #report(): void {
+    const { tls } = this.#parts.metrics;
+    for (const { use, material, problem } of this.keyrings) {
+      tls.filesRead(use, problem === undefined);
+      tls.expires(use, 'certificate', material.certificates.map(expiryMsOf));
+      tls.expires(use, 'authority', material.authorities.map(expiryMsOf));
+    }
+  }
+}
+
+function filesOf({ tls, peerTls, participants }: Config): Readonly<Record<Use, Files>> {
+  return {
+    api: {
+      certificates: ['tls.certificatesFile', tls.certificatesFile],
+      privateKey: ['tls.privateKeyFile', tls.privateKeyFile],
+      authorities: ['tls.clientAuthoritiesFile', tls.clientAuthoritiesFile],
+    },
+    peer: {
+      certificates: ['peerTls.certificatesFile', peerTls.certificatesFile],
+      privateKey: ['peerTls.privateKeyFile', peerTls.privateKeyFile],
+      authorities: ['peerTls.authoritiesFile', peerTls.authoritiesFile],
+    },
+    participants: {
+      certificates: ['participants.grpcTlsCertificatesFile', participants.grpcTlsCertificatesFile],
+      privateKey: ['participants.grpcTlsPrivateKeyFile', participants.grpcTlsPrivateKeyFile],
+      authorities: ['participants.grpcTlsAuthoritiesFile', participants.grpcTlsAuthoritiesFile],
+    },
+  };
+}

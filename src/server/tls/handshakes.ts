@@ -1,0 +1,165 @@
+// Turns the connections that a port has accepted into connections with TLS. HTTP, gRPC and the peer port all use this.
+//
+// Owns: a connection until it is let in. Does not own: listening, and whom to let in (trust.ts).
+// Invariants: by its deadline every connection is handed on or closed, however slowly its bytes come. Nothing that a rejected
+// one sends is handed on.
+
+import { constants } from 'node:crypto';
+import type { Socket } from 'node:net';
+import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
+import type { Cancel, Clock } from '../../raft/index.ts';
+import { RequestTurns } from '../api/request-turns.ts';
+import type { Keyring, Retire } from './keyring.ts';
+import { type Material, optionsOf } from './material.ts';
+import { type Rejection, rejectionOf, shownBy, type Trust } from './trust.ts';
+
+/** What the settings say about TLS on one port. */
+export interface PortTls extends Trust {
+  readonly keyring: Keyring;
+  readonly clock: Clock;
+  readonly rejected: (reason: Rejection, address: string | undefined) => void;
+}
+
+export interface HandshakesOptions {
+  readonly protocol: Pick<TlsOptions, 'ALPNProtocols' | 'minVersion'>;
+  readonly timeoutMs: number;
+  /** Beyond it the oldest is closed. Absent: the port counts them among its connections. */
+  readonly pendingMax?: number;
+  /** Takes over a connection. `wire` is the one that the port had accepted. */
+  readonly secured: (socket: TLSSocket, wire: Socket) => Retire;
+  /** Takes over a connection that does not begin with a handshake. Absent: it is rejected. */
+  readonly plain?: ((socket: Socket) => void) | undefined;
+  /** What tells the other side, in its protocol, why it is rejected. */
+  readonly explain: (reason: Rejection) => string | Buffer | undefined;
+}
+
+interface Pending {
+  readonly address: string | undefined;
+  readonly cancel: Cancel;
+  /** It has sent something, and was not counted as rejected yet. Whoever only checks that the port is open is not counted. */
+  isCountable: boolean;
+}
+
+const HANDSHAKE_RECORD = 0x16;
+const SERVER_OPTIONS: TlsOptions = {
+  minVersion: 'TLSv1.2',
+  ciphers: 'ECDHE+AESGCM:ECDHE+CHACHA20',
+  honorCipherOrder: true,
+  // A session that is resumed or negotiated again would escape the check of its certificate.
+  secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
+  // Certificates are judged in trust.ts, which also says why.
+  rejectUnauthorized: false,
+};
+
+export class Handshakes {
+  readonly #tls: PortTls;
+  readonly #options: HandshakesOptions;
+  readonly #pending = new Map<Socket, Pending>();
+  /** A handshake costs a millisecond or more, and thousands of clients may connect at once. */
+  readonly #turns: RequestTurns;
+  readonly #servers = new WeakMap<Material, Server>();
+
+  constructor(tls: PortTls, options: HandshakesOptions) {
+    this.#tls = tls;
+    this.#options = options;
+    this.#turns = new RequestTurns(tls.clock);
+  }
+
+  accept(wire: Socket): void {
+    const { timeoutMs, pendingMax = Infinity } = this.#options;
+    const [oldest] = this.#pending.keys();
+    if (oldest !== undefined && this.#pending.size >= pendingMax) this.#drop(oldest, 'crowded');
+    const cancel = this.#tls.clock.after(timeoutMs, () => this.#drop(wire, 'timeout'));
+    this.#pending.set(wire, { address: wire.remoteAddress, cancel, isCountable: false });
+    for (const event of ['error', 'end', 'close']) {
+      wire.on(event, () => this.#drop(wire, 'handshake'));
+    }
+    wire.once('data', (bytes: Buffer) => this.#began(wire, bytes));
+  }
+
+  /** Closes those that have not been handed on. */
+  close(): void {
+    for (const wire of this.#pending.keys()) {
+      this.#release(wire);
+      wire.destroy();
+    }
+  }
+
+  #began(wire: Socket, bytes: Buffer): void {
+    const pending = this.#pending.get(wire);
+    if (pending === undefined) return;
+    pending.isCountable = true;
+    wire.pause();
+    wire.unshift(bytes);
+    const { plain } = this.#options;
+    if (bytes[0] === HANDSHAKE_RECORD) {
+      this.#turns.take(() => {
+        if (!wire.destroyed) this.#server().emit('connection', wire);
+      });
+    } else if (plain === undefined) {
+      this.#reject(wire, wire, 'plain_text');
+    } else {
+      this.#release(wire);
+      plain(wire);
+      wire.resume();
+    }
+  }
+
+  /** It never listens. There is one for each material, so that it is known on which a handshake rests. */
+  #server(): Server {
+    const { material } = this.#tls.keyring;
+    const known = this.#servers.get(material);
+    if (known !== undefined) return known;
+    const server = createServer({
+      ...SERVER_OPTIONS,
+      ...this.#options.protocol,
+      ...optionsOf(material.pem),
+      requestCert: material.authorities.length > 0,
+    });
+    server.on('secureConnection', (socket) => this.#shaken(socket, material));
+    server.on('tlsClientError', (_error, socket) => socket.destroy());
+    this.#servers.set(material, server);
+    return server;
+  }
+
+  #shaken(socket: TLSSocket, material: Material): void {
+    // Node has no public way from one to the other. Every test of TLS fails if a new version lacks this one.
+    const { _parent: wire } = socket as unknown as { readonly _parent: Socket };
+    // Node only reports a record that was tampered with.
+    socket.on('error', () => socket.destroy());
+    const shown = shownBy(socket);
+    const reason = rejectionOf(socket, shown, this.#tls);
+    if (reason !== undefined) {
+      this.#reject(wire, socket, reason);
+    } else if (this.#release(wire) && !wire.destroyed) {
+      this.#tls.keyring.watch(socket, material, shown, this.#options.secured(socket, wire));
+    } else {
+      socket.destroy();
+    }
+  }
+
+  #reject(wire: Socket, socket: Socket, reason: Rejection): void {
+    this.#count(wire, reason);
+    const answer = this.#options.explain(reason);
+    if (answer === undefined) socket.destroy();
+    // Clients do not expect an answer before they have asked.
+    else socket.once('data', () => socket.end(answer, () => socket.destroy())).resume();
+  }
+
+  #drop(wire: Socket, reason: Rejection): void {
+    this.#count(wire, reason);
+    if (this.#release(wire)) wire.destroy();
+  }
+
+  #count(wire: Socket, reason: Rejection): void {
+    const pending = this.#pending.get(wire);
+    if (pending?.isCountable !== true) return;
+    pending.isCountable = false;
+    this.#tls.rejected(reason, pending.address);
+  }
+
+  #release(wire: Socket): boolean {
+    this.#pending.get(wire)?.cancel();
+    return this.#pending.delete(wire);
+  }
+}

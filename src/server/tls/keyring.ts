@@ -1,0 +1,151 @@
+// The certificate, the key and the authorities of one use of TLS, as they change, and the connections that rest on them.
+//
+// Invariants: the three are replaced together, and only by files that fit. A connection is retired when one of its certificates
+// expires, or when an authority that was trusted at its handshake is dropped. Node does not say which authority has vouched for a
+// connection, and the chain that the other side sends can be made to mislead. So dropping one retires all of that time.
+
+import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
+import type { Clock, Logger } from '../../raft/index.ts';
+import {
+  expiryMsOf,
+  type Files,
+  isSamePem,
+  type Material,
+  materialOf,
+  type Pem,
+  readPem,
+  requireValid,
+  UnusableFilesError,
+} from './material.ts';
+
+export type Use = 'api' | 'peer' | 'participants';
+
+export interface KeyringParts {
+  readonly files: Files;
+  readonly isStrict: boolean;
+  /** What this use asks beyond the others. @throws UnusableFilesError */
+  readonly check?: (material: Material) => void;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/**
+ * Ends a connection without failing a request, and is called again and again until it has ended. `isLate`: the other side has
+ * had time to leave by itself.
+ */
+export type Retire = (isLate: boolean) => void;
+
+interface Resting {
+  readonly material: Material;
+  readonly expiryMs: number;
+  readonly retire: Retire;
+  retiredAtMs?: number;
+}
+
+const LATE_MS = 5_000;
+/** Whatever still runs then is cut off. */
+const RETIRED_MS_MAX = 60_000;
+
+export class Keyring {
+  readonly use: Use;
+  readonly #parts: KeyringParts;
+  readonly #connections = new Map<TLSSocket, Resting>();
+  readonly #listeners: ((material: Material) => void)[] = [];
+  #lastRead: Pem;
+  material: Material;
+  loadedAtMs: number;
+  /** Why the files cannot be used as they are now. */
+  problem: string | undefined;
+
+  /** @throws UnusableFilesError */
+  constructor(use: Use, parts: KeyringParts) {
+    this.use = use;
+    this.#parts = parts;
+    this.#lastRead = readPem(parts.files, parts.isStrict);
+    this.material = this.#checked(materialOf(parts.files, this.#lastRead));
+    this.loadedAtMs = parts.clock.wallMs();
+  }
+
+  onReplaced(listener: (material: Material) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /**
+   * With `whenSettled`, files count only when they are read twice alike. A list of authorities that is being written looks whole
+   * after each of them.
+   */
+  reload(when: 'now' | 'whenSettled'): void {
+    const { files, isStrict, logger } = this.#parts;
+    try {
+      const before = this.#lastRead;
+      this.#lastRead = readPem(files, isStrict);
+      if (when === 'now' || isSamePem(before, this.#lastRead)) this.#adopt(this.#lastRead);
+    } catch (error) {
+      if (!(error instanceof UnusableFilesError)) throw error;
+      if (error.message !== this.problem) {
+        logger.error(
+          { type: this.use, reason: error.message },
+          'the files for TLS cannot be used; this node goes on with those that it has read before',
+        );
+      }
+      this.problem = error.message;
+    }
+    this.#retireStale();
+  }
+
+  /** `material` is that of the handshake, and `shown` what the other side has presented in it. */
+  watch(
+    socket: TLSSocket,
+    material: Material,
+    shown: DetailedPeerCertificate | undefined,
+    retire: Retire,
+  ): void {
+    const chain = new Set<DetailedPeerCertificate>();
+    for (let one = shown; one !== undefined && !chain.has(one); one = one.issuerCertificate) {
+      chain.add(one);
+    }
+    const [leafMs = Infinity, ...aboveMs] = [...chain].map((one) => Date.parse(one.valid_to));
+    // The handshake has succeeded, so it did not rest on what had expired by then.
+    const nowMs = this.#parts.clock.wallMs();
+    const othersMs = [...aboveMs, ...material.certificates.map(expiryMsOf)];
+    const expiryMs = Math.min(leafMs, ...othersMs.filter((atMs) => atMs > nowMs));
+    this.#connections.set(socket, { material, expiryMs, retire });
+    socket.once('close', () => this.#connections.delete(socket));
+  }
+
+  #adopt(pem: Pem): void {
+    const { files, clock, logger } = this.#parts;
+    if (isSamePem(pem, this.material.pem)) {
+      requireValid(files, this.material, clock.wallMs());
+    } else {
+      this.material = this.#checked(materialOf(files, pem));
+      this.loadedAtMs = clock.wallMs();
+      logger.info({ type: this.use }, 'this node uses new files for TLS');
+      for (const listener of this.#listeners) listener(this.material);
+    }
+    this.problem = undefined;
+  }
+
+  #checked(material: Material): Material {
+    const { files, clock, check } = this.#parts;
+    requireValid(files, material, clock.wallMs());
+    check?.(material);
+    return material;
+  }
+
+  #retireStale(): void {
+    const { clock } = this.#parts;
+    const [wallMs, nowMs] = [clock.wallMs(), clock.monotonicMs()];
+    const trusted = new Set(this.material.authorities.map((one) => one.fingerprint256));
+    const isTrusted = (material: Material): boolean =>
+      material === this.material ||
+      material.authorities.every((one) => trusted.has(one.fingerprint256));
+    for (const [socket, resting] of this.#connections) {
+      if (wallMs > resting.expiryMs || !isTrusted(resting.material)) resting.retiredAtMs ??= nowMs;
+      if (resting.retiredAtMs === undefined) continue;
+      const retiredMs = nowMs - resting.retiredAtMs;
+      if (retiredMs >= RETIRED_MS_MAX) socket.destroy();
+      else resting.retire(retiredMs >= LATE_MS);
+    }
+  }
+}

@@ -1,0 +1,129 @@
+// What the PEM files of one use of TLS hold, and whether it fits together.
+//
+// OpenSSL passes over much in silence, such as a file of authorities that is empty or breaks off. With an empty one, Node would
+// even trust the public authorities. So every file is taken apart here first.
+
+import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { readFileSync, statSync } from 'node:fs';
+import { createSecureContext } from 'node:tls';
+
+/** Its message names the setting and the file, and never quotes the file. */
+export class UnusableFilesError extends Error {
+  override readonly name = 'UnusableFilesError';
+  readonly code = 'TLS_FILES_UNUSABLE';
+}
+
+type Parts<T> = Readonly<Record<'certificates' | 'privateKey' | 'authorities', T>>;
+
+/** An empty path means that there is no such file. */
+type NamedFile = readonly [setting: string, path: string];
+export type Files = Parts<NamedFile>;
+export type Pem = Parts<Buffer | undefined>;
+
+export interface Material {
+  readonly pem: Pem;
+  /** That of this node, and then its chain. */
+  readonly certificates: readonly X509Certificate[];
+  readonly authorities: readonly X509Certificate[];
+}
+
+const FILE_BYTES_MAX = 1_024 * 1_024;
+const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----[^-]*-----END \1-----/g;
+const READABLE_BY_ALL = 0o004;
+
+export function unusable([setting, path]: NamedFile, complaint: string): UnusableFilesError {
+  return new UnusableFilesError(`${setting} (${path}) ${complaint}`);
+}
+
+/** @throws UnusableFilesError */
+export function readPem(files: Files, isStrict: boolean): Pem {
+  return {
+    certificates: read(files.certificates, false),
+    privateKey: read(files.privateKey, isStrict),
+    authorities: read(files.authorities, false),
+  };
+}
+
+export function isSamePem(left: Pem, right: Pem): boolean {
+  return (['certificates', 'privateKey', 'authorities'] as const).every(
+    (part) => left[part]?.toString('latin1') === right[part]?.toString('latin1'),
+  );
+}
+
+/** @throws UnusableFilesError */
+export function materialOf(files: Files, pem: Pem): Material {
+  const certificates = certificatesIn(files.certificates, pem.certificates);
+  const authorities = certificatesIn(files.authorities, pem.authorities);
+  const key = keyIn(files.privateKey, pem.privateKey);
+  if (key !== undefined && certificates[0]?.checkPrivateKey(key) !== true) {
+    const complaint = `is not the key of the first certificate in ${files.certificates[1]} (mismatch)`;
+    throw unusable(files.privateKey, complaint);
+  }
+  trying(files.certificates, 'is refused by OpenSSL', () => createSecureContext(optionsOf(pem)));
+  return { pem, certificates, authorities };
+}
+
+/** As Node names the parts. */
+export function optionsOf(pem: Pem): Record<'ca' | 'cert' | 'key', Buffer | undefined> {
+  return { ca: pem.authorities, cert: pem.certificates, key: pem.privateKey };
+}
+
+/** @throws UnusableFilesError */
+export function requireValid(files: Files, { certificates: [own] }: Material, nowMs: number): void {
+  if (own === undefined) return;
+  if (nowMs < Date.parse(own.validFrom)) {
+    throw unusable(files.certificates, `is not valid before ${own.validFrom}`);
+  }
+  if (nowMs > expiryMsOf(own)) throw unusable(files.certificates, `expired on ${own.validTo}`);
+}
+
+export function expiryMsOf(certificate: X509Certificate): number {
+  return Date.parse(certificate.validTo);
+}
+
+/** Node escapes a comma within a name, so no name can pose as two. */
+export function namesOf({ subjectAltName = '' }: X509Certificate): readonly string[] {
+  return subjectAltName
+    .split(', ')
+    .flatMap((entry) => /^(?:DNS|URI|IP Address):(.+)$/.exec(entry)?.[1] ?? []);
+}
+
+function read(file: NamedFile, mustBePrivate: boolean): Buffer | undefined {
+  const [, path] = file;
+  if (path === '') return undefined;
+  const found = trying(file, 'cannot be read', () => statSync(path));
+  if (!found.isFile() || found.size > FILE_BYTES_MAX) {
+    throw unusable(file, `must be an ordinary file of at most ${FILE_BYTES_MAX} bytes`);
+  }
+  if (mustBePrivate && (found.mode & READABLE_BY_ALL) !== 0) {
+    throw unusable(file, 'can be read by every user, and security.profile is strict: chmod o-r');
+  }
+  return trying(file, 'cannot be read', () => readFileSync(path));
+}
+
+function certificatesIn(file: NamedFile, bytes: Buffer | undefined): readonly X509Certificate[] {
+  if (bytes === undefined) return [];
+  const text = bytes.toString('latin1');
+  if (/^-----(BEGIN|END)|(^|\n)-[-A-Z]*(?![\s\S])/m.test(text.replace(BLOCK, ''))) {
+    throw unusable(file, 'breaks off in the middle of a certificate');
+  }
+  const blocks = [...text.matchAll(BLOCK)].filter(([, kind = '']) => kind.endsWith('CERTIFICATE'));
+  if (blocks.length === 0) throw unusable(file, 'holds no certificate in PEM form');
+  return blocks.map(([block]) =>
+    trying(file, 'holds a damaged certificate', () => new X509Certificate(block)),
+  );
+}
+
+function keyIn(file: NamedFile, bytes: Buffer | undefined): KeyObject | undefined {
+  if (bytes === undefined) return undefined;
+  const complaint = 'must hold a private key in PEM form, without a password';
+  return trying(file, complaint, () => createPrivateKey(bytes));
+}
+
+function trying<T>(file: NamedFile, complaint: string, run: () => T): T {
+  try {
+    return run();
+  } catch (error) {
+    throw unusable(file, `${complaint}: ${error instanceof Error ? error.message : String(error)}`);
+  }
+}

@@ -1,0 +1,92 @@
+// Whom a port lets in: the judgement of what the other side has shown in a handshake.
+
+import { X509Certificate } from 'node:crypto';
+import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
+import { type Files, type Material, namesOf, unusable } from './material.ts';
+
+export const REJECTIONS = {
+  plain_text: 'this port speaks only TLS',
+  handshake: 'the TLS handshake failed',
+  timeout: 'the TLS handshake took too long',
+  crowded: 'too many TLS handshakes were under way',
+  no_certificate: 'a certificate is required, and none was shown',
+  untrusted: 'the certificate is not from a trusted authority',
+  expired: 'the certificate has expired, or is not valid yet',
+  wrong_purpose: 'the extended key usage of the certificate does not allow this',
+  wrong_name: 'the certificate has none of the names in peerTls.allowedNames',
+} as const;
+export type Rejection = keyof typeof REJECTIONS;
+
+export interface Trust {
+  /** Whether the other side must show a certificate. One that it shows must be good in any case. */
+  readonly isCertificateRequired: boolean;
+  /** Present where only nodes are let in. */
+  readonly peerNames?: readonly string[];
+}
+
+const BY_OPENSSL_CODE: Readonly<Record<string, Rejection>> = {
+  CERT_HAS_EXPIRED: 'expired',
+  CERT_NOT_YET_VALID: 'expired',
+  INVALID_PURPOSE: 'wrong_purpose',
+};
+/** serverAuth and clientAuth (RFC 5280 §4.2.1.12). */
+const PEER_PURPOSES = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
+
+export function shownBy(socket: TLSSocket): DetailedPeerCertificate | undefined {
+  const shown = socket.getPeerCertificate(true) as Partial<DetailedPeerCertificate> | null;
+  return shown?.raw === undefined ? undefined : (shown as DetailedPeerCertificate);
+}
+
+/** Undefined: it is let in. */
+export function rejectionOf(
+  socket: TLSSocket,
+  shown: DetailedPeerCertificate | undefined,
+  { isCertificateRequired, peerNames }: Trust,
+): Rejection | undefined {
+  if (shown === undefined) return isCertificateRequired ? 'no_certificate' : undefined;
+  if (!socket.authorized) return BY_OPENSSL_CODE[String(socket.authorizationError)] ?? 'untrusted';
+  return peerNames && rejectionAsPeer(new X509Certificate(shown.raw), peerNames);
+}
+
+/**
+ * All nodes have the same authorities and names in the end. So a node that would refuse its own certificate is about to be cut
+ * off, or to cut off the others.
+ * @throws UnusableFilesError
+ */
+export function requireOwnPeer(files: Files, material: Material, names: readonly string[]): void {
+  const [own] = material.certificates;
+  if (own === undefined) return;
+  if (!leadsToRoot(own, material)) {
+    throw unusable(files.certificates, `is from no root authority in ${files.authorities[1]}`);
+  }
+  const rejection = rejectionAsPeer(own, names);
+  if (rejection === undefined) return;
+  throw unusable(
+    files.certificates,
+    rejection === 'wrong_name'
+      ? `is for "${namesOf(own).join()}", but peerTls.allowedNames is "${names.join()}"`
+      : 'must have both serverAuth and clientAuth as its extended key usage',
+  );
+}
+
+function rejectionAsPeer(
+  certificate: X509Certificate,
+  allowed: readonly string[],
+): Rejection | undefined {
+  // A certificate that names no purposes is good for all.
+  const purposes = (certificate.keyUsage as string[] | undefined) ?? PEER_PURPOSES;
+  if (!PEER_PURPOSES.every((purpose) => purposes.includes(purpose))) return 'wrong_purpose';
+  const isAllowed = (name: string): boolean =>
+    allowed.includes(name) || allowed.includes(name.replace(/^[\w-]+\./, '*.'));
+  return namesOf(certificate).some(isAllowed) ? undefined : 'wrong_name';
+}
+
+function leadsToRoot(own: X509Certificate, { certificates, authorities }: Material): boolean {
+  const reached = new Set([own]);
+  for (const one of reached) {
+    for (const issuer of [...authorities, ...certificates]) {
+      if (one.issuer === issuer.subject && one.verify(issuer.publicKey)) reached.add(issuer);
+    }
+  }
+  return authorities.some((one) => one.issuer === one.subject && reached.has(one));
+}
