@@ -6,7 +6,12 @@ import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
 import { messageOf } from './errors.ts';
 import { newGid } from './gid.ts';
 import { checkStartOptions, type FieldsOf } from './given.ts';
-import { checkGid, type TransactionOptions, type TransactionType } from './transaction.ts';
+import {
+  checkGid,
+  type TransactionOptions,
+  type TransactionType,
+  withOptionHeaders,
+} from './transaction.ts';
 
 /** dtm cannot store more than 1024 characters in an SQL database (docs/protocol.md §12.23). */
 const REASON_CHARS_MAX = 1_023;
@@ -33,6 +38,8 @@ const START_OPTIONS: FieldsOf<
   requestTimeoutSeconds: true,
   retryIntervalSeconds: true,
   retryLimit: true,
+  parkAfterRetries: true,
+  stepTimeoutSeconds: true,
   branchHeaders: true,
   branchProtocol: true,
   concurrent: true,
@@ -56,7 +63,11 @@ export interface Surroundings {
 
 export function started(transactionType: TransactionType, options: StartOptions): Started {
   checkStartOptions(options, START_OPTIONS);
-  return { gid: checkGid(options.gid ?? newGid()), transactionType, options };
+  return {
+    gid: checkGid(options.gid ?? newGid()),
+    transactionType,
+    options: withOptionHeaders(options),
+  };
 }
 
 /**

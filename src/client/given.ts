@@ -106,6 +106,7 @@ export function checkStartOptions(given: unknown, fields: Readonly<Record<string
     'requestTimeoutSeconds',
     'retryIntervalSeconds',
     'retryLimit',
+    'parkAfterRetries',
     'delaySeconds',
   ]) {
     checkCount(options[option], option);
@@ -115,6 +116,11 @@ export function checkStartOptions(given: unknown, fields: Readonly<Record<string
     if (value !== undefined && typeof value !== 'boolean') {
       throw refused(option, 'true or false', value);
     }
+  }
+  const timeouts = checkObject(options['stepTimeoutSeconds'] ?? {}, 'stepTimeoutSeconds');
+  for (const [call, seconds] of Object.entries(timeouts)) {
+    if (!Number.isSafeInteger(seconds) || (seconds as number) < 1)
+      throw refused(`stepTimeoutSeconds.${call}`, 'a whole number from 1 on', seconds);
   }
   checkTexts(options['branchHeaders'], 'branchHeaders');
   checkOneOf(options['branchProtocol'], 'branchProtocol', ['http', 'grpc', 'json-rpc']);

@@ -19,6 +19,10 @@ export interface TransactionOptions {
   readonly branchHeaders?: Readonly<Record<string, string>>;
   /** Saga: give up, and compensate, after this many repetitions. */
   readonly retryLimit?: number;
+  /** Assent only: when one call was repeated so often, park the transaction until an operator retries it. */
+  readonly parkAfterRetries?: number;
+  /** Assent only: in place of `requestTimeoutSeconds` for some branches or calls, such as `{ '01': 30, '02.compensate': 5 }`. */
+  readonly stepTimeoutSeconds?: Readonly<Record<string, number>>;
   /**
    * How the coordinator calls branches whose URL does not say: `grpc` for host:port/service/method,
    * `json-rpc` for URLs with a `method` parameter. Default: the protocol of this client.
@@ -53,6 +57,20 @@ export interface BranchRegistration {
   readonly payload: Uint8Array | undefined;
   /** confirm and cancel, or url, or op and status. */
   readonly fields: Readonly<Record<string, string>>;
+}
+
+/** The protocol has no fields for the options that only Assent knows, so they travel as branch headers. */
+export function withOptionHeaders(options: TransactionOptions): TransactionOptions {
+  const { parkAfterRetries, stepTimeoutSeconds = {} } = options;
+  const timeouts = Object.entries(stepTimeoutSeconds).map(
+    ([call, seconds]) => `${call}=${seconds}`,
+  );
+  if (parkAfterRetries === undefined && timeouts.length === 0) return options;
+  const branchHeaders = { ...options.branchHeaders };
+  if (parkAfterRetries !== undefined)
+    branchHeaders['Assent-Park-After-Retries'] = String(parkAfterRetries);
+  if (timeouts.length > 0) branchHeaders['Assent-Step-Timeouts'] = timeouts.join();
+  return { ...options, branchHeaders };
 }
 
 export function checkGid(gid: string): string {

@@ -7,6 +7,8 @@ import { AUDIT_ENDPOINTS } from './audit.ts';
 import { CERTIFICATES_ENDPOINTS } from './certificates.ts';
 import { CLUSTER_ENDPOINTS } from './cluster.ts';
 import { EGRESS_ENDPOINTS } from './egress.ts';
+import { JOB_ENDPOINTS } from './jobs.ts';
+import { REPAIR_ENDPOINTS } from './repairs.ts';
 import { RESCUE_ENDPOINTS } from './rescue.ts';
 import { SETTINGS_ENDPOINTS } from './settings.ts';
 
@@ -18,6 +20,8 @@ export const ENDPOINTS = {
   ...RESCUE_ENDPOINTS,
   ...EGRESS_ENDPOINTS,
   ...CERTIFICATES_ENDPOINTS,
+  ...JOB_ENDPOINTS,
+  ...REPAIR_ENDPOINTS,
   ...SETTINGS_ENDPOINTS,
 } as const;
 

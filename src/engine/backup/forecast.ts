@@ -4,7 +4,7 @@
 // It does not say whether that is right: the old cluster may have gone another way (docs/operations/restore.md).
 
 import { isParked } from '../machine/index.ts';
-import { createPatterns, type Knowledge, type NextActions } from '../patterns/index.ts';
+import { createPatterns, type NextActions, NOTHING_KNOWN } from '../patterns/index.ts';
 import type { Transaction, TransactionStatus, TransactionType } from '../transaction/index.ts';
 
 export interface Forecast {
@@ -17,13 +17,6 @@ export interface Forecast {
 }
 
 const PATTERNS = createPatterns();
-const NOTHING_KNOWN: Knowledge = {
-  drivenSinceAccepted: false,
-  started: new Set(),
-  inflight: new Set(),
-  held: new Map(),
-  commitEachResult: false,
-};
 
 export function forecastOf(transaction: Transaction, nowMs: number): Forecast {
   const { gid, type, status } = transaction.state;

@@ -27,6 +27,8 @@ import {
 import { recordResult } from './branch-progress.ts';
 import { withLostActions } from './origin.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
+import { withLateResults } from './repairs/late-results.ts';
+import { withRetryLimit } from './retry-limit.ts';
 import { expiresMs, type TransactionTable } from './transaction-table.ts';
 import type { Command, MutableState } from './types.ts';
 
@@ -55,6 +57,7 @@ export function advance(
   let after = stored;
   try {
     after = recordResults(stored, command.results, pattern, timeMs);
+    after = withLateResults(stored, after, command.results);
     const decision =
       command.decision !== undefined && after.state.status === command.expectStatus
         ? pattern.checkDecision(
@@ -69,7 +72,9 @@ export function advance(
       const retryCount = state.retryCount + command.retries;
       after = { definition, state: { ...state, retryCount } };
     }
-    if (after !== stored) table.save(stored, isParked(stored, timeMs) ? after : unparked(after));
+    if (after === stored) return undefined;
+    const next = isParked(stored, timeMs) ? after : unparked(after);
+    table.save(stored, withRetryLimit(stored, next, command.results));
     return undefined;
   } catch (error) {
     if (!(error instanceof PatternFault)) throw error;
@@ -125,7 +130,7 @@ function want(branches: BranchProgress[], row: number | undefined): void {
   branches[row] = { ...progress, wanted: true };
 }
 
-function decide(
+export function decide(
   { definition, state }: Transaction,
   decision: Decision,
   timeMs: number,

@@ -21,6 +21,10 @@ const DIRECTIVE_NEEDS: Readonly<Record<DirectiveName, Permission | null>> = {
   logIn: null,
   logOut: null,
   note: null,
+  repairTransaction: 'txn:operate',
+  startJob: 'txn:operate',
+  advanceJob: 'txn:operate',
+  stopJob: 'txn:operate',
 };
 
 const OPERATION_NEEDS: Readonly<

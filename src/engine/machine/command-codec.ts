@@ -337,7 +337,8 @@ function packResult(result: BranchResult): readonly unknown[] {
     result.retryAtMs,
     result.intervalMs,
     // Absent where false, as version 0.1.0 writes it.
-    ...(result.alerted === true ? [true] : []),
+    ...(result.alerted === true || result.repairSeq !== undefined ? [result.alerted] : []),
+    ...(result.repairSeq === undefined ? [] : [result.repairSeq]),
   ];
 }
 
@@ -351,12 +352,14 @@ type ResultFields = readonly [
   string,
   number | null,
   number,
-  true?,
+  (boolean | null)?,
+  number?,
 ];
 
 function unpackResult(fields: readonly unknown[]): BranchResult {
   const [row, attempt, term, atMs, durationMs, outcome, detail, retryAtMs, intervalMs, alerted] =
     fields as ResultFields;
+  const repairSeq = (fields as ResultFields)[10];
   return {
     row,
     attempt,
@@ -368,6 +371,7 @@ function unpackResult(fields: readonly unknown[]): BranchResult {
     retryAtMs: absent(retryAtMs),
     intervalMs,
     ...(alerted === true ? { alerted } : {}),
+    ...(repairSeq === undefined ? {} : { repairSeq }),
   };
 }
 

@@ -4,6 +4,7 @@
 import { createPatterns, type Patterns } from '../patterns/index.ts';
 import {
   error,
+  headerOptionsProblem,
   type OperationResult,
   success,
   TRANSACTION_TYPES,
@@ -61,7 +62,8 @@ export function validateInput(
   if (pattern === undefined) {
     return error(`trans type '${input.type}' is not supported yet`);
   }
-  return pattern.validate(input);
+  const unfit = headerOptionsProblem(input);
+  return unfit === undefined ? pattern.validate(input) : error(`branch_headers: ${unfit}`);
 }
 
 // ------------------------------------------------------------------------------------------------

@@ -3,6 +3,7 @@
 import { createPatterns, isOwnCall, type NextActions, twoPhaseOf } from '../patterns/index.ts';
 import {
   type Attempt,
+  awaitsOperator,
   type BranchDefinition,
   type BranchOp,
   type BranchProgress,
@@ -111,7 +112,7 @@ function unblockOf({ state }: Transaction, stuck: readonly BranchDescription[]):
  * Branches that have a recorded action (or a local XA transaction of a workflow), and no recorded success of
  * what undoes it.
  */
-function notUndone({ definition, state }: Transaction): readonly string[] {
+export function notUndone({ definition, state }: Transaction): readonly string[] {
   const phases = twoPhaseOf(definition.type);
   if (phases !== undefined) {
     // The client itself calls `try`, or makes the local changes, and nothing of that is recorded here. So
@@ -195,7 +196,8 @@ export function lastError({ definition, state }: Transaction): LastError | undef
   const progress = state.branches[latest.row];
   if (branch === undefined || progress === undefined) return undefined;
   const text = `${nameOf(branch)}: ${rowError(branch, progress) ?? ''}`;
-  return { text, retryAtMs: progress.retryAtMs };
+  if (!awaitsOperator(state)) return { text, retryAtMs: progress.retryAtMs };
+  return { text: `${text}; it is parked until an operator retries it`, retryAtMs: undefined };
 }
 
 function nameOf({ op, branchId }: BranchDefinition): string {

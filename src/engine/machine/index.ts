@@ -17,6 +17,16 @@ export {
 } from './directives/credentials.ts';
 export type { DirectiveAnswer, DirectiveInput, DirectiveName } from './directives/directives.ts';
 export {
+  ENDED_JOBS,
+  JOB_FAILURES,
+  type Job,
+  type JobOrder,
+  jobOf,
+  RUNNING_JOBS,
+  scopeOf,
+  unfinishedOf,
+} from './directives/jobs.ts';
+export {
   isOwnGid,
   lackForSettings,
   lackOf,
@@ -89,5 +99,7 @@ export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.t
 export { isParked, parkedUntilMs } from './parking.ts';
 export { readingOf, type WithPayloads } from './reading.ts';
 export { decodeTransaction } from './record-codec.ts';
+export type { Correction, Occasion, RepairRequest } from './repairs/plan.ts';
+export { planRepair, possibleRepairs, repairReport } from './repairs/repair.ts';
 export { REMARK_BYTES_MAX, SUBSCRIBER_URL_BYTES_MAX } from './topics.ts';
 export type * from './types.ts';

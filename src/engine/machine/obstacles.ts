@@ -3,7 +3,13 @@
 // This follows from the committed state alone. So every node says the same, and a command can ask it too.
 
 import { createPatterns, type NextActions } from '../patterns/index.ts';
-import { isFinal, lastAttempt, type Transaction, targetNameOf } from '../transaction/index.ts';
+import {
+  awaitsOperator,
+  isFinal,
+  lastAttempt,
+  type Transaction,
+  targetNameOf,
+} from '../transaction/index.ts';
 import { holdsUp } from './describe.ts';
 import { errorKindOf } from './error-kind.ts';
 
@@ -96,7 +102,8 @@ export function obstaclesOf(
   if (parked === undefined) return obstacles;
   const places =
     obstacles.length > 0 ? obstacles : [{ row: undefined, target: '', attemptCount: 0 }];
-  return places.map((place) => ({ ...place, errorKind: 'parked', nextTryMs: parked.untilMs }));
+  const nextTryMs = awaitsOperator(transaction.state) ? undefined : parked.untilMs;
+  return places.map((place) => ({ ...place, errorKind: 'parked', nextTryMs }));
 }
 
 function overdueRows(transaction: Transaction, nowMs: number): ReadonlySet<number> {

@@ -20,7 +20,6 @@ import {
   isFinal,
   type OperationResult,
   type Protocol,
-  REASON_BYTES_MAX,
   type RegisterRequest,
   success,
   type Transaction,
@@ -29,7 +28,6 @@ import {
   type TransactionInput,
   textProblem,
   transportOf,
-  truncateText,
   unknownGid,
   urlProblem,
   withoutFailure,
@@ -37,6 +35,7 @@ import {
 import { create, load, type OperationContext, validateInput } from './creation.ts';
 import { runDirective } from './directives/directives.ts';
 import { releaseQuarantine } from './origin.ts';
+import { forceStopped } from './repairs/giving-up.ts';
 import { differingField, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
 import type { OperationRequest } from './types.ts';
@@ -178,6 +177,7 @@ function submitPrepared(
     definition: { ...created.definition, branches, payloads },
     state: {
       ...created.state,
+      repairs: state.repairs,
       updateTimeMs: context.timeMs,
       branches: state.branches.map((progress) => ({ ...progress, intervalMs })),
     },
@@ -286,30 +286,12 @@ function prepareWorkflow(
 function forceStop(context: OperationContext, request: Request<'forceStop'>): OperationResult {
   const stored = load(context, request.gid);
   if (stored === undefined) return unknownGid(request.gid);
-  const { definition, state } = stored;
+  const { state } = stored;
   if (isFinal(state.status)) {
     if (state.forced !== undefined && request.strict !== true) return success(stored);
     return failure(`global transaction force stop error. status: ${state.status}. error:`);
   }
-  const forced = {
-    by: truncateText(request.by, REASON_BYTES_MAX),
-    reason: truncateText(request.reason, REASON_BYTES_MAX),
-  };
-  // If it was being rolled back already, the reason for that says more than the forced stop, and stays
-  // (docs/protocol.md §12.15).
-  const why = forced.reason === '' ? '' : `: ${forced.reason}`;
-  const stopped = truncateText(`force stopped by ${forced.by}${why}`, REASON_BYTES_MAX);
-  const after: Transaction = {
-    definition,
-    state: {
-      ...state,
-      status: 'failed',
-      updateTimeMs: context.timeMs,
-      rollbackTimeMs: context.timeMs,
-      rollbackReason: state.rollbackReason === '' ? stopped : state.rollbackReason,
-      forced,
-    },
-  };
+  const after = forceStopped(stored, request, context.timeMs);
   return success(context.table.save(stored, after, { opId: context.opId }));
 }
 

@@ -43,6 +43,14 @@ export function originOf(state: Pick<MutableState, 'get'>): Origin | undefined {
   return bytes === undefined ? undefined : decodeOrigin(bytes);
 }
 
+export function isFromOldCluster(
+  state: Pick<MutableState, 'get'>,
+  transaction: Transaction,
+): boolean {
+  const origin = originOf(state);
+  return origin !== undefined && transaction.state.createTimeMs <= origin.timeMs;
+}
+
 export function releaseQuarantine(state: MutableState): OperationResult {
   const origin = originOf(state);
   if (origin?.isQuarantined === true) {
@@ -57,12 +65,12 @@ export function releaseQuarantine(state: MutableState): OperationResult {
  */
 export function withLostActions(
   state: Pick<MutableState, 'get'>,
-  { definition, state: { createTimeMs } }: Transaction,
+  transaction: Transaction,
   decision: Decision,
 ): Decision {
+  const { definition } = transaction;
   if (decision.to !== 'aborting' || definition.type !== 'saga') return decision;
-  const origin = originOf(state);
-  if (origin === undefined || createTimeMs > origin.timeMs) return decision;
+  if (!isFromOldCluster(state, transaction)) return decision;
   const compensate = definition.branches.flatMap(({ op }, row) =>
     op === 'compensate' ? [row] : [],
   );

@@ -42,8 +42,9 @@ export interface Extent {
   readonly revision: number;
 }
 
-export function partCount({ rows }: Extent): number {
-  return Math.ceil(rows / PART_ROWS);
+/** Only corrections can make the payloads more than the rows. */
+export function partCount({ rows, payloads }: Extent): number {
+  return Math.ceil(Math.max(rows, payloads) / PART_ROWS);
 }
 
 export function isInParts(state: Uint8Array): boolean {
@@ -93,7 +94,7 @@ export function decodeStateHead(bytes: Uint8Array): StateHead {
 
 // ------------------------------------------------------------------------------- the parts
 
-/** Rows 64 × `part` and on, and the payloads of the same numbers: there are never more than rows. */
+/** Rows 64 × `part` and on, and the payloads of the same numbers. */
 export function encodeRowsPart(
   definition: TransactionDefinition,
   steps: readonly string[],

@@ -14,6 +14,8 @@ import {
   OUTCOMES,
   type Parked,
   PROTOCOLS,
+  REPAIR_ACTIONS,
+  type Repair,
   TRANSACTION_STATUSES,
   TRANSACTION_TYPES,
   type Transaction,
@@ -189,10 +191,42 @@ export function stateFields(state: TransactionState, rows: readonly unknown[]): 
     rows,
   ];
   // Few states have these, and the others leave them out.
-  if (state.result !== '' || state.parked !== undefined) fields.push(state.result);
-  if (state.parked !== undefined) fields.push(packParked(state.parked, createTimeMs));
+  const { result, parked, repairs } = state;
+  const hasMore = parked !== undefined || repairs !== undefined;
+  if (result !== '' || hasMore) fields.push(result);
+  if (hasMore) fields.push(parked && packParked(parked, createTimeMs));
+  if (repairs !== undefined) fields.push(repairs.map(packRepair));
   return fields;
 }
+
+function packRepair(repair: Repair): readonly unknown[] {
+  const { seq, action, atMs, by, reason, jobId, row, payloadBefore } = repair;
+  return [seq, codeOf(REPAIR_ACTIONS, action), atMs, by, reason, jobId, row, payloadBefore];
+}
+
+function unpackRepair([seq, action, atMs, by, reason, jobId, row, payload]: RepairFields): Repair {
+  return {
+    seq,
+    action: wordOf(REPAIR_ACTIONS, action),
+    atMs,
+    by,
+    reason,
+    jobId: absent(jobId),
+    row: absent(row),
+    payloadBefore: absent(payload),
+  };
+}
+
+type RepairFields = readonly [
+  number,
+  number,
+  number,
+  string,
+  string,
+  string | null,
+  number | null,
+  number | null,
+];
 
 function packParked({ reason, atMs, untilMs, count }: Parked, baseMs: number): ParkedFields {
   return [reason, atMs - baseMs, untilMs - baseMs, count];
@@ -218,7 +252,8 @@ export type StateFields = readonly [
   readonly [string, string] | null,
   readonly (number | readonly unknown[])[],
   string?,
-  ParkedFields?,
+  (ParkedFields | null)?,
+  (readonly RepairFields[])?,
 ];
 
 /** A state names neither gid nor type: the definition beside it does. */
@@ -237,7 +272,8 @@ export function stateOf(
   branches: readonly BranchProgress[],
 ): TransactionState {
   const [status, createTimeMs, update, finish, rollback, rollbackReason, acceptedTerm] = fields;
-  const [, , , , , , , retryCount, due, intervalMs, forced, , result, parked] = fields;
+  const [, , , , , , , retryCount, due, intervalMs, forced, , result, parked = null, repairs] =
+    fields;
   const at = (sinceMs: number | null): number | undefined =>
     sinceMs === null ? undefined : createTimeMs + sinceMs;
   return {
@@ -255,7 +291,8 @@ export function stateOf(
     dueMs: at(due),
     intervalMs,
     forced: forced === null ? undefined : { by: forced[0], reason: forced[1] },
-    parked: parked === undefined ? undefined : unpackParked(parked, createTimeMs),
+    parked: parked === null ? undefined : unpackParked(parked, createTimeMs),
+    repairs: repairs?.map(unpackRepair),
     branches,
   };
 }

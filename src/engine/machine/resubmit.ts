@@ -59,9 +59,9 @@ export function differingWork(
     return 'steps';
   }
   if (payloads === undefined || payloads.length === 0) return undefined;
-  const same =
-    payloads.length >= definition.payloads.length &&
-    definition.payloads.every((stored, at) => samePayload(stored, payloads[at]));
+  // Behind those of the steps stand the corrections of operators.
+  const sent = definition.payloads.slice(0, definition.steps.length);
+  const same = sent.every((stored, at) => samePayload(stored, payloads[at]));
   return same ? undefined : 'payloads';
 }
 

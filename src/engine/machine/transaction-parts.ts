@@ -191,7 +191,7 @@ export class TransactionParts {
       if (!rowsStay) {
         this.#state.put(rowsKey(gid, part), encodeRowsPart(definition, steps, part), isNew);
       }
-      if (!isSamePart(old?.state.branches, branches, part)) {
+      if (isNew || !isSamePart(old?.state.branches, branches, part)) {
         const bytes = encodeProgressPart(after.state, part, extent.revision);
         this.#state.put(progressKey(gid, part), bytes, isNew);
       }

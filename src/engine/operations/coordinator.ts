@@ -6,7 +6,8 @@
 import type { Clock } from '../../raft/index.ts';
 import type { AppliedEntry, OperationRequest, TopicPage } from '../machine/index.ts';
 import { isStateLost, StoreError } from '../store/index.ts';
-import type { Transaction } from '../transaction/index.ts';
+import { headerOptionsOf, type Transaction } from '../transaction/index.ts';
+import { NOT_FINALIZED } from './directives.ts';
 import {
   type AnswerHandler,
   type ForwardHandler,
@@ -57,6 +58,8 @@ export interface CoordinatorDeps {
   readonly clock: Clock;
   readonly logTimeNowMs: () => number;
   readonly isQuarantined: () => boolean;
+  /** Whether this node has applied the cluster version from which every leader knows the options in headers. */
+  readonly knowsHeaderOptions: () => boolean;
   readonly onLateResult: LateResult;
   readonly onAnswer: AnswerHandler;
   readonly onMembersQuestion: ForwardHandler;
@@ -129,7 +132,21 @@ export class LocalCoordinator implements Coordinator {
 
   execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
     if (request.kind === 'forceStop') return this.repair(request, timeoutMs);
+    if (usesHeaderOptions(request) && !this.#deps.knowsHeaderOptions())
+      return this.#executeIfUpgraded(request, timeoutMs);
     return this.#operations.execute(request, timeoutMs, this.#deps.isQuarantined);
+  }
+
+  /** An older leader would ignore the options. This node may only be behind, so it catches up before it refuses. */
+  async #executeIfUpgraded(
+    request: OperationRequest,
+    timeoutMs: number,
+  ): Promise<OperationOutcome> {
+    const read = await this.readNewest(async () => this.#deps.knowsHeaderOptions());
+    if (read.kind === 'refused') return read;
+    if (read.value) return this.execute(request, timeoutMs);
+    const message = `branch_headers has an option of Assent, and ${NOT_FINALIZED}`;
+    return { kind: 'applied', result: { kind: 'error', message } };
   }
 
   /** As `execute`, for what a person has decided. A quarantine does not hold it back. */
@@ -192,6 +209,13 @@ export class LocalCoordinator implements Coordinator {
       return { kind: 'refused', ...readRefusal(error), retryAfterMs: 1000 };
     }
   }
+}
+
+function usesHeaderOptions(request: OperationRequest): boolean {
+  return (
+    'transaction' in request &&
+    headerOptionsOf(request.transaction.options.branchHeaders).isUsed === true
+  );
 }
 
 // ------------------------------------------------------------------------------------------------

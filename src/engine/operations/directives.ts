@@ -34,7 +34,7 @@ interface DirectivesDeps {
   readonly timeoutMs: number;
 }
 
-const NOT_FINALIZED = `this needs cluster version ${DIRECTIVES_VERSION}; upgrade all nodes, and then run "assent upgrade finalize"`;
+export const NOT_FINALIZED = `this needs cluster version ${DIRECTIVES_VERSION}; upgrade all nodes, and then run "assent upgrade finalize"`;
 
 export class Directives {
   readonly #deps: DirectivesDeps;

@@ -3,6 +3,7 @@
 
 import {
   type Attempt,
+  awaitsOperator,
   type BranchDefinition,
   type BranchOp,
   type BranchProgress,
@@ -69,7 +70,8 @@ export function nextAttempt(end: AttemptEnd): {
  * True if it waits for a planned time. If not, its calls are running or will start without being asked for.
  */
 export function hasPlannedAttempt({ state }: Transaction, nowMs: number): boolean {
-  if (state.parked !== undefined) return true;
+  // A client that repeats its request must not take the place of the operator.
+  if (state.parked !== undefined) return !awaitsOperator(state);
   return state.branches.some(({ retryAtMs }) => retryAtMs !== undefined && retryAtMs > nowMs);
 }
 

@@ -78,6 +78,7 @@ export function newTransaction(
       intervalMs: limits.baseIntervalMs,
       forced: undefined,
       parked: undefined,
+      repairs: undefined,
       branches: shape.branches.map(() => fresh),
     },
   };

@@ -19,7 +19,18 @@ import {
   mayHaveRun,
   progressOf,
   type SagaView,
+  viewOf,
 } from './saga-view.ts';
+import type { Knowledge } from './types.ts';
+
+/** What a leader knows of a transaction that it takes over. */
+export const NOTHING_KNOWN: Knowledge = {
+  drivenSinceAccepted: false,
+  started: new Set(),
+  inflight: new Set(),
+  held: new Map(),
+  commitEachResult: false,
+};
 
 /** The compensating rows of all steps whose action may have run, in order. */
 export function compensationsWanted(view: SagaView): readonly number[] {
@@ -36,6 +47,15 @@ export function compensationsWanted(view: SagaView): readonly number[] {
     }
   }
   return rows;
+}
+
+/** The same for somebody who knows of no call, and so must reckon with all that are possible (S3). */
+export function compensationsOfAnyLeader({ definition, state }: Transaction): readonly number[] {
+  // A service may refuse the repeat of a call whose success an earlier leader has held and built on.
+  const branches = state.branches.map((progress) =>
+    progress.status === 'failed' ? { ...progress, status: 'prepared' as const } : progress,
+  );
+  return compensationsWanted(viewOf({ definition, state: { ...state, branches } }, NOTHING_KNOWN));
 }
 
 /** S3: steps that a leader before this one may have started without a trace in the log. */

@@ -75,7 +75,7 @@ export function nextSubmitted(view: SagaView, nowMs: number): NextActions {
 }
 
 export function nextAborting(view: SagaView, nowMs: number): NextActions {
-  const { branches } = view.transaction.state;
+  const { branches, repairs } = view.transaction.state;
   const isUnwanted = (step: number): boolean => branches[compensateRow(step)]?.wanted !== true;
   const isRolledBack = (step: number): boolean =>
     isUnwanted(step) || effectiveStatus(view, compensateRow(step)) === 'succeed';
@@ -87,7 +87,9 @@ export function nextAborting(view: SagaView, nowMs: number): NextActions {
   for (let step = 0; step < view.stepCount; step += 1) {
     if (isRolledBack(step)) continue;
     open += 1;
-    const ownActionEnded = !view.knowledge.inflight.has(actionRow(step));
+    // After a correction, the result of the action says which payload is to be undone (machine/repairs/late-results.ts).
+    const awaitsRecord = repairs !== undefined && isHeld(view, actionRow(step));
+    const ownActionEnded = !view.knowledge.inflight.has(actionRow(step)) && !awaitsRecord;
     if (ownActionEnded && (followers[step] ?? []).every(isRolledBack)) {
       candidates.push(compensateRow(step));
     }

@@ -31,6 +31,7 @@ import {
   type AlertsConfig,
   DEFAULT_ALERTS_CONFIG,
 } from '../alerts/index.ts';
+import { JobRunner } from '../jobs/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
 import {
   type AppliedEntry,
@@ -131,6 +132,7 @@ export class LocalReplica {
   readonly #config: ReplicaConfig;
   readonly #execution: LeaderExecution;
   readonly #remoteWaits: RemoteWaits;
+  readonly #jobs: JobRunner;
   /** The term in which this node leads, by the last role change. */
   #leadingTerm: Term | undefined;
   #compactedTo: LogIndex = 0;
@@ -202,6 +204,7 @@ export class LocalReplica {
     this.comparison = this.#makeComparison(forward);
     this.members = this.#makeMembers(forward);
     this.coordinator = this.#makeCoordinator(forward);
+    this.#jobs = this.#makeJobRunner(fatal);
     this.#followConsensus();
   }
 
@@ -232,6 +235,7 @@ export class LocalReplica {
   stop(): Promise<void> {
     this.#stopping ??= (async () => {
       this.scheduler.close();
+      this.#jobs.close();
       this.coordinator.stop();
       this.comparison.stop();
       this.members.stop();
@@ -285,6 +289,7 @@ export class LocalReplica {
         if (term !== this.#leadingTerm) return;
         this.#execution.lead(term);
         this.quarantine.lead(term);
+        this.#jobs.lead();
       },
     });
   }
@@ -323,6 +328,7 @@ export class LocalReplica {
         reads: new StateQueries(() => this.store.reader, clock),
         clock,
         logTimeNowMs: () => this.raft.logTimeNowMs(),
+        knowsHeaderOptions: () => this.directives.areKnown,
         isQuarantined: () => this.quarantine.isActive,
         onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
         onAnswer: (from, answer) => this.comparison.answered(from, answer),
@@ -330,6 +336,13 @@ export class LocalReplica {
       },
       this.#config.coordinator,
     );
+  }
+
+  #makeJobRunner(fatal: Fatal): JobRunner {
+    const { clock, logger } = this.#ports;
+    const reader = () => this.store.reader;
+    const nowMs = () => this.raft.logTimeNowMs();
+    return new JobRunner({ directives: this.directives, reader, clock, nowMs, fatal, logger });
   }
 
   #makeComparison(forward: ForwardTransport): StateComparison {
@@ -419,6 +432,7 @@ export class LocalReplica {
       this.#execution.stopLeading();
       this.scheduler.stopLeading();
       this.quarantine.stopLeading();
+      this.#jobs.stopLeading();
       this.#remoteWaits.clear();
     }
     this.coordinator.leadershipChanged();

@@ -3,10 +3,13 @@
 import type { BranchCall, CallOutcome } from '../participants/index.ts';
 import { backoffOf, nextAttempt, type Pattern, rowEnd } from '../patterns/index.ts';
 import {
+  awaitsOperator,
   type BranchProgress,
   type BranchResult,
+  headerOptionsOf,
   lastAttempt,
   payloadBytes,
+  stepTimeoutMs,
   type Transaction,
 } from '../transaction/index.ts';
 
@@ -19,6 +22,7 @@ export function branchCall(transaction: Transaction, pattern: Pattern, row: numb
     throw new Error(`transaction ${definition.gid} has no row ${row}`);
   }
   const payload = branch.payload === undefined ? undefined : definition.payloads[branch.payload];
+  const options = headerOptionsOf(definition.options.branchHeaders);
   const call: BranchCall = {
     gid: definition.gid,
     type: definition.type,
@@ -27,8 +31,8 @@ export function branchCall(transaction: Transaction, pattern: Pattern, row: numb
     url: branch.url,
     protocol: definition.protocol,
     payload: payload === undefined ? NO_PAYLOAD : payloadBytes(payload),
-    headers: definition.options.branchHeaders,
-    timeoutMs: definition.requestTimeoutMs,
+    headers: options.sent,
+    timeoutMs: stepTimeoutMs(options, branch) ?? definition.requestTimeoutMs,
   };
   const particular = pattern.callOf?.(transaction, row);
   return particular === undefined ? call : { ...call, ...particular };
@@ -45,6 +49,7 @@ export interface StartedCall {
   readonly row: number;
   readonly attempt: number;
   readonly term: number;
+  readonly repairSeq: number | undefined;
   /** Cluster time at which the request was written. Before that, the time at which the call was asked for. */
   atMs: number;
 }
@@ -55,6 +60,14 @@ export function progressOf(transaction: Transaction, row: number): BranchProgres
     throw new Error(`transaction ${transaction.definition.gid} has no row ${row}`);
   }
   return progress;
+}
+
+/** Whether its row was corrected or resolved, or its transaction has reached its retry limit, since the call was asked for. */
+export function isWithdrawn({ state }: Transaction, call: StartedCall): boolean {
+  return (
+    awaitsOperator(state) ||
+    state.repairs?.some(({ row, seq }) => row === call.row && seq > (call.repairSeq ?? 0)) === true
+  );
 }
 
 /** An empty URL succeeds without a call (docs/protocol.md §4.1). */
@@ -97,7 +110,7 @@ export function resultOf(
         baseIntervalMs: definition.baseIntervalMs,
         ...backoff,
       });
-  return {
+  const result = {
     row: call.row,
     attempt: call.attempt,
     term: call.term,
@@ -108,4 +121,6 @@ export function resultOf(
     retryAtMs: next.retryAtMs,
     intervalMs: next.intervalMs,
   };
+  const { repairSeq } = call;
+  return repairSeq === undefined ? result : { ...result, repairSeq };
 }

@@ -7,7 +7,7 @@
 //   C1. Just before a request is written, four things are checked: this node has led without a break since
 //       the call was asked for, it holds the dispatch lease, the transaction has the same status as then, and
 //       no later time for the call has been committed. (A workflow that reports progress postpones its
-//       callback in this way.)
+//       callback in this way.) Nor is a call written that a repair has withdrawn.
 //   C2. A transaction has at most `callsPerTransactionMax` calls under way. It may start a further call to a
 //       target only while it has fewer calls there than it has places left. With a limit of 8, one target gets at most 4.
 //   C3. The same rule holds for the transactions in memory that call a target. A transaction that finds no
@@ -17,7 +17,14 @@ import type { Cancel } from '../../raft/index.ts';
 import type { BranchCall, CallOutcome } from '../participants/index.ts';
 import type { Pattern } from '../patterns/index.ts';
 import { type BranchResult, targetNameOf } from '../transaction/index.ts';
-import { branchCall, type CallEnd, progressOf, resultOf, type StartedCall } from './branch-call.ts';
+import {
+  branchCall,
+  type CallEnd,
+  isWithdrawn,
+  progressOf,
+  resultOf,
+  type StartedCall,
+} from './branch-call.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { SchedulerPorts } from './ports.ts';
 import type { Run } from './run.ts';
@@ -150,6 +157,7 @@ export class Calls {
       row,
       attempt: progressOf(run.transaction, row).attemptCount + 1,
       term: this.#term,
+      repairSeq: run.transaction.state.repairs?.at(-1)?.seq,
       atMs: nowMs,
     };
     const leadershipId = this.#leadershipId;
@@ -161,7 +169,7 @@ export class Calls {
       const writtenMs = this.#ports.logTimeNowMs();
       const { retryAtMs } = progressOf(run.transaction, row);
       const postponed = retryAtMs !== askedAtMs && (retryAtMs ?? 0) > writtenMs;
-      if (!wanted || postponed || !this.#hasLease()) {
+      if (!wanted || postponed || isWithdrawn(run.transaction, call) || !this.#hasLease()) {
         return false;
       }
       call.atMs = writtenMs;

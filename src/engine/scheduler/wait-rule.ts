@@ -9,7 +9,7 @@
 
 import { holdsUp } from '../machine/index.ts';
 import { createPatterns, isDelayed, type Knowledge } from '../patterns/index.ts';
-import type { Attempt, Transaction } from '../transaction/index.ts';
+import { type Attempt, awaitsOperator, type Transaction } from '../transaction/index.ts';
 
 const PATTERNS = createPatterns();
 
@@ -29,7 +29,7 @@ export function isNotFinishedButIdle(transaction: Transaction, nowMs: number): b
   if (status === 'succeed' || status === 'failed') {
     return false;
   }
-  if (isDelayed(transaction, nowMs)) {
+  if (isDelayed(transaction, nowMs) || awaitsOperator(transaction.state)) {
     return true;
   }
   const endedWithoutResult = branches.some(

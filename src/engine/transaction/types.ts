@@ -117,7 +117,7 @@ export interface PayloadStub {
 /** A whole transaction has bytes only. When a command is executed, a large one has stubs instead. */
 export type Payload = Uint8Array | PayloadStub;
 
-/** A branch row: what never changes about it. */
+/** A branch row: what only an operator's correction changes. */
 export interface BranchDefinition {
   readonly branchId: string;
   readonly op: BranchOp;
@@ -200,9 +200,24 @@ export interface TransactionState {
   readonly dueMs: number | undefined;
   readonly intervalMs: number;
   readonly forced: { readonly by: string; readonly reason: string } | undefined;
-  /** The work on it has caused an error, so it rests for a while. Never set for a finished one. */
+  /** It rests after an error of the program, or at its limit of retries. Never set for a finished one. */
   readonly parked: Parked | undefined;
+  /** What operators have done to it, the oldest first. There are none below cluster version 3. */
+  readonly repairs?: readonly Repair[] | undefined;
   readonly branches: readonly BranchProgress[];
+}
+
+export interface Repair {
+  /** Counts the repairs of the transaction from 1, also those that are no longer kept. */
+  readonly seq: number;
+  readonly action: 'retry' | 'abort' | 'force-stop' | 'edit-branch' | 'resolve-branch';
+  readonly atMs: number;
+  readonly by: string;
+  readonly reason: string;
+  readonly jobId: string | undefined;
+  /** If it concerns one row: its position, and the payload to which it pointed until then. */
+  readonly row: number | undefined;
+  readonly payloadBefore: number | undefined;
 }
 
 export interface Parked {
@@ -274,6 +289,8 @@ export type OperationResult =
 export interface BranchResult extends Attempt {
   /** Position of the row. */
   readonly row: number;
+  /** The last repair of the transaction when the call began. Absent: there was none. */
+  readonly repairSeq?: number;
   /** The new interval of the row. The scheduler chooses it, with a random part. */
   readonly intervalMs: number;
   /** Whether an alert about this row has been delivered. If it is absent, this leader knows of none. */

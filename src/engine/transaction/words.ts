@@ -7,6 +7,7 @@ import type {
   BranchProgress,
   BranchStatus,
   Protocol,
+  Repair,
   TransactionState,
   TransactionStatus,
   TransactionType,
@@ -55,6 +56,14 @@ export const OUTCOMES = [
   'unknown',
 ] as const satisfies readonly Attempt['outcome'][];
 
+export const REPAIR_ACTIONS = [
+  'retry',
+  'abort',
+  'force-stop',
+  'edit-branch',
+  'resolve-branch',
+] as const satisfies readonly Repair['action'][];
+
 export function isFinal(status: TransactionStatus): boolean {
   return status === 'succeed' || status === 'failed';
 }
@@ -88,6 +97,7 @@ export function draftOf(state: TransactionState): StateDraft {
     intervalMs: state.intervalMs,
     forced: state.forced,
     parked: state.parked,
+    repairs: state.repairs,
     branches: state.branches,
   };
 }

@@ -50,6 +50,19 @@ const V1: Readonly<Record<EndpointName, Rule> & Record<string, Rule>> = {
   'POST /v1/raft/transfer-leader': closed('cluster:operate'),
   'POST /v1/upgrade/finalize': closed('cluster:admin'),
 
+  'GET /v1/transactions/{gid}/repairs': closed('txn:read'),
+  'POST /v1/transactions/{gid}/retry': closed('txn:operate'),
+  'POST /v1/transactions/{gid}/abort': closed('txn:operate'),
+  'POST /v1/transactions/{gid}/force-stop': closed('txn:operate'),
+  // A new URL is sent the payload, and a dry run tells whether a guess of it is right.
+  'POST /v1/transactions/{gid}/edit-branch': closed('payload:read'),
+  'POST /v1/transactions/{gid}/resolve-branch': closed('txn:operate'),
+  'POST /v1/jobs': closed('txn:operate'),
+  'GET /v1/jobs': closed('txn:read'),
+  'GET /v1/jobs/{id}': closed('txn:read'),
+  'GET /v1/jobs/{id}/failures': closed('txn:read'),
+  'POST /v1/jobs/{id}/stop': closed('txn:operate'),
+
   'GET /v1/backup': closed('backup:read'),
   'GET /v1/quarantine': closed('cluster:admin'),
   'POST /v1/quarantine/submit': closed('cluster:admin'),

@@ -3,6 +3,7 @@
 // Owns: which port is served by what, and the status that health, metrics and operators read.
 
 import {
+  awaitsOperator,
   type Coordinator,
   GrpcCaller,
   HttpCaller,
@@ -135,7 +136,8 @@ class ProcessReplica implements Replica {
             if (!isLeader) continue;
             const { type, status, createTimeMs, parked } = after.state;
             metrics.transactionProcessed(type, status !== 'failed', entry.timeMs - createTimeMs);
-            if (parked?.atMs === entry.timeMs) metrics.transactionParked(type);
+            if (parked?.atMs === entry.timeMs && !awaitsOperator(after.state))
+              metrics.transactionParked(type);
           }
         },
       },

@@ -8,6 +8,8 @@ import type { DirectiveContext, OperationContext } from '../creation.ts';
 import type { DirectiveRequest } from '../types.ts';
 import { audit, note } from './audit.ts';
 import { changeToken, logIn, logOut } from './credentials.ts';
+import { advanceJob, startJob, stopJob } from './jobs.ts';
+import { repairTransaction } from './repairs.ts';
 import { changeSettings } from './settings.ts';
 import { type DirectiveOutcome, refuse } from './types.ts';
 
@@ -19,6 +21,10 @@ const DIRECTIVES = {
   logIn,
   logOut,
   note,
+  repairTransaction,
+  startJob,
+  advanceJob,
+  stopJob,
 } as const satisfies Readonly<Record<string, Run>>;
 
 export type DirectiveName = keyof typeof DIRECTIVES;

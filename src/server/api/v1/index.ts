@@ -11,6 +11,8 @@ import { certificatesHandlers } from './certificates.ts';
 import { clusterHandlers } from './cluster.ts';
 import { egressHandlers } from './egress.ts';
 import { checkedInput } from './input.ts';
+import { jobHandlers } from './jobs.ts';
+import { repairHandlers } from './repairs.ts';
 import { rescueHandlers } from './rescue.ts';
 import { settingsHandlers } from './settings.ts';
 
@@ -25,6 +27,8 @@ export function v1Routes(parts: V1Parts): readonly Route[] {
     ...rescueHandlers,
     ...egressHandlers,
     ...certificatesHandlers,
+    ...jobHandlers,
+    ...repairHandlers,
     ...settingsHandlers,
   };
   return (Object.keys(ENDPOINTS) as EndpointName[]).map((name) => {

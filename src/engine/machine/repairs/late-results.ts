@@ -1,0 +1,64 @@
+// The result of a call that began before its row was corrected.
+//
+// It is recorded like any other, because it says what the service has done. If it is a success, the service has
+// worked with the old payload, and so the row and its compensation get that back. If it leaves the row open, the
+// corrected call has not been tried yet, and is made at once.
+
+import type {
+  BranchResult,
+  Repair,
+  Transaction,
+  TransactionDefinition,
+  TransactionState,
+} from '../../transaction/index.ts';
+
+/** The first correction of the row of which its call did not know. */
+export function missedCorrection(
+  { repairs }: TransactionState,
+  result: BranchResult,
+): Repair | undefined {
+  return repairs?.find(
+    ({ action, row, seq }) =>
+      action === 'edit-branch' && row === result.row && seq > (result.repairSeq ?? 0),
+  );
+}
+
+/** `recorded`: what has become of `stored` by the results. */
+export function withLateResults(
+  stored: Transaction,
+  recorded: Transaction,
+  results: readonly BranchResult[],
+): Transaction {
+  if (stored.state.repairs === undefined || recorded === stored) return recorded;
+  let { definition, state } = recorded;
+  for (const result of results) {
+    const { row } = result;
+    const missed = missedCorrection(state, result);
+    const progress = state.branches[row];
+    if (missed === undefined || progress === undefined || progress === stored.state.branches[row])
+      continue;
+    if (progress.status === 'prepared') {
+      state = {
+        ...state,
+        branches: state.branches.with(row, { ...progress, retryAtMs: state.updateTimeMs }),
+      };
+    } else if (progress.status === 'succeed') {
+      definition = withPayloadAt(definition, row, missed.payloadBefore);
+    }
+  }
+  return { definition, state };
+}
+
+/** Lets a row point to another payload. A compensation follows its action, unless it was corrected on its own (rows.ts E2). */
+export function withPayloadAt(
+  definition: TransactionDefinition,
+  row: number,
+  payload: number | undefined,
+): TransactionDefinition {
+  const own = definition.branches[row];
+  const branches = definition.branches.map((branch, at) => {
+    const follows = at === row - 1 && branch.op === 'compensate' && branch.payload === own?.payload;
+    return at === row || follows ? { ...branch, payload } : branch;
+  });
+  return { ...definition, branches };
+}

@@ -1,0 +1,80 @@
+// The plan of a repair: what becomes of a transaction, and the words that tell a person so. A dry run shows a plan,
+// and a directive carries one out. So the two cannot follow different rules.
+
+import type { Transaction } from '../../transaction/index.ts';
+import type { DirectiveRefusal } from '../directives/types.ts';
+import type { ReadableState } from '../documents.ts';
+
+export interface NamedRow {
+  readonly branchId: string;
+  readonly op: string;
+}
+
+export interface Correction extends NamedRow {
+  readonly url?: string | undefined;
+  readonly payloadBase64?: string | undefined;
+}
+
+export type JobAction = 'retry' | 'abort' | 'force-stop';
+
+export type RepairRequest =
+  | { readonly action: JobAction }
+  | ({ readonly action: 'edit-branch' } & Correction)
+  | ({ readonly action: 'resolve-branch' } & NamedRow);
+
+export interface Occasion {
+  readonly state: ReadableState;
+  readonly timeMs: number;
+  readonly by: string;
+  readonly reason: string;
+  readonly jobId?: string;
+}
+
+export interface Planned {
+  readonly kind: 'planned';
+  /** The stored transaction itself, if it is already as it was asked for. */
+  readonly after: Transaction;
+  readonly summary: string;
+  readonly warnings?: readonly string[];
+  /** Ids of branches. */
+  readonly compensated?: readonly string[];
+  readonly notUndone?: readonly string[];
+  /** Of a repair that concerns one row. */
+  readonly row?: number;
+}
+
+export interface Refused {
+  readonly kind: 'refused';
+  readonly code: DirectiveRefusal;
+  readonly message: string;
+}
+
+export type Plan = Planned | Refused;
+
+export const NAMED_BRANCHES_MAX = 10;
+
+export function impossible(message: string): Refused {
+  return { kind: 'refused', code: 'NOT_POSSIBLE', message };
+}
+
+export function hasEnded({ state }: Transaction): Refused {
+  return impossible(`the transaction has ended with the status ${state.status}, which is final`);
+}
+
+export function unchanged(after: Transaction, because: string): Planned {
+  return { kind: 'planned', after, summary: `Nothing changes, because ${because}.` };
+}
+
+/** Such as "2 branches (01, 02)". */
+export function branchesText(branchIds: readonly string[]): string {
+  const { length } = branchIds;
+  if (length === 0) return 'no branch';
+  const named = branchIds.slice(0, NAMED_BRANCHES_MAX).join(', ');
+  if (length === 1) return `branch ${named}`;
+  return `${length} branches (${named}${length > NAMED_BRANCHES_MAX ? ' and more' : ''})`;
+}
+
+/** Such as "aborted by ann: the order was withdrawn". */
+export function signed(what: string, { by, reason }: Pick<Occasion, 'by' | 'reason'>): string {
+  return `${what} by ${by}${reason === '' ? '' : `: ${reason}`}`;
+}

@@ -1,0 +1,130 @@
+// Plans any repair of one transaction, notes it in the transaction, and says which repairs are possible.
+
+import { retryNow } from '../../patterns/index.ts';
+import { isFinal, type Repair, type Transaction, truncateText } from '../../transaction/index.ts';
+import { awaitedRows } from '../obstacles.ts';
+import { originOf } from '../origin.ts';
+import { planAbort, planForceStop } from './giving-up.ts';
+import {
+  branchesText,
+  hasEnded,
+  NAMED_BRANCHES_MAX,
+  type Occasion,
+  type Plan,
+  type Planned,
+  type RepairRequest,
+  unchanged,
+} from './plan.ts';
+import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
+
+/** Every change of a transaction writes its repairs again, so they are few and short. The audit log has them all. */
+const REPAIRS_KEPT = 8;
+const TEXT_BYTES_MAX = 512;
+const POSSIBLE_ROWS_MAX = 100;
+
+export function planRepair(stored: Transaction, request: RepairRequest, occasion: Occasion): Plan {
+  const plan = planOf(stored, request, occasion);
+  if (plan.kind === 'refused' || plan.after === stored) return plan;
+  const earlier = stored.state.repairs ?? [];
+  const repair: Repair = {
+    seq: (earlier.at(-1)?.seq ?? 0) + 1,
+    action: request.action,
+    atMs: occasion.timeMs,
+    by: truncateText(occasion.by, TEXT_BYTES_MAX),
+    reason: truncateText(occasion.reason, TEXT_BYTES_MAX),
+    jobId: occasion.jobId,
+    row: plan.row,
+    payloadBefore: stored.definition.branches[plan.row ?? -1]?.payload,
+  };
+  // Corrections are needed for as long as a result can arrive (late-results.ts).
+  const repairs = [...earlier, repair].filter(
+    ({ action, seq }) => action === 'edit-branch' || seq > repair.seq - REPAIRS_KEPT,
+  );
+  const { definition, state } = plan.after;
+  return { ...plan, after: { definition, state: { ...state, repairs } } };
+}
+
+function planOf(stored: Transaction, request: RepairRequest, occasion: Occasion): Plan {
+  switch (request.action) {
+    case 'retry':
+      return planRetry(stored, occasion);
+    case 'abort':
+      return planAbort(stored, occasion);
+    case 'force-stop':
+      return planForceStop(stored, occasion);
+    case 'edit-branch':
+      return planEdit(stored, request, occasion);
+    case 'resolve-branch':
+      return planResolve(stored, request, occasion);
+  }
+}
+
+function planRetry(stored: Transaction, { timeMs }: Occasion): Plan {
+  const { definition, state } = stored;
+  if (isFinal(state.status)) return hasEnded(stored);
+  const after = retryNow(stored, timeMs);
+  // The rules of a parked transaction may throw, so they are not asked.
+  if (state.parked !== undefined)
+    return { kind: 'planned', after, summary: 'Its parking ends, and it is tried again now.' };
+  const branchIds = awaitedRows(after, timeMs).map(
+    (row) => definition.branches[row]?.branchId ?? '',
+  );
+  if (branchIds.length === 0) return unchanged(stored, 'it does not wait for a call');
+  const summary = `It is tried again now, in ${branchesText(branchIds)}. A call that is running is not repeated, and a target that is paused or down still holds it back.`;
+  const isLimited =
+    state.type === 'saga' && state.status === 'submitted' && definition.options.retryLimit > 0;
+  const warnings = isLimited
+    ? ['The call counts towards retry_limit, at which the saga is rolled back.']
+    : [];
+  return { kind: 'planned', after, summary, warnings };
+}
+
+export type RepairReport = ReturnType<typeof repairReport>;
+
+/** A plan as an operator gets it. It has no payload and no URL, and its length is bounded. */
+export function repairReport(stored: Transaction, plan: Planned, { state }: Occasion) {
+  const counted = (ids: readonly string[] = []) => ({
+    count: ids.length,
+    branchIds: ids.slice(0, NAMED_BRANCHES_MAX),
+  });
+  const { status } = plan.after.state;
+  const waits = !isFinal(status) && originOf(state)?.isQuarantined === true;
+  return {
+    changed: plan.after !== stored,
+    statusBefore: stored.state.status,
+    statusAfter: status,
+    summary:
+      plan.summary + (waits ? ' No service is called before the quarantine is released.' : ''),
+    warnings: plan.warnings ?? [],
+    compensated: counted(plan.compensated),
+    notUndone: counted(plan.notUndone),
+  };
+}
+
+/** For each repair, whether it would change the transaction now. */
+export function possibleRepairs(stored: Transaction, occasion: Occasion) {
+  const ofWhole = (['retry', 'abort', 'force-stop'] as const).map((action) => {
+    const plan = planOf(stored, { action }, occasion);
+    const possible = plan.kind === 'planned' && plan.after !== stored;
+    const text = plan.kind === 'refused' ? plan.message : plan.summary;
+    return { action, possible, whyNot: possible ? null : text, branches: [] };
+  });
+  const ofRows = (action: Repair['action'], rows: readonly number[], whyNot: string) => ({
+    action,
+    possible: rows.length > 0,
+    whyNot: rows.length > 0 ? null : whyNot,
+    branches: rows
+      .slice(0, POSSIBLE_ROWS_MAX)
+      .flatMap((row) => stored.definition.branches[row] ?? [])
+      .map(({ branchId, op }) => ({ branchId, op })),
+  });
+  return [
+    ...ofWhole,
+    ofRows('edit-branch', editableRows(stored), 'no call is to be made in its present status'),
+    ofRows(
+      'resolve-branch',
+      resolvableRows(stored, occasion.timeMs),
+      'it does not wait for the success of a call',
+    ),
+  ];
+}

@@ -1,0 +1,227 @@
+// Repairs of one row: its URL or payload is corrected, or it is marked as done.
+//
+// Invariants
+//   E1. The steps and payloads that the client sent never change. A corrected payload is added behind them, and the row
+//       points to it. So a repeated submit still finds what it sent (P6), and no payload in anybody's memory goes stale.
+//   E2. The compensation of a saga's step gets the corrected payload of its action, because it must undo what that did.
+//       No other row that shares the payload is concerned.
+//   E3. Only a row whose turn has come can be marked as done. So no step starts before those that it waits for.
+
+import { isOwnCall, retryNow, twoPhaseOf } from '../../patterns/index.ts';
+import {
+  type BranchDefinition,
+  isFinal,
+  samePayload,
+  type Transaction,
+  targetNameOf,
+  transportOf,
+} from '../../transaction/index.ts';
+import { recordResult } from '../branch-progress.ts';
+import { awaitedRows } from '../obstacles.ts';
+import { withPayloadAt } from './late-results.ts';
+import {
+  type Correction,
+  hasEnded,
+  impossible,
+  type NamedRow,
+  type Occasion,
+  type Plan,
+  type Refused,
+  signed,
+  unchanged,
+} from './plan.ts';
+
+/** Every correction stays in the transaction, with its payload (P8). */
+const CORRECTIONS_MAX = 32;
+const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024;
+
+interface Found {
+  readonly kind: 'found';
+  readonly row: number;
+  readonly branch: BranchDefinition;
+  readonly name: string;
+}
+
+function find(
+  { definition: { branches } }: Transaction,
+  { branchId, op }: NamedRow,
+): Found | Refused {
+  const row = branches.findIndex((one) => one.branchId === branchId && one.op === op);
+  const branch = branches[row];
+  if (branch !== undefined)
+    return { kind: 'found', row, branch, name: `${op} of branch ${branchId}` };
+  const some = branches.slice(0, 6).map((one) => `${one.branchId} ${one.op}`);
+  const given = JSON.stringify(`${branchId} ${op}`);
+  const known = some.length === 0 ? 'it has none' : `among its calls are ${some.join(', ')}`;
+  return {
+    kind: 'refused',
+    code: 'NO_SUCH_THING',
+    message: `the transaction has no call with the branchId and op ${given}; ${known}`,
+  };
+}
+
+/** The rows that may still be called. Before the decision, branches belong to the client, which may register them again. */
+export function editableRows({ definition, state }: Transaction): readonly number[] {
+  const { status, type } = state;
+  return definition.branches.flatMap((branch, row) => {
+    const progress = state.branches[row];
+    if (isFinal(status) || progress?.status !== 'prepared' || branch.url === '') return [];
+    if (status === 'prepared') return isOwnCall(branch) ? [row] : [];
+    if (status === 'aborting') return progress.wanted ? [row] : [];
+    return isOwnCall(branch) || branch.op === twoPhaseOf(type)?.backward ? [] : [row];
+  });
+}
+
+/** E3. No answer to the callback of a workflow ends it. */
+export function resolvableRows(transaction: Transaction, nowMs: number): readonly number[] {
+  const { type, createTimeMs } = transaction.state;
+  if (type === 'workflow') return [];
+  // In a quarantine, the time of a saga is often up although the old cluster has completed it.
+  return awaitedRows(transaction, type === 'saga' ? createTimeMs : nowMs);
+}
+
+export function planEdit(stored: Transaction, correction: Correction, { timeMs }: Occasion): Plan {
+  const found = find(stored, correction);
+  if (found.kind === 'refused') return found;
+  const { row, branch, name } = found;
+  const { url = branch.url } = correction;
+  const payload = newPayload(stored, branch, correction);
+  if (url === branch.url && payload === undefined)
+    return unchanged(stored, `the ${name} is so already`);
+  const refused = editRefusal(stored, found, url) ?? payloadRefusal(stored, found, payload);
+  if (refused !== undefined) return refused;
+  let { definition } = stored;
+  definition = { ...definition, branches: definition.branches.with(row, { ...branch, url }) };
+  const sentences: string[] = [];
+  const warnings: string[] = [];
+  if (url !== branch.url) {
+    sentences.push(
+      `The ${name} gets another URL, at ${targetNameOf(url)}. All other calls keep theirs.`,
+    );
+    warnings.push(
+      'A call to the old URL may have taken effect. Unless both URLs share a barrier, the work can be done twice.',
+    );
+  }
+  if (payload !== undefined) {
+    const { payloads, branches } = definition;
+    definition = withPayloadAt(
+      { ...definition, payloads: [...payloads, payload] },
+      row,
+      payloads.length,
+    );
+    const also =
+      definition.branches[row - 1] === branches[row - 1] ? '' : ', and so does its compensation';
+    sentences.push(`The ${name} gets a new payload of ${payload.length} bytes${also}.`);
+    warnings.push(
+      'A call with the old payload may have taken effect. Then the barrier ignores the new one, and a compensation would undo something else than was done.',
+    );
+  }
+  // A reader sees by the progress of a row that its part is newer than the head that it has read (reading.ts).
+  const branches = stored.state.branches.map((progress, at) =>
+    at === row
+      ? { ...progress, updateTimeMs: timeMs, intervalMs: definition.baseIntervalMs }
+      : progress,
+  );
+  const after = retryNow({ definition, state: { ...stored.state, branches } }, timeMs);
+  const summary = `${sentences.join(' ')} The transaction is tried again now.`;
+  return { kind: 'planned', after, summary, warnings, row };
+}
+
+/** Undefined: none is given, or the row has it already. */
+function newPayload(
+  { definition }: Transaction,
+  branch: BranchDefinition,
+  { payloadBase64 }: Correction,
+): Uint8Array | undefined {
+  if (payloadBase64 === undefined) return undefined;
+  const text = atob(payloadBase64);
+  const given = new Uint8Array(text.length);
+  for (let at = 0; at < text.length; at += 1) given[at] = text.charCodeAt(at);
+  return samePayload(definition.payloads[branch.payload ?? -1] ?? new Uint8Array(), given)
+    ? undefined
+    : given;
+}
+
+function editRefusal(
+  stored: Transaction,
+  { row, branch, name }: Found,
+  url: string,
+): Refused | undefined {
+  const { definition, state } = stored;
+  if (isFinal(state.status)) return hasEnded(stored);
+  if (!editableRows(stored).includes(row)) {
+    return impossible(
+      `the ${name} has ended, has no URL, or is not called while the transaction is ${state.status}`,
+    );
+  }
+  // The gid, the headers and the payload were checked for this way of calling only.
+  const transport = transportOf(definition.protocol, branch.url);
+  if (url === '' || transportOf(definition.protocol, url) !== transport) {
+    return {
+      kind: 'refused',
+      code: 'BAD_REQUEST',
+      message: `url must be one that is called by ${transport}, like the old one`,
+    };
+  }
+  const count = state.repairs?.filter(({ action }) => action === 'edit-branch').length ?? 0;
+  return count < CORRECTIONS_MAX
+    ? undefined
+    : impossible(`a transaction can be corrected at most ${CORRECTIONS_MAX} times`);
+}
+
+function payloadRefusal(
+  { definition }: Transaction,
+  { branch, name }: Found,
+  payload: Uint8Array | undefined,
+): Refused | undefined {
+  if (payload === undefined) return undefined;
+  if (isOwnCall(branch) || twoPhaseOf(definition.type)?.sendsPayload === false) {
+    return impossible(`the ${name} has no payload of its own`);
+  }
+  const bytes = definition.payloads.reduce((sum, { length }) => sum + length, payload.length);
+  return bytes <= PAYLOAD_BYTES_MAX
+    ? undefined
+    : impossible(
+        `the old and the corrected payloads of a transaction must be at most ${PAYLOAD_BYTES_MAX} bytes together, got ${bytes}`,
+      );
+}
+
+export function planResolve(stored: Transaction, named: NamedRow, occasion: Occasion): Plan {
+  const found = find(stored, named);
+  if (found.kind === 'refused') return found;
+  const { row, name } = found;
+  const { definition, state } = stored;
+  const { timeMs } = occasion;
+  const progress = state.branches[row];
+  if (progress?.status === 'succeed') return unchanged(stored, `the ${name} has succeeded already`);
+  if (isFinal(state.status)) return hasEnded(stored);
+  const result = {
+    row,
+    attempt: (progress?.attemptCount ?? 0) + 1,
+    // No leader has this term, so the result of no real call is taken for this one.
+    term: 0,
+    atMs: timeMs,
+    durationMs: 0,
+    outcome: 'success',
+    detail: signed('marked as done', occasion),
+    retryAtMs: undefined,
+    intervalMs: definition.baseIntervalMs,
+  } as const;
+  const done =
+    progress &&
+    recordResult(progress, result, { timeMs, rowCount: state.branches.length, ended: 'succeed' });
+  if (done === undefined || !resolvableRows(stored, timeMs).includes(row)) {
+    return impossible(`the transaction does not wait for a success of the ${name} now`);
+  }
+  const after = retryNow(
+    { definition, state: { ...state, branches: state.branches.with(row, done) } },
+    timeMs,
+  );
+  const summary = `The ${name} counts as a success and is not called again. The transaction goes on.`;
+  const warning =
+    named.op === 'msg'
+      ? 'The message is delivered, so its sender must have committed its own change.'
+      : 'Its work must have been done in another way, and be noted in the barrier of the service. Otherwise a call that is on its way can still take effect, and a compensation finds nothing to undo.';
+  const notUndone = state.status === 'aborting' ? [named.branchId] : [];
+  return { kind: 'planned', after, summary, warnings: [warning], notUndone, row };
+}

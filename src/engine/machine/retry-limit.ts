@@ -1,0 +1,53 @@
+// The limit of retries at which a transaction is parked until an operator retries it (transaction/header-options.ts).
+//
+// Each row counts its own recorded calls, so the count survives a change of leader. After an operator's retry the row has
+// as many calls again as it had at first. No result is lost by this parking, so parking.ts K1 does not apply.
+
+import {
+  awaitsOperator,
+  type BranchResult,
+  headerOptionsOf,
+  isFinal,
+  type Transaction,
+  UNTIL_RETRIED_MS,
+} from '../transaction/index.ts';
+import { holdsUp } from './describe.ts';
+import { unparked } from './parking.ts';
+import { missedCorrection } from './repairs/late-results.ts';
+
+/** `after`: what has become of `stored` by the results. */
+export function withRetryLimit(
+  stored: Transaction,
+  after: Transaction,
+  results: readonly BranchResult[],
+): Transaction {
+  const { definition, state } = after;
+  const limit = headerOptionsOf(definition.options.branchHeaders).parkAfterRetries;
+  if (limit === undefined || isFinal(state.status)) return after;
+  const failedCalls = (row: number): number => {
+    const progress = state.branches[row];
+    return progress !== undefined && holdsUp(state.status, definition.branches[row], progress)
+      ? progress.attemptCount
+      : 0;
+  };
+  if (awaitsOperator(state)) {
+    // Calls that were on their way can still bring the missing success, or a refusal that rolls a saga back.
+    const isRefused =
+      state.type === 'saga' &&
+      state.status === 'submitted' &&
+      state.branches.some(({ status }) => status === 'failed');
+    return isRefused || state.branches.every((_, row) => failedCalls(row) <= limit)
+      ? unparked(after)
+      : after;
+  }
+  const last = results.find((result) => {
+    const count = failedCalls(result.row);
+    const isNew = count > (stored.state.branches[result.row]?.attemptCount ?? 0);
+    return isNew && count % (limit + 1) === 0 && missedCorrection(state, result) === undefined;
+  });
+  const branch = definition.branches[last?.row ?? -1];
+  if (branch === undefined) return after;
+  const reason = `the ${branch.op} of branch ${branch.branchId} has reached its retry limit of ${limit}`;
+  const parked = { reason, atMs: state.updateTimeMs, untilMs: UNTIL_RETRIED_MS, count: 1 };
+  return { definition, state: { ...state, parked } };
+}

@@ -1,0 +1,142 @@
+// Starts, shows and stops jobs. The node that is asked counts the transactions, and the leader does the work.
+
+import { randomBytes } from 'node:crypto';
+import type { AnswerOf } from '../../../contract/index.ts';
+import {
+  ENDED_JOBS,
+  JOB_FAILURES,
+  type Job,
+  type JobOrder,
+  type JobPreview,
+  jobOf,
+  previewJob,
+  type ReadableState,
+  RUNNING_JOBS,
+} from '../../../engine/index.ts';
+import { Pacing } from '../pacing.ts';
+import { ApiError, type Call, type Handlers } from './call.ts';
+import { occasionOf } from './repairs.ts';
+
+const DONE_TO = { retry: 'retried', abort: 'rolled back', 'force-stop': 'stopped by force' };
+
+export const jobHandlers = {
+  'POST /v1/jobs': async (input, call) => {
+    const {
+      action,
+      all,
+      id = randomBytes(5).toString('hex'),
+      ratePerSecond,
+      countMax = null,
+      reason,
+      dryRun,
+      ...filter
+    } = input;
+    checkFilter(filter, all);
+    const preview = await previewOf({ id, action, filter }, call);
+    const { count, samples, newestMs } = preview;
+    const order = { id, action, filter, ratePerSecond, countMax, total: count, newestMs };
+    const summary = summaryOf(order, preview);
+    if (dryRun) return { count, summary, samples, job: null, index: null };
+    const { answer } = await call.direct('startJob', order, reason);
+    return { count, summary, samples, job: shown(answer), index: answer.index };
+  },
+
+  'GET /v1/jobs': (_input, call) =>
+    call.read((state) => ({
+      jobs: [...RUNNING_JOBS.all(state), ...ENDED_JOBS.all(state)]
+        .sort((a, b) => b.index - a.index)
+        .map(shown),
+    })),
+
+  'GET /v1/jobs/{id}': ({ id }, call) => call.read((state) => shown(find(state, id))),
+
+  'GET /v1/jobs/{id}/failures': ({ id, from, limit }, call) =>
+    call.read(async (state) => {
+      const { lastFailure } = find(state, id);
+      const failures: { gid: string; message: string }[] = [];
+      const pacing = new Pacing();
+      let next = JOB_FAILURES.get(state, from ?? lastFailure);
+      if (next !== undefined && next.jobId !== id) {
+        throw new ApiError(
+          'BAD_REQUEST',
+          `from must be the "next" of a page of this job, got ${next.seq}`,
+        );
+      }
+      while (next !== undefined && failures.length < limit) {
+        failures.push({ gid: next.gid, message: next.message });
+        await pacing.breathe();
+        next = JOB_FAILURES.get(call.replica.directives.state, next.previous);
+      }
+      return { failures, next: next?.seq ?? null };
+    }),
+
+  'POST /v1/jobs/{id}/stop': async ({ id, reason, dryRun }, call) => {
+    if (dryRun) return call.read((state) => ({ job: shown(find(state, id)), index: null }));
+    const { answer, index } = await call.direct('stopJob', { id }, reason);
+    return { job: shown(answer), index };
+  },
+} satisfies Partial<Handlers>;
+
+function checkFilter(filter: JobOrder['filter'], all: boolean): void {
+  if (!all && Object.keys(filter).length === 0) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      'a job needs a filter, or "all": true for all unfinished transactions',
+    );
+  }
+  const final = filter.statuses?.find((status) => status === 'succeed' || status === 'failed');
+  if (final !== undefined) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      `statuses of a job must be prepared, submitted or aborting, got ${final}`,
+    );
+  }
+}
+
+async function previewOf(
+  order: Pick<JobOrder, 'id' | 'action' | 'filter'>,
+  call: Call,
+): Promise<JobPreview> {
+  const pacing = new Pacing();
+  const preview = await call.read(() =>
+    previewJob(
+      () => call.replica.store.reader,
+      order,
+      { ...occasionOf(call), jobId: order.id },
+      () => pacing.breathe(),
+    ),
+  );
+  if (preview !== undefined) return preview;
+  throw new ApiError(
+    'NOT_POSSIBLE',
+    'there are too many unfinished transactions to count; divide them by createdFromMs and createdToMs',
+  );
+}
+
+function summaryOf(
+  { action, ratePerSecond }: JobOrder,
+  { count, changedCount, refusedCount, notUndoneCount }: JobPreview,
+): string {
+  if (count === 0) return 'No unfinished transaction matches.';
+  const matching = count === 1 ? '1 transaction matches' : `${count} transactions match`;
+  const sentences = [
+    `${matching}, and ${changedCount} will be ${DONE_TO[action]}, in about ${Math.ceil(count / ratePerSecond)} s.`,
+  ];
+  if (refusedCount > 0) sentences.push(`For ${refusedCount} that is not possible.`);
+  if (notUndoneCount > 0)
+    sentences.push(`In ${notUndoneCount}, something ran or may have run that will NOT be undone.`);
+  return sentences.join(' ');
+}
+
+function find(state: ReadableState, id: string): Job {
+  const job = jobOf(state, id);
+  if (job === undefined) throw new ApiError('NO_SUCH_THING', `there is no job ${id}`);
+  return job;
+}
+
+function shown(job: Job): AnswerOf<'GET /v1/jobs/{id}'> {
+  const { id, action, filter, ratePerSecond, by, reason, status, startedMs, endedMs } = job;
+  const { stopped, total, done, skipped, failed } = job;
+  const order = { id, action, filter, ratePerSecond, by, reason };
+  return { ...order, status, startedMs, endedMs, stopped, total, done, skipped, failed };
+}
