@@ -8,15 +8,21 @@ import { CERTIFICATES_ENDPOINTS } from './certificates.ts';
 import { CLUSTER_ENDPOINTS } from './cluster.ts';
 import { EGRESS_ENDPOINTS } from './egress.ts';
 import { JOB_ENDPOINTS } from './jobs.ts';
+import { OVERVIEW_ENDPOINTS } from './overview.ts';
 import { REPAIR_ENDPOINTS } from './repairs.ts';
 import { RESCUE_ENDPOINTS } from './rescue.ts';
 import { SETTINGS_ENDPOINTS } from './settings.ts';
+import { TOPIC_ENDPOINTS } from './topics.ts';
+import { TRANSACTION_ENDPOINTS } from './transactions.ts';
 
 export type { Endpoint } from './endpoint.ts';
 
 export const ENDPOINTS = {
   ...AUDIT_ENDPOINTS,
   ...CLUSTER_ENDPOINTS,
+  ...TRANSACTION_ENDPOINTS,
+  ...OVERVIEW_ENDPOINTS,
+  ...TOPIC_ENDPOINTS,
   ...RESCUE_ENDPOINTS,
   ...EGRESS_ENDPOINTS,
   ...CERTIFICATES_ENDPOINTS,

@@ -80,6 +80,11 @@ export const OVERVIEW_ENDPOINTS = {
         ),
     }),
   },
+  'GET /v1/openapi.json': {
+    summary: 'Describes all endpoints in OpenAPI 3.1.',
+    input: NOTHING,
+    answer: z.record(z.string(), z.unknown()),
+  },
   'GET /v1/events': {
     summary: 'Sends server-sent events. The name of each is its kind, and its data is this JSON.',
     stream: 'text/event-stream',

@@ -22,7 +22,13 @@ export {
   takeCensus,
   UNCERTAIN_NAME,
 } from './backup/index.ts';
-export { searchTransactions } from './insight/index.ts';
+export {
+  type Circumstances,
+  type Count,
+  explain,
+  rollbackWords,
+  searchTransactions,
+} from './insight/index.ts';
 export { type JobPreview, previewJob } from './jobs/index.ts';
 export {
   type FileHandle,
@@ -40,6 +46,7 @@ export {
   type Asker,
   AUDIT_LOG,
   type AuditRecord,
+  awaitedRows,
   BOOTSTRAP_NAME,
   type CommandEntry,
   type Correction,
@@ -87,6 +94,7 @@ export {
   type Token,
   type Topic,
   type TopicPage,
+  targetOfRow,
   validateInput,
 } from './machine/index.ts';
 export { type Members, noSuchMember, type Wish, type WishOutcome } from './members/index.ts';
@@ -125,8 +133,9 @@ export {
   type TargetStatus,
   topLevelMembers,
 } from './participants/index.ts';
-export { isOwnCall, workflowDataOf } from './patterns/index.ts';
+export { isOwnCall, rowOrderOf, workflowDataOf } from './patterns/index.ts';
 export {
+  changesOf,
   LocalReplica,
   type ReplicaConfig,
   type ReplicaPorts,
@@ -139,7 +148,11 @@ export {
   unfinishedBecause,
 } from './scheduler/index.ts';
 export { SlotMap } from './slot-map.ts';
-export { DEFAULT_STORE_CONFIG, LevelKvOpener, readTransaction } from './store/index.ts';
+export {
+  DEFAULT_STORE_CONFIG,
+  LevelKvOpener,
+  readTransaction,
+} from './store/index.ts';
 export {
   awaitsOperator,
   isHttpUrl,

@@ -18,6 +18,7 @@ export class Health {
   readonly #source: NodeStatusSource;
   readonly #leaderGraceMs: number;
   #draining = false;
+  readonly #drain = new AbortController();
 
   constructor(source: NodeStatusSource, electionTimeoutMs: number) {
     this.#source = source;
@@ -28,9 +29,14 @@ export class Health {
     return this.#draining;
   }
 
+  get drainSignal(): AbortSignal {
+    return this.#drain.signal;
+  }
+
   /** From here on the node is not ready; it does not become so again. */
   drain(): void {
     this.#draining = true;
+    this.#drain.abort();
   }
 
   started(): boolean {

@@ -1,3 +1,7 @@
 // The door of what operators can learn about transactions, from the state of any node.
 
+export { type Circumstances, explain } from './explanation.ts';
+export { Insight } from './insight.ts';
 export { searchTransactions } from './search.ts';
+export type { Count } from './survey.ts';
+export { rollbackWords } from './words.ts';

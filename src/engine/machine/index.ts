@@ -58,14 +58,17 @@ export {
   dueOfKey,
   dueRange,
   expiryRange,
+  gidOfBytes,
   gidOfDefinitionKey,
   gidOfExpiryKey,
   gidOfStateKey,
+  isTopicKey,
   ORIGIN_KEY,
   recordRange,
   restOfKind,
   sessionRange,
   stateKey,
+  statusOfIndexes,
   stuckOfKey,
   stuckRange,
   targetOf,
@@ -91,13 +94,14 @@ export {
   type Obstacle,
   obstacleOf,
   obstaclesOf,
+  overdueAtMs,
   plannedActions,
   targetOfRow,
 } from './obstacles.ts';
 export { decodeOrigin, encodeOrigin, type Origin, originOf } from './origin.ts';
 export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.ts';
 export { isParked, parkedUntilMs } from './parking.ts';
-export { readingOf, type WithPayloads } from './reading.ts';
+export { readingOf, statusOfState, type WithPayloads } from './reading.ts';
 export { decodeTransaction } from './record-codec.ts';
 export type { Correction, Occasion, RepairRequest } from './repairs/plan.ts';
 export { planRepair, possibleRepairs, repairReport } from './repairs/repair.ts';

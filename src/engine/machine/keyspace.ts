@@ -184,6 +184,11 @@ export function createTimeOfListingKey(key: Key): number | undefined {
   return key.startsWith(LISTING) ? U48_MAX - readU48(key, LISTING_TIME_AT) : undefined;
 }
 
+/** Of all prefixes of a transaction, that of the listing comes first. Undefined: it has none, so it does not exist. */
+export function statusOfIndexes(prefixes: readonly string[]): TransactionStatus | undefined {
+  return prefixes.length === 0 ? undefined : TRANSACTION_STATUSES[prefixes[0]?.charCodeAt(1) ?? 0];
+}
+
 export function gidOfListingOrder(order: string): string {
   return gidOfBytes(order.slice(TIME_BYTES));
 }
@@ -284,6 +289,10 @@ export function topicProblem(name: string): string | undefined {
 
 export function topicKey(name: string): Key {
   return TOPIC + gidBytes(name);
+}
+
+export function isTopicKey(key: Key): boolean {
+  return key.startsWith(TOPIC);
 }
 
 /** All topics, by name; those behind `after` in the order of bytes where it is given. */

@@ -106,10 +106,16 @@ export function obstaclesOf(
   return places.map((place) => ({ ...place, errorKind: 'parked', nextTryMs }));
 }
 
+/** The earliest time at which one of its calls counts as not made. */
+export function overdueAtMs({ definition, state }: Transaction): number {
+  return state.updateTimeMs + definition.requestTimeoutMs + RECORDING_MS;
+}
+
 function overdueRows(transaction: Transaction, nowMs: number): ReadonlySet<number> {
-  const thenMs = nowMs - transaction.definition.requestTimeoutMs - RECORDING_MS;
-  const wasSoThen = transaction.state.updateTimeMs <= thenMs;
-  return new Set(wasSoThen ? plannedActions(transaction, thenMs)?.call : []);
+  const lateMs = nowMs - overdueAtMs(transaction);
+  if (lateMs < 0) return new Set();
+  // Some calls become due by time alone. They get just as long.
+  return new Set(plannedActions(transaction, transaction.state.updateTimeMs + lateMs)?.call);
 }
 
 /** The first obstacle. Undefined: it is not stuck. */

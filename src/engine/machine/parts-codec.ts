@@ -72,7 +72,7 @@ export interface StateHead {
   readonly extent: Extent;
   readonly createTimeMs: number;
   readonly stateWith: (
-    definition: TransactionDefinition,
+    definition: Pick<TransactionDefinition, 'gid' | 'type'>,
     branches: readonly BranchProgress[],
   ) => TransactionState;
 }

@@ -1,7 +1,7 @@
 // How a whole transaction is put together for everybody who only reads it: from its two records, or from all
 // its parts.
 
-import type { Transaction } from '../transaction/index.ts';
+import type { Transaction, TransactionStatus } from '../transaction/index.ts';
 import { packSteps } from './input-codec.ts';
 import { definitionKey, payloadKey, stateKey } from './keyspace.ts';
 import {
@@ -12,7 +12,7 @@ import {
   decodeStateHead,
   isInParts,
 } from './parts-codec.ts';
-import { decodeTransaction } from './record-codec.ts';
+import { decodeState, decodeTransaction } from './record-codec.ts';
 import { partKeys } from './transaction-parts.ts';
 import type { Key } from './types.ts';
 
@@ -83,4 +83,13 @@ function* joinPayloads({ definition, state }: Transaction): Reading<Transaction 
     payloads.push(payload instanceof Uint8Array ? payload : decodePayloadPart(bytes));
   }
   return { definition: { ...definition, payloads }, state };
+}
+
+/** From the record of a state alone. The gid and the type are not in it, and do not matter here. */
+export function statusOfState(bytes: Uint8Array): TransactionStatus {
+  const anyone = { gid: '', type: 'saga' } as const;
+  const state = isInParts(bytes)
+    ? decodeStateHead(bytes).stateWith(anyone, [])
+    : decodeState(anyone, bytes);
+  return state.status;
 }

@@ -163,7 +163,7 @@ export class LocalCoordinator implements Coordinator {
   }
 
   readBack(gid: string): Promise<ReadOutcome<Transaction | undefined>> {
-    return this.#readHere(() => this.#deps.reads.load(gid));
+    return this.readHere(() => this.#deps.reads.load(gid));
   }
 
   list(filter: ListFilter): Promise<ReadOutcome<ListPage>> {
@@ -199,10 +199,11 @@ export class LocalCoordinator implements Coordinator {
         retryAfterMs: 1000,
       };
     }
-    return this.#readHere(load);
+    return this.readHere(load);
   }
 
-  async #readHere<T>(load: () => Promise<T>): Promise<Read<T>> {
+  /** Asks no other node, so what `load` sees may be old. */
+  async readHere<T>(load: () => Promise<T>): Promise<Read<T>> {
     try {
       return { kind: 'value', value: await load() };
     } catch (error) {

@@ -20,6 +20,7 @@ export {
   rowEnd,
 } from './attempts.ts';
 export { isDelayed, MSG_ROWS_MAX, topicOf } from './msg-input.ts';
+export { rowOrderOf } from './row-order.ts';
 export { compensationsOfAnyLeader, NOTHING_KNOWN } from './saga-compensation.ts';
 export { twoPhaseOf } from './two-phase-rows.ts';
 export type * from './types.ts';

@@ -90,6 +90,7 @@ export function applyEffects(
   bytes: Uint8Array,
   state: MutableState,
   changed: (key: Key) => void,
+  reindexed?: MutableState['reindex'],
 ): Outcomes {
   const reader = new EffectsReader(bytes);
   const version = reader.u8();
@@ -110,9 +111,14 @@ export function applyEffects(
       case DELETE:
         state.delete(reader.text());
         break;
-      case REINDEX:
-        state.reindex(reader.text(), reader.texts(), reader.texts());
+      case REINDEX: {
+        const name = reader.text();
+        const before = reader.texts();
+        const after = reader.texts();
+        state.reindex(name, before, after);
+        reindexed?.(name, before, after);
         break;
+      }
       default:
         throw new FormatError('UNKNOWN_FORMAT', `a change of unknown kind ${kind}`);
     }

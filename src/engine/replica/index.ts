@@ -1,6 +1,7 @@
 // The door of a composed replica.
 
 export { applyEffects } from './effects.ts';
+export { changesOf } from './log-changes.ts';
 export { isRebuildMarked } from './open-storage.ts';
 export {
   LocalReplica,

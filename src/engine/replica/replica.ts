@@ -31,6 +31,7 @@ import {
   type AlertsConfig,
   DEFAULT_ALERTS_CONFIG,
 } from '../alerts/index.ts';
+import { Insight } from '../insight/index.ts';
 import { JobRunner } from '../jobs/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
 import {
@@ -125,6 +126,7 @@ export class LocalReplica {
   readonly alerts: AlertDesk | undefined;
   readonly coordinator: LocalCoordinator;
   readonly directives: Directives;
+  readonly insight: Insight;
   readonly comparison: StateComparison;
   readonly members: Members;
   readonly quarantine: Quarantine;
@@ -201,6 +203,7 @@ export class LocalReplica {
     this.alerts = this.#makeAlertDesk();
     this.scheduler = this.#makeScheduler(source, forward);
     this.quarantine = new Quarantine({ store, scheduler: this.scheduler, logger, fatal });
+    this.insight = this.#makeInsight();
     this.comparison = this.#makeComparison(forward);
     this.members = this.#makeMembers(forward);
     this.coordinator = this.#makeCoordinator(forward);
@@ -280,10 +283,13 @@ export class LocalReplica {
         if (this.#leadingTerm !== undefined) this.#remoteWaits.applied(entry);
         this.scheduler.onApplied(entry);
         this.quarantine.look();
+        this.insight.applied(entry);
         this.coordinator.applied(entry);
         this.comparison.applied(entry);
         this.#ports.onApplied?.(entry);
       },
+      onReindexed: (name, before, after, timeMs) =>
+        this.insight.reindexed(name, before, after, timeMs),
       onDocuments: (collections) => this.directives.changed(collections),
       onNoop: (term) => {
         if (term !== this.#leadingTerm) return;
@@ -314,6 +320,7 @@ export class LocalReplica {
     });
     this.raft.onInstalled(() => {
       this.directives.changed();
+      this.insight.snapshotInstalled();
       this.coordinator.snapshotInstalled();
     });
   }
@@ -343,6 +350,16 @@ export class LocalReplica {
     const reader = () => this.store.reader;
     const nowMs = () => this.raft.logTimeNowMs();
     return new JobRunner({ directives: this.directives, reader, clock, nowMs, fatal, logger });
+  }
+
+  #makeInsight(): Insight {
+    return new Insight({
+      store: this.store,
+      clock: this.#ports.clock,
+      nowMs: () => this.raft.logTimeNowMs(),
+      isQuarantined: () => this.quarantine.isActive,
+      conditionOf: () => undefined,
+    });
   }
 
   #makeComparison(forward: ForwardTransport): StateComparison {

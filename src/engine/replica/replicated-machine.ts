@@ -32,6 +32,13 @@ export interface ReplicatedMachineDeps {
   readonly sliceMsMax: number;
   readonly fatal: Fatal;
   readonly onApplied: (entry: AppliedEntry) => void;
+  /** The index keys of a transaction have changed. This is told in the middle of an entry, so nothing may be read. */
+  readonly onReindexed?: (
+    name: string,
+    before: readonly string[],
+    after: readonly string[],
+    timeMs: number,
+  ) => void;
   /** An entry has changed these catalogs and journals. This is told before `onApplied`. */
   readonly onDocuments: (collections: ReadonlySet<string>) => void;
   /** The first entry of a leader has been applied. So everything that was committed before is applied, too. */
@@ -112,6 +119,8 @@ export class ReplicatedMachine implements StateMachine {
     for (const change of executed.changes) {
       makeChange(change, store.apply);
       if (change.kind === 'put') this.#noteCollection(change.key);
+      else if (change.kind === 'reindex')
+        this.#deps.onReindexed?.(change.name, change.before, change.after, entry.timeMs);
     }
     execution.forget(executed);
     return executed.applied;
@@ -128,11 +137,16 @@ export class ReplicatedMachine implements StateMachine {
     const { apply } = this.#deps.store;
     const changedGids: string[] = [];
     apply.takeEntry(content.length);
-    const outcomes = applyEffects(content, apply, (key) => {
-      const gid = gidOfStateKey(key);
-      if (gid !== undefined) changedGids.push(gid);
-      else this.#noteCollection(key);
-    });
+    const outcomes = applyEffects(
+      content,
+      apply,
+      (key) => {
+        const gid = gidOfStateKey(key);
+        if (gid !== undefined) changedGids.push(gid);
+        else this.#noteCollection(key);
+      },
+      (name, before, after) => this.#deps.onReindexed?.(name, before, after, timeMs),
+    );
     const { operations, refusedOperations, sessionsOpened, comparison } = outcomes;
     return {
       index,

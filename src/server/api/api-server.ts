@@ -372,6 +372,7 @@ export class ApiServer {
     try {
       return await route.handle({
         coordinator,
+        headers: exchange.request.headers,
         parameters: new Parameters(exchange.query),
         segment: new Parameters(exchange.parameters).text('segment'),
         text: () => bodyText(body),

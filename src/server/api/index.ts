@@ -48,7 +48,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
     }),
     ...queryRoutes({ ...answers, times, timeoutToFailMs, requests }),
     ...topicRoutes({ ...answers, time, topics }),
-    ...v1Routes(parts),
+    ...v1Routes(parts, topics),
     jsonRpcRoute({
       reader: new TransactionBodyReader(limits, { cleansGids: false }),
       limits,

@@ -8,6 +8,7 @@ import type { Parameters } from './request-body.ts';
 
 export interface ApiRequest {
   readonly coordinator: Coordinator;
+  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   readonly parameters: Parameters;
   /** The segment of the path that the route names with a colon; empty for others. */
   readonly segment: string;

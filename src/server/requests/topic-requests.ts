@@ -44,14 +44,19 @@ export class TopicRequests {
     coordinator: Coordinator,
     given: { readonly topic: string; readonly url: string; readonly remark: string },
   ): Promise<Reply> {
+    this.checkSubscription(given);
     const { topic, url, remark } = given;
+    return this.#execute(coordinator, { kind: 'subscribe', topic, url, remark });
+  }
+
+  /** @throws InvalidRequestError */
+  checkSubscription({ topic, url, remark }: Parameters<TopicRequests['subscribe']>[1]): void {
     checkTopicAndUrl(topic, url);
     checkName(topic);
     // A message to this topic would never end otherwise.
     checkBranchUrl(url, undefined, 'url');
     checkAllowed(this.#egress, url, 'url');
     checkBytes('remark', Buffer.byteLength(remark), REMARK_BYTES_MAX);
-    return this.#execute(coordinator, { kind: 'subscribe', topic, url, remark });
   }
 
   /** @throws InvalidRequestError */

@@ -1,7 +1,7 @@
 // The operator's API: a route for every endpoint of the contract.
 
 import { ENDPOINTS, type Endpoint, type EndpointName } from '../../../contract/index.ts';
-import { ERROR_CODES } from '../../requests/index.ts';
+import { ERROR_CODES, InvalidRequestError, type TopicRequests } from '../../requests/index.ts';
 import { type Answer, errorAnswer, streamAnswer, valueAnswer } from '../answer.ts';
 import type { Method, Route } from '../route.ts';
 import type { Stream } from '../stream.ts';
@@ -10,20 +10,30 @@ import { ApiError, Call, type Handlers, type V1Parts } from './call.ts';
 import { certificatesHandlers } from './certificates.ts';
 import { clusterHandlers } from './cluster.ts';
 import { egressHandlers } from './egress.ts';
+import { eventHandlers } from './events.ts';
 import { checkedInput } from './input.ts';
 import { jobHandlers } from './jobs.ts';
+import { openApiHandlers } from './openapi.ts';
+import { overviewHandlers } from './overview.ts';
 import { repairHandlers } from './repairs.ts';
 import { rescueHandlers } from './rescue.ts';
 import { settingsHandlers } from './settings.ts';
+import { topicHandlers } from './topics.ts';
+import { transactionHandlers } from './transactions.ts';
 
 export type { V1Parts } from './call.ts';
 
 const RETRY_MS = 1_000;
 
-export function v1Routes(parts: V1Parts): readonly Route[] {
+export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[] {
   const handlers: Handlers = {
     ...auditHandlers,
     ...clusterHandlers(),
+    ...transactionHandlers(),
+    ...overviewHandlers(),
+    ...eventHandlers(),
+    ...topicHandlers(topics),
+    ...openApiHandlers,
     ...rescueHandlers,
     ...egressHandlers,
     ...certificatesHandlers,
@@ -51,6 +61,8 @@ export function v1Routes(parts: V1Parts): readonly Route[] {
           return stream === undefined ? valueAnswer(value) : streamAnswer(stream, value as Stream);
         } catch (error) {
           if (error instanceof ApiError) return refusal(error);
+          if (error instanceof InvalidRequestError)
+            return errorAnswer('BAD_REQUEST', error.message);
           throw error;
         }
       },

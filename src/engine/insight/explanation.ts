@@ -1,0 +1,197 @@
+// One sentence about a transaction: what it waits for, until when, and what would unblock it (P4). Pure.
+//
+// Invariants
+//   X1. The sentence has nothing that a participant has answered, and of a URL only the target. So everybody may read it.
+
+import {
+  awaitedRows,
+  type Obstacle,
+  obstaclesOf,
+  plannedActions,
+  targetOfRow,
+} from '../machine/index.ts';
+import { isFinal, type Transaction } from '../transaction/index.ts';
+import { errorWords, rollbackWords, rowName, spanText, TYPE_NAMES } from './words.ts';
+
+/** Why calls to a target are held back. */
+export type Hold =
+  | { readonly kind: 'quarantine' | 'circuit_open' }
+  | { readonly kind: 'paused'; readonly by: string; readonly untilMs: number | undefined };
+
+export interface Circumstances {
+  readonly nowMs: number;
+  readonly isQuarantined: boolean;
+  readonly holdOf: (target: string) => Hold | undefined;
+  readonly isHeld: (target: string) => boolean;
+}
+
+interface Explanation {
+  readonly sentence: string;
+  readonly cause:
+    | Hold['kind']
+    | 'finished'
+    | 'running'
+    | 'client'
+    | 'delay'
+    | 'failing'
+    | 'not_called'
+    | 'parked';
+  readonly waitsFor?: string;
+  readonly untilMs?: number | undefined;
+  readonly unblock?: string;
+}
+
+interface Wait extends Omit<Explanation, 'sentence'> {
+  readonly waitsFor: string;
+  /** A clause that says what happens at `untilMs`, if there is such a time. */
+  readonly event?: string;
+}
+
+export function explain(transaction: Transaction, circumstances: Circumstances): Explanation {
+  const { type, status } = transaction.state;
+  const { nowMs } = circumstances;
+  const subject = `The ${TYPE_NAMES[type]}`;
+  if (isFinal(status))
+    return { cause: 'finished', sentence: `${subject} ${endWords(transaction, nowMs)}.` };
+  const { event, ...wait } = waitOf(transaction, circumstances);
+  const { waitsFor, untilMs, unblock } = wait;
+  const clauses = [
+    `${subject} ${status === 'aborting' ? 'is rolling back and ' : ''}waits for ${waitsFor}`,
+  ];
+  if (event !== undefined && untilMs !== undefined) {
+    clauses.push(`${event} ${untilMs > nowMs ? `in ${spanText(untilMs - nowMs)}` : 'now'}`);
+  }
+  clauses.push(unblock === undefined ? 'nothing needs to be done' : `it goes on when ${unblock}`);
+  return { ...wait, sentence: `${clauses.join('; ')}.` };
+}
+
+function endWords({ state }: Transaction, nowMs: number): string {
+  const ago = `${spanText(nowMs - (state.finishTimeMs ?? state.rollbackTimeMs ?? state.updateTimeMs))} ago`;
+  if (state.status === 'succeed') return `succeeded ${ago}, and waits for nothing`;
+  if (state.forced !== undefined)
+    return `was stopped by force ${ago}, so nothing more is called or undone`;
+  const why = rollbackWords(state.rollbackReason);
+  return `failed ${ago}${why === undefined ? '' : ` because ${why}`}, and waits for nothing`;
+}
+
+function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
+  const { nowMs, isQuarantined, holdOf, isHeld } = circumstances;
+  if (isQuarantined) {
+    return {
+      cause: 'quarantine',
+      waitsFor: 'the end of the quarantine, in which the cluster calls nobody',
+      unblock: 'an operator runs "assent quarantine release"',
+    };
+  }
+  const [obstacle, ...others] = obstaclesOf(transaction, nowMs, isHeld);
+  if (obstacle === undefined) return ordinaryWait(transaction, nowMs);
+  const call = callName(transaction, obstacle.row ?? 0, others.length);
+  if (obstacle.errorKind === 'parked') return parkedWait(obstacle);
+  const hold = holdOf(obstacle.target);
+  const wait =
+    hold === undefined ? failingWait(transaction, call, obstacle) : heldWait(call, obstacle, hold);
+  return withOtherWaysOut(transaction, wait);
+}
+
+function callName(transaction: Transaction, row: number, otherCount: number): string {
+  const name = `${rowName(transaction.definition.branches[row])} at ${targetOfRow(transaction, row)}`;
+  return otherCount === 0 ? name : `${otherCount + 1} calls, first for ${name}`;
+}
+
+function parkedWait({ nextTryMs }: Obstacle): Wait {
+  return {
+    cause: 'parked',
+    waitsFor: 'another try, because an error in Assent has parked it',
+    untilMs: nextTryMs,
+    event: 'that is due',
+    unblock: "the error, which the leader's log shows, does not come again",
+  };
+}
+
+function heldWait(call: string, { target }: Obstacle, hold: Hold): Wait {
+  if (hold.kind === 'paused') {
+    return {
+      cause: 'paused',
+      waitsFor: `${call}, which is not called because ${hold.by} has paused the target`,
+      untilMs: hold.untilMs,
+      event: 'the pause ends',
+      unblock: 'the target is resumed ("assent target resume")',
+    };
+  }
+  return {
+    cause: hold.kind,
+    waitsFor: `${call}, which is held back because the circuit of the target is open`,
+    unblock: `${target} answers one of the calls with which the leader keeps trying it`,
+  };
+}
+
+function failingWait({ state }: Transaction, call: string, obstacle: Obstacle): Wait {
+  const { errorKind, attemptCount, nextTryMs } = obstacle;
+  if (errorKind === 'not_called') {
+    return {
+      cause: 'not_called',
+      waitsFor: `${call}, whose call is overdue`,
+      unblock: 'its turn comes within the limits of the target ("assent target show")',
+    };
+  }
+  const { what, cure } = errorWords(errorKind);
+  return {
+    cause: 'failing',
+    waitsFor: `${call}, which ${what} at attempt ${attemptCount}`,
+    untilMs: nextTryMs,
+    event: 'the next try is due',
+    unblock: state.type === 'workflow' ? 'its client runs it again' : cure,
+  };
+}
+
+/** A saga can run out of time before its next try, and the client of a message can still decide it. */
+function withOtherWaysOut({ definition, state }: Transaction, wait: Wait): Wait {
+  if (state.type === 'msg' && state.status === 'prepared') {
+    return { ...wait, unblock: `its client submits or aborts it, or when ${wait.unblock}` };
+  }
+  const { timeoutMs } = definition;
+  if (state.type !== 'saga' || state.status !== 'submitted' || timeoutMs === undefined) return wait;
+  const untilMs = state.createTimeMs + timeoutMs;
+  if (wait.untilMs !== undefined && wait.untilMs < untilMs) return wait;
+  return { ...wait, untilMs, event: 'its timeout rolls it back' };
+}
+
+function ordinaryWait(transaction: Transaction, nowMs: number): Wait {
+  const [row, ...others] = awaitedRows(transaction, nowMs);
+  if (row !== undefined) {
+    const limit = spanText(transaction.definition.requestTimeoutMs);
+    return {
+      cause: 'running',
+      waitsFor: `${callName(transaction, row, others.length)}, which has ${limit} to answer`,
+    };
+  }
+  const next = plannedActions(transaction, nowMs);
+  if (next === undefined || next.record !== undefined || next.call.length > 0) {
+    return { cause: 'running', waitsFor: 'the leader to record its next step' };
+  }
+  const untilMs = next.waitUntilMs;
+  return transaction.state.status === 'prepared'
+    ? { cause: 'client', waitsFor: 'its client', untilMs, ...clientWords(transaction) }
+    : { cause: 'delay', waitsFor: next.waitingFor(), untilMs, event: 'that is due' };
+}
+
+function clientWords({ definition }: Transaction): Pick<Wait, 'event' | 'unblock'> {
+  const unblock = 'the client submits or aborts it';
+  switch (definition.type) {
+    case 'saga':
+      return { event: 'without a word it fails', unblock: 'the client submits it' };
+    case 'tcc':
+    case 'xa':
+      return { event: 'without a word it is rolled back', unblock };
+    case 'msg':
+      return {
+        event: `without a word ${definition.queryPrepared === '' ? 'it counts as submitted' : 'the client is asked'}`,
+        unblock,
+      };
+    case 'workflow':
+      return {
+        event: 'without a word the client is called back',
+        unblock: 'the client records a step or the end',
+      };
+  }
+}

@@ -1,0 +1,108 @@
+// The little that is remembered of an unfinished transaction, and the sums over all of them. Pure.
+
+import { type Obstacle, obstaclesOf, overdueAtMs, plannedActions } from '../machine/index.ts';
+import { isFinal, type Transaction, type TransactionStatus } from '../transaction/index.ts';
+
+export interface Sketch {
+  readonly status: TransactionStatus;
+  readonly createdMs: number;
+  /** One for each target and kind of error. */
+  readonly obstacles: readonly Obstacle[];
+  /** These count only while their target is held back. */
+  readonly ifHeld: readonly Obstacle[];
+  /** From this time on it may be wrong, although the transaction has not changed. */
+  readonly validUntilMs: number;
+}
+
+interface StuckGroup {
+  readonly target: string;
+  readonly errorKind: string;
+  count: number;
+  attemptsMax: number;
+  nextTryMs: number | undefined;
+  /** The oldest first. */
+  readonly samples: { readonly gid: string; readonly createdMs: number }[];
+}
+
+export interface Tally {
+  readonly byStatus: Readonly<Record<TransactionStatus, number>>;
+  /** When the oldest was created. It is infinite if there is none. */
+  readonly oldestMs: number;
+  readonly stuckCount: number;
+  readonly oldestStuckMs: number;
+  /** The largest first. */
+  readonly groups: readonly Readonly<StuckGroup>[];
+}
+
+const SAMPLES_MAX = 5;
+const REVIEW_MS_MIN = 1_000;
+const NONE: readonly Obstacle[] = [];
+
+/** Undefined: it has ended. */
+export function sketchOf(transaction: Transaction, nowMs: number): Sketch | undefined {
+  const { status, createTimeMs } = transaction.state;
+  if (isFinal(status)) return undefined;
+  const possible = obstaclesOf(transaction, nowMs, () => true);
+  const haveAllFailed = possible.every(({ errorKind }) => errorKind !== 'not_called');
+  const seen = new Set<string>();
+  const distinct = (all: readonly Obstacle[]): readonly Obstacle[] => {
+    const kept = all.filter(
+      ({ target, errorKind }) => seen.size < seen.add(`${errorKind} ${target}`).size,
+    );
+    return kept.length === 0 ? NONE : kept.slice();
+  };
+  const obstacles = distinct(haveAllFailed ? possible : obstaclesOf(transaction, nowMs));
+  const ifHeld = distinct(possible);
+  // Time alone lets a first call become due, and then overdue.
+  let validUntilMs = Number.POSITIVE_INFINITY;
+  if (ifHeld.length > 0) validUntilMs = Math.max(overdueAtMs(transaction), nowMs + REVIEW_MS_MIN);
+  else if (possible.length === 0)
+    validUntilMs = plannedActions(transaction, nowMs)?.waitUntilMs ?? validUntilMs;
+  return { status, createdMs: createTimeMs, obstacles, ifHeld, validUntilMs };
+}
+
+export function tallyOf(
+  sketches: ReadonlyMap<string, Sketch>,
+  isHeld: (target: string) => boolean,
+): Tally {
+  const byStatus = { prepared: 0, submitted: 0, aborting: 0, succeed: 0, failed: 0 };
+  const byTarget = new Map<string, StuckGroup[]>();
+  let oldestMs = Number.POSITIVE_INFINITY;
+  let oldestStuckMs = oldestMs;
+  let stuckCount = 0;
+  for (const [gid, { status, createdMs, obstacles, ifHeld }] of sketches) {
+    byStatus[status] += 1;
+    oldestMs = Math.min(oldestMs, createdMs);
+    const all =
+      ifHeld === NONE ? obstacles : obstacles.concat(ifHeld.filter(({ target }) => isHeld(target)));
+    if (all.length === 0) continue;
+    stuckCount += 1;
+    oldestStuckMs = Math.min(oldestStuckMs, createdMs);
+    for (const obstacle of all) add(groupOf(byTarget, obstacle), obstacle, gid, createdMs);
+  }
+  const groups = [...byTarget.values()].flat();
+  groups.sort(
+    (a, b) => b.count - a.count || (a.target + a.errorKind < b.target + b.errorKind ? -1 : 1),
+  );
+  return { byStatus, oldestMs, stuckCount, oldestStuckMs, groups };
+}
+
+function groupOf(byTarget: Map<string, StuckGroup[]>, { target, errorKind }: Obstacle): StuckGroup {
+  const groups = byTarget.get(target) ?? [];
+  const known = groups.find((group) => group.errorKind === errorKind);
+  if (known !== undefined) return known;
+  const group = { target, errorKind, count: 0, attemptsMax: 0, nextTryMs: undefined, samples: [] };
+  byTarget.set(target, [...groups, group]);
+  return group;
+}
+
+function add(group: StuckGroup, obstacle: Obstacle, gid: string, createdMs: number): void {
+  const { attemptCount, nextTryMs } = obstacle;
+  const { samples } = group;
+  group.count += 1;
+  group.attemptsMax = Math.max(group.attemptsMax, attemptCount);
+  if (nextTryMs !== undefined) group.nextTryMs = Math.min(group.nextTryMs ?? nextTryMs, nextTryMs);
+  if (createdMs > (samples[SAMPLES_MAX - 1]?.createdMs ?? createdMs)) return;
+  samples.push({ gid, createdMs });
+  samples.sort((a, b) => a.createdMs - b.createdMs || (a.gid < b.gid ? -1 : 1)).splice(SAMPLES_MAX);
+}

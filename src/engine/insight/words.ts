@@ -1,0 +1,76 @@
+// The phrases of which explanations are made.
+
+import type { BranchDefinition, TransactionType } from '../transaction/index.ts';
+
+export const TYPE_NAMES: Readonly<Record<TransactionType, string>> = {
+  saga: 'saga',
+  tcc: 'TCC transaction',
+  xa: 'XA transaction',
+  msg: 'message',
+  workflow: 'workflow',
+};
+
+export function rowName(branch: BranchDefinition | undefined): string {
+  if (branch === undefined) return 'a call';
+  if (branch.op === 'msg') return 'the check-back';
+  if (branch.op === 'callback') return 'the callback';
+  return `${branch.op === 'compensate' ? 'compensation' : branch.op} ${branch.branchId}`;
+}
+
+const SUCCESS = 'the service answers with a success';
+const REACHED = 'the service can be reached';
+
+/** By the kind of error: what the call did, and what would end that. */
+const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
+  timeout: ['did not answer in time', 'the service answers within the request timeout'],
+  connect_timeout: ['took no connection in time', REACHED],
+  connection_refused: ['refused the connection', 'the service listens there'],
+  connection_lost: ['lost its connection', SUCCESS],
+  dns: ['was not found by its name', 'the name of the host can be resolved'],
+  unreachable: ['had no route', REACHED],
+  tls: ['failed to set up TLS', 'the nodes and the service accept the certificates of each other'],
+  egress_denied: [
+    'was forbidden by the egress policy',
+    'the policy allows the call or the URL is corrected',
+  ],
+  bad_answer: ['sent an answer that could not be used', SUCCESS],
+  invalid_call: ['could not be sent', 'an operator corrects the call or marks it as done'],
+  ongoing: ['had not finished', 'the service has finished its work'],
+  refused: [
+    'must not fail, but answered that it failed',
+    `${SUCCESS} or an operator marks the call as done`,
+  ],
+};
+
+export function errorWords(errorKind: string): { readonly what: string; readonly cure: string } {
+  if (errorKind.startsWith('http_'))
+    return { what: `answered ${errorKind.slice(5)}`, cure: 'the service answers 200' };
+  if (errorKind.startsWith('grpc_'))
+    return { what: `answered ${errorKind.slice(5).toUpperCase()}`, cure: 'the service answers OK' };
+  const [what, cure] = ERRORS[errorKind] ?? ['gave no result', SUCCESS];
+  return { what, cure };
+}
+
+/** For the reasons that transaction/texts.ts makes. */
+const ROLLBACKS: readonly (readonly [RegExp, string])[] = [
+  [/^url:|^fail message lost$/, 'a service refused it'],
+  [/^Timeout after \d+ seconds$/, 'its time was up'],
+  [/^RetryCount is greater/, 'it reached its retry limit'],
+  [/^Not submitted within/, 'it was never submitted'],
+];
+
+/** Without anything that a client or a participant wrote. Undefined: nothing would be left. */
+export function rollbackWords(reason: string): string | undefined {
+  return ROLLBACKS.find(([pattern]) => pattern.test(reason))?.[1];
+}
+
+const UNITS = [
+  ['days', 86_400_000],
+  ['h', 3_600_000],
+  ['min', 60_000],
+] as const;
+
+export function spanText(ms: number): string {
+  const [unit, unitMs] = UNITS.find(([, length]) => ms >= 2 * length) ?? ['s', 1_000];
+  return `${Math.max(1, Math.round(ms / unitMs))} ${unit}`;
+}

@@ -1,0 +1,69 @@
+// How the rows of a transaction depend on each other, for whoever draws them. No decision is made by this.
+
+import type { TransactionDefinition } from '../transaction/index.ts';
+import { OWN_CALL_ROW } from './attempts.ts';
+import { actionRow, compensateRow, graphOf, isActionRow, stepOfRow } from './saga-view.ts';
+import { rowsInOrder, TCC, type TwoPhase, XA } from './two-phase-rows.ts';
+
+interface RowOrder {
+  /** The rows that come just before it, if they are called at all. */
+  readonly after: readonly number[];
+  /** The row that it undoes, or in whose place it runs. */
+  readonly compensates?: number | undefined;
+}
+
+type OrderOfRow = (row: number) => RowOrder;
+
+export function rowOrderOf(definition: TransactionDefinition): OrderOfRow {
+  switch (definition.type) {
+    case 'saga':
+      return sagaOrder(definition);
+    case 'tcc':
+      return twoPhaseOrder(TCC, definition);
+    case 'xa':
+      return twoPhaseOrder(XA, definition);
+    case 'msg':
+      return (row) => ({
+        after: row === OWN_CALL_ROW ? [] : [definition.concurrent ? OWN_CALL_ROW : row - 1],
+      });
+    case 'workflow':
+      return workflowOrder(definition);
+  }
+}
+
+function sagaOrder(definition: TransactionDefinition): OrderOfRow {
+  const { predecessors, followers } = graphOf(definition);
+  return (row) => {
+    const step = stepOfRow(row);
+    return isActionRow(row)
+      ? { after: (predecessors[step] ?? []).map(actionRow) }
+      : { after: (followers[step] ?? []).map(compensateRow), compensates: actionRow(step) };
+  };
+}
+
+function twoPhaseOrder(phases: TwoPhase, definition: TransactionDefinition): OrderOfRow {
+  const earlier = new Map<number, readonly number[]>();
+  for (const op of [phases.forward, phases.backward]) {
+    const rows = rowsInOrder(phases, definition, op);
+    for (const [at, row] of rows.entries()) earlier.set(row, rows.slice(Math.max(0, at - 1), at));
+  }
+  return (row) => ({
+    after: earlier.get(row) ?? [],
+    compensates: definition.branches[row]?.op === phases.backward ? row + 1 : undefined,
+  });
+}
+
+/** Only its client knows the program. What is known here is the order in which the steps were recorded. */
+function workflowOrder({ branches }: TransactionDefinition): OrderOfRow {
+  const actions = new Map<string, number>();
+  for (const [row, { op, branchId }] of branches.entries()) {
+    if (op === 'action' || op === 'business') actions.set(branchId, row);
+  }
+  return (row) => {
+    const branch = branches[row];
+    return {
+      after: row > OWN_CALL_ROW + 1 ? [row - 1] : [],
+      compensates: branch?.op === 'rollback' ? actions.get(branch.branchId) : undefined,
+    };
+  };
+}

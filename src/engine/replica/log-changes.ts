@@ -1,0 +1,47 @@
+// What some entries of the log have changed, by name. Every node has the same entries, so every node can tell it.
+
+import type { Entry } from '../../raft/index.ts';
+import {
+  collectionOfKey,
+  gidOfStateKey,
+  isTopicKey,
+  type Key,
+  statusOfState,
+} from '../machine/index.ts';
+import type { TransactionStatus } from '../transaction/index.ts';
+import { applyEffects } from './effects.ts';
+
+interface LogChanges {
+  /** Each once, with its last status. Null: it was deleted. */
+  readonly transactions: readonly {
+    readonly gid: string;
+    readonly status: TransactionStatus | null;
+  }[];
+  /** The catalogs and journals, and `topics` and `members`. */
+  readonly collections: readonly string[];
+}
+
+export function changesOf(entries: readonly Entry[]): LogChanges {
+  const states = new Map<string, Uint8Array | undefined>();
+  const collections = new Set<string>();
+  const note = (key: Key, value?: Uint8Array): void => {
+    const gid = gidOfStateKey(key);
+    if (gid !== undefined) states.set(gid, value);
+    const collection = isTopicKey(key) ? 'topics' : collectionOfKey(key);
+    if (collection !== undefined) collections.add(collection);
+  };
+  const ignore = (): undefined => undefined;
+  const listener = { put: note, delete: note, get: ignore, reindex: ignore };
+  for (const entry of entries) {
+    if (entry.kind === 'configuration') collections.add('members');
+    const content = entry.kind === 'commands' ? entry.commands[0] : undefined;
+    if (content !== undefined) applyEffects(content, listener, ignore);
+  }
+  return {
+    transactions: Array.from(states, ([gid, bytes]) => ({
+      gid,
+      status: bytes === undefined ? null : statusOfState(bytes),
+    })),
+    collections: [...collections],
+  };
+}

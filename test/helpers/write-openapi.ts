@@ -1,0 +1,9 @@
+// Rewrites docs/openapi.json from the contract: `npm run openapi`.
+
+import { writeFileSync } from 'node:fs';
+import { openApiDocument } from '../../src/server/api/v1/openapi.ts';
+
+writeFileSync(
+  new URL('../../docs/openapi.json', import.meta.url),
+  JSON.stringify(openApiDocument()),
+);
