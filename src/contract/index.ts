@@ -12,6 +12,7 @@ import { OVERVIEW_ENDPOINTS } from './overview.ts';
 import { REPAIR_ENDPOINTS } from './repairs.ts';
 import { RESCUE_ENDPOINTS } from './rescue.ts';
 import { SETTINGS_ENDPOINTS } from './settings.ts';
+import { TARGET_ENDPOINTS } from './targets.ts';
 import { TOPIC_ENDPOINTS } from './topics.ts';
 import { TRANSACTION_ENDPOINTS } from './transactions.ts';
 
@@ -29,6 +30,7 @@ export const ENDPOINTS = {
   ...JOB_ENDPOINTS,
   ...REPAIR_ENDPOINTS,
   ...SETTINGS_ENDPOINTS,
+  ...TARGET_ENDPOINTS,
 } as const;
 
 export type EndpointName = keyof typeof ENDPOINTS;

@@ -1,6 +1,5 @@
 // The door of the engine: what a server composes and talks to.
 export type {
-  Alert,
   AlertOutcome,
   AlertSender,
   AlertStats,
@@ -42,6 +41,7 @@ export {
 } from './log/index.ts';
 export {
   type Actor,
+  type Alert,
   type AppliedEntry,
   type Asker,
   AUDIT_LOG,
@@ -50,6 +50,7 @@ export {
   BOOTSTRAP_NAME,
   type CommandEntry,
   type Correction,
+  changedTarget,
   type Deed,
   type DirectiveAnswer,
   type DirectiveInput,
@@ -73,6 +74,7 @@ export {
   obstacleOf,
   PERMISSIONS,
   type Permission,
+  plainTarget,
   planRepair,
   positionAfter,
   positionAfterTopic,
@@ -90,10 +92,13 @@ export {
   settingChanges,
   shownToken,
   stands,
+  type TargetChange,
+  type TargetRecord,
   TOKENS,
   type Token,
   type Topic,
   type TopicPage,
+  targetHistory,
   targetOfRow,
   validateInput,
 } from './machine/index.ts';
@@ -153,6 +158,13 @@ export {
   LevelKvOpener,
   readTransaction,
 } from './store/index.ts';
+export {
+  findTarget,
+  HEALTHS,
+  type LiveTarget,
+  type TargetStats,
+  viewOfTarget,
+} from './targets/index.ts';
 export {
   awaitsOperator,
   isHttpUrl,

@@ -3,15 +3,11 @@
 
 import { createRequire } from 'node:module';
 import type sortedBtree from 'sorted-btree';
-import {
-  AlertDesk,
-  type AlertSender,
-  type AlertsConfig,
-  DEFAULT_ALERTS_CONFIG,
-} from '../../src/engine/alerts/index.ts';
+import { AlertDesk, type AlertSender, type AlertsConfig } from '../../src/engine/alerts/index.ts';
 import {
   type AppliedEntry,
   type Command,
+  DIRECTIVES_VERSION,
   decodeTransaction,
   definitionKey,
   Machine,
@@ -19,7 +15,9 @@ import {
   type OperationRequest,
   type StateReader,
   stateKey,
+  type TargetChange,
 } from '../../src/engine/machine/index.ts';
+import { Directives } from '../../src/engine/operations/index.ts';
 import type {
   BranchCall,
   CallOutcome,
@@ -33,6 +31,7 @@ import {
   StateTransactionSource,
   type TransactionSource,
 } from '../../src/engine/scheduler/index.ts';
+import { Targets } from '../../src/engine/targets/index.ts';
 import type {
   Transaction,
   TransactionDefaults,
@@ -154,6 +153,16 @@ export const NODE_DEFAULTS: TransactionDefaults = {
   strictResubmit: false,
 };
 
+const ALERTS_CONFIG: AlertsConfig = {
+  retryLimit: 3,
+  intervalMsMax: DEFAULT_SCHEDULER_CONFIG.retryIntervalMsMax,
+  updateIntervalMs: 300_000,
+  quietMs: 60_000,
+  inflightMax: 2,
+  attemptsMax: 3,
+  retryDelayMs: 1_000,
+};
+
 export interface NodeOptions {
   readonly config?: Partial<SchedulerConfig>;
   readonly source?: TransactionSource;
@@ -170,6 +179,10 @@ export class SchedulerNode {
   readonly caller = new ScriptedCaller(this.clock);
   readonly state = new SortedState();
   readonly scheduler: Scheduler;
+  readonly targets: Targets;
+  readonly alerts: AlertDesk | undefined;
+  readonly configuration = { version: DIRECTIVES_VERSION };
+  readonly directives = this.#directives();
   /** Every command that was committed, in order, with the time of its apply. */
   readonly committed: { readonly command: Command; readonly atMs: number }[] = [];
   /** Transactions that could not be driven, by what was thrown. */
@@ -197,6 +210,19 @@ export class SchedulerNode {
       },
       range: (range) => this.state.range(range),
     };
+    const { clock, directives } = this;
+    const questions = { answerAsLeader: () => undefined, askLeader: async () => undefined };
+    const shared = { clock, nowMs: () => clock.nowMs, directives, questions };
+    this.targets = new Targets({ ...shared, gate: () => this.scheduler.gate });
+    const { alerts: sender, alertsConfig } = options;
+    const desk = {
+      ...shared,
+      sender,
+      logger: { warn: () => undefined },
+      scheduler: () => this.scheduler,
+    };
+    this.alerts =
+      (sender ?? alertsConfig) && new AlertDesk(desk, { ...ALERTS_CONFIG, ...alertsConfig });
     this.scheduler = new Scheduler(
       {
         clock: this.clock,
@@ -222,7 +248,8 @@ export class SchedulerNode {
             this.clock.after(5, () => this.scheduler.acceptResult(gid, result));
           }
         },
-        ...this.#alertDesk(options),
+        targets: this.targets,
+        alerts: this.alerts,
         drivingFailed: ({ definition }, { message }) =>
           this.failures.push({ gid: definition.gid, message }),
         fatal: (error) => {
@@ -234,11 +261,19 @@ export class SchedulerNode {
     this.applyNow({ kind: 'openSession', nodeId: 1, bootId: 1 });
   }
 
-  #alertDesk({ alerts: sender, alertsConfig, config }: NodeOptions): { alerts?: AlertDesk } {
-    if (sender === undefined) return {};
-    const capMs = config?.retryIntervalMsMax ?? DEFAULT_SCHEDULER_CONFIG.retryIntervalMsMax;
-    const ports = { clock: this.clock, sender, failed: () => undefined };
-    return { alerts: new AlertDesk(ports, { ...DEFAULT_ALERTS_CONFIG, ...alertsConfig }, capMs) };
+  /** The real ones, on this log and this state. */
+  #directives(): Directives {
+    const apply = {
+      get: (key: string) => this.state.tree.get(key),
+      configuration: this.configuration,
+    };
+    const repair = (request: OperationRequest) =>
+      new Promise((resolve) => {
+        this.append(this.request(request), ({ operations }) =>
+          resolve({ kind: 'applied', result: operations[0]?.result }),
+        );
+      });
+    return new Directives({ store: { apply }, coordinator: () => ({ repair }) } as never);
   }
 
   lead(): void {
@@ -252,9 +287,23 @@ export class SchedulerNode {
     this.lead();
   }
 
-  append(command: Command): number {
+  /** As an operator. Returns the result of the directive. */
+  changeTarget(target: string, change: TargetChange) {
+    const actor = { method: 'local', name: 'ada', roles: ['operator'], address: '' } as const;
+    const input = JSON.stringify({ target, change });
+    const command = this.request({
+      kind: 'directive',
+      name: 'changeTarget',
+      input,
+      actor,
+      reason: '',
+    });
+    return this.applyNow(command).operations[0]?.result;
+  }
+
+  append(command: Command, done: (entry: AppliedEntry) => void = () => undefined): number {
     const index = this.#next();
-    this.clock.after(this.#commitMs, () => this.#apply(index, command));
+    this.clock.after(this.#commitMs, () => done(this.#apply(index, command)));
     return index;
   }
 
@@ -311,6 +360,8 @@ export class SchedulerNode {
     const entry = { index, term: this.term, timeMs: this.clock.nowMs, commands: [command] };
     const applied = this.#machine.execute(entry, this.state);
     this.committed.push({ command, atMs: this.clock.nowMs });
+    if (command.kind === 'operation' && command.request.kind === 'directive')
+      this.directives.changed();
     this.scheduler.onApplied(applied);
     return applied;
   }

@@ -1,196 +1,220 @@
-// The alerts of a leader: those that wait, those that are being delivered, and those that were.
+// The alerts of a leader: it opens, updates and ends them, records this in the log, and has their messages delivered.
 //
-// Owns: the queue, its limits, and the attempts of each delivery. Does not own: when an alert is needed
-// (decision.ts), and how it is sent (the AlertSender).
+// Does not own: who is stuck (tally.ts), what an alert says (course.ts), the attempts of a delivery (courier.ts).
 //
 // What is promised
-//   L1. Nothing waits for an alert. Raising one only takes memory, and when a limit is reached, alerts are
-//       dropped.
-//   L2. A node never makes two deliveries about the same row at the same time. After a successful one there
-//       is no other for this row. There is one exception: that an alert was delivered is recorded only with
-//       the next result of the row. A leader that takes over before that may deliver it once more.
-//   L3. An alert that was dropped or not delivered is raised again at the next error of the row, by whoever
-//       leads then.
-//
-// Time comes from the Clock port, so that a whole cluster with its alerts runs in the simulator.
+//   L1. No transaction waits for an alert.
+//   L2. A message is committed before it is sent, and its delivery afterwards. So the next leader opens no alert
+//       a second time, and sends what may not have arrived.
+//   L3. A new leader changes no alert that it has inherited before it has seen all unfinished transactions.
+//   L4. Until an upgrade is finalized nothing can be recorded. Alerts are then sent all the same, and live in
+//       the memory of the leader.
 
-import type { Cancel, Clock } from '../../raft/index.ts';
-import {
-  type BranchResult,
-  REASON_BYTES_MAX,
-  type Transaction,
-  truncateText,
-} from '../transaction/index.ts';
+import type { Cancel, Clock, Logger } from '../../raft/index.ts';
+import { ALERTS, type Alert, CLUSTER_ACTOR, isUnreached } from '../machine/index.ts';
+import type { Directives, Questions } from '../operations/index.ts';
+import type { TargetGate } from '../targets/index.ts';
+import type { Transaction } from '../transaction/index.ts';
+import { Courier } from './courier.ts';
+import { advancedAlert, openedAlert } from './course.ts';
+import { type Group, Tally } from './tally.ts';
+import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
 
-import { type AlertRule, alertOf } from './decision.ts';
-import type { Alert, AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
+const LOOK_MS = 250;
+const RECORDED_AT_ONCE_MAX = 16;
+/** Calls of a target that is down are held back, so none of them may ever reach the limit of errors. */
+const DOWN_MS_MAX = 60_000;
 
-/**
- * Rows whose alert was delivered, which is not recorded yet. If there are more, the oldest are forgotten, and
- * may be alerted about again.
- */
-const DELIVERED_MAX = 50_000;
-/** An alert about a whole transaction. */
-const NO_ROW = -1;
-
-export interface AlertDeskPorts {
+interface AlertDeskPorts {
   readonly clock: Clock;
-  readonly sender: AlertSender;
-  readonly failed: (alert: Alert, reason: string) => void;
+  readonly nowMs: () => number;
+  readonly logger: Pick<Logger, 'warn'>;
+  /** Undefined: there is no web hook. */
+  readonly sender: AlertSender | undefined;
+  readonly directives: Pick<Directives, 'areKnown' | 'state' | 'give' | 'watch'>;
+  readonly questions: Pick<Questions, 'answerAsLeader' | 'askLeader'>;
+  readonly scheduler: () => { readonly gate: TargetGate; readonly hasSeenAll: boolean };
 }
 
 export class AlertDesk {
   readonly #ports: AlertDeskPorts;
   readonly #config: AlertsConfig;
-  readonly #rule: AlertRule;
-  /** By key, in order of arrival. A newer alert replaces an older one of the same row. */
-  readonly #waiting = new Map<string, Alert>();
-  readonly #underWay = new Set<string>();
-  /** Pauses between attempts, by key. */
-  readonly #pauses = new Map<string, Cancel>();
-  readonly #delivered = new Set<string>();
-  #leading = false;
-  #sentCount = 0;
-  #failedCount = 0;
-  #droppedCount = 0;
+  readonly #tally: Tally;
+  readonly #courier: Courier | undefined;
+  /** Those of this leader by their ids, the oldest first. */
+  readonly #alerts = new Map<string, Alert>();
+  readonly #unrecorded = new Set<string>();
+  /** What the state has. Undefined: it is read when it is needed next. */
+  #recorded: readonly Alert[] | undefined;
+  #term: number | undefined;
+  #openedCount = 0;
+  #isRecording = false;
+  #cancelLook: Cancel | undefined;
 
-  constructor(ports: AlertDeskPorts, config: AlertsConfig, intervalMsMax: number) {
+  constructor(ports: AlertDeskPorts, config: AlertsConfig) {
+    const { clock, sender } = ports;
     this.#ports = ports;
     this.#config = config;
-    this.#rule = { retryLimit: config.retryLimit, intervalMsMax };
-  }
-
-  becomeLeader(): void {
-    this.#leading = true;
-  }
-
-  /**
-   * To be called on the leader when the result of a call has been recorded. `transaction` is its new state.
-   */
-  recorded(transaction: Transaction, result: BranchResult): void {
-    const key = keyOf(transaction.definition.gid, result.row);
-    const progress = transaction.state.branches[result.row];
-    if (progress?.status !== 'prepared' || progress.alerted === true) this.#delivered.delete(key);
-    if (progress?.status !== 'prepared') this.#waiting.delete(key);
-    const alert = alertOf(transaction, result, this.#rule);
-    if (alert !== undefined) this.#raise(key, alert);
-  }
-
-  /**
-   * To be called on the leader when the work on a transaction has caused an error. Each parking raises an
-   * alert.
-   */
-  drivingFailed({ definition, state }: Transaction, reason: string): void {
-    const { gid } = definition;
-    const key = keyOf(gid, NO_ROW);
-    this.#delivered.delete(key);
-    const detail = truncateText(`it could not be driven: ${reason}`, REASON_BYTES_MAX);
-    const retryCount = state.parked?.count ?? 0;
-    this.#raise(key, { gid, row: NO_ROW, url: '', status: state.status, detail, retryCount });
-  }
-
-  /** Whether the next result of the row must record that there was an alert. */
-  wasDelivered(gid: string, row: number): boolean {
-    return this.#delivered.size > 0 && this.#delivered.has(keyOf(gid, row));
-  }
-
-  /**
-   * This node does not lead any more. The next leader raises what is still needed. Running deliveries end by
-   * themselves.
-   */
-  stopLeading(): void {
-    this.#leading = false;
-    this.#droppedCount += this.#waiting.size;
-    this.#waiting.clear();
-    for (const [key, cancel] of this.#pauses) {
-      cancel();
-      this.#underWay.delete(key);
-      this.#droppedCount += 1;
-    }
-    this.#pauses.clear();
-  }
-
-  stats(): AlertStats {
-    return {
-      queuedCount: this.#waiting.size,
-      inflightCount: this.#underWay.size,
-      sentCount: this.#sentCount,
-      failedCount: this.#failedCount,
-      droppedCount: this.#droppedCount,
-    };
-  }
-
-  #raise(key: string, alert: Alert): void {
-    if (this.#delivered.has(key) || this.#underWay.has(key)) return;
-    if (!this.#waiting.has(key) && this.#waiting.size >= this.#config.queueMax) {
-      this.#droppedCount += 1;
-      return;
-    }
-    this.#waiting.set(key, alert);
-    this.#deliverNext();
-  }
-
-  #deliverNext(): void {
-    while (this.#underWay.size < this.#config.inflightMax) {
-      const next = this.#waiting.entries().next();
-      if (next.done === true) return;
-      const [key, alert] = next.value;
-      this.#waiting.delete(key);
-      this.#underWay.add(key);
-      this.#attempt(key, alert, 1);
-    }
-  }
-
-  #attempt(key: string, alert: Alert, attempt: number): void {
-    this.#ports.sender.send(alert, (outcome) => {
-      this.#attempted(key, alert, { attempt, outcome });
+    this.#tally = new Tally(config);
+    const ended = (alert: Alert, outcome: AlertOutcome): void => this.#sent(alert, outcome);
+    this.#courier =
+      sender === undefined ? undefined : new Courier({ clock, sender, ended }, config);
+    ports.questions.answerAsLeader('alerts', () => [...this.#alerts.values()]);
+    ports.directives.watch(ALERTS, () => {
+      this.#recorded = undefined;
     });
   }
 
-  #attempted(
-    key: string,
-    alert: Alert,
-    { attempt, outcome }: { readonly attempt: number; readonly outcome: AlertOutcome },
-  ): void {
-    if (outcome.delivered) {
-      this.#sentCount += 1;
-      this.#remember(key);
-      this.#ended(key);
-      return;
-    }
-    if (!this.#leading) {
-      this.#droppedCount += 1;
-      this.#underWay.delete(key);
-      return;
-    }
-    if (attempt < this.#config.attemptsMax) {
-      const pauseMs = this.#config.retryDelayMs * 2 ** (attempt - 1);
-      const cancel = this.#ports.clock.after(pauseMs, () => {
-        this.#pauses.delete(key);
-        this.#attempt(key, alert, attempt + 1);
-      });
-      this.#pauses.set(key, cancel);
-      return;
-    }
-    this.#failedCount += 1;
-    this.#ports.failed(alert, outcome.reason);
-    this.#ended(key);
+  /** On any node, the oldest first. Undefined: only the leader has them (L4), and it does not answer. */
+  async list(): Promise<readonly Alert[] | undefined> {
+    const { directives, questions } = this.#ports;
+    if (directives.areKnown) return this.#readRecorded();
+    return (await questions.askLeader({ kind: 'alerts' })) as Alert[] | undefined;
   }
 
-  #ended(key: string): void {
-    this.#underWay.delete(key);
-    this.#deliverNext();
+  becomeLeader(term: number): void {
+    this.#term = term;
+    for (const alert of this.#readRecorded()) {
+      this.#alerts.set(alert.id, alert);
+      if (alert.endedMs === null)
+        this.#tally.groupOf(alert, alert.id).causeMs = this.#ports.nowMs();
+      if (alert.delivery === 'pending' && this.#courier === undefined) this.#put(alert);
+    }
+    if (this.#alerts.size > 0) this.#lookSoon();
   }
 
-  #remember(key: string): void {
-    this.#delivered.add(key);
-    if (this.#delivered.size <= DELIVERED_MAX) return;
-    const [oldest] = this.#delivered;
-    if (oldest !== undefined) this.#delivered.delete(oldest);
+  stopLeading(): void {
+    this.#term = undefined;
+    this.#cancelLook?.();
+    this.#cancelLook = undefined;
+    this.#tally.clear();
+    for (const id of this.#alerts.keys()) this.#forget(id);
   }
-}
 
-/** A gid may contain any character, also a colon. A row is a number, so it is what follows the last colon. */
-function keyOf(gid: string, row: number): string {
-  return `${gid}:${row}`;
+  /** To be called on the leader with the newest state of each transaction that has changed or was read. */
+  see(transaction: Transaction): void {
+    this.#tally.see(transaction);
+    if (!this.#tally.isEmpty) this.#lookSoon();
+  }
+
+  stats(): AlertStats {
+    const openCount = [...this.#alerts.values()].filter(({ endedMs }) => endedMs === null).length;
+    return {
+      openCount,
+      queuedCount: 0,
+      inflightCount: 0,
+      sentCount: 0,
+      failedCount: 0,
+      ...this.#courier?.stats(),
+    };
+  }
+
+  #readRecorded(): readonly Alert[] {
+    this.#recorded ??= ALERTS.all(this.#ports.directives.state);
+    return this.#recorded;
+  }
+
+  #lookSoon(): void {
+    this.#cancelLook ??= this.#ports.clock.after(LOOK_MS, () => {
+      this.#cancelLook = undefined;
+      const nowMs = Math.round(this.#ports.nowMs());
+      for (const group of this.#tally.groups()) this.#review(group, nowMs);
+      this.#deliver();
+      void this.#record();
+      if (!this.#tally.isEmpty || this.#unrecorded.size > 0) this.#lookSoon();
+    });
+  }
+
+  #review(group: Group, nowMs: number): void {
+    const { gate, hasSeenAll } = this.#ports.scheduler();
+    const isOfConnection = isUnreached(group.errorKind) || group.errorKind === 'connection_lost';
+    const lane = isOfConnection ? gate.lanes.get(group.target) : undefined;
+    const isDown = lane?.isDown === true;
+    const count = Math.max(group.members.size, isDown ? lane.waitingCount : 0);
+    const isDownForLong = isDown && count > 0 && nowMs - lane.reach.sinceMs >= DOWN_MS_MAX;
+    const hasCause = group.persistent.size > 0 || isDownForLong;
+    if (hasCause || !hasSeenAll) group.causeMs = nowMs;
+    const before = this.#alerts.get(group.alertId ?? '');
+    let alert: Alert | undefined;
+    if (before !== undefined) {
+      if (hasSeenAll) alert = advancedAlert(before, group, count, nowMs, this.#config);
+    } else if (hasCause) {
+      this.#openedCount += 1;
+      alert = openedAlert(`${nowMs.toString(36)}-${this.#openedCount}`, group, count, nowMs);
+    }
+    if (alert === undefined) return;
+    const { id, summary, endedMs } = alert;
+    group.alertId = endedMs === null ? id : undefined;
+    if (before?.endedMs !== endedMs) {
+      this.#ports.logger.warn(
+        { alert: id, summary },
+        endedMs === null ? 'an alert has opened' : 'an alert has ended',
+      );
+    }
+    this.#put(alert);
+  }
+
+  #put(alert: Alert): void {
+    const isInVain = alert.delivery === 'pending' && this.#courier === undefined;
+    const delivery = isInVain ? 'noWebHook' : alert.delivery;
+    this.#alerts.set(alert.id, { ...alert, revision: alert.revision + 1, delivery });
+    this.#unrecorded.add(alert.id);
+    if (this.#alerts.size <= ALERTS.countMax) return;
+    const ended = [...this.#alerts.values()].filter(({ endedMs }) => endedMs !== null);
+    const spare =
+      ended.find((one) => one.delivery !== 'pending' && !this.#unrecorded.has(one.id)) ?? ended[0];
+    if (spare !== undefined) this.#forget(spare.id);
+  }
+
+  #forget(id: string): void {
+    this.#alerts.delete(id);
+    this.#unrecorded.delete(id);
+    this.#courier?.forget(id);
+  }
+
+  #deliver(): void {
+    const { areKnown } = this.#ports.directives;
+    for (const alert of this.#alerts.values()) {
+      const mayLeave = !areKnown || !this.#unrecorded.has(alert.id);
+      if (alert.delivery === 'pending' && mayLeave) this.#courier?.deliver(alert);
+    }
+  }
+
+  #sent(alert: Alert, outcome: AlertOutcome): void {
+    if (!outcome.delivered) {
+      this.#ports.logger.warn(
+        { alert: alert.id, reason: outcome.reason },
+        'an alert could not be delivered',
+      );
+    }
+    this.#put({ ...alert, delivery: outcome.delivered ? 'delivered' : 'failed' });
+    void this.#record();
+    this.#lookSoon();
+  }
+
+  async #record(): Promise<void> {
+    const { directives } = this.#ports;
+    const term = this.#term;
+    if (
+      term === undefined ||
+      this.#isRecording ||
+      this.#unrecorded.size === 0 ||
+      !directives.areKnown
+    )
+      return;
+    const ids = [...this.#unrecorded].slice(0, RECORDED_AT_ONCE_MAX);
+    const alerts = ids.flatMap((id) => this.#alerts.get(id) ?? []);
+    this.#isRecording = true;
+    const { kind } = await directives.give(
+      'recordAlerts',
+      { term, alerts },
+      { actor: CLUSTER_ACTOR },
+    );
+    this.#isRecording = false;
+    if (kind !== 'done' || term !== this.#term) return;
+    for (const alert of alerts) {
+      if (this.#alerts.get(alert.id) === alert) this.#unrecorded.delete(alert.id);
+    }
+    this.#deliver();
+  }
 }

@@ -17,6 +17,7 @@ import type { OperationRequest } from './types.ts';
 /** Null: it needs no permission. The leader's own work has all of them. */
 const DIRECTIVE_NEEDS: Readonly<Record<DirectiveName, Permission | null>> = {
   changeSettings: 'settings:write',
+  changeTarget: 'txn:operate',
   changeToken: 'security:admin',
   logIn: null,
   logOut: null,
@@ -25,6 +26,8 @@ const DIRECTIVE_NEEDS: Readonly<Record<DirectiveName, Permission | null>> = {
   startJob: 'txn:operate',
   advanceJob: 'txn:operate',
   stopJob: 'txn:operate',
+  recordAlerts: 'cluster:admin',
+  recordReaches: 'cluster:admin',
 };
 
 const OPERATION_NEEDS: Readonly<

@@ -64,7 +64,7 @@ export function recordResult(
   const { firstAttempts, lastAttempts } = progress;
   const early = firstAttempts.length < trace.firstMax;
   const earlier = trace.keepsTexts ? lastAttempts : lastAttempts.map(withoutText);
-  const recorded: BranchProgress = {
+  return {
     status: ended ?? 'prepared',
     createTimeMs: progress.createTimeMs,
     updateTimeMs: how.timeMs,
@@ -78,8 +78,6 @@ export function recordResult(
     firstAttempts: early ? firstAttempts.concat(attempt) : firstAttempts,
     lastAttempts: early ? lastAttempts : [...earlier, attempt].slice(-trace.lastMax),
   };
-  const alerted = progress.alerted === true || result.alerted === true;
-  return alerted ? { ...recorded, alerted } : recorded;
 }
 
 function withoutText(attempt: Attempt): Attempt {

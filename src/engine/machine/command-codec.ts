@@ -336,9 +336,8 @@ function packResult(result: BranchResult): readonly unknown[] {
     result.detail,
     result.retryAtMs,
     result.intervalMs,
-    // Absent where false, as version 0.1.0 writes it.
-    ...(result.alerted === true || result.repairSeq !== undefined ? [result.alerted] : []),
-    ...(result.repairSeq === undefined ? [] : [result.repairSeq]),
+    // Up to 0.5 the next place said that an alert was delivered. It must not get another meaning.
+    ...(result.repairSeq === undefined ? [] : [null, result.repairSeq]),
   ];
 }
 
@@ -357,7 +356,7 @@ type ResultFields = readonly [
 ];
 
 function unpackResult(fields: readonly unknown[]): BranchResult {
-  const [row, attempt, term, atMs, durationMs, outcome, detail, retryAtMs, intervalMs, alerted] =
+  const [row, attempt, term, atMs, durationMs, outcome, detail, retryAtMs, intervalMs] =
     fields as ResultFields;
   const repairSeq = (fields as ResultFields)[10];
   return {
@@ -370,7 +369,6 @@ function unpackResult(fields: readonly unknown[]): BranchResult {
     detail,
     retryAtMs: absent(retryAtMs),
     intervalMs,
-    ...(alerted === true ? { alerted } : {}),
     ...(repairSeq === undefined ? {} : { repairSeq }),
   };
 }

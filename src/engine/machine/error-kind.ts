@@ -47,3 +47,16 @@ function kindOfSentence(sentence: string): string {
   if (status !== undefined) return `http_${status}`;
   return code === undefined ? 'other' : `grpc_${code.toLowerCase()}`;
 }
+
+const UNREACHED: ReadonlySet<unknown> = new Set([
+  'connect_timeout',
+  'connection_refused',
+  'dns',
+  'unreachable',
+  'tls',
+]);
+
+/** Whether this kind says that no connection was made. */
+export function isUnreached(errorKind: string | undefined): boolean {
+  return UNREACHED.has(errorKind);
+}

@@ -6,6 +6,7 @@ export { decodeAnswer, encodeAnswer } from './comparison-codec.ts';
 export { validateInput } from './creation.ts';
 export type { BranchDescription, TransactionDescription } from './describe.ts';
 export { describeTransaction, holdsUp, lastError, rowError } from './describe.ts';
+export { ALERTS, type Alert, type AlertExample } from './directives/alerts.ts';
 export { AUDIT_LOG, type AuditRecord } from './directives/audit.ts';
 export {
   BOOTSTRAP_NAME,
@@ -36,6 +37,16 @@ export {
 } from './directives/permissions.ts';
 export { SETTINGS_HISTORY, type SettingValues, settingChanges } from './directives/settings.ts';
 export {
+  changedTarget,
+  plainTarget,
+  type Reach,
+  TARGETS,
+  type TargetChange,
+  type TargetRecord,
+  targetAsOf,
+  targetHistory,
+} from './directives/targets.ts';
+export {
   type Actor,
   type Asker,
   CLUSTER_ACTOR,
@@ -45,7 +56,7 @@ export {
   type Role,
 } from './directives/types.ts';
 export type { ReadableState } from './documents.ts';
-export { errorKindOf } from './error-kind.ts';
+export { errorKindOf, isUnreached } from './error-kind.ts';
 export { matches, type TransactionFilter } from './filter.ts';
 export { FormatError } from './format.ts';
 export type { ErrorClass, KeyRange } from './keyspace.ts';
@@ -91,6 +102,7 @@ export { type Execution, Machine, type MachineOptions } from './machine.ts';
 export {
   awaitedRows,
   type IsHeld,
+  isFailing,
   type Obstacle,
   obstacleOf,
   obstaclesOf,

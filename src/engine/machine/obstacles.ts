@@ -55,7 +55,8 @@ export function awaitedRows(transaction: Transaction, nowMs: number): readonly n
   return [...new Set([...failing, ...due])].filter((row) => definition.branches[row]?.url !== '');
 }
 
-function isFailing({ definition, state }: Transaction, row: number): boolean {
+/** Whether the row has been called, and is still needed. */
+export function isFailing({ definition, state }: Transaction, row: number): boolean {
   const branch = definition.branches[row];
   const progress = state.branches[row];
   if (progress === undefined) return false;

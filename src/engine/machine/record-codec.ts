@@ -325,7 +325,7 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     return createTimeMs === baseMs ? intervalMs : [intervalMs, createTimeMs - baseMs];
   }
   const { finishTimeMs, retryAtMs } = progress;
-  const fields = [
+  return [
     codeOf(BRANCH_STATUSES, progress.status),
     progress.createTimeMs - baseMs,
     progress.updateTimeMs - baseMs,
@@ -339,9 +339,6 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     progress.firstAttempts.map((attempt) => packAttempt(attempt, baseMs)),
     progress.lastAttempts.map((attempt) => packAttempt(attempt, baseMs)),
   ];
-  // Few rows have caused an alert, and the others leave this out.
-  if (progress.alerted === true) fields.push(true);
-  return fields;
 }
 
 type ProgressFields = readonly [
@@ -357,13 +354,14 @@ type ProgressFields = readonly [
   number,
   readonly (readonly unknown[])[],
   readonly (readonly unknown[])[],
+  // Up to 0.5 this said that an alert was delivered. The place must not get another meaning.
   true?,
 ];
 
 export function unpackProgress(row: number | readonly unknown[], baseMs: number): BranchProgress {
   const fields = progressFields(row);
   const [status, create, update, finish, wanted, retryAt, intervalMs] = fields;
-  const [, , , , , , , attemptCount, ongoingCount, unknownCount, first, last, alerted] = fields;
+  const [, , , , , , , attemptCount, ongoingCount, unknownCount, first, last] = fields;
   return {
     status: wordOf(BRANCH_STATUSES, status),
     createTimeMs: baseMs + create,
@@ -377,7 +375,6 @@ export function unpackProgress(row: number | readonly unknown[], baseMs: number)
     unknownCount,
     firstAttempts: first.map((attempt) => unpackAttempt(attempt, baseMs)),
     lastAttempts: last.map((attempt) => unpackAttempt(attempt, baseMs)),
-    ...(alerted === true ? { alerted } : {}),
   };
 }
 

@@ -14,10 +14,9 @@ import {
   type NodeId,
   toleranceOf,
 } from '../../raft/index.ts';
-import type { ForwardTransport } from '../operations/index.ts';
+import type { Questions } from '../operations/index.ts';
 import { confirmedConfiguration, LeaderSteps, type MembersConsensus } from './leader-steps.ts';
 import { refused } from './next-step.ts';
-import { Questions } from './questions.ts';
 import type {
   ClusterDescription,
   MemberDescription,
@@ -29,7 +28,7 @@ import type {
 export interface MembersDeps {
   readonly nodeId: NodeId;
   readonly raft: MembersConsensus;
-  readonly forward: ForwardTransport;
+  readonly questions: Questions;
   readonly clock: Clock;
   readonly electionTimeoutMs: number;
   readonly clusterVersionMax: number;
@@ -57,19 +56,15 @@ export class Members {
       survey: (ids) => this.#survey(ids),
       isStopped: () => this.#isStopped,
     });
-    this.#questions = new Questions(deps, {
-      report: () => this.#report(),
-      step: (wish, leftMs) => steps.step(wish, leftMs),
-    });
+    this.#questions = deps.questions;
+    this.#questions.answer('report', () => this.#report());
+    this.#questions.answer('step', ({ wish, leftMs }) =>
+      isWish(wish) && typeof leftMs === 'number' ? steps.step(wish, leftMs) : undefined,
+    );
   }
 
   stop(): void {
     this.#isStopped = true;
-  }
-
-  /** Answers a question of another node. */
-  serve(request: Uint8Array, reply: (bytes: Uint8Array) => void): Promise<void> {
-    return this.#questions.serve(request, reply);
   }
 
   /** Undefined: no majority has confirmed it in time. */
@@ -137,7 +132,10 @@ export class Members {
       return { kind: 'done', leaderId, clusterVersion: 1, voters, learners };
     }
     const timeoutMs = STEP_TIMEOUTS * electionTimeoutMs;
-    const outcome = await this.#questions.step(leaderId, { wish, leftMs }, timeoutMs);
+    const question = { kind: 'step', wish, leftMs };
+    const outcome = (await this.#questions.ask(leaderId, question, timeoutMs)) as
+      | WishOutcome
+      | undefined;
     return (
       outcome ?? { kind: 'unfinished', message: `node ${leaderId} leads, but does not answer` }
     );
@@ -156,10 +154,12 @@ export class Members {
     const ownIndex = raft.appliedIndex;
     const members = membersOf(current).filter(({ nodeId }) => ids.includes(nodeId));
     const reports = await Promise.all(
-      members.map(({ nodeId }) => this.#questions.report(nodeId, electionTimeoutMs)),
+      members.map(({ nodeId }) =>
+        this.#questions.ask(nodeId, { kind: 'report' }, electionTimeoutMs),
+      ),
     );
     return members.map(({ nodeId: id, address }, at): MemberDescription => {
-      const report = reports[at];
+      const report = reports[at] as SelfReport | undefined;
       const isOlder = this.#questions.isOlder(id);
       return {
         id,
@@ -178,4 +178,25 @@ function stateOf(report: SelfReport | undefined, ownIndex: number): MemberDescri
   if (report.isRecovering) return 'recovering';
   const hasNothing = report.appliedIndex === 0 && ownIndex > 0;
   return hasNothing || ownIndex - report.appliedIndex > LAG_ENTRIES_MAX ? 'behind' : 'well';
+}
+
+const FIELD_TYPES: Readonly<Record<Wish['kind'], Readonly<Record<string, string>>>> = {
+  add: { address: 'string', birthId: 'string' },
+  promote: { id: 'number' },
+  demote: { id: 'number' },
+  remove: { id: 'number' },
+  move: { id: 'number', address: 'string' },
+  lead: { id: 'number' },
+  resign: { id: 'number' },
+  finalize: { clusterVersion: 'number' },
+};
+
+/** A newer node may ask for something that this one does not know. */
+function isWish(wish: unknown): wish is Wish {
+  const fields = (wish ?? {}) as Readonly<Record<string, unknown>>;
+  return Object.entries(FIELD_TYPES).some(
+    ([known, types]) =>
+      fields['kind'] === known &&
+      Object.entries(types).every(([name, type]) => typeof fields[name] === type),
+  );
 }

@@ -30,7 +30,7 @@ export type Step =
   | Refused;
 
 /** From this cluster version on, the members can change, and nodes can be asked how they are. */
-export const MEMBERS_VERSION = 2;
+const MEMBERS_VERSION = 2;
 
 const WILDCARD = /^(0[.]0[.]0[.]0|\[::\]):|:0$/;
 const LOOPBACK = /^(localhost|127[.][\d.]+|\[::1\]):/;

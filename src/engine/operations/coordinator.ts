@@ -62,7 +62,7 @@ export interface CoordinatorDeps {
   readonly knowsHeaderOptions: () => boolean;
   readonly onLateResult: LateResult;
   readonly onAnswer: AnswerHandler;
-  readonly onMembersQuestion: ForwardHandler;
+  readonly onQuestion: ForwardHandler;
 }
 
 export class LocalCoordinator implements Coordinator {
@@ -90,7 +90,7 @@ export class LocalCoordinator implements Coordinator {
       deps.consensus,
       deps.onLateResult,
       deps.onAnswer,
-      deps.onMembersQuestion,
+      deps.onQuestion,
     );
   }
 

@@ -54,8 +54,8 @@ export interface ForwardTransport {
 // A command is sent, not the request of the client, which has already been read and checked.
 
 const FORWARD_FORMAT = 1;
-/** The first byte of a request that is no command (members/questions.ts). */
-export const MEMBERS_QUESTION_FORMAT = 2;
+/** The first byte of a request that is no command (operations/questions.ts). */
+export const QUESTION_FORMAT = 2;
 const REPLY_BYTES = 1 + 1 + 8 + 8 + 8;
 const REASONS = [
   'notLeader',
@@ -134,11 +134,11 @@ export function serveForwarding(
   consensus: Consensus,
   onLateResult: LateResult,
   onAnswer: AnswerHandler,
-  onMembersQuestion: ForwardHandler,
+  onQuestion: ForwardHandler,
 ): void {
   forward.onForward((from, request, reply) => {
-    if (request[0] === MEMBERS_QUESTION_FORMAT) {
-      onMembersQuestion(from, request, reply);
+    if (request[0] === QUESTION_FORMAT) {
+      onQuestion(from, request, reply);
       return;
     }
     const { command, lane } = decodeForward(request);

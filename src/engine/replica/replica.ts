@@ -25,12 +25,7 @@ import {
   type Term,
   type Transport,
 } from '../../raft/index.ts';
-import {
-  AlertDesk,
-  type AlertSender,
-  type AlertsConfig,
-  DEFAULT_ALERTS_CONFIG,
-} from '../alerts/index.ts';
+import { AlertDesk, type AlertSender, type AlertsConfig } from '../alerts/index.ts';
 import { Insight } from '../insight/index.ts';
 import { JobRunner } from '../jobs/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
@@ -50,6 +45,7 @@ import {
   forwardAnswer,
   forwardLateResult,
   LocalCoordinator,
+  Questions,
   RemoteWaits,
 } from '../operations/index.ts';
 import type { ParticipantCaller } from '../participants/index.ts';
@@ -63,6 +59,7 @@ import {
   type TransactionSource,
 } from '../scheduler/index.ts';
 import { isStateLost, type Store } from '../store/index.ts';
+import { Targets } from '../targets/index.ts';
 import { keepRoom } from './disk-room.ts';
 import { LeaderExecution } from './leader-execution.ts';
 import {
@@ -93,7 +90,7 @@ export interface ReplicaPorts extends StoragePorts {
     readonly forward: ForwardTransport;
   };
   readonly caller: ParticipantCaller;
-  /** Absent: nobody is alerted. */
+  /** Absent: alerts are only recorded. */
   readonly alerts?: AlertSender;
   /** Told of every call that was sent. */
   readonly callEnded?: (ended: EndedCall) => void;
@@ -109,7 +106,7 @@ export interface ReplicaConfig extends StorageConfig {
   /** Entries kept behind a compaction, for followers that lag. */
   readonly trailingEntries: number;
   readonly scheduler: SchedulerConfig;
-  /** Absent: the defaults. */
+  /** Absent: there are no alerts. */
   readonly alerts?: AlertsConfig;
   readonly coordinator: CoordinatorConfig;
   /** Where the nodes are by the settings. A cluster of version 1 records them when its upgrade is finalized. */
@@ -123,6 +120,8 @@ export class LocalReplica {
   readonly store: Store;
   readonly raft: RaftNode<Command>;
   readonly scheduler: Scheduler;
+  readonly questions: Questions;
+  readonly targets: Targets;
   readonly alerts: AlertDesk | undefined;
   readonly coordinator: LocalCoordinator;
   readonly directives: Directives;
@@ -200,12 +199,14 @@ export class LocalReplica {
       timeoutMs: config.coordinator.waitLeaderMs,
     });
     const source = new StateTransactionSource(() => store.reader);
+    this.questions = this.#makeQuestions(forward);
+    this.targets = this.#makeTargets();
     this.alerts = this.#makeAlertDesk();
     this.scheduler = this.#makeScheduler(source, forward);
     this.quarantine = new Quarantine({ store, scheduler: this.scheduler, logger, fatal });
     this.insight = this.#makeInsight();
     this.comparison = this.#makeComparison(forward);
-    this.members = this.#makeMembers(forward);
+    this.members = this.#makeMembers();
     this.coordinator = this.#makeCoordinator(forward);
     this.#jobs = this.#makeJobRunner(fatal);
     this.#followConsensus();
@@ -339,7 +340,7 @@ export class LocalReplica {
         isQuarantined: () => this.quarantine.isActive,
         onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
         onAnswer: (from, answer) => this.comparison.answered(from, answer),
-        onMembersQuestion: (_from, request, reply) => void this.members.serve(request, reply),
+        onQuestion: (_from, request, reply) => void this.questions.serve(request, reply),
       },
       this.#config.coordinator,
     );
@@ -381,12 +382,12 @@ export class LocalReplica {
     );
   }
 
-  #makeMembers(forward: ForwardTransport): Members {
+  #makeMembers(): Members {
     const { electionTimeoutMs } = this.#config.raft;
     return new Members({
       nodeId: this.identity.nodeId,
       raft: this.raft,
-      forward,
+      questions: this.questions,
       clock: this.#ports.clock,
       electionTimeoutMs,
       clusterVersionMax: CLUSTER_VERSION_MAX,
@@ -395,14 +396,41 @@ export class LocalReplica {
     });
   }
 
+  #makeQuestions(forward: ForwardTransport): Questions {
+    return new Questions({
+      nodeId: this.identity.nodeId,
+      forward,
+      clock: this.#ports.clock,
+      raft: this.raft,
+      leaderTimeoutMs: this.#config.coordinator.readTimeoutMs,
+    });
+  }
+
+  #makeTargets(): Targets {
+    return new Targets({
+      clock: this.#ports.clock,
+      nowMs: () => this.raft.logTimeNowMs(),
+      directives: this.directives,
+      questions: this.questions,
+      gate: () => this.scheduler.gate,
+    });
+  }
+
   #makeAlertDesk(): AlertDesk | undefined {
     const { clock, logger, alerts: sender } = this.#ports;
-    if (sender === undefined) return undefined;
-    const failed = ({ gid }: { readonly gid: string }, reason: string): void => {
-      logger.warn({ gid, reason }, 'an alert could not be delivered');
+    const { directives, questions } = this;
+    const nowMs = (): number => this.raft.logTimeNowMs();
+    const ports = {
+      clock,
+      nowMs,
+      logger,
+      sender,
+      directives,
+      questions,
+      scheduler: () => this.scheduler,
     };
-    const { alerts = DEFAULT_ALERTS_CONFIG, scheduler } = this.#config;
-    return new AlertDesk({ clock, sender, failed }, alerts, scheduler.retryIntervalMsMax);
+    const { alerts } = this.#config;
+    return alerts === undefined ? undefined : new AlertDesk(ports, alerts);
   }
 
   #makeScheduler(source: TransactionSource, forward: ForwardTransport): Scheduler {
@@ -422,7 +450,8 @@ export class LocalReplica {
           if (leaderId !== undefined && !isLeader)
             forwardLateResult(forward, leaderId, gid, result);
         },
-        ...(this.alerts === undefined ? {} : { alerts: this.alerts }),
+        targets: this.targets,
+        alerts: this.alerts,
         ...(callEnded === undefined ? {} : { callEnded }),
         drivingFailed: ({ definition: { gid } }, error) => {
           logger.error(

@@ -12,10 +12,12 @@
 //       target only while it has fewer calls there than it has places left. With a limit of 8, one target gets at most 4.
 //   C3. The same rule holds for the transactions in memory that call a target. A transaction that finds no
 //       place need not stay in memory: it is woken when a call to that target ends.
+//   C4. Every call passes the gate of its target (targets/gate.ts). One that is held back there is no attempt.
 
 import type { Cancel } from '../../raft/index.ts';
 import type { BranchCall, CallOutcome } from '../participants/index.ts';
 import type { Pattern } from '../patterns/index.ts';
+import type { TargetGate } from '../targets/index.ts';
 import { type BranchResult, targetNameOf } from '../transaction/index.ts';
 import {
   branchCall,
@@ -49,12 +51,16 @@ export interface CallEvents {
   wake(gid: string): void;
 }
 
+/** A transaction for which the gate has no place comes again by itself, but no sooner than this. */
+const NO_PLACE_DELAY_MS = 1_000;
+
 type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
 
 export class Calls {
   readonly #ports: SchedulerPorts;
   readonly #config: SchedulerConfig;
   readonly #events: CallEvents;
+  readonly #gate: TargetGate;
   #term = 0;
   /**
    * Changes when this node begins or stops leading, so that calls of an earlier leadership are recognised.
@@ -67,7 +73,13 @@ export class Calls {
   #inflightCount = 0;
   #paused = false;
 
-  constructor(ports: SchedulerPorts, config: SchedulerConfig, events: CallEvents) {
+  constructor(
+    ports: SchedulerPorts,
+    config: SchedulerConfig,
+    gate: TargetGate,
+    events: CallEvents,
+  ) {
+    this.#gate = gate;
     this.#ports = ports;
     this.#config = config;
     this.#events = events;
@@ -122,7 +134,11 @@ export class Calls {
         break;
       }
       const target = targetNameOf(run.transaction.definition.branches[row]?.url ?? '');
-      if (this.#hasRoom(run, target) && !this.#isDeferred(run, target, nowMs)) {
+      if (
+        this.#hasRoom(run, target) &&
+        !this.#isDeferred(run, target, nowMs) &&
+        this.#isAdmitted(run, target, nowMs)
+      ) {
         this.call(run, pattern, row, nowMs);
       }
       const deferredMs = run.deferred?.get(target);
@@ -150,6 +166,14 @@ export class Calls {
     return true;
   }
 
+  #isAdmitted(run: Run, target: string, nowMs: number): boolean {
+    if (run.heldBackAt?.has(target) === true) return false;
+    const verdict = this.#gate.admit(target, run.gid, run.stalledSinceMs, nowMs);
+    if (verdict === 'heldBack') run.heldBackAt = (run.heldBackAt ?? new Set<string>()).add(target);
+    if (verdict === 'noPlace') this.#defer(run, target, NO_PLACE_DELAY_MS);
+    return verdict === 'start';
+  }
+
   call(run: Run, pattern: Pattern, row: number, nowMs: number): void {
     const request = branchCall(run.transaction, pattern, row);
     const target = targetNameOf(request.url);
@@ -163,7 +187,9 @@ export class Calls {
     const leadershipId = this.#leadershipId;
     const direction = run.transaction.state.status;
     const askedAtMs = progressOf(run.transaction, row).retryAtMs;
+    const { rulesVersion } = this.#gate;
     const isWanted = (): boolean => {
+      if (!this.#gate.mayWrite(target, rulesVersion)) return false;
       const wanted =
         leadershipId === this.#leadershipId && run.transaction.state.status === direction;
       const writtenMs = this.#ports.logTimeNowMs();
@@ -178,14 +204,17 @@ export class Calls {
     const mayWrite = (): boolean => this.#events.guard(run, isWanted) === true;
     run.started.add(row);
     this.#began(run, row, target);
+    const lane = this.#gate.began(target);
     let isUnderWay = true;
-    const over = (): void => {
-      if (isUnderWay) this.#over(run, row, target, leadershipId === this.#leadershipId);
+    const over = (outcome?: CallOutcome): void => {
+      if (!isUnderWay) return;
       isUnderWay = false;
+      this.#over(run, row, target, leadershipId === this.#leadershipId);
+      this.#gate.ended(lane, outcome);
     };
     try {
       this.#ports.caller.call(request, mayWrite, (outcome) => {
-        over();
+        over(outcome);
         const result = this.#events.guard(run, () =>
           outcome.kind === 'notSent'
             ? this.#notSent(run, target, outcome)
@@ -246,12 +275,13 @@ export class Calls {
     const { attempt, retryAtMs } = computed;
     const retryInMs = retryAtMs === undefined ? undefined : Math.max(0, retryAtMs - nowMs);
     this.#ports.callEnded?.({ call: request, end, attempt, retryInMs });
-    const alerted = this.#ports.alerts?.wasDelivered(run.gid, call.row) === true;
-    return alerted ? { ...computed, alerted } : computed;
+    return computed;
   }
 
   /** Nothing was sent. The call is tried again, and does not count as an attempt. */
   #notSent(run: Run, target: string, { reason, retryAfterMs }: NotSent): undefined {
+    // The gate holds it back from now on.
+    if (reason === 'circuitOpen' && this.#gate.lanes.get(target)?.isDown === true) return;
     // Without the lease, the transaction waits for the lease. All other reasons are about the target, and
     // hold for the other calls to it as well.
     if (reason !== 'lease') this.#defer(run, target, retryAfterMs ?? 0);

@@ -1,6 +1,8 @@
 // The limits of the scheduler. Every queue and cache in this folder has one.
 
-export interface SchedulerConfig {
+import type { GateConfig } from '../targets/index.ts';
+
+export interface SchedulerConfig extends GateConfig {
   /** How many transactions are driven at once: with calls, held results or a proposal under way. */
   readonly transactionsInFlightMax: number;
   /** Calls of one transaction that are under way or wait in the queue of their target. */
@@ -34,7 +36,7 @@ export interface SchedulerConfig {
   readonly proposeRetryMs: number;
   /** While calls wait for the dispatch lease, it is asked this often. */
   readonly leasePollMs: number;
-  /** A call that its target's queue or circuit refused is tried again no sooner than this. */
+  /** A call that its target's queue refused is tried again no sooner than this. */
   readonly refusedCallDelayMsMin: number;
   /**
    * Transactions that wait for a target are woken when a call to it ends. If none ends, they look by
@@ -65,6 +67,8 @@ export const DEFAULT_SCHEDULER_CONFIG: SchedulerConfig = {
   leasePollMs: 10,
   refusedCallDelayMsMin: 20,
   refusedCallsPerSecondMax: 500,
+  releasePerSecond: 500,
+  heldBackMax: 400_000,
   forwardedResultsMax: 10_000,
   purgeIntervalMs: 10_000,
   purgeBatchMax: 500,

@@ -16,6 +16,7 @@
 import { isParked, parkedUntilMs } from '../machine/index.ts';
 import { isOwnCall, type NextActions, type Pattern, recordedResults } from '../patterns/index.ts';
 import { SlotMap } from '../slot-map.ts';
+import type { TargetGate } from '../targets/index.ts';
 import type { BranchResult, Transaction } from '../transaction/index.ts';
 import { emptyUrlResult } from './branch-call.ts';
 import { Calls } from './calls.ts';
@@ -50,6 +51,7 @@ export class Driver {
   readonly #ports: SchedulerPorts;
   readonly #config: SchedulerConfig;
   readonly #events: DriverEvents;
+  readonly #gate: TargetGate;
   readonly #calls: Calls;
   readonly #wide: WideTurns<Run>;
 
@@ -64,12 +66,18 @@ export class Driver {
   #appliedIndex = 0;
   readonly #proposed = new SlotMap<number, Run[]>();
 
-  constructor(ports: SchedulerPorts, config: SchedulerConfig, events: DriverEvents) {
+  constructor(
+    ports: SchedulerPorts,
+    config: SchedulerConfig,
+    gate: TargetGate,
+    events: DriverEvents,
+  ) {
+    this.#gate = gate;
     this.#ports = ports;
     this.#config = config;
     this.#events = events;
     this.#wide = new WideTurns(ports.clock, (run) => this.#look(run));
-    this.#calls = new Calls(ports, config, {
+    this.#calls = new Calls(ports, config, gate, {
       ended: (run, result) => {
         if (result !== undefined) this.accept(run, result);
         this.drive(run);
@@ -153,7 +161,9 @@ export class Driver {
   }
 
   #look(run: Run): void {
+    run.heldBackAt = undefined;
     if (run.isFinal && run.isAtRest) {
+      this.#gate.looked(run.gid);
       this.#events.resting(run, undefined);
       return;
     }
@@ -162,6 +172,8 @@ export class Driver {
     if (run.fault !== undefined) {
       lookMs = this.#park(run, run.fault, nowMs);
     }
+    // Without the lease it keeps its turn. Otherwise the whole backlog would be read, one after the other.
+    if (!run.waitsForLease) this.#gate.looked(run.gid, run.heldBackAt);
     if (run.isAtRest) {
       this.#postpone(run, lookMs, nowMs);
     }
@@ -219,7 +231,6 @@ export class Driver {
       const error = thrown instanceof Error ? thrown : new Error(String(thrown));
       run.fault = error.message;
       this.#ports.drivingFailed?.(run.transaction, error);
-      this.#ports.alerts?.drivingFailed(run.transaction, error.message);
       return undefined;
     }
   }
@@ -276,6 +287,7 @@ export class Driver {
    * due but cannot go on.
    */
   #postpone(run: Run, lookMs: number | undefined, nowMs: number): void {
+    if (run.heldBackAt !== undefined) return;
     const { status, dueMs } = run.transaction.state;
     const isOverdue = dueMs !== undefined && dueMs <= nowMs;
     if (isOverdue && lookMs !== undefined && lookMs > nowMs && this.#events.isCrowded()) {
@@ -346,18 +358,7 @@ export class Driver {
     } else {
       this.#backOff(run);
     }
-    if (command.kind === 'advance') {
-      this.#guard(run, () => this.#tellAlerts(run.transaction, command.results));
-    }
     this.drive(run);
-  }
-
-  #tellAlerts(transaction: Transaction, results: readonly BranchResult[]): void {
-    const { alerts } = this.#ports;
-    if (alerts === undefined) return;
-    for (const result of results) {
-      if (needsNoRecording(transaction, result)) alerts.recorded(transaction, result);
-    }
   }
 
   #backOff(run: Run): void {

@@ -15,6 +15,8 @@
 //       not here is due, whether it was dropped or had not been read yet.
 //   W3. Transactions that are being driven have entries of their own, which are never dropped, because
 //       nothing else would wake them. There are only as many as may be driven at once.
+//   W4. So have those that a target holds back, whose number the gate limits. They take no room from the others,
+//       and a refill leaves them alone although they are overdue.
 
 import type { Cancel, Clock } from '../../raft/index.ts';
 import type { SchedulerConfig } from './config.ts';
@@ -50,7 +52,9 @@ export class DueWindow {
   readonly #driven = new DueHeap();
   /** Those that only wait. */
   readonly #resting = new DueHeap();
+  readonly #heldBack = new DueHeap();
   #open = false;
+  #hasRefilled = false;
   /** All transactions that are due before this are in memory. */
   #horizonMs = 0;
   #cursor: string | undefined;
@@ -90,6 +94,11 @@ export class DueWindow {
     return Math.ceil(this.#config.dueEntriesMax * 0.9);
   }
 
+  /** Whether it has got entries from the index since it was opened. */
+  get hasRefilled(): boolean {
+    return this.#hasRefilled;
+  }
+
   get horizonMs(): number {
     return this.#horizonMs;
   }
@@ -103,6 +112,7 @@ export class DueWindow {
   open(horizonMs: number): void {
     this.close();
     this.#open = true;
+    this.#hasRefilled = false;
     this.#horizonMs = horizonMs;
     this.#arm();
   }
@@ -112,6 +122,7 @@ export class DueWindow {
     this.#readId += 1;
     this.#driven.clear();
     this.#resting.clear();
+    this.#heldBack.clear();
     this.#cursor = undefined;
     this.#readingToMs = Number.NEGATIVE_INFINITY;
     this.#rereadAtMs = undefined;
@@ -130,6 +141,7 @@ export class DueWindow {
   /** A transaction leaves memory. `atMs` undefined: nothing to wait for but a command. */
   rest(gid: string, atMs: number | undefined, dueMs: number | undefined): void {
     this.#driven.delete(gid);
+    this.#heldBack.delete(gid);
     if (atMs === undefined || (dueMs !== undefined && atMs >= dueMs && this.#isAhead(dueMs))) {
       this.#resting.delete(gid);
       return;
@@ -142,20 +154,25 @@ export class DueWindow {
     }
   }
 
+  /** A transaction leaves memory, and its target will wake it. `atMs`: its timeout, or the time of another call. */
+  holdBack(gid: string, atMs = Number.POSITIVE_INFINITY): void {
+    this.forget(gid);
+    this.#heldBack.set({ gid, atMs, dueMs: undefined });
+    this.#arm();
+  }
+
   forget(gid: string): void {
+    if (this.#heldBack.size > 0) this.#heldBack.delete(gid);
     this.#driven.delete(gid);
     this.#resting.delete(gid);
   }
 
   #get(gid: string): HeapEntry | undefined {
-    return this.#driven.get(gid) ?? this.#resting.get(gid);
+    return this.#driven.get(gid) ?? this.#resting.get(gid) ?? this.#heldBack.get(gid);
   }
 
   #first(): HeapEntry | undefined {
-    const driven = this.#driven.first();
-    const resting = this.#resting.first();
-    if (driven === undefined || resting === undefined) return driven ?? resting;
-    return driven.atMs <= resting.atMs ? driven : resting;
+    return earlier(earlier(this.#driven.first(), this.#resting.first()), this.#heldBack.first());
   }
 
   /** Whether a later refill will find an entry with this due time. */
@@ -261,6 +278,7 @@ export class DueWindow {
     for (const { gid, dueMs } of page.items) {
       if (this.#get(gid) === undefined && !this.#ports.isKnown(gid)) {
         this.#resting.set({ gid, atMs: dueMs, dueMs });
+        this.#hasRefilled = true;
       }
     }
     const last = page.items.at(-1);
@@ -271,4 +289,9 @@ export class DueWindow {
     this.#refill();
     this.#arm();
   }
+}
+
+function earlier(one: HeapEntry | undefined, other: HeapEntry | undefined): HeapEntry | undefined {
+  if (one === undefined || other === undefined) return one ?? other;
+  return one.atMs <= other.atMs ? one : other;
 }

@@ -5,6 +5,7 @@ import type { AlertDesk } from '../alerts/index.ts';
 import type { Command } from '../machine/index.ts';
 import type { BranchCall, ParticipantCaller } from '../participants/index.ts';
 import type { Patterns } from '../patterns/index.ts';
+import type { Targets } from '../targets/index.ts';
 import type { BranchResult, Transaction } from '../transaction/index.ts';
 import type { CallEnd } from './branch-call.ts';
 
@@ -68,8 +69,8 @@ export interface SchedulerPorts {
   readonly logTimeNowMs: () => number;
   /** The result of a call that ended after this node stopped leading, for the new leader. */
   readonly forwardResult: (gid: string, result: BranchResult) => void;
-  /** Absent: nobody is alerted. */
-  readonly alerts?: AlertDesk;
+  readonly targets: Targets;
+  readonly alerts: AlertDesk | undefined;
   /** Told of every call that was sent, and when it is tried again. Must not throw. */
   readonly callEnded?: (ended: EndedCall) => void;
   /** Called when the work on a transaction has caused an error, and it is parked. Must not throw. */

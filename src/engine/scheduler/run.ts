@@ -52,6 +52,8 @@ export class Run implements Knowledge {
   readonly callsAt = new Map<string, { count: number; readonly bytes: number }>();
   /** Targets that did not take a call, and when to try them again. */
   deferred: Map<string, number> | undefined;
+  /** The targets whose gate has held back a call in the last look. They wake it. */
+  heldBackAt: Set<string> | undefined;
   /** Calls wait for the dispatch lease. */
   waitsForLease = false;
   /** What its pattern last asked for; undefined: this leader does not know the pattern. */
@@ -105,6 +107,14 @@ export class Run implements Knowledge {
     if (this.waitsForLease) return 'the dispatch lease';
     if (this.actions !== undefined) return this.actions.waitingFor();
     return `a leader that knows the pattern ${this.transaction.definition.type}`;
+  }
+
+  /** Since when it has got no further, leaving out a wait that was planned. Infinite: it has a new result. */
+  get stalledSinceMs(): number {
+    if (this.held.size > 0) return Number.POSITIVE_INFINITY;
+    const { definition, state } = this.transaction;
+    // One that could go on at once is due a base interval later.
+    return Math.max(state.updateTimeMs, (state.dueMs ?? 0) - definition.baseIntervalMs);
   }
 
   get isFinal(): boolean {

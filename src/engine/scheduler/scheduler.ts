@@ -8,11 +8,13 @@
 //   1. It works only between `becomeLeader` and `stopLeading`.
 //   2. Every unfinished transaction is in exactly one of four places: it is being driven, being read from the
 //      state, waiting in a queue to be driven, or at rest. One at rest comes back at its due time
-//      (due-window.ts) or when a command changes it.
+//      (due-window.ts), when a command changes it, or when a target that has held it back wakes it.
 //   3. Everything in memory is limited. When a limit is reached, a transaction waits for its due time.
 
+import { GidQueue } from '../gid-queue.ts';
 import type { AppliedEntry } from '../machine/index.ts';
 import { SlotMap } from '../slot-map.ts';
+import { TargetGate } from '../targets/index.ts';
 import {
   type BranchResult,
   isWhole,
@@ -25,7 +27,7 @@ import { DueWindow } from './due-window.ts';
 import type { Explanation, SchedulerStats } from './explanation.ts';
 import { explainRun } from './explanation.ts';
 import type { SchedulerPorts } from './ports.ts';
-import { GidQueue, ReadyQueue } from './ready-queue.ts';
+import { ReadyQueue } from './ready-queue.ts';
 import { asError, Retention } from './retention.ts';
 import { isFinal, Run } from './run.ts';
 import { Takeover } from './takeover.ts';
@@ -43,6 +45,7 @@ interface Loading {
 }
 
 export class Scheduler {
+  readonly gate: TargetGate;
   readonly #ports: SchedulerPorts;
   readonly #config: SchedulerConfig;
   readonly #driver: Driver;
@@ -68,6 +71,8 @@ export class Scheduler {
   #takeover: Takeover | undefined;
   #cancelRamp: (() => void) | undefined;
   #pumping = false;
+  /** By then, those have been read that the takeover has left to the due window. */
+  #seenAllMs = 0;
 
   constructor(ports: SchedulerPorts, config: SchedulerConfig) {
     this.#ports = ports;
@@ -76,7 +81,17 @@ export class Scheduler {
       countMax: config.readyMax,
       bytesMax: Math.floor(config.memoryBytesMax / 4),
     });
-    this.#driver = new Driver(ports, config, {
+    this.gate = new TargetGate(
+      {
+        clock: ports.clock,
+        nowMs: ports.logTimeNowMs,
+        records: () => ports.targets.records(),
+        wake: (gid) => this.#wake(gid),
+        reachChanged: () => ports.targets.reachChanged(),
+      },
+      config,
+    );
+    this.#driver = new Driver(ports, config, this.gate, {
       busy: (run, lookMs) => this.#busy(run, lookMs),
       resting: (run, lookMs) => this.#resting(run, lookMs),
       waitingCount: () => this.#window.restingCount,
@@ -99,6 +114,12 @@ export class Scheduler {
     this.#retention = new Retention(ports, config);
   }
 
+  /** Whether this leader has read every unfinished transaction, or has seen it change. */
+  get hasSeenAll(): boolean {
+    if (this.#takeover !== undefined || this.#ports.logTimeNowMs() < this.#seenAllMs) return false;
+    return ![...this.#loading.values()].some(({ resumed }) => resumed);
+  }
+
   /** To be called when the first entry of this node's own term (the no-op) has been applied. */
   becomeLeader(term: number): void {
     if (this.#closed) {
@@ -113,7 +134,8 @@ export class Scheduler {
     this.#driver.lead(term, nowMs + this.#config.timeoutGraceMs);
     this.#window.open(nowMs + this.#config.dueWindowMs);
     this.#retention.start();
-    this.#ports.alerts?.becomeLeader();
+    this.#ports.targets.becomeLeader(term);
+    this.#ports.alerts?.becomeLeader(term);
     this.#pump();
   }
 
@@ -151,6 +173,7 @@ export class Scheduler {
     this.#driver.stop();
     this.#window.close();
     this.#retention.stop();
+    this.#ports.targets.stopLeading();
     this.#ports.alerts?.stopLeading();
     this.#cancelRamp?.();
     this.#cancelRamp = undefined;
@@ -184,6 +207,7 @@ export class Scheduler {
     }
     const changed = new Set<Run>();
     for (const { gid, after } of entry.changes) {
+      if (after !== undefined) this.#ports.alerts?.see(after);
       const run = this.#runs.get(gid);
       if (run !== undefined && after !== undefined) {
         this.#memoryBytes -= run.memoryBytes;
@@ -281,6 +305,9 @@ export class Scheduler {
   // ------------------------------------------------------------------------- taking up work
 
   #changedOutsideRun(gid: string, after: Transaction | undefined): void {
+    // Such a one is not looked at now, so it would keep its place at a target.
+    if (after === undefined || isFinal(after) || after.state.status === 'prepared')
+      this.gate.looked(gid);
     const loading = this.#loading.get(gid);
     if (loading !== undefined) {
       const { latest } = loading;
@@ -416,6 +443,8 @@ export class Scheduler {
             this.#resume.add(gid);
           }
         }
+        if (this.#window.hasRefilled)
+          this.#seenAllMs = this.#ports.logTimeNowMs() + this.#config.dueWindowMs;
         this.#pump();
       },
       (error: unknown) => this.#failed(error, 'reading what to resume'),
@@ -445,6 +474,7 @@ export class Scheduler {
           // New payloads were added while it was read.
           this.#load(gid, resumed);
         } else {
+          this.#ports.alerts?.see(transaction);
           this.#start(transaction, resumed);
         }
         this.#pump();
@@ -499,6 +529,8 @@ export class Scheduler {
     this.#resumedCount -= run.resumed ? 1 : 0;
     if (run.isFinal) {
       this.#window.forget(run.gid);
+    } else if (run.heldBackAt !== undefined) {
+      this.#window.holdBack(run.gid, lookMs);
     } else {
       this.#window.rest(run.gid, lookMs, run.transaction.state.dueMs);
     }

@@ -145,10 +145,6 @@ export interface BranchProgress {
   /** The first two and the last five attempts. */
   readonly firstAttempts: readonly Attempt[];
   readonly lastAttempts: readonly Attempt[];
-  /**
-   * Whether an alert about this row was delivered. Once true it stays so. If it is absent, there was none.
-   */
-  readonly alerted?: boolean;
 }
 
 /** What is fixed when the transaction is created or submitted. */
@@ -293,8 +289,6 @@ export interface BranchResult extends Attempt {
   readonly repairSeq?: number;
   /** The new interval of the row. The scheduler chooses it, with a random part. */
   readonly intervalMs: number;
-  /** Whether an alert about this row has been delivered. If it is absent, this leader knows of none. */
-  readonly alerted?: boolean;
 }
 
 export type Decision =

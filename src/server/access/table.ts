@@ -29,6 +29,13 @@ const V1: Readonly<Record<EndpointName, Rule> & Record<string, Rule>> = {
   'POST /v1/tokens/{name}/rotate': closed('security:admin'),
   'POST /v1/tokens/{name}/revoke': closed('security:admin'),
 
+  'GET /v1/alerts': closed('txn:read'),
+  'GET /v1/targets': closed('txn:read'),
+  'GET /v1/targets/{target}': closed('txn:read'),
+  'POST /v1/targets/{target}/pause': closed('txn:operate'),
+  'POST /v1/targets/{target}/resume': closed('txn:operate'),
+  'POST /v1/targets/{target}/limits': closed('txn:operate'),
+
   'GET /v1/certificates': closed('status:read'),
   'POST /v1/certificates/reload': closed('cluster:operate'),
 

@@ -4,7 +4,7 @@
 // view; peers are labelled by node id, roles and phases by closed sets.
 
 import { Counter, Gauge, type Registry } from 'prom-client';
-import type { AlertStats } from '../../engine/index.ts';
+import type { AlertStats, TargetStats } from '../../engine/index.ts';
 import { clusterVersionOf, type RaftStatus } from '../../raft/index.ts';
 import type {
   LogStatus,
@@ -206,7 +206,21 @@ const OPERATIONS: readonly Figure<OperationsStatus>[] = [
     (status) => +status.sessionOpen,
   ),
 ];
+const TARGETS: readonly Figure<TargetStats>[] = [
+  figure('targets_paused', 'Targets that are paused.', (targets) => targets.pausedCount),
+  figure(
+    'targets_limited',
+    'Targets with a limit for rate or concurrency.',
+    (targets) => targets.limitedCount,
+  ),
+  figure(
+    'targets_held_back_transactions',
+    'Transactions whose calls wait for a pause, a limit, a circuit or a release.',
+    (targets) => targets.heldBackCount,
+  ),
+];
 const ALERTS: readonly Figure<AlertStats>[] = [
+  figure('alerts_open', 'Alerts that are open.', (alerts) => alerts.openCount),
   figure('alerts_queued', 'Alerts that wait to be delivered.', (alerts) => alerts.queuedCount),
   figure('alerts_inflight', 'Alerts being delivered.', (alerts) => alerts.inflightCount),
 ];
@@ -311,7 +325,7 @@ function raftPeers(registry: Registry, source: NodeStatusSource): void {
 function alertResults(registry: Registry, source: NodeStatusSource): void {
   new Counter({
     name: 'assent_alerts_total',
-    help: 'Alerts by what became of them: sent, failed (after all attempts), or dropped (without an attempt).',
+    help: 'Messages about alerts by what became of them: sent, or failed (after all attempts).',
     labelNames: ['result'],
     registers: [registry],
     collect() {
@@ -320,7 +334,6 @@ function alertResults(registry: Registry, source: NodeStatusSource): void {
       if (alerts === undefined) return;
       this.inc({ result: 'sent' }, alerts.sentCount);
       this.inc({ result: 'failed' }, alerts.failedCount);
-      this.inc({ result: 'dropped' }, alerts.droppedCount);
     },
   });
 }
@@ -361,6 +374,7 @@ export function registerNodeMetrics(registry: Registry, source: NodeStatusSource
   counters(registry, STORE_TOTALS, () => source.store());
   gauges(registry, SCHEDULER, () => source.scheduler());
   gauges(registry, OPERATIONS, () => source.operations());
+  gauges(registry, TARGETS, () => source.targetStats());
   gauges(registry, ALERTS, () => source.alerts());
   alertResults(registry, source);
   peerFigures(registry, source);

@@ -1,4 +1,4 @@
-// Alerts as dtm sends them: a POST of JSON to the web hook (docs/protocol.md §9).
+// The messages of alerts: a POST of JSON to the web hook, with the fields of dtm and more (docs/protocol.md §9).
 //
 // Owns: the payload, the connections, the limit of one attempt. Which alerts, how often and how many
 // at once is the engine's (src/engine/alerts). What the hook answers does not matter but for its
@@ -21,14 +21,26 @@ export interface WebHookOptions {
   readonly connectionsMax: number;
 }
 
-/** The keys are in the order in which dtm writes them. */
+/** dtm's keys come first, in the order in which dtm writes them. */
 export function alertBody(alert: Alert): string {
+  const { example, message } = alert;
   return jsonText({
-    branch: alert.url,
-    error: RESULT_HINT + alert.detail,
-    gid: alert.gid,
-    retry_count: alert.retryCount,
-    status: alert.status,
+    branch: example.url,
+    // A receiver that knows only dtm's keys must not show the end as one more error.
+    error: message.event === 'end' ? alert.summary : RESULT_HINT + example.detail,
+    gid: example.gid,
+    retry_count: example.retryCount,
+    status: example.status,
+    id: alert.id,
+    event: message.event,
+    sequence: message.sequence,
+    target: alert.target,
+    error_kind: alert.errorKind,
+    count: alert.count,
+    oldest_age_seconds:
+      alert.count === 0 ? 0 : Math.round((message.timeMs - alert.oldestMs) / 1_000),
+    gids: alert.gids,
+    text: alert.summary,
   });
 }
 
@@ -86,7 +98,7 @@ export class AlertWebHook implements AlertSender {
   }
 }
 
-/** Undefined where no web hook is set: then nobody is alerted. */
+/** Undefined where no web hook is set. */
 export function alertWebHook({ alerts }: Config, egress: Egress): AlertWebHook | undefined {
   const { webHook: url, timeoutMs, inflightMax: connectionsMax } = alerts;
   return url === '' ? undefined : new AlertWebHook({ url, timeoutMs, connectionsMax }, egress);

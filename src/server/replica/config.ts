@@ -1,6 +1,7 @@
 // From the settings of a node to those of its replica's parts.
 
 import {
+  type AlertsConfig,
   DEFAULT_PARTICIPANTS_CONFIG,
   DEFAULT_SCHEDULER_CONFIG,
   DEFAULT_STORE_CONFIG,
@@ -19,17 +20,18 @@ const ADMISSION_WAIT_SHARE = 0.8;
 /** Room for what encloses the largest body or entry: headers, lengths, options. */
 const ENTRY_OVERHEAD_BYTES = 1024 * 1024;
 
-/** The scheduler and the coordinator look up each setting that can change when they need it. */
+/** The scheduler, the alerts and the coordinator look up each setting that can change when they need it. */
 export function liveReplicaConfig(settings: LiveSettings): ReplicaConfig {
   return {
     ...replicaConfig(settings.started),
     scheduler: settings.track((config) => replicaConfig(config).scheduler),
+    alerts: settings.track(alertsConfig),
     coordinator: settings.track((config) => replicaConfig(config).coordinator),
   };
 }
 
 export function replicaConfig(config: Config): ReplicaConfig {
-  const { raft, log, store, scheduler, transactions, api, retention, alerts } = config;
+  const { raft, log, store, scheduler, transactions, api, retention } = config;
   return {
     directory: config.node.dataDir,
     trailingEntries: raft.trailingEntries,
@@ -73,19 +75,14 @@ export function replicaConfig(config: Config): ReplicaConfig {
       callsPerTransactionMax: scheduler.callsPerTransactionMax,
       dueEntriesMax: scheduler.dueEntriesMax,
       dueWindowMs: scheduler.dueHorizonMs,
+      releasePerSecond: config.targets.releasePerSecond,
       rampMs: scheduler.rampUpMs,
       commitEachResult: transactions.commitEachResult,
       retryIntervalMsMax: transactions.retryIntervalMsMax,
       purgeIntervalMs: retention.purgeIntervalMs,
       purgeBatchMax: retention.purgeBatchMax,
     },
-    alerts: {
-      retryLimit: alerts.retryLimit,
-      queueMax: alerts.queueMax,
-      inflightMax: alerts.inflightMax,
-      attemptsMax: alerts.attemptsMax,
-      retryDelayMs: alerts.retryDelayMs,
-    },
+    alerts: alertsConfig(config),
     coordinator: {
       openOperationsMax: api.inflightRequestsMax,
       waitLeaderMs: api.operationTimeoutMs,
@@ -94,6 +91,18 @@ export function replicaConfig(config: Config): ReplicaConfig {
       requestTimeoutMs: transactions.requestTimeoutMs,
       readTimeoutMs: api.operationTimeoutMs,
     },
+  };
+}
+
+function alertsConfig({ alerts, transactions }: Config): AlertsConfig {
+  return {
+    retryLimit: alerts.retryLimit,
+    intervalMsMax: transactions.retryIntervalMsMax,
+    updateIntervalMs: alerts.updateIntervalMs,
+    quietMs: alerts.quietMs,
+    inflightMax: alerts.inflightMax,
+    attemptsMax: alerts.attemptsMax,
+    retryDelayMs: alerts.retryDelayMs,
   };
 }
 

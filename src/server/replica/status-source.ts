@@ -4,7 +4,7 @@
 // Owns: the shapes. The composition root (node.ts) fills them from the replica's parts.
 // Invariant: every accessor answers from memory, at once; `undefined` = that part is not open yet.
 
-import type { AlertStats, TargetStatus } from '../../engine/index.ts';
+import type { AlertStats, TargetStats, TargetStatus } from '../../engine/index.ts';
 import type { RaftStatus, RecoveringInfo } from '../../raft/index.ts';
 
 export type StartupPhase =
@@ -88,7 +88,7 @@ export interface NodeStatusSource {
   log(): LogStatus | undefined;
   store(): StoreStatus | undefined;
   scheduler(): SchedulerStatus | undefined;
-  /** Undefined also where nobody is alerted. */
+  targetStats(): TargetStats | undefined;
   alerts(): AlertStats | undefined;
   operations(): OperationsStatus | undefined;
   peers(): readonly PeerLinkStatus[];

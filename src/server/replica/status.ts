@@ -4,6 +4,7 @@ import type {
   AlertStats,
   LocalReplica,
   ParticipantCaller,
+  TargetStats,
   TargetStatus,
 } from '../../engine/index.ts';
 import type { Clock, RaftStatus } from '../../raft/index.ts';
@@ -114,6 +115,10 @@ export class ReplicaStatus implements NodeStatusSource {
       resuming: stats.resumingCount,
       memoryBytes: stats.memoryBytes,
     };
+  }
+
+  targetStats(): TargetStats | undefined {
+    return this.#opened?.replica.targets.stats();
   }
 
   alerts(): AlertStats | undefined {

@@ -49,8 +49,8 @@ export const OPERATING_MISTAKES: readonly Mistake[] = [
     knownSeed: 12,
     edits: [
       {
-        file: 'engine/members/questions.ts',
-        replace: '(forward.clusterVersionMaxOf(id) ?? 0) < MEMBERS_VERSION',
+        file: 'engine/operations/questions.ts',
+        replace: '(forward.clusterVersionMaxOf(id) ?? 0) < QUESTIONS_VERSION',
         by: 'false',
       },
     ],

@@ -4,18 +4,10 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Alert, AlertOutcome } from '../../../src/engine/index.ts';
+import type { AlertOutcome } from '../../../src/engine/index.ts';
 import { AlertWebHook, alertBody } from '../../../src/server/replica/alert-web-hook.ts';
+import { ALERT } from '../../helpers/alert.ts';
 import { testEgress } from './fakes.ts';
-
-const ALERT: Alert = {
-  gid: 'pay-7',
-  row: 1,
-  url: 'http://b/in?a=1&b=2',
-  status: 'submitted',
-  detail: 'no route',
-  retryCount: 3,
-};
 
 interface Seen {
   readonly method: string;
@@ -61,9 +53,9 @@ function answering(status: number, body = ''): (response: ServerResponse) => voi
 }
 
 describe('the alert web hook (docs/protocol.md §9)', () => {
-  it("writes dtm's keys in dtm's order, escaped as Go does", () => {
+  it("writes dtm's keys in dtm's order, escaped as Go does, and then its own", () => {
     expect(alertBody(ALERT)).toBe(
-      '{"branch":"http://b/in?a=1\\u0026b=2","error":"your http/grpc result should be specified as in:\\nhttps://dtm.pub/summary/arch.html#http\\nunkown result will be retried: no route","gid":"pay-7","retry_count":3,"status":"submitted"}',
+      '{"branch":"http://b/in?a=1\\u0026b=2","error":"your http/grpc result should be specified as in:\\nhttps://dtm.pub/summary/arch.html#http\\nunkown result will be retried: no route","gid":"pay-7","retry_count":3,"status":"submitted","id":"mjl4x2k0-1","event":"open","sequence":1,"target":"http://b:80","error_kind":"http_503","count":2,"oldest_age_seconds":60,"gids":["pay-7","pay-8"],"text":"2 transactions are stuck on http://b:80 with http_503; the oldest began 60 s ago."}',
     );
   });
 

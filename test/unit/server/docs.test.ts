@@ -4,6 +4,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { EXIT } from '../../../src/server/exit.ts';
+import { alertBody } from '../../../src/server/replica/alert-web-hook.ts';
+import { ALERT } from '../../helpers/alert.ts';
 
 function read(path: string): string {
   return readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
@@ -29,15 +31,11 @@ describe('docs/errors.md', () => {
   });
 });
 
-describe('docs/configuration.md', () => {
+describe('docs/protocol.md', () => {
   it('shows the payload of an alert with the keys that are sent', () => {
-    const shown = /^\{"branch".*\}$/m.exec(read('docs/configuration.md'))?.[0] ?? '{}';
-    expect(Object.keys(JSON.parse(shown) as object)).toEqual([
-      'branch',
-      'error',
-      'gid',
-      'retry_count',
-      'status',
-    ]);
+    const shown = /^\{"branch".*"event".*\}$/m.exec(read('docs/protocol.md'))?.[0] ?? '{}';
+    expect(Object.keys(JSON.parse(shown) as object)).toEqual(
+      Object.keys(JSON.parse(alertBody(ALERT)) as object),
+    );
   });
 });

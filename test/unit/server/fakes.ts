@@ -169,12 +169,13 @@ export function statusSource(changes: Partial<NodeStatusSource> = {}): NodeStatu
       resuming: 0,
       memoryBytes: 1,
     }),
+    targetStats: () => ({ pausedCount: 1, limitedCount: 0, heldBackCount: 7 }),
     alerts: () => ({
       queuedCount: 0,
       inflightCount: 0,
       sentCount: 2,
       failedCount: 1,
-      droppedCount: 0,
+      openCount: 3,
     }),
     operations: () => ({ operations: 0, waits: 0, sessionOpen: true }),
     peers: () => [

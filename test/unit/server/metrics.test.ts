@@ -53,7 +53,8 @@ describe('metrics', () => {
       'assent_scheduler_branch_calls_total{model="saga",protocol="grpc",outcome="success"} 1',
       'assent_alerts_total{result="sent"} 2',
       'assent_alerts_total{result="failed"} 1',
-      'assent_alerts_total{result="dropped"} 0',
+      'assent_alerts_open 3',
+      'assent_targets_held_back_transactions 7',
       'assent_api_requests_total{api="submit",status="500"} 1',
       'assent_api_rejected_total{code="INVALID_REQUEST"} 1',
     ]) {

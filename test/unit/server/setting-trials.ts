@@ -15,6 +15,7 @@ import { nodeLog } from '../../../src/server/logger.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import { Node } from '../../../src/server/node.ts';
 import { alertWebHook } from '../../../src/server/replica/alert-web-hook.ts';
+import { ALERT } from '../../helpers/alert.ts';
 import type { Flags } from './composition.ts';
 import {
   applied,
@@ -194,15 +195,7 @@ export async function alertOf(flags: Flags) {
   );
   const startedMs = performance.now();
   const outcome = await new Promise((resolve) => {
-    const alert = {
-      gid: 'g',
-      row: 0,
-      status: 'submitted',
-      url: 'u',
-      detail: '',
-      retryCount: 1,
-    } as const;
-    sender?.send(alert, resolve);
+    sender?.send(ALERT, resolve);
   });
   const durationMs = performance.now() - startedMs;
   await sender?.close();

@@ -242,7 +242,9 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   },
   'alerts.attemptsMax': number(5, 'replica.alerts.attemptsMax'),
   'alerts.retryDelayMs': number(1_001, 'replica.alerts.retryDelayMs'),
-  'alerts.queueMax': number(1_002, 'replica.alerts.queueMax'),
+  'alerts.updateIntervalMs': number(1_002, 'replica.alerts.updateIntervalMs'),
+  'alerts.quietMs': number(1_003, 'replica.alerts.quietMs'),
+  'targets.releasePerSecond': number(77, 'replica.scheduler.releasePerSecond'),
   'alerts.inflightMax': number(7, 'replica.alerts.inflightMax'),
   'api.bodyBytesMax': {
     value: '9000000',

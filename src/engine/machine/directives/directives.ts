@@ -6,11 +6,13 @@
 import type { OperationResult } from '../../transaction/index.ts';
 import type { DirectiveContext, OperationContext } from '../creation.ts';
 import type { DirectiveRequest } from '../types.ts';
+import { recordAlerts } from './alerts.ts';
 import { audit, note } from './audit.ts';
 import { changeToken, logIn, logOut } from './credentials.ts';
 import { advanceJob, startJob, stopJob } from './jobs.ts';
 import { repairTransaction } from './repairs.ts';
 import { changeSettings } from './settings.ts';
+import { changeTarget, recordReaches } from './targets.ts';
 import { type DirectiveOutcome, refuse } from './types.ts';
 
 type Run = (context: DirectiveContext, input: never) => DirectiveOutcome<unknown>;
@@ -20,11 +22,14 @@ const DIRECTIVES = {
   changeToken,
   logIn,
   logOut,
+  changeTarget,
   note,
   repairTransaction,
   startJob,
   advanceJob,
   stopJob,
+  recordAlerts,
+  recordReaches,
 } as const satisfies Readonly<Record<string, Run>>;
 
 export type DirectiveName = keyof typeof DIRECTIVES;

@@ -18,6 +18,7 @@ import { overviewHandlers } from './overview.ts';
 import { repairHandlers } from './repairs.ts';
 import { rescueHandlers } from './rescue.ts';
 import { settingsHandlers } from './settings.ts';
+import { targetHandlers } from './targets.ts';
 import { topicHandlers } from './topics.ts';
 import { transactionHandlers } from './transactions.ts';
 
@@ -40,6 +41,7 @@ export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[
     ...jobHandlers,
     ...repairHandlers,
     ...settingsHandlers,
+    ...targetHandlers,
   };
   return (Object.keys(ENDPOINTS) as EndpointName[]).map((name) => {
     const [method, path] = name.split(' ') as [Method, string];

@@ -129,10 +129,20 @@ export const TRANSACTION_SECTIONS = {
     ),
     grpcTlsPrivateKeyFile: text('', 'PEM file with the private key of this certificate.'),
   },
+  targets: {
+    releasePerSecond: live(
+      count(
+        500,
+        1,
+        1_000_000,
+        'How many of the calls that were held back start in a second, when their target is resumed or can be reached again.',
+      ),
+    ),
+  },
   alerts: {
     webHook: text(
       '',
-      'URL to which alerts about calls that keep failing are sent. If it is empty, there are no alerts.',
+      'URL to which alerts about calls that keep failing are sent. If it is empty, they are only listed and logged.',
     ),
     retryLimit: count(
       3,
@@ -141,23 +151,23 @@ export const TRANSACTION_SECTIONS = {
       'How many errors in a row a call must have before there is an alert.',
     ),
     timeoutMs: ms(3_000, 100, HOUR_MS, 'How long one attempt to deliver an alert may take.'),
-    attemptsMax: count(
-      3,
-      1,
-      100,
-      'How often the delivery of an alert is tried. After that, the next error of the same call leads to a new alert.',
-    ),
+    attemptsMax: count(8, 1, 100, 'How often the delivery of one message about an alert is tried.'),
     retryDelayMs: ms(
       1_000,
       10,
       HOUR_MS,
-      'Pause after the first failed attempt. It doubles each time.',
+      'Pause after the first failed attempt. It doubles each time, up to a minute.',
     ),
-    queueMax: count(
-      1_000,
-      1,
-      1_000_000,
-      'How many alerts may wait. Beyond it an alert is dropped, and the next error of the same call leads to a new one.',
+    updateIntervalMs: live(
+      ms(
+        300_000,
+        100,
+        DAY_MS,
+        'The least time between two messages about an alert that stays open.',
+      ),
+    ),
+    quietMs: live(
+      ms(60_000, 100, DAY_MS, 'An alert ends when no call has kept failing for this long.'),
     ),
     inflightMax: count(2, 1, 100, 'How many alerts are delivered at the same time.'),
   },

@@ -1,257 +1,337 @@
-// The desk of a leader's alerts, on a manual clock and with a web hook that answers as told.
+// Alerts on a leader with a manual clock: one for each target and kind of error, whatever becomes of leaders.
 
 import { describe, expect, it } from 'vitest';
+import type { AlertOutcome } from '../../../../src/engine/alerts/index.ts';
 import {
+  ALERTS,
   type Alert,
-  AlertDesk,
-  type AlertOutcome,
-  type AlertsConfig,
-  alertOf,
-  DEFAULT_ALERTS_CONFIG,
-} from '../../../../src/engine/alerts/index.ts';
-import { createPatterns } from '../../../../src/engine/patterns/index.ts';
-import type {
-  Attempt,
-  BranchProgress,
-  BranchResult,
-  Transaction,
-} from '../../../../src/engine/transaction/index.ts';
-import { ManualClock } from '../../../helpers/scheduler-clock.ts';
-import { NODE_DEFAULTS, saga } from '../../../helpers/scheduler-node.ts';
+  CLUSTER_ACTOR,
+  type OperationRequest,
+  targetHistory,
+} from '../../../../src/engine/machine/index.ts';
+import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
+import { ALERT } from '../../../helpers/alert.ts';
+import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
 
-const BASE_MS = 10_000;
-const CAP_MS = 3_600_000;
-const RULE = { retryLimit: 3, intervalMsMax: CAP_MS };
-/** The action of a saga's first step. */
-const ROW = 1;
+const MINUTE_MS = 60_000;
+const UNAVAILABLE = {
+  kind: 'unknown',
+  detail: 'POST /act answered 503; only 200 means done',
+} as const;
+const DEAD = { delivered: false, reason: 'dead' } as const;
 
-function result(errors: number, over: Partial<BranchResult> = {}): BranchResult {
-  return {
-    row: ROW,
-    attempt: errors,
-    term: 1,
-    atMs: 0,
-    durationMs: 1,
-    outcome: 'unknown',
-    detail: 'out of order',
-    retryAtMs: 5,
-    intervalMs: Math.min(CAP_MS, BASE_MS * 2 ** errors),
-    ...over,
-  };
-}
+class Watched {
+  readonly alerts: Alert[] = [];
+  answer: AlertOutcome | 'never' = { delivered: true };
+  readonly node: SchedulerNode;
 
-/** A saga whose first action has ended without a result `errors` times. */
-function failing(errors: number, over: Partial<BranchProgress> = {}, gid = 'g'): Transaction {
-  const at = { timeMs: 0, term: 1, submitted: true };
-  const created = createPatterns().saga?.create(saga(gid, 1), NODE_DEFAULTS, at);
-  if (created === undefined) throw new Error('there is no pattern of sagas');
-  const attempt: Attempt = { ...result(errors) };
-  const branches = created.state.branches.map((progress, row) =>
-    row === ROW
-      ? {
-          ...progress,
-          unknownCount: errors,
-          attemptCount: errors,
-          lastAttempts: [attempt],
-          ...over,
-        }
-      : progress,
-  );
-  return { ...created, state: { ...created.state, branches } };
-}
-
-class FakeHook {
-  readonly sent: Alert[] = [];
-  readonly failed: string[] = [];
-  readonly clock = new ManualClock(0);
-  readonly desk: AlertDesk;
-  answer: (alert: Alert) => AlertOutcome | 'never' = () => ({ delivered: true });
-  answerMs = 5;
-
-  constructor(config: Partial<AlertsConfig> = {}) {
-    this.desk = new AlertDesk(
-      {
-        clock: this.clock,
-        sender: {
-          send: (alert, done) => {
-            this.sent.push(alert);
-            const outcome = this.answer(alert);
-            if (outcome !== 'never') this.clock.after(this.answerMs, () => done(outcome));
-          },
+  constructor(options: ConstructorParameters<typeof SchedulerNode>[0] = {}) {
+    this.node = new SchedulerNode({
+      ...options,
+      alerts: {
+        send: (alert, done) => {
+          this.alerts.push(alert);
+          const { answer } = this;
+          if (answer !== 'never') this.node.clock.after(1, () => done(answer));
         },
-        failed: ({ gid }, reason) => this.failed.push(`${gid}: ${reason}`),
       },
-      { ...DEFAULT_ALERTS_CONFIG, ...config },
-      CAP_MS,
-    );
-    this.desk.becomeLeader();
+    });
+    this.node.caller.answer = () => UNAVAILABLE;
+    this.node.lead();
   }
 
-  error(errors: number, gid = 'g'): void {
-    this.desk.recorded(failing(errors, {}, gid), result(errors));
+  run(...requests: readonly OperationRequest[]): void {
+    for (const request of requests) this.node.applyNow(this.node.request(request));
+  }
+
+  sagas(count: number, hostOf: (at: number) => string = () => 's1'): void {
+    for (let at = 0; at < count; at += 1) {
+      const steps = [{ action: `http://${hostOf(at)}/act`, compensate: '' }];
+      this.run(submit(saga(`g${this.node.committed.length}`, 1, { steps })));
+    }
+  }
+
+  mend(): void {
+    this.node.caller.answer = () => ({ kind: 'success' });
+  }
+
+  minutes(count: number): Promise<void> {
+    return this.node.clock.advance(count * MINUTE_MS);
+  }
+
+  get events(): readonly string[] {
+    return this.alerts.map(({ message, count }) => `${message.sequence} ${message.event} ${count}`);
+  }
+
+  get told(): readonly string[] {
+    return this.alerts.map(
+      ({ example: { url, status, retryCount } }) => `${retryCount} ${status} ${url}`,
+    );
   }
 }
 
-const DEAD: AlertOutcome = { delivered: false, reason: 'connect ECONNREFUSED' };
-
-describe('what calls for an alert (docs/protocol.md §9)', () => {
-  it('the third consecutive error, and every further one', () => {
-    const counts = [1, 2, 3, 4, 5].map((n) => alertOf(failing(n), result(n), RULE)?.retryCount);
-    expect(counts).toEqual([undefined, undefined, 3, 4, 5]);
-  });
-
-  it("carries what dtm's payload carries", () => {
-    expect(alertOf(failing(3), result(3), RULE)).toEqual({
-      gid: 'g',
-      row: ROW,
-      url: 'http://s1/act',
-      status: 'submitted',
-      detail: 'out of order',
-      retryCount: 3,
-    });
-  });
-
-  it('12.16: goes on counting where the cap ends the doubling', () => {
-    const rule = { retryLimit: 12, intervalMsMax: CAP_MS };
-    expect(alertOf(failing(11), result(11), rule)).toBeUndefined();
-    expect(alertOf(failing(12), result(12), rule)?.retryCount).toBe(12);
-  });
-
-  it('a failure that does not end its row is an error', () => {
-    expect(alertOf(failing(3), result(3, { outcome: 'failure' }), RULE)).toBeDefined();
-  });
-
-  it.each([
-    ['ongoing', failing(3), result(3, { outcome: 'ongoing' })],
-    ['success', failing(3), result(3, { outcome: 'success' })],
-    ['the failure that ends a row', failing(3, { status: 'failed' }), result(3)],
-    ['a row that was alerted about', failing(3, { alerted: true }), result(3)],
-    ['a row that there is not', failing(3), result(3, { row: 9 })],
-  ])('not %s', (_name, transaction, end) => {
-    expect(alertOf(transaction, end, RULE)).toBeUndefined();
-  });
-
-  it('not a transaction that has ended', () => {
-    const { definition, state } = failing(3);
-    const ended = { definition, state: { ...state, status: 'failed' as const } };
-    expect(alertOf(ended, result(3), RULE)).toBeUndefined();
-  });
+function bare(type: 'tcc' | 'xa' | 'msg' | 'workflow', over: Partial<TransactionInput> = {}) {
+  return saga('g', 0, { type, steps: undefined, payloads: undefined, ...over });
+}
+const prepare = (transaction: TransactionInput): OperationRequest => ({
+  kind: 'prepare',
+  transaction,
+  defaults: NODE_DEFAULTS,
+});
+const submit = (transaction: TransactionInput): OperationRequest => ({
+  kind: 'submit',
+  transaction,
+  defaults: NODE_DEFAULTS,
+});
+const register = (
+  registration: Extract<OperationRequest, { kind: 'registerBranch' }>['registration'],
+): OperationRequest => ({
+  kind: 'registerBranch',
+  gid: 'g',
+  branchId: '01',
+  registration,
+  payload: new Uint8Array(),
 });
 
-describe('the desk', () => {
-  it('L2: a row that was told of is not told of again; another row is', async () => {
-    const hook = new FakeHook();
-    for (const errors of [3, 4, 5]) {
-      hook.error(errors);
-      await hook.clock.advance(10);
+const TCC = { kind: 'tcc', confirm: 'http://a/confirm', cancel: 'http://a/cancel' } as const;
+const MSG = bare('msg', {
+  steps: [{ action: 'http://a/send', compensate: '' }],
+  payloads: [new Uint8Array()],
+});
+const WORKFLOW = bare('workflow', {
+  queryPrepared: 'http://a/resume',
+  customData: '{"name":"buy","data":null}',
+});
+
+const CASES: readonly (readonly [string, readonly OperationRequest[], string])[] = [
+  ['a saga action', [submit(saga('g', 1))], '3 submitted http://s1/act'],
+  [
+    'a confirm of tcc',
+    [prepare(bare('tcc')), register(TCC), submit(bare('tcc'))],
+    '3 submitted http://a/confirm',
+  ],
+  [
+    'a cancel of tcc after its timeout',
+    [prepare(bare('tcc')), register(TCC)],
+    '3 aborting http://a/cancel',
+  ],
+  [
+    'a commit of xa',
+    [prepare(bare('xa')), register({ kind: 'xa', url: 'http://a/xa' }), submit(bare('xa'))],
+    '3 submitted http://a/xa',
+  ],
+  ['a message', [submit(MSG)], '3 submitted http://a/send'],
+  [
+    '12.36: the check-back of a message',
+    [prepare({ ...MSG, queryPrepared: 'http://a/query' })],
+    '3 prepared http://a/query',
+  ],
+  [
+    '12.8: the callback of a workflow',
+    [{ kind: 'prepareWorkflow', transaction: WORKFLOW, defaults: NODE_DEFAULTS }],
+    '3 prepared http://a/resume',
+  ],
+];
+
+describe('alerts of the leader', () => {
+  it.each(CASES)(
+    '%s that keeps failing is told of once, at its third error',
+    async (_, requests, told) => {
+      const watched = new Watched();
+      watched.run(...requests);
+      await watched.minutes(3.5);
+      expect(watched.node.caller.written.length).toBeGreaterThan(3);
+      expect(watched.told).toEqual([told]);
+    },
+  );
+
+  it('a compensation is told of apart from its action', async () => {
+    const watched = new Watched();
+    watched.node.caller.answer = ({ op, branchId }) =>
+      op === 'action' && branchId === '02' ? { kind: 'failure' } : { kind: 'unknown' };
+    watched.run(submit(saga('g', 2, { customData: '{"concurrent":true}', options: {} })));
+    await watched.minutes(3.5);
+    expect([...watched.told].sort()).toEqual([
+      '3 aborting http://s1/undo',
+      '3 aborting http://s2/undo',
+    ]);
+  });
+
+  it('L2: there is one opening and one end, however often the leader changes', async () => {
+    const watched = new Watched();
+    watched.sagas(20);
+    await watched.minutes(1.5);
+    for (let count = 0; count < 6; count += 1) {
+      watched.node.leadAgain();
+      await watched.minutes(1.1);
+      watched.mend();
     }
-    hook.error(3, 'h');
-    await hook.clock.advance(10);
-    expect(hook.sent.map(({ gid, retryCount }) => [gid, retryCount])).toEqual([
-      ['g', 3],
-      ['h', 3],
+    expect(watched.events).toEqual(['1 open 20', '2 end 0']);
+    expect(await watched.node.alerts?.list()).toMatchObject([
+      {
+        id: watched.alerts[0]?.id,
+        target: 'http://s1:80',
+        errorKind: 'http_503',
+        countMax: 20,
+        delivery: 'delivered',
+      },
     ]);
-    expect([hook.desk.wasDelivered('g', ROW), hook.desk.wasDelivered('g', 0)]).toEqual([
-      true,
-      false,
-    ]);
-    expect(hook.desk.stats()).toMatchObject({ sentCount: 2, queuedCount: 0, inflightCount: 0 });
-  });
-
-  it('L2: one delivery of a row at a time', async () => {
-    const hook = new FakeHook();
-    hook.answerMs = 1_000;
-    hook.error(3);
-    hook.error(4);
-    expect([hook.sent.length, hook.desk.stats().queuedCount]).toEqual([1, 0]);
-    await hook.clock.advance(1_100);
-    expect(hook.sent).toHaveLength(1);
-  });
-
-  it('one that waits says what the latest error said', async () => {
-    const hook = new FakeHook({ inflightMax: 1 });
-    hook.error(3, 'first');
-    hook.error(3);
-    hook.error(4);
-    await hook.clock.advance(100);
-    expect(hook.sent.map(({ gid, retryCount }) => `${gid} ${retryCount}`)).toEqual([
-      'first 3',
-      'g 4',
+    expect(targetHistory(watched.node.state, 'http://s1:80', 0)).toMatchObject([
+      { event: 'recovered' },
+      { event: 'failing' },
     ]);
   });
 
-  it('one that waits is taken back when its call succeeds', async () => {
-    const hook = new FakeHook({ inflightMax: 1 });
-    hook.error(3, 'first');
-    hook.error(3);
-    hook.desk.recorded(failing(3, { status: 'succeed' }), result(4, { outcome: 'success' }));
-    await hook.clock.advance(100);
-    expect(hook.sent.map(({ gid }) => gid)).toEqual(['first']);
+  it('L2: a message that may not have arrived is sent by the next leader as it was', async () => {
+    const watched = new Watched();
+    watched.answer = 'never';
+    watched.sagas(1);
+    await watched.minutes(2);
+    watched.node.leadAgain();
+    await watched.minutes(1);
+    expect(watched.alerts).toEqual([watched.alerts[0], watched.alerts[0]]);
   });
 
-  it('tries a bounded number of times, and again at the next error (L3)', async () => {
-    const hook = new FakeHook({ attemptsMax: 3, retryDelayMs: 1_000 });
-    hook.answer = () => DEAD;
-    hook.error(3);
-    await hook.clock.advance(60_000);
-    expect(hook.sent).toHaveLength(3);
-    expect(hook.failed).toEqual(['g: connect ECONNREFUSED']);
-    expect(hook.desk.stats()).toMatchObject({ failedCount: 1, inflightCount: 0 });
-    hook.answer = () => ({ delivered: true });
-    hook.error(4);
-    await hook.clock.advance(10);
-    expect(hook.sent.at(-1)?.retryCount).toBe(4);
-    expect(hook.desk.stats()).toMatchObject({ failedCount: 1, sentCount: 1 });
+  it('what a former leader wants to record is refused', async () => {
+    const { node } = new Watched();
+    const given = node.directives.give(
+      'recordAlerts',
+      { term: 0, alerts: [ALERT] },
+      { actor: CLUSTER_ACTOR },
+    );
+    await node.clock.advance(10);
+    expect([(await given).kind, await node.alerts?.list()]).toEqual(['failed', []]);
   });
 
-  it('L1: a hook that never answers costs a bounded queue and nothing else', async () => {
-    const hook = new FakeHook({ queueMax: 10, inflightMax: 2 });
-    hook.answer = () => 'never';
-    for (let i = 0; i < 100; i += 1) hook.error(3, `g${i}`);
-    await hook.clock.advance(60_000);
-    expect(hook.sent).toHaveLength(2);
-    expect(hook.desk.stats()).toEqual({
-      queuedCount: 10,
-      inflightCount: 2,
-      sentCount: 0,
-      failedCount: 0,
-      droppedCount: 88,
+  it('L3: an alert stays open while a new leader has not got to its transactions', async () => {
+    const watched = new Watched({
+      alertsConfig: { quietMs: 100 },
+      config: { rampInitial: 0, rampMs: 1e9 },
+    });
+    watched.sagas(1);
+    await watched.minutes(1.5);
+    watched.node.leadAgain();
+    await watched.minutes(0.2);
+    expect(watched.events).toEqual(['1 open 1']);
+  });
+
+  it('L4: alerts are sent before an upgrade is finalized, and recorded afterwards', async () => {
+    const watched = new Watched();
+    watched.node.configuration.version = 2;
+    watched.sagas(1);
+    await watched.minutes(2);
+    expect([watched.events, ALERTS.all(watched.node.state)]).toEqual([['1 open 1'], []]);
+    watched.node.configuration.version = 3;
+    await watched.minutes(0.1);
+    watched.node.leadAgain();
+    await watched.minutes(1);
+    expect(watched.events).toEqual(['1 open 1']);
+  });
+
+  it('an update comes only if the count has changed, and not before its interval', async () => {
+    const watched = new Watched({ alertsConfig: { retryLimit: 1, updateIntervalMs: MINUTE_MS } });
+    for (let count = 0; count < 4; count += 1) {
+      watched.sagas(1);
+      await watched.minutes(0.2);
+    }
+    expect(await watched.node.alerts?.list()).toMatchObject([{ count: 4 }]);
+    await watched.minutes(3);
+    expect(watched.events).toEqual(['1 open 1', '2 update 4']);
+  });
+
+  it('trouble that comes back within the quiet time belongs to the same alert', async () => {
+    const watched = new Watched({ alertsConfig: { retryLimit: 1 } });
+    for (let count = 0; count < 3; count += 1) {
+      watched.node.caller.answer = () => UNAVAILABLE;
+      watched.sagas(1);
+      watched.mend();
+      await watched.minutes(1);
+    }
+    await watched.minutes(1);
+    expect(watched.events).toEqual(['1 open 1', '2 end 0']);
+  });
+
+  it('a message is tried a bounded number of times, and an update makes up for it', async () => {
+    const watched = new Watched({ alertsConfig: { retryLimit: 1, updateIntervalMs: MINUTE_MS } });
+    watched.answer = DEAD;
+    watched.sagas(1);
+    await watched.minutes(0.9);
+    watched.answer = { delivered: true };
+    await watched.minutes(2);
+    expect(watched.events).toEqual(['1 open 1', '1 open 1', '1 open 1', '2 update 1']);
+    expect(watched.node.alerts?.stats()).toMatchObject({
+      sentCount: 1,
+      failedCount: 1,
+      openCount: 1,
     });
   });
 
-  it('a node that stops leading drops what waits, and tries nothing again', async () => {
-    const hook = new FakeHook({ inflightMax: 2 });
-    hook.answer = ({ gid }) => (gid === 'pausing' ? DEAD : { delivered: true });
-    hook.error(3, 'pausing');
-    await hook.clock.advance(100);
-    hook.answerMs = 500;
-    hook.error(3, 'flying');
-    hook.error(3, 'waiting');
-    hook.desk.stopLeading();
-    expect(hook.desk.stats()).toMatchObject({ queuedCount: 0, inflightCount: 1, droppedCount: 2 });
-    await hook.clock.advance(60_000);
-    expect(hook.sent.map(({ gid }) => gid)).toEqual(['pausing', 'flying']);
-    expect(hook.desk.wasDelivered('flying', ROW)).toBe(true);
-    expect(hook.desk.stats()).toMatchObject({ inflightCount: 0, sentCount: 1 });
+  it('a target that is down is told of, although its calls are held back', async () => {
+    const watched = new Watched();
+    const { caller } = watched.node;
+    caller.answer = () =>
+      caller.askedCount === 1
+        ? { kind: 'unknown', detail: 'POST /act got no answer: connection refused' }
+        : { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 7_000 };
+    watched.sagas(10);
+    await watched.minutes(1.1);
+    expect(watched.alerts).toMatchObject([{ errorKind: 'connection_refused', count: 10 }]);
   });
 
-  it('a delivery that fails after the node stopped leading is not tried again', async () => {
-    const hook = new FakeHook();
-    hook.answer = () => DEAD;
-    hook.error(3);
-    hook.desk.stopLeading();
-    await hook.clock.advance(60_000);
-    expect(hook.sent).toHaveLength(1);
-    expect(hook.desk.stats()).toMatchObject({ inflightCount: 0, droppedCount: 1, failedCount: 0 });
+  it('too many targets share one alert', async () => {
+    const watched = new Watched({ alertsConfig: { retryLimit: 1 } });
+    watched.sagas(270, (at) => `h${at}`);
+    await watched.minutes(0.2);
+    expect(watched.alerts).toHaveLength(251);
+    expect(watched.alerts.at(-1)).toMatchObject({ target: '', errorKind: 'many', count: 20 });
   });
 
-  it('forgets what is on record', async () => {
-    const hook = new FakeHook();
-    hook.error(3);
-    await hook.clock.advance(10);
-    hook.desk.recorded(failing(4, { alerted: true }), result(4, { alerted: true }));
-    expect(hook.desk.wasDelivered('g', ROW)).toBe(false);
-    await hook.clock.advance(10);
-    expect(hook.sent).toHaveLength(1);
+  it('12.16: errors are still counted where the interval stops doubling, and also without a web hook', async () => {
+    const node = new SchedulerNode({
+      config: { retryIntervalMsMax: 10_000 },
+      alertsConfig: { intervalMsMax: 10_000 },
+    });
+    node.caller.answer = () => UNAVAILABLE;
+    node.lead();
+    await node.submit(saga('g', 1));
+    await node.clock.advance(25_000);
+    expect(await node.alerts?.list()).toMatchObject([{ gids: ['g'], delivery: 'noWebHook' }]);
+  });
+
+  it('12.36: a dead web hook delays no call and no decision', async () => {
+    const timesOf = async (answer: AlertOutcome | 'never') => {
+      const watched = new Watched({ alertsConfig: { inflightMax: 1 } });
+      watched.answer = answer;
+      for (const gid of ['a', 'b', 'c', 'd']) watched.run(submit({ ...saga('x', 1), gid }));
+      await watched.minutes(3.5);
+      return watched.node.caller.written.map(({ atMs, call }) => `${atMs} ${call.gid}`);
+    };
+    const expected = await timesOf({ delivered: true });
+    expect(await timesOf('never')).toEqual(expected);
+    expect(await timesOf(DEAD)).toEqual(expected);
+  });
+
+  it('ongoing is no error, and a call that recovers is not told of', async () => {
+    const watched = new Watched();
+    let calls = 0;
+    watched.node.caller.answer = () => {
+      calls += 1;
+      return { kind: calls < 15 ? 'ongoing' : 'success' };
+    };
+    watched.run(submit(saga('g', 1)));
+    await watched.minutes(3.5);
+    expect([watched.alerts.length, watched.node.committedNow('g')?.state.status]).toEqual([
+      0,
+      'succeed',
+    ]);
+  });
+
+  it('AlertRetryLimit 0 and 1 tell of the first error', async () => {
+    for (const retryLimit of [0, 1]) {
+      const watched = new Watched({ alertsConfig: { retryLimit } });
+      watched.run(submit(saga('g', 1)));
+      await watched.node.clock.advance(1_000);
+      expect(watched.told).toEqual(['1 submitted http://s1/act']);
+    }
   });
 });

@@ -2,7 +2,7 @@
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { Members, type Wish, type WishOutcome } from '../../../../src/engine/members/index.ts';
-import type { ForwardTransport } from '../../../../src/engine/operations/index.ts';
+import { type ForwardTransport, Questions } from '../../../../src/engine/operations/index.ts';
 import { MemoryCluster } from '../../../helpers/raft-memory.ts';
 
 const FINALIZE: Wish = { kind: 'finalize', clusterVersion: 2 };
@@ -16,6 +16,7 @@ const saying = (text: string) => ({ message: expect.stringContaining(text) as un
 class World {
   readonly cluster: MemoryCluster;
   readonly members = new Map<number, Members>();
+  readonly questions = new Map<number, Questions>();
   /** Nodes that the others take for release 0.4. */
   readonly older = new Set<number>();
   /** Nodes that take part in consensus, but whose answers to questions get lost. */
@@ -28,6 +29,15 @@ class World {
     this.cluster = new MemoryCluster(ids);
     for (const nodeId of ids) {
       const { node } = this.cluster.get(nodeId);
+      const { clock } = this.cluster;
+      const questions = new Questions({
+        nodeId,
+        forward: this.#forward(),
+        clock,
+        raft: node,
+        leaderTimeoutMs: 1_000,
+      });
+      this.questions.set(nodeId, questions);
       const members = new Members({
         nodeId,
         raft: {
@@ -38,7 +48,7 @@ class World {
             return node.appliedIndex;
           },
         },
-        forward: this.#forward(),
+        questions,
         clock: this.cluster.clock,
         electionTimeoutMs: 1_000,
         clusterVersionMax: 2,
@@ -78,7 +88,7 @@ class World {
       forward: (to, request, done) => {
         if (this.older.has(to)) this.cluster.fatals.push(new Error(`old node ${to} was asked`));
         if (this.mute.has(to)) return;
-        void this.members.get(to)!.serve(request, (bytes) => done({ kind: 'reply', bytes }));
+        void this.questions.get(to)!.serve(request, (bytes) => done({ kind: 'reply', bytes }));
       },
       onForward: () => undefined,
       notify: () => undefined,
@@ -188,7 +198,7 @@ describe('a leader', () => {
       ...wishes.map((wish) => `{"kind":"step","leftMs":9,"wish":${wish}}`),
     ]) {
       let answer = '';
-      await world.members.get(1)!.serve(Buffer.from(`\x02${text}`), (bytes) => {
+      await world.questions.get(1)!.serve(Buffer.from(`\x02${text}`), (bytes) => {
         answer = Buffer.from(bytes).toString();
       });
       expect(answer).toContain('does not know this request');

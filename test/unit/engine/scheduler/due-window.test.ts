@@ -2,10 +2,10 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { GidQueue } from '../../../../src/engine/gid-queue.ts';
 import { DEFAULT_SCHEDULER_CONFIG } from '../../../../src/engine/scheduler/config.ts';
 import { DueHeap } from '../../../../src/engine/scheduler/due-heap.ts';
 import { DueWindow } from '../../../../src/engine/scheduler/due-window.ts';
-import { GidQueue } from '../../../../src/engine/scheduler/ready-queue.ts';
 import { ManualClock } from '../../../helpers/scheduler-clock.ts';
 
 const gidArbitrary = fc.integer({ min: 0, max: 12 }).map((number) => `g${number}`);

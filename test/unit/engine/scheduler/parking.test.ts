@@ -271,13 +271,13 @@ describe('parking', () => {
     expect((await node.statuses('broken'))[0]).toBe('succeed');
   });
 
-  it('is told to whoever is alerted, each time', async () => {
+  it('is told to whoever is alerted, once', async () => {
     const told: string[] = [];
     const node = new SchedulerNode({
       patterns: faulty('next', { isBroken: true }),
       alerts: {
         send: (alert, done) => {
-          told.push(`${alert.gid}: ${alert.detail}`);
+          told.push(`${alert.example.gid}: ${alert.example.detail}`);
           queueMicrotask(() => done({ delivered: true }));
         },
       },
@@ -286,7 +286,7 @@ describe('parking', () => {
     run(node, [submit(saga('broken', 1))]);
     await node.clock.advance(70_000);
     const text = 'broken: it could not be driven: a deliberate fault in next';
-    expect(told).toEqual([text, text]);
+    expect(told).toEqual([text]);
   });
 
   it('outlives the leader: the next one leaves the transaction alone as well', async () => {

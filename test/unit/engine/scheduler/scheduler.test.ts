@@ -278,7 +278,7 @@ describe('calls that are not sent', () => {
   });
 
   it('are postponed by the log when memory has no room for their times, and never count', async () => {
-    const node = leading({ config: { dueEntriesMax: 2 } });
+    const node = leading({ config: { dueEntriesMax: 2, heldBackMax: 0 } });
     node.caller.answer = () => ({ kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 30_000 });
     const gids = Array.from({ length: 6 }, (_, i) => `g${i}`);
     // dtm's rule allows one more call than the limit: with attempts that never were, none would be left.
@@ -568,7 +568,12 @@ describe('limits', () => {
   });
 
   it('more transactions than fit into memory wait for a dead service, and delay no other', async () => {
-    const config = { dueEntriesMax: 100, transactionsInFlightMax: 50, refusedCallsPerSecondMax: 5 };
+    const config = {
+      dueEntriesMax: 100,
+      transactionsInFlightMax: 50,
+      refusedCallsPerSecondMax: 5,
+      heldBackMax: 20,
+    };
     const node = leading({ config });
     const called = new Map<string, number>();
     node.caller.answer = ({ gid, url }) => {
@@ -624,8 +629,8 @@ describe('limits', () => {
     60_000,
   );
 
-  it('a service that is back is used in full at once, however many waited for it', async () => {
-    const node = leading({ config: { transactionsInFlightMax: 200 } });
+  it('a service that is back is used as fully as the rate of release allows, however many waited', async () => {
+    const node = leading({ config: { releasePerSecond: 5_000, transactionsInFlightMax: 200 } });
     let isDown = true;
     node.caller.answer = () =>
       isDown
@@ -636,7 +641,7 @@ describe('limits', () => {
     const { askedCount } = node.caller;
     await node.clock.advance(5000);
     // Looks that are in vain are few.
-    expect(node.caller.askedCount - askedCount).toBeLessThan(5 * 500 * 1.1);
+    expect(node.caller.askedCount - askedCount).toBeLessThanOrEqual(5 * 4 + 1);
     isDown = false;
     await node.clock.advance(2000);
     expect(node.caller.written).toHaveLength(3000);

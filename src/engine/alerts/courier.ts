@@ -1,0 +1,94 @@
+// Delivers the messages of alerts: a few at a time, and each with a limited number of attempts.
+//
+// Does not own: which messages there are (desk.ts), and how one is sent (the AlertSender).
+
+import type { Cancel, Clock } from '../../raft/index.ts';
+import type { Alert } from '../machine/index.ts';
+import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
+
+/** The pause stops doubling here. */
+const PAUSE_MS_MAX = 60_000;
+
+interface CourierPorts {
+  readonly clock: Clock;
+  readonly sender: AlertSender;
+  /** It was delivered, or its last attempt has failed. */
+  readonly ended: (alert: Alert, outcome: AlertOutcome) => void;
+}
+
+interface Delivery {
+  readonly alert: Alert;
+  attemptCount: number;
+  isReady: boolean;
+  cancelPause?: Cancel;
+}
+
+export class Courier {
+  readonly #ports: CourierPorts;
+  readonly #config: AlertsConfig;
+  /** By the id of the alert, in order of arrival. */
+  readonly #deliveries = new Map<string, Delivery>();
+  #inflightCount = 0;
+  #sentCount = 0;
+  #failedCount = 0;
+
+  constructor(ports: CourierPorts, config: AlertsConfig) {
+    this.#ports = ports;
+    this.#config = config;
+  }
+
+  /** Does nothing while a message of this alert is under way. */
+  deliver(alert: Alert): void {
+    if (this.#deliveries.has(alert.id)) return;
+    this.#deliveries.set(alert.id, { alert, attemptCount: 0, isReady: true });
+    this.#sendNext();
+  }
+
+  /** An attempt that is running ends by itself, and nobody hears of it. */
+  forget(id: string): void {
+    this.#deliveries.get(id)?.cancelPause?.();
+    this.#deliveries.delete(id);
+  }
+
+  stats(): Omit<AlertStats, 'openCount'> {
+    return {
+      queuedCount: Math.max(0, this.#deliveries.size - this.#inflightCount),
+      inflightCount: this.#inflightCount,
+      sentCount: this.#sentCount,
+      failedCount: this.#failedCount,
+    };
+  }
+
+  #sendNext(): void {
+    for (const delivery of this.#deliveries.values()) {
+      if (this.#inflightCount >= this.#config.inflightMax) return;
+      if (!delivery.isReady) continue;
+      delivery.isReady = false;
+      delivery.attemptCount += 1;
+      this.#inflightCount += 1;
+      this.#ports.sender.send(delivery.alert, (outcome) => {
+        this.#inflightCount -= 1;
+        if (this.#deliveries.get(delivery.alert.id) === delivery)
+          this.#attempted(delivery, outcome);
+        this.#sendNext();
+      });
+    }
+  }
+
+  #attempted(delivery: Delivery, outcome: AlertOutcome): void {
+    const { alert, attemptCount } = delivery;
+    const { attemptsMax, retryDelayMs } = this.#config;
+    if (!outcome.delivered && attemptCount < attemptsMax) {
+      const doubledMs = Math.min(retryDelayMs * 2 ** (attemptCount - 1), PAUSE_MS_MAX);
+      delivery.cancelPause = this.#ports.clock.after(Math.max(retryDelayMs, doubledMs), () => {
+        delivery.isReady = true;
+        this.#sendNext();
+      });
+      return;
+    }
+    if (outcome.delivered) this.#sentCount += 1;
+    else this.#failedCount += 1;
+    this.#deliveries.delete(alert.id);
+    this.#ports.ended(alert, outcome);
+  }
+}

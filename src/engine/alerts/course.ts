@@ -1,0 +1,83 @@
+// The course of one alert: what it says when it opens, when it is updated, and when it ends. Pure.
+
+import type { Alert } from '../machine/index.ts';
+import { type Group, MANY } from './tally.ts';
+import type { AlertsConfig } from './types.ts';
+
+const SAMPLES_MAX = 5;
+/** Figures that have changed are recorded this often, also when no message is due. */
+const REFRESH_MS = 10_000;
+
+/** `count` can be more than the group has members: those that are held back have made no attempt. */
+export function openedAlert(id: string, group: Group, count: number, nowMs: number): Alert {
+  const { target, errorKind } = group;
+  return {
+    id,
+    revision: 0,
+    target,
+    errorKind,
+    ...figuresOf(group, count, nowMs),
+    countMax: count,
+    openedMs: nowMs,
+    endedMs: null,
+    message: { event: 'open', sequence: 1, timeMs: nowMs, count },
+    delivery: 'pending',
+  };
+}
+
+/** What becomes of an open alert. Undefined: nothing changes now. */
+export function advancedAlert(
+  alert: Alert,
+  group: Group,
+  count: number,
+  nowMs: number,
+  { quietMs, updateIntervalMs }: AlertsConfig,
+): Alert | undefined {
+  const { message, delivery } = alert;
+  // So the messages of one alert arrive in their order, and a repeated one says the same.
+  if (delivery === 'pending') return undefined;
+  const told = (event: 'update' | 'end', changed: Alert): Alert => ({
+    ...changed,
+    message: { event, sequence: message.sequence + 1, timeMs: nowMs, count: changed.count },
+    delivery: 'pending',
+  });
+  const over = { ...alert, count: 0, gids: [], updatedMs: nowMs, summary: endSummary(alert) };
+  if (nowMs - group.causeMs >= quietMs) return told('end', { ...over, endedMs: nowMs });
+  const isStale = count !== alert.count && nowMs - alert.updatedMs >= REFRESH_MS;
+  if (count === 0) return isStale ? over : undefined;
+  const hasNews = count !== message.count || delivery === 'failed';
+  const isDue = hasNews && nowMs - message.timeMs >= updateIntervalMs;
+  if (!isDue && !isStale) return undefined;
+  const countMax = Math.max(alert.countMax, count);
+  const current = { ...alert, ...figuresOf(group, count, nowMs), countMax };
+  return isDue ? told('update', current) : current;
+}
+
+function figuresOf(group: Group, count: number, nowMs: number) {
+  let oldestMs = nowMs;
+  const gids: string[] = [];
+  for (const [gid, createTimeMs] of group.members) {
+    oldestMs = Math.min(oldestMs, createTimeMs);
+    if (gids.length < SAMPLES_MAX) gids.push(gid);
+  }
+  const [who, oldest] =
+    count === 1 ? ['1 transaction is', 'it'] : [`${count} transactions are`, 'the oldest'];
+  const summary = `${who} ${troubleOf(group)}; ${oldest} began ${durationText(nowMs - oldestMs)} ago.`;
+  return { count, oldestMs, gids, summary, example: group.example, updatedMs: nowMs };
+}
+
+function endSummary(alert: Alert): string {
+  return `No transaction is ${troubleOf(alert)} any more; the highest count was ${alert.countMax}.`;
+}
+
+function troubleOf({ target, errorKind }: Pick<Alert, 'target' | 'errorKind'>): string {
+  if (errorKind === MANY) return 'stuck on targets that are too many for an alert each';
+  if (errorKind !== 'parked') return `stuck on ${target} with ${errorKind}`;
+  return target === '' ? 'parked' : `parked at ${target}`;
+}
+
+function durationText(durationMs: number): string {
+  const seconds = Math.round(durationMs / 1_000);
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`;
+}

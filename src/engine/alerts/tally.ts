@@ -1,0 +1,170 @@
+// Counts on the leader which transactions are stuck, by target and kind of error. Pure.
+//
+// Every call without a usable answer counts: of branches, check-backs of messages, and callbacks of workflows. dtm
+// alerts about branches only (docs/protocol.md §12.36).
+//
+// The tally is shown each transaction that changes or is read by the scheduler. A new leader reads all unfinished
+// ones anyway, so nothing is read for the sake of alerts.
+
+import { type AlertExample, errorKindOf, isFailing } from '../machine/index.ts';
+import {
+  type BranchProgress,
+  isFinal,
+  lastAttempt,
+  type Transaction,
+  targetNameOf,
+  truncateText,
+} from '../transaction/index.ts';
+import type { AlertsConfig } from './types.ts';
+
+/** All further targets and kinds share one group, which has no target and this kind. */
+const GROUPS_MAX = 250;
+export const MANY = 'many';
+/** Beyond this, a group takes only the few members that it needs for its alert. */
+const TRANSACTIONS_MAX = 200_000;
+const MEMBERS_MIN = 100;
+/** Of one transaction. */
+const ROWS_MAX = 32;
+const GROUPS_OF_ONE_MAX = 4;
+const URL_BYTES_MAX = 2_048;
+
+export interface Group {
+  readonly target: string;
+  readonly errorKind: string;
+  /** When each was created, by gid. */
+  readonly members: Map<string, number>;
+  /** The members that have reached the limit of errors. */
+  readonly persistent: Set<string>;
+  example: AlertExample;
+  /** Of its open alert. */
+  alertId: string | undefined;
+  /** When it was last seen to have a cause for an alert. */
+  causeMs: number;
+}
+
+type Cause = Pick<Group, 'target' | 'errorKind' | 'example'>;
+type Rule = Pick<AlertsConfig, 'retryLimit' | 'intervalMsMax'>;
+
+export class Tally {
+  readonly #rule: Rule;
+  readonly #groups = new Map<string, Group>();
+  readonly #groupsOfGid = new Map<string, readonly Group[]>();
+
+  constructor(rule: Rule) {
+    this.#rule = rule;
+  }
+
+  get isEmpty(): boolean {
+    return this.#groups.size === 0;
+  }
+
+  /** Forgets those that have neither members nor an alert, and returns the others. */
+  groups(): readonly Group[] {
+    for (const [key, { members, alertId }] of this.#groups) {
+      if (members.size === 0 && alertId === undefined) this.#groups.delete(key);
+    }
+    return [...this.#groups.values()];
+  }
+
+  groupOf({ target, errorKind, example }: Cause, alertId?: string): Group {
+    const key = `${errorKind} ${target}`;
+    let group = this.#groups.get(key);
+    if (group !== undefined) return group;
+    if (this.#groups.size >= GROUPS_MAX && errorKind !== MANY && alertId === undefined) {
+      return this.groupOf({ target: '', errorKind: MANY, example });
+    }
+    group = {
+      target,
+      errorKind,
+      members: new Map(),
+      persistent: new Set(),
+      example,
+      alertId,
+      causeMs: 0,
+    };
+    this.#groups.set(key, group);
+    return group;
+  }
+
+  see(transaction: Transaction): void {
+    const { gid, status, parked, branches, createTimeMs } = transaction.state;
+    if (this.#groupsOfGid.size > 0) this.#forget(gid);
+    if (isFinal(status) || (parked === undefined && !branches.some(hasHadError))) return;
+    const joined = new Set<Group>();
+    for (const cause of causesOf(transaction, this.#rule)) {
+      const group = this.groupOf(cause);
+      const isPersistent =
+        parked !== undefined || cause.example.retryCount >= this.#rule.retryLimit;
+      const { size } = isPersistent ? group.persistent : group.members;
+      if (this.#groupsOfGid.size >= TRANSACTIONS_MAX && size >= MEMBERS_MIN) continue;
+      group.members.set(gid, createTimeMs);
+      if (isPersistent) group.persistent.add(gid);
+      if (isPersistent || group.persistent.size === 0) group.example = cause.example;
+      if (joined.add(group).size === GROUPS_OF_ONE_MAX) break;
+    }
+    if (joined.size > 0) this.#groupsOfGid.set(gid, [...joined]);
+  }
+
+  clear(): void {
+    this.#groups.clear();
+    this.#groupsOfGid.clear();
+  }
+
+  #forget(gid: string): void {
+    for (const { members, persistent } of this.#groupsOfGid.get(gid) ?? []) {
+      members.delete(gid);
+      persistent.delete(gid);
+    }
+    this.#groupsOfGid.delete(gid);
+  }
+}
+
+function hasHadError({ unknownCount }: BranchProgress): boolean {
+  return unknownCount > 0;
+}
+
+/** These are the obstacles (machine/obstacles.ts) that are errors. No pattern is asked, because this runs while entries are applied. */
+function causesOf(transaction: Transaction, rule: Rule): readonly Cause[] {
+  const { definition, state } = transaction;
+  const { gid, status, parked } = state;
+  const causes: Cause[] = [];
+  for (const [row, progress] of state.branches.entries()) {
+    const last =
+      hasHadError(progress) && isFailing(transaction, row) ? lastAttempt(progress) : undefined;
+    const errorKind = last === undefined ? undefined : errorKindOf(last);
+    if (last === undefined || errorKind === undefined || errorKind === 'ongoing') continue;
+    const url = definition.branches[row]?.url ?? '';
+    const retryCount = retryCountOf(progress, definition.baseIntervalMs, rule);
+    causes.push({
+      target: targetNameOf(url),
+      errorKind: parked === undefined ? errorKind : 'parked',
+      example: {
+        gid,
+        url: truncateText(url, URL_BYTES_MAX),
+        status,
+        detail: last.detail,
+        retryCount,
+      },
+    });
+    if (causes.length === ROWS_MAX) break;
+  }
+  if (parked === undefined || causes.length > 0) return causes;
+  const detail = `it could not be driven: ${parked.reason}`;
+  const example = { gid, url: '', status, detail, retryCount: parked.count };
+  return [{ target: '', errorKind: 'parked', example }];
+}
+
+/**
+ * dtm counts how often the interval was doubled. Once the interval has reached its longest value
+ * (docs/protocol.md §12.16), this number would not grow any more, so the errors of the row are counted
+ * instead.
+ */
+function retryCountOf(
+  { unknownCount, intervalMs }: BranchProgress,
+  baseIntervalMs: number,
+  rule: Rule,
+): number {
+  const baseMs = Math.max(1, baseIntervalMs);
+  if (intervalMs >= Math.max(rule.intervalMsMax, baseMs)) return unknownCount;
+  return Math.floor(Math.log2(Math.max(1, intervalMs / baseMs)));
+}

@@ -1,0 +1,94 @@
+// How the calls of one target have ended in the last minute.
+//
+// The minute consists of slices, of which the oldest is dropped as a whole. Every call passes through here, so
+// counting one allocates nothing.
+
+const SLICE_MS = 10_000;
+const SLICE_COUNT = 6;
+/** Durations are counted in steps that grow by a fifth, from a millisecond to more than an hour. */
+const STEPS_PER_DOUBLING = 4;
+const STEP_COUNT = 90;
+/** A service chooses its status codes. */
+const KINDS_MAX = 8;
+
+interface Slice {
+  readonly startMs: number;
+  readonly steps: Uint32Array;
+  readonly errors: Map<string, number>;
+  longestMs: number;
+}
+
+export interface HealthFigures {
+  readonly calls: number;
+  readonly errors: number;
+  readonly errorsByKind: Readonly<Record<string, number>>;
+  readonly latencyMs: { readonly p50: number; readonly p99: number; readonly max: number } | null;
+  readonly lastAnswerMs: number | null;
+  readonly lastErrorMs: number | null;
+}
+
+export class Health {
+  /** The newest first. */
+  #slices: readonly Slice[] = [];
+  #lastAnswerMs = 0;
+  #lastErrorMs = 0;
+
+  /** Without `errorKind`, the answer was usable. */
+  count(nowMs: number, durationMs: number, errorKind: string | undefined): void {
+    let slice = this.#slices[0];
+    if (slice === undefined || nowMs >= slice.startMs + SLICE_MS) {
+      slice = {
+        startMs: nowMs,
+        steps: new Uint32Array(STEP_COUNT),
+        errors: new Map(),
+        longestMs: 0,
+      };
+      this.#slices = [slice, ...this.#recent(nowMs)];
+    }
+    const doublings = Math.log2(Math.max(1, durationMs));
+    const step = Math.min(STEP_COUNT - 1, Math.ceil(STEPS_PER_DOUBLING * doublings));
+    slice.steps[step] = (slice.steps[step] ?? 0) + 1;
+    slice.longestMs = Math.max(slice.longestMs, durationMs);
+    if (errorKind === undefined) {
+      this.#lastAnswerMs = nowMs;
+    } else {
+      this.#lastErrorMs = nowMs;
+      addErrors(slice.errors, errorKind, 1);
+    }
+  }
+
+  figures(nowMs: number): HealthFigures {
+    const slices = this.#recent(nowMs);
+    const byKind = new Map<string, number>();
+    const upToStep: number[] = [];
+    let calls = 0;
+    for (let step = 0; step < STEP_COUNT; step += 1) {
+      for (const { steps } of slices) calls += steps[step] ?? 0;
+      upToStep.push(calls);
+    }
+    for (const [kind, count] of slices.flatMap(({ errors }) => [...errors]))
+      addErrors(byKind, kind, count);
+    const max = Math.ceil(Math.max(...slices.map(({ longestMs }) => longestMs)));
+    const quantile = (share: number): number => {
+      const step = upToStep.findIndex((count) => count >= share * calls);
+      return Math.min(max, Math.round(2 ** (step / STEPS_PER_DOUBLING)));
+    };
+    return {
+      calls,
+      errors: [...byKind.values()].reduce((sum, count) => sum + count, 0),
+      errorsByKind: Object.fromEntries([...byKind].sort((one, other) => other[1] - one[1])),
+      latencyMs: calls === 0 ? null : { p50: quantile(0.5), p99: quantile(0.99), max },
+      lastAnswerMs: this.#lastAnswerMs === 0 ? null : Math.round(this.#lastAnswerMs),
+      lastErrorMs: this.#lastErrorMs === 0 ? null : Math.round(this.#lastErrorMs),
+    };
+  }
+
+  #recent(nowMs: number): readonly Slice[] {
+    return this.#slices.filter(({ startMs }) => nowMs < startMs + SLICE_COUNT * SLICE_MS);
+  }
+}
+
+function addErrors(errors: Map<string, number>, kind: string, count: number): void {
+  const key = errors.has(kind) || errors.size < KINDS_MAX ? kind : 'other';
+  errors.set(key, (errors.get(key) ?? 0) + count);
+}

@@ -1,0 +1,124 @@
+// The targets, as any node offers them: their replicated records, and the figures that only the leader has.
+//
+// Owns: the copy of the records in memory, the question to the leader, and that a leader records which targets are
+// down. Does not own: holding calls back (gate.ts), what an operator can change (machine/directives/targets.ts).
+
+import type { Cancel, Clock } from '../../raft/index.ts';
+import { CLUSTER_ACTOR, TARGETS, type TargetRecord, targetAsOf } from '../machine/index.ts';
+import type { Directives, Questions } from '../operations/index.ts';
+import type { TargetGate } from './gate.ts';
+import { type LiveTarget, STEADY_MS } from './lane.ts';
+
+const REACHES_AT_ONCE_MAX = 16;
+
+interface TargetsDeps {
+  readonly clock: Clock;
+  readonly nowMs: () => number;
+  readonly directives: Pick<Directives, 'areKnown' | 'state' | 'give' | 'watch'>;
+  readonly questions: Pick<Questions, 'answerAsLeader' | 'askLeader'>;
+  readonly gate: () => TargetGate;
+}
+
+export interface TargetStats {
+  readonly pausedCount: number;
+  readonly limitedCount: number;
+  readonly heldBackCount: number;
+}
+
+export class Targets {
+  readonly #deps: TargetsDeps;
+  /** Undefined: they are read when they are needed next. */
+  #records: ReadonlyMap<string, TargetRecord> | undefined;
+  /** Undefined while the scheduler of this node does not work. */
+  #term: number | undefined;
+  #cancelRecording: Cancel | undefined;
+
+  constructor(deps: TargetsDeps) {
+    this.#deps = deps;
+    deps.directives.watch(TARGETS, () => {
+      this.#records = undefined;
+      if (this.#term !== undefined) deps.gate().readRecords();
+    });
+    deps.questions.answerAsLeader('targets', ({ target }) =>
+      [...deps.gate().lanes]
+        .filter(([name]) => target === undefined || name === target)
+        .map(([name, lane]) => [name, lane.live(deps.nowMs())]),
+    );
+  }
+
+  /** As they are stored, so a pause may be over. */
+  records(): ReadonlyMap<string, TargetRecord> {
+    const { areKnown, state } = this.#deps.directives;
+    this.#records ??= new Map((areKnown ? TARGETS.all(state) : []).map((one) => [one.target, one]));
+    return this.#records;
+  }
+
+  /** From the memory of this node. Undefined: nothing is recorded of it. */
+  conditionOf(target: string): TargetRecord | undefined {
+    const record = this.records().get(target);
+    return record === undefined ? undefined : targetAsOf(record, this.#deps.nowMs());
+  }
+
+  /**
+   * The figures of one target or of all. An answer also proves that the leader respects every change that was
+   * committed before. Undefined: no leader has answered.
+   */
+  async live(target?: string): Promise<ReadonlyMap<string, LiveTarget> | undefined> {
+    const pairs = await this.#deps.questions.askLeader({ kind: 'targets', target });
+    return pairs === undefined ? undefined : new Map(pairs as [string, LiveTarget][]);
+  }
+
+  stats(): TargetStats {
+    const records = [...this.records().values()].map((one) => targetAsOf(one, this.#deps.nowMs()));
+    return {
+      pausedCount: records.filter(({ pause }) => pause !== null).length,
+      limitedCount: records.filter(
+        ({ limits }) => (limits.callsPerSecond ?? limits.concurrency) !== null,
+      ).length,
+      heldBackCount: this.#deps.gate().heldBackCount,
+    };
+  }
+
+  becomeLeader(term: number): void {
+    this.#term = term;
+    this.#deps.gate().readRecords();
+  }
+
+  stopLeading(): void {
+    this.#term = undefined;
+    this.#deps.gate().clear();
+    this.#cancelRecording?.();
+    this.#cancelRecording = undefined;
+  }
+
+  /** However many targets go down and come back, this costs at most one command in a second. */
+  reachChanged(): void {
+    const term = this.#term;
+    if (term === undefined) return;
+    this.#cancelRecording ??= this.#deps.clock.after(STEADY_MS, () => void this.#record(term));
+  }
+
+  async #record(term: number): Promise<void> {
+    const { directives, gate, nowMs } = this.#deps;
+    const unrecorded = () =>
+      [...gate().lanes.values()].filter((lane) => lane.isDown !== lane.isRecordedDown);
+    const reaches = unrecorded()
+      .map((lane) => lane.reach)
+      .filter(({ sinceMs }) => nowMs() - sinceMs >= STEADY_MS / 2)
+      .slice(0, REACHES_AT_ONCE_MAX);
+    if (reaches.length > 0 && directives.areKnown) {
+      const { kind } = await directives.give(
+        'recordReaches',
+        { term, reaches },
+        { actor: CLUSTER_ACTOR },
+      );
+      if (term !== this.#term) return;
+      for (const { target, isDown } of kind === 'done' ? reaches : []) {
+        const lane = gate().lanes.get(target);
+        if (lane !== undefined) lane.isRecordedDown = isDown;
+      }
+    }
+    this.#cancelRecording = undefined;
+    if (unrecorded().length > 0) this.reachChanged();
+  }
+}

@@ -1,0 +1,110 @@
+// A target as people name it, and as they are told of it. Pure.
+
+import type { Alert, TargetRecord } from '../machine/index.ts';
+import { INVALID_TARGET, targetNameOf } from '../transaction/index.ts';
+import { Health } from './health.ts';
+import type { LiveTarget } from './lane.ts';
+
+/** Those that need attention come first. */
+export const HEALTHS = [
+  'paused',
+  'down',
+  'failing',
+  'degraded',
+  'releasing',
+  'healthy',
+  'idle',
+  'unknown',
+] as const;
+
+/** Shares of the last minute's calls that gave no usable answer. */
+const FAILING_SHARE = 0.5;
+const DEGRADED_SHARE = 0.01;
+
+const NEVER_CALLED: LiveTarget = {
+  circuit: 'closed',
+  inflight: 0,
+  waiting: 0,
+  isReleasing: false,
+  ...new Health().figures(0),
+};
+
+interface TargetView extends Pick<TargetRecord, 'target' | 'pause' | 'limits' | 'downSinceMs'> {
+  readonly health: (typeof HEALTHS)[number];
+  readonly summary: string;
+  readonly live: LiveTarget | null;
+}
+
+/** `figures`: undefined if the leader could not be asked. `alerts`: the open ones. */
+export function viewOfTarget(
+  record: TargetRecord,
+  figures: ReadonlyMap<string, LiveTarget> | undefined,
+  alerts: readonly Alert[],
+): TargetView {
+  const { target, pause, limits, downSinceMs } = record;
+  const live = figures === undefined ? null : (figures.get(target) ?? NEVER_CALLED);
+  const alert = alerts.find((one) => one.target === target && one.count > 0);
+  const [health, words] = judge(record, live, alert);
+  const count = live?.waiting ?? 0;
+  const waiting = count === 1 ? '1 transaction is' : `${count} transactions are`;
+  const summary = `${target} ${words}${count === 0 ? '' : `; ${waiting} held back`}.`;
+  return { target, health, summary, pause, limits, downSinceMs, live };
+}
+
+type Verdict = readonly [TargetView['health'], string];
+
+function judge(
+  { pause, downSinceMs }: TargetRecord,
+  live: LiveTarget | null,
+  alert: Alert | undefined,
+): Verdict {
+  if (pause !== null) {
+    const until = pause.untilMs === null ? '' : ` until ${new Date(pause.untilMs).toISOString()}`;
+    const why = pause.reason === '' ? '' : ` (${pause.reason})`;
+    return ['paused', `is paused by ${pause.by}${until}${why}`];
+  }
+  const isDown = live === null ? downSinceMs !== null : live.circuit !== 'closed';
+  if (isDown) return ['down', 'cannot be reached, and is tried now and then'];
+  if (alert !== undefined && (live?.calls ?? 0) === 0) {
+    return ['failing', `was failing with ${alert.errorKind} when it was last called`];
+  }
+  return live === null
+    ? ['unknown', 'has no figures, because the leader does not answer']
+    : judgeCalls(live);
+}
+
+function judgeCalls(live: LiveTarget): Verdict {
+  const { calls, errors, errorsByKind, lastAnswerMs, lastErrorMs } = live;
+  if (errors > 0 && errors >= DEGRADED_SHARE * calls) {
+    const [kind = ''] = Object.keys(errorsByKind);
+    const isFailing = errors >= FAILING_SHARE * calls && (lastErrorMs ?? 0) >= (lastAnswerMs ?? 0);
+    const words = `failed in ${errors} of ${calls} calls of the last minute, mostly with ${kind}`;
+    return [isFailing ? 'failing' : 'degraded', words];
+  }
+  if (live.isReleasing) return ['releasing', 'is back, and its backlog is being released'];
+  if (calls === 0) return ['idle', 'has answered no call in the last minute'];
+  return ['healthy', `answered ${calls - errors} of ${calls} calls in the last minute`];
+}
+
+/**
+ * Which of the known targets a person can mean, who may have left out the scheme or the port. `name` is what the
+ * text says if it is taken literally, and is undefined if that is no complete name.
+ */
+export function findTarget(
+  text: string,
+  known: readonly string[],
+): { readonly name: string | undefined; readonly found: readonly string[] } {
+  const name = targetNameOf(text.trim());
+  if (name === INVALID_TARGET || name === '')
+    return { name: undefined, found: known.filter((one) => one === text) };
+  const hasScheme = name.includes('://');
+  const isComplete = hasScheme || /^[^/]*:\d+(?:\/|$)/.test(text.trim());
+  if (isComplete && known.includes(name)) return { name, found: [name] };
+  if (hasScheme) return { name, found: [] };
+  const given = (one: string): string =>
+    one.replace(isComplete ? /^\w+:\/\// : /^\w+:\/\/|:\d+$/g, '');
+  return {
+    name: isComplete ? name : undefined,
+    found: known.filter((one) => given(one) === given(name)),
+  };
+}
