@@ -3,6 +3,7 @@
 // The server checks requests by these schemas, and makes its OpenAPI file of them. The command imports only their types.
 
 import type { z } from 'zod';
+import { ACCESS_ENDPOINTS } from './access.ts';
 import { AUDIT_ENDPOINTS } from './audit.ts';
 import { CERTIFICATES_ENDPOINTS } from './certificates.ts';
 import { CLUSTER_ENDPOINTS } from './cluster.ts';
@@ -19,6 +20,7 @@ import { TRANSACTION_ENDPOINTS } from './transactions.ts';
 export type { Endpoint } from './endpoint.ts';
 
 export const ENDPOINTS = {
+  ...ACCESS_ENDPOINTS,
   ...AUDIT_ENDPOINTS,
   ...CLUSTER_ENDPOINTS,
   ...TRANSACTION_ENDPOINTS,

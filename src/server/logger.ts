@@ -12,6 +12,7 @@ export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 /** Field names that may be logged. */
 export const LOG_FIELDS: ReadonlySet<string> = new Set([
+  'actor',
   'address',
   'applied',
   'appliedIndex',
@@ -68,6 +69,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'signal',
   'state',
   'status',
+  'subject',
   'target',
   'term',
   'to',

@@ -7,9 +7,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Coordinator, NameLookups } from '../engine/index.ts';
 import type { Fatal, Logger } from '../raft/index.ts';
+import { Gate } from './access/index.ts';
 import { type ApiServer, createApiServer } from './api/index.ts';
 import { type Config, LiveSettings } from './config/index.ts';
-import { Egress } from './egress/index.ts';
+import { Egress, guardedFetch } from './egress/index.ts';
 import { createGrpcServer, type GrpcServer } from './grpc/index.ts';
 import { Health } from './health.ts';
 import { listening } from './listening.ts';
@@ -40,6 +41,7 @@ export class Node {
   readonly #parts: NodeParts;
   readonly #replica: Replica;
   readonly #health: Health;
+  readonly #gate: Gate;
   readonly #api: ApiServer;
   readonly #grpc: GrpcServer;
   #coordinator: Coordinator | undefined;
@@ -81,7 +83,9 @@ export class Node {
     const { status } = this.#replica;
     metrics.observeNode(status);
     this.#health = new Health(status, config.raft.electionTimeoutMs);
+    this.#gate = new Gate(settings, { fetch: guardedFetch(egress), clock: systemClock, logger });
     const shared = {
+      gate: this.#gate,
       coordinator: () => this.#coordinator,
       egress,
       health: this.#health,
@@ -117,6 +121,7 @@ export class Node {
     const grpcBound = await listening(grpc, (address) => this.#grpc.listen(address), logger);
     logger.info({ address: grpcBound.address, port: grpcBound.port }, 'the gRPC API listens');
     this.#coordinator = await this.#replica.open();
+    if (this.#replica.engine !== undefined) this.#gate.opened(this.#replica.engine);
     logger.info({}, 'the replica is open');
   }
 

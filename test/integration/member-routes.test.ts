@@ -183,7 +183,7 @@ describe('the routes that change the cluster', () => {
     const url = `http://127.0.0.1:${config.listen.httpPort}/v1/upgrade/finalize`;
     const headers = [...padding, ['x-forwarded-for', '10.0.0.1']];
     // Newer versions of Node refuse so many headers themselves.
-    expect([403, 431]).toContain((await fetch(url, { method: 'POST', headers })).status);
+    expect([401, 431]).toContain((await fetch(url, { method: 'POST', headers })).status);
   });
 
   it('say what is wrong with a request, and change nothing', async () => {

@@ -5,7 +5,14 @@
 //   B2. A node makes one backup at a time, because LevelDB keeps old values on disk for each.
 
 import { Buffer } from 'node:buffer';
-import { activeRange, dueOfKey, type Origin, originOf } from '../machine/index.ts';
+import {
+  type Asker,
+  activeRange,
+  dueOfKey,
+  type OperationRequest,
+  type Origin,
+  originOf,
+} from '../machine/index.ts';
 import type { OperationOutcome, Read, RefusalCode } from '../operations/index.ts';
 import type { LocalReplica } from '../replica/index.ts';
 import { readTransaction, StoreError } from '../store/index.ts';
@@ -95,38 +102,45 @@ export class Rescue {
   }
 
   /** Records a submit that the old cluster has got after the backup. Nobody is called before the release. */
-  submit(gid: string, defaults: TransactionDefaults, timeoutMs: number): Promise<OperationOutcome> {
+  submit(
+    gid: string,
+    defaults: TransactionDefaults,
+    timeoutMs: number,
+    asker: Asker,
+  ): Promise<OperationOutcome> {
     return this.#settle(gid, async (stored) => {
       const { type, status } = stored.state;
       if (status === 'submitted') return { kind: 'applied', result: success(stored) };
       if (status !== 'prepared' || type === 'workflow')
         return unfit('only a prepared saga, tcc, xa or msg can be submitted', stored);
       const transaction = { ...AS_PREPARED, gid, type };
-      return this.#replica.coordinator.repair({ kind: 'submit', transaction, defaults }, timeoutMs);
+      return this.#repair(asker, { kind: 'submit', transaction, defaults }, timeoutMs);
     });
   }
 
   /** Records a rollback of the old cluster. Left to the timeout, it could lose the race with a repeated submit. */
-  abort(gid: string, timeoutMs: number): Promise<OperationOutcome> {
+  abort(gid: string, timeoutMs: number, asker: Asker): Promise<OperationOutcome> {
     return this.#settle(gid, async (stored) => {
       const { type, status } = stored.state;
       if (status === 'aborting') return { kind: 'applied', result: success(stored) };
       if (status !== 'prepared' || (type !== 'tcc' && type !== 'xa'))
         return unfit('only a prepared tcc or xa can be aborted', stored);
       const rollbackReason = 'aborted by an operator during the quarantine';
-      return this.#replica.coordinator.repair(
-        { kind: 'abort', gid, type, rollbackReason },
-        timeoutMs,
-      );
+      return this.#repair(asker, { kind: 'abort', gid, type, rollbackReason }, timeoutMs);
     });
   }
 
   /** Undefined: there is no quarantine. Then nothing is proposed, because the leader may be too old to know of it. */
-  async release(timeoutMs: number): Promise<OperationOutcome | undefined> {
+  async release(timeoutMs: number, asker: Asker): Promise<OperationOutcome | undefined> {
     const { coordinator, quarantine } = this.#replica;
     const read = await coordinator.readNewest(async () => quarantine.isActive);
     if (read.kind !== 'value') return read;
-    return read.value ? coordinator.repair({ kind: 'releaseQuarantine' }, timeoutMs) : undefined;
+    return read.value ? this.#repair(asker, { kind: 'releaseQuarantine' }, timeoutMs) : undefined;
+  }
+
+  #repair(asker: Asker, request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
+    const { coordinator, directives } = this.#replica;
+    return coordinator.repair(directives.signed(request, { ...asker, isRescue: true }), timeoutMs);
   }
 
   async #settle(

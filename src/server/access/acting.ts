@@ -1,6 +1,7 @@
 // The engine as one actor has it: operations go to the leader in its name, and the gids of others do not exist.
 
 import {
+  type Actor,
   type Asker,
   type Coordinator,
   isOwnGid,
@@ -8,6 +9,12 @@ import {
   type OperationRequest,
   objectionTo,
 } from '../../engine/index.ts';
+import { newGid } from '../requests/index.ts';
+
+/** So a service that asks for its gids can be confined without a change of its code. */
+export function newGidFor({ gidPrefix = '' }: Actor): string {
+  return gidPrefix + newGid();
+}
 
 export function actingAs(
   engine: Coordinator,

@@ -1,4 +1,9 @@
 // The door of access: who a client is, and whether it may have what it asks for (docs/security.md).
 
-export { actingAs } from './acting.ts';
+export { actingAs, newGidFor } from './acting.ts';
+export { type Arrival, HEADERS_MAX, type Refusal } from './arrival.ts';
+export { Buckets } from './buckets.ts';
+export { actorAt, Gate, lockOutBy, type Permit, type Verdict } from './gate.ts';
+export { NO_ROUTE, type RouteRule, ruleOf } from './route-rules.ts';
+export { cookieOf, derived, hashOf, newSecret, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
 export { RULES } from './table.ts';

@@ -12,6 +12,7 @@ export interface Answer {
   readonly body: string | PartedText;
   /** It is sent in place of the body. */
   readonly stream?: Stream;
+  readonly headers?: Readonly<Record<string, string>>;
   /** Undefined: JSON. */
   readonly contentType?: string;
   /** Undefined: an answer of the log. */

@@ -12,6 +12,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import Fastify, { type FastifyInstance } from 'fastify';
 import { type Coordinator, hasComeBack } from '../../engine/index.ts';
 import type { Logger } from '../../raft/index.ts';
+import { type Gate, HEADERS_MAX, type Permit, ruleOf } from '../access/index.ts';
 import type { Health } from '../health.ts';
 import { Connections } from '../listening.ts';
 import type { Metrics } from '../metrics/index.ts';
@@ -20,10 +21,10 @@ import { systemClock } from '../system-ports.ts';
 import type { Handshakes, PortTls } from '../tls/index.ts';
 import { Admission, CrowdedError, type Lane } from './admission.ts';
 import { type Answer, errorAnswer, invalidAnswer, overloadedAnswer } from './answer.ts';
+import { Checkpoint } from './checkpoint.ts';
 import { closeCheaply, endInTurn } from './connection-ends.ts';
 import { DirectExchange, type Exchange, RoutedExchange } from './exchange.ts';
 import { serveHttps } from './https.ts';
-import { HEADERS_MAX, refusalOfStranger } from './local-only.ts';
 import { answerClientError, clientErrorCode, registerUnknownRoutes } from './not-served.ts';
 import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-routes.ts';
 import { discardBeforeClosing, Parameters, readRequestBody } from './request-body.ts';
@@ -45,6 +46,7 @@ export interface ApiServerLimits {
 
 export interface ApiServerDeps {
   readonly routes: readonly Route[];
+  readonly gate: Gate;
   /** Undefined: plain text. */
   readonly tls: PortTls | undefined;
   /** Undefined until the engine is open. */
@@ -73,7 +75,8 @@ const BROWSER_HEADERS = new Map([
 const SEGMENT_LENGTH_MAX = 1_024;
 
 /** A request that is complete, and what was true when it became so. */
-interface Arrived extends Pick<ApiRequest, 'hold' | 'isCrowded' | 'remoteAddress'> {
+interface Arrived extends Pick<ApiRequest, 'hold' | 'isCrowded'> {
+  readonly permit: Permit;
   readonly body: Buffer | undefined;
 }
 
@@ -84,6 +87,7 @@ export class ApiServer {
   readonly #limits: ApiServerLimits;
   readonly #deps: ApiServerDeps;
   readonly #admission: Admission;
+  readonly #checkpoint: Checkpoint;
   readonly #app: FastifyInstance;
   readonly #connections: Connections<IncomingMessage>;
   readonly #handshakes: Handshakes | undefined;
@@ -97,6 +101,7 @@ export class ApiServer {
     this.#deps = deps;
     this.#admission = new Admission(limits);
     this.#connections = new Connections(limits);
+    this.#checkpoint = new Checkpoint({ ...deps, limits, send: this.#send.bind(this) });
     this.#app = this.#createApp();
     this.#handshakes =
       deps.tls &&
@@ -182,6 +187,7 @@ export class ApiServer {
       endInTurn(socket, this.#endTurns);
       this.#connections.accept(socket);
     });
+    this.#checkpoint.guard(app);
     this.#serveDirectly(app);
     for (const route of this.#deps.routes) this.#register(app, route);
     registerOperatorRoutes(app, this.#deps.operator);
@@ -222,16 +228,18 @@ export class ApiServer {
       url: route.path,
       handler: (request, reply) => {
         const exchange = new RoutedExchange(request, reply);
+        const permit = this.#checkpoint.permitOf(request);
         this.#connections.inTurn(request.raw.socket, request.raw, () =>
-          route.isProbe === true ? this.#probe(route, exchange) : this.#serve(route, exchange),
+          route.isProbe === true
+            ? this.#probe(route, exchange, permit)
+            : this.#serve(route, exchange, permit),
         );
       },
     });
   }
 
-  #probe(route: Route, exchange: Exchange): void {
-    const { remoteAddress } = exchange;
-    const arrived = { body: undefined, hold: () => undefined, remoteAddress, isCrowded: false };
+  #probe(route: Route, exchange: Exchange, permit: Permit): void {
+    const arrived = { body: undefined, hold: () => undefined, permit, isCrowded: false };
     void this.#answer(route, exchange, arrived).then((answer) => this.#send(exchange, answer));
   }
 
@@ -243,7 +251,7 @@ export class ApiServer {
     const direct = new Map(
       this.#deps.routes
         .filter(({ method, path }) => method === 'POST' && !path.includes(':'))
-        .map((route) => [route.path, route]),
+        .map((route) => [route.path, { route, rule: ruleOf('POST', route.path) }]),
     );
     const framework = app.server.listeners('request') as RequestListener[];
     app.server.removeAllListeners('request');
@@ -257,7 +265,7 @@ export class ApiServer {
       }
       this.#connections.requestBegan(socket, request);
       response.on('close', () => this.#connections.requestEnded(socket, request));
-      const route = request.method === 'POST' ? direct.get(request.url ?? '') : undefined;
+      const found = request.method === 'POST' ? direct.get(request.url ?? '') : undefined;
       if (!request.url?.startsWith('/api/')) response.setHeaders(BROWSER_HEADERS);
       if (this.#connections.countOf(socket) > PIPELINED_MAX) {
         this.#connections.closeAfter(socket, request);
@@ -268,17 +276,20 @@ export class ApiServer {
         const answer = errorAnswer('OWN_CALL', ERROR_CODES.OWN_CALL.meaning);
         this.#send(new DirectExchange(request, response), answer);
         this.#deps.metrics.requestRejected('OWN_CALL');
-      } else if (route === undefined) {
+      } else if (found === undefined) {
         for (const listener of framework) listener(request, response);
       } else {
+        const exchange = new DirectExchange(request, response);
         this.#connections.inTurn(socket, request, () =>
-          this.#serve(route, new DirectExchange(request, response)),
+          this.#checkpoint.pass(found.rule, exchange, (permit) =>
+            this.#serve(found.route, exchange, permit),
+          ),
         );
       }
     });
   }
 
-  #serve(route: Route, exchange: Exchange): void {
+  #serve(route: Route, exchange: Exchange, permit: Permit): void {
     const startedMs = performance.now();
     if (!this.#admission.enter(route.lane)) {
       this.#send(
@@ -296,6 +307,7 @@ export class ApiServer {
       if (answer === undefined) return;
       const sent = this.#holdUntilTaken(exchange.request, answer, route.lane);
       this.#send(exchange, sent, closes);
+      this.#deps.gate.answered(permit, sent.code);
       this.#count(route, startedMs, sent.status, sent.code);
     };
     const hold = (count: number): void => {
@@ -303,7 +315,7 @@ export class ApiServer {
       bytes += count;
     };
     if (route.method !== 'POST') {
-      this.#carryOut(route, exchange, { body: undefined, hold }, finish);
+      this.#carryOut(route, exchange, { body: undefined, hold, permit }, finish);
       return;
     }
     const bodyLimits = { bytesMax: this.#limits.bodyBytesMax, lane: route.lane };
@@ -311,7 +323,7 @@ export class ApiServer {
       switch (outcome.kind) {
         case 'body':
           bytes = outcome.bytes.length;
-          this.#carryOut(route, exchange, { body: outcome.bytes, hold }, finish);
+          this.#carryOut(route, exchange, { body: outcome.bytes, hold, permit }, finish);
           return;
         case 'tooLarge':
           discardBeforeClosing(exchange.request, this.#limits);
@@ -337,31 +349,25 @@ export class ApiServer {
     });
   }
 
-  /**
-   * Answers the request when its turn comes. The address and `isCrowded` are read now: later the client may be gone, and
-   * newer requests would make the node look crowded.
-   */
+  /** Answers the request when its turn comes. `isCrowded` is read now: later, newer requests would make the node look crowded. */
   #carryOut(
     route: Route,
     exchange: Exchange,
-    request: Pick<Arrived, 'body' | 'hold'>,
+    request: Pick<Arrived, 'body' | 'hold' | 'permit'>,
     done: (answer: Answer) => void,
   ): void {
-    const { body, hold } = request;
-    const { remoteAddress } = exchange;
+    const { body, hold, permit } = request;
     const { isCrowded } = this.#admission;
     this.#turns.take(() => {
-      void this.#answer(route, exchange, { body, hold, remoteAddress, isCrowded }).then(done);
+      void this.#answer(route, exchange, { body, hold, permit, isCrowded }).then(done);
     });
   }
 
   async #answer(
     route: Route,
     exchange: Exchange,
-    { body, hold, remoteAddress, isCrowded }: Arrived,
+    { body, hold, permit, isCrowded }: Arrived,
   ): Promise<Answer> {
-    const refusal = route.isLocalOnly === true ? refusalOfStranger(exchange.request) : undefined;
-    if (refusal !== undefined) return refusal;
     const coordinator = this.#deps.coordinator() ?? (route.standalone ? NOT_NEEDED : undefined);
     if (coordinator === undefined) {
       const more = { retryAfterMs: STARTING_RETRY_MS };
@@ -371,12 +377,12 @@ export class ApiServer {
     }
     try {
       return await route.handle({
-        coordinator,
-        headers: exchange.request.headers,
+        coordinator: this.#deps.gate.engineFor(permit, coordinator),
         parameters: new Parameters(exchange.query),
         segment: new Parameters(exchange.parameters).text('segment'),
         text: () => bodyText(body),
-        remoteAddress,
+        actor: permit.actor,
+        arrival: exchange.request,
         isCrowded,
         isGone: () => exchange.request.socket.destroyed,
         hold,
@@ -408,6 +414,9 @@ export class ApiServer {
     const headers: Record<string, string> = { 'content-type': answer.contentType ?? JSON_TYPE };
     // The one place where an invalid request is told from a branch without a result: both are dtm's 500.
     if (answer.code !== undefined) headers['assent-code'] = answer.code;
+    if (answer.headers !== undefined) Object.assign(headers, answer.headers);
+    // A browser would answer the challenge Basic with a dialog, and then send the token along with every request.
+    if (answer.status === 401) headers['www-authenticate'] = 'Bearer';
     if (answer.retryAfterMs !== undefined) {
       headers['retry-after'] = String(Math.max(1, Math.ceil(answer.retryAfterMs / 1_000)));
     }

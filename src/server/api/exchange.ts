@@ -10,7 +10,6 @@ export interface Exchange {
   readonly query: unknown;
   /** Parts of the path that the route has names for. */
   readonly parameters: unknown;
-  readonly remoteAddress: string;
   /** May add to `headers`. */
   send(status: number, headers: Record<string, string>, body: string | PartedText): void;
   /** For whoever writes the answer without `send`. */
@@ -35,10 +34,6 @@ export class DirectExchange implements Exchange {
     return this.#response;
   }
 
-  get remoteAddress(): string {
-    return this.request.socket.remoteAddress ?? '';
-  }
-
   send(status: number, headers: Record<string, string>, body: string | PartedText): void {
     const whole = wholeText(body);
     const length = whole === undefined ? lengthOf(body) : Buffer.byteLength(whole);
@@ -54,14 +49,12 @@ export class RoutedExchange implements Exchange {
   readonly request: IncomingMessage;
   readonly query: unknown;
   readonly parameters: unknown;
-  readonly remoteAddress: string;
   readonly #reply: FastifyReply;
 
   constructor(request: FastifyRequest, reply: FastifyReply) {
     this.request = request.raw;
     this.query = request.query;
     this.parameters = request.params;
-    this.remoteAddress = request.ip;
     this.#reply = reply;
   }
 

@@ -46,10 +46,11 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
       times,
       version,
     }),
-    ...queryRoutes({ ...answers, times, timeoutToFailMs, requests }),
+    ...queryRoutes({ ...answers, times, timeoutToFailMs, requests, gate: parts.gate }),
     ...topicRoutes({ ...answers, time, topics }),
     ...v1Routes(parts, topics),
     jsonRpcRoute({
+      gate: parts.gate,
       reader: new TransactionBodyReader(limits, { cleansGids: false }),
       limits,
       requests,
@@ -57,6 +58,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
   ];
   return new ApiServer(api, {
     routes,
+    gate: parts.gate,
     tls: parts.certificates.http,
     coordinator: parts.coordinator,
     operator: { health, metrics, status },

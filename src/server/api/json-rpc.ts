@@ -9,12 +9,18 @@
 //
 // Source: docs/protocol.md §2.
 
-import { type Coordinator, type JsonLimits, topLevelMembers } from '../../engine/index.ts';
+import {
+  type Actor,
+  type Coordinator,
+  type JsonLimits,
+  topLevelMembers,
+} from '../../engine/index.ts';
+import { type Gate, newGidFor, ruleOf } from '../access/index.ts';
 import {
   type ErrorReply,
+  errorReply,
   InvalidRequestError,
   invalidReply,
-  newGid,
   parseJson,
   type Reply,
   successReply,
@@ -25,6 +31,7 @@ import type { ApiRequest, Route } from './route.ts';
 import type { TransactionBodyReader } from './transaction-body.ts';
 
 export interface JsonRpcOptions {
+  readonly gate: Gate;
   readonly reader: TransactionBodyReader;
   readonly limits: JsonLimits;
   readonly requests: TransactionRequests;
@@ -45,7 +52,11 @@ const NO_ID = '""';
 const PROGRESS: ReadonlySet<string> = new Set(['abort', 'registerBranch']);
 
 /** `params`: JSON text, read by the readers of the routes' bodies. */
-type Procedure = (coordinator: Coordinator, params: string) => Promise<Reply<unknown>>;
+type Procedure = (
+  coordinator: Coordinator,
+  params: string,
+  actor: Actor,
+) => Promise<Reply<unknown>>;
 
 interface Call {
   readonly kind: 'call';
@@ -98,10 +109,10 @@ function readCall(text: string, limits: JsonLimits): Call | NoCall {
   return { kind: 'call', id: echo, method, params: texts.get('params') ?? 'null' };
 }
 
-function procedures({ reader, requests }: JsonRpcOptions): ReadonlyMap<string, Procedure> {
+export function procedures({ reader, requests }: JsonRpcOptions): ReadonlyMap<string, Procedure> {
   return new Map<string, Procedure>([
     // No dtm_result here, unlike the route (docs/protocol.md §11.37).
-    ['newGid', () => Promise.resolve(successReply({ gid: newGid() }))],
+    ['newGid', (_to, _params, actor) => Promise.resolve(successReply({ gid: newGidFor(actor) }))],
     ['prepare', async (to, params) => requests.prepare(to, reader.readTransaction(params))],
     ['submit', async (to, params) => requests.submit(to, reader.readTransaction(params))],
     ['abort', async (to, params) => requests.abort(to, reader.readNamed(params))],
@@ -166,7 +177,7 @@ function answer(body: string, code: Answer['code']): Answer {
 export function jsonRpcRoute(options: JsonRpcOptions): Route {
   const byName = procedures(options);
 
-  async function handle({ coordinator, text, isCrowded }: ApiRequest): Promise<Answer> {
+  async function handle({ coordinator, text, isCrowded, actor }: ApiRequest): Promise<Answer> {
     const call = orInvalid(
       () => readCall(text(), options.limits),
       (message) => noCall(NO_ID, PARSE_ERROR, message),
@@ -180,8 +191,11 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
       const shown = call.method.slice(0, SHOWN_LENGTH_MAX);
       return noCallAnswer(noCall(call.id, METHOD_NOT_FOUND, `there is no method ${shown}`));
     }
+    const refusal = options.gate.refusalByRole(ruleOf('JSON-RPC', call.method), actor);
+    if (refusal !== undefined)
+      return replyAnswer(call.id, errorReply(refusal.code, refusal.message));
     try {
-      return replyAnswer(call.id, await procedure(coordinator, call.params));
+      return replyAnswer(call.id, await procedure(coordinator, call.params, actor));
     } catch (error) {
       if (!(error instanceof InvalidRequestError)) throw error;
       return replyAnswer(call.id, invalidReply(error.message));

@@ -1,20 +1,22 @@
 // What a route is, to the server that carries it: a name, a lane, and a function from a request to an
 // answer. Nothing of the framework.
 
-import type { Coordinator } from '../../engine/index.ts';
+import type { Actor, Coordinator } from '../../engine/index.ts';
+import type { Arrival } from '../access/index.ts';
 import type { Lane } from './admission.ts';
 import type { Answer } from './answer.ts';
 import type { Parameters } from './request-body.ts';
 
 export interface ApiRequest {
+  /** It acts in the name of the actor. */
   readonly coordinator: Coordinator;
-  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   readonly parameters: Parameters;
   /** The segment of the path that the route names with a colon; empty for others. */
   readonly segment: string;
   /** Empty on GET and DELETE. @throws InvalidRequestError when it is not UTF-8. */
   readonly text: () => string;
-  readonly remoteAddress: string;
+  readonly actor: Actor;
+  readonly arrival: Arrival;
   /** Room is left for progress alone: what turns out to be new work must be refused. */
   readonly isCrowded: boolean;
   /** Its client has left: the answer would go nowhere. */
@@ -39,8 +41,6 @@ export interface Route {
   readonly standalone: boolean;
   /** It is never refused for load, and not counted in the metrics. */
   readonly isProbe?: boolean;
-  /** Only for programs on this machine (local-only.ts). */
-  readonly isLocalOnly?: boolean;
   readonly handle: Handle;
 }
 
@@ -51,7 +51,7 @@ export function route(method: Method, name: string, lane: Lane, handle: Handle):
   return { method, path: PREFIX + name, api, lane, standalone: false, handle };
 }
 
-export function standaloneRoute(name: string, handle: () => Answer): Route {
+export function standaloneRoute(name: string, handle: Handle): Route {
   const api = name.toLowerCase();
   return { method: 'GET', path: PREFIX + name, api, lane: 'admission', standalone: true, handle };
 }

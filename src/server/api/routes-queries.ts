@@ -2,7 +2,8 @@
 //
 // Source: docs/protocol.md §1.4.
 
-import type { ListFilter, TransactionStatus } from '../../engine/index.ts';
+import { type Actor, type ListFilter, may, type TransactionStatus } from '../../engine/index.ts';
+import type { Gate } from '../access/index.ts';
 import {
   gidComplaint,
   InvalidRequestError,
@@ -11,6 +12,7 @@ import {
   type TransactionRequests,
 } from '../requests/index.ts';
 import { type Answer, replyAnswer, textAnswer, valueAnswer } from './answer.ts';
+import { seesPayloads } from './masked-view.ts';
 import { FewAtATime } from './pacing.ts';
 import type { Parameters } from './request-body.ts';
 import { type ApiRequest, type Route, route } from './route.ts';
@@ -25,6 +27,7 @@ import {
 import type { ViewTimes } from './transaction-view.ts';
 
 export interface QueryRoutesOptions {
+  readonly gate: Gate;
   readonly times: ViewTimes;
   readonly listLimitMax: number;
   readonly answerBytesMax: number;
@@ -86,8 +89,8 @@ class QueryRoutes {
     this.#options = options;
   }
 
-  async query({ coordinator, parameters, hold }: ApiRequest): Promise<Answer> {
-    const { times, answerBytesMax } = this.#options;
+  async query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<Answer> {
+    const { answerBytesMax } = this.#options;
     const gid = parameters.text('gid');
     if (gid === '') throw new InvalidRequestError('no gid specified');
     const nothing = valueAnswer({ branches: [], transaction: null });
@@ -97,6 +100,9 @@ class QueryRoutes {
     if (reply.kind !== 'success') return replyAnswer(reply);
     if (reply.value === undefined) return nothing;
     hold(queryBytes(reply.value, answerBytesMax));
+    // A service finds only its own gids, and may see what it has sent.
+    const isOwn = may(actor, 'txn:write') && !may(actor, 'payload:read');
+    const times = isOwn ? this.#options.times : this.#viewFor(actor, gid);
     return textAnswer(await queryText(reply.value, times, answerBytesMax));
   }
 
@@ -111,11 +117,11 @@ class QueryRoutes {
     return this.#lists.serve(request, () => this.#list(request, filter));
   }
 
-  async #list({ coordinator, hold }: ApiRequest, filter: ListFilter): Promise<Answer> {
+  async #list({ coordinator, hold, actor }: ApiRequest, filter: ListFilter): Promise<Answer> {
     hold(filter.bytesMax);
     const reply = readReply(await coordinator.list(filter));
     if (reply.kind !== 'success') return replyAnswer(reply);
-    return textAnswer(await listText(reply.value, this.#options.times, filter.bytesMax));
+    return textAnswer(await listText(reply.value, this.#viewFor(actor, 'a list'), filter.bytesMax));
   }
 
   async resetCronTime(request: ApiRequest): Promise<Answer> {
@@ -132,9 +138,18 @@ class QueryRoutes {
     );
   }
 
+  #viewFor(actor: Actor, subject: string): ViewTimes {
+    const { times, gate } = this.#options;
+    if (may(actor, 'payload:read')) gate.witness.saw(actor, { action: 'payload.read', subject });
+    return seesPayloads(actor) ? times : { ...times, isMasked: true };
+  }
+
   /** With a gid all other filters are ignored, and `position` comes back as it was sent. */
-  async #allByGid({ coordinator, parameters, hold }: ApiRequest, gid: string): Promise<Answer> {
-    const { times, answerBytesMax } = this.#options;
+  async #allByGid(
+    { coordinator, parameters, hold, actor }: ApiRequest,
+    gid: string,
+  ): Promise<Answer> {
+    const { answerBytesMax } = this.#options;
     const position = parameters.text('position').slice(0, POSITION_LENGTH_MAX);
     const nothing = valueAnswer({ next_position: position, transactions: null });
     if (gidComplaint(gid) !== undefined) return nothing;
@@ -142,7 +157,9 @@ class QueryRoutes {
     if (reply.kind !== 'success') return replyAnswer(reply);
     if (reply.value === undefined) return nothing;
     hold(heldBytes(reply.value));
-    return textAnswer(await foundText(reply.value, position, times, answerBytesMax));
+    return textAnswer(
+      await foundText(reply.value, position, this.#viewFor(actor, gid), answerBytesMax),
+    );
   }
 }
 

@@ -3,10 +3,17 @@
 //
 // Source: docs/protocol.md §1.4, §1.5, §6.
 
-import { positionAfterTopic, type Topic, type TopicPage } from '../../engine/index.ts';
+import {
+  type Actor,
+  positionAfterTopic,
+  shownUrl,
+  type Topic,
+  type TopicPage,
+} from '../../engine/index.ts';
 import type { TopicRequests } from '../requests/index.ts';
 import { type Answer, jsonText, replyAnswer, textAnswer, valueAnswer } from './answer.ts';
 import { LongValue, PartedText, type View, viewText } from './long-json.ts';
+import { seesPayloads } from './masked-view.ts';
 import { Pacing } from './pacing.ts';
 import type { Parameters } from './request-body.ts';
 import { type ApiRequest, type Route, route } from './route.ts';
@@ -22,25 +29,28 @@ export interface TopicRoutesOptions {
 const CATEGORY = 'topics';
 
 /** All keys always; `v` is JSON text of an array (docs/protocol.md §1.5, §1.6). */
-function topicView(topic: Topic, time: TimeFormat): View {
+function topicView(topic: Topic, time: TimeFormat, actor: Actor): View {
+  const shown = seesPayloads(actor) ? String : shownUrl;
   return {
     id: 0,
     create_time: time(topic.createTimeMs),
     update_time: time(topic.updateTimeMs),
     cat: CATEGORY,
     k: topic.name,
-    v: LongValue.text(jsonText(topic.subscribers.map(({ url, remark }) => ({ url, remark })))),
+    v: LongValue.text(
+      jsonText(topic.subscribers.map(({ url, remark }) => ({ url: shown(url), remark }))),
+    ),
     version: topic.version,
   };
 }
 
 /** A page that grows too long ends early: the next one begins behind the last topic that is shown. */
-async function pageText(page: TopicPage, time: TimeFormat, lengthMax: number) {
+async function pageText(page: TopicPage, time: TimeFormat, lengthMax: number, actor: Actor) {
   const pacing = new Pacing();
   const kv = new PartedText();
   for (const [at, topic] of page.topics.entries()) {
     // A topic is shown whole, however long it is: what may be subscribed bounds it.
-    const shown = await viewText(topicView(topic, time), Number.POSITIVE_INFINITY, pacing);
+    const shown = await viewText(topicView(topic, time, actor), Number.POSITIVE_INFINITY, pacing);
     const last = page.topics[at - 1];
     if (last !== undefined && kv.length + shown.length > lengthMax) {
       return { kv, nextPosition: positionAfterTopic(last) };
@@ -84,25 +94,25 @@ export function topicRoutes(options: TopicRoutesOptions): readonly Route[] {
     return replyAnswer(await topics.deleteTopic(coordinator, segment));
   }
 
-  async function scan({ coordinator, parameters, hold }: ApiRequest): Promise<Answer> {
+  async function scan({ coordinator, parameters, hold, actor }: ApiRequest): Promise<Answer> {
     const limit = parameters.limit(listLimitMax);
     const position = parameters.text('position');
     if (isOtherCategory(parameters)) return valueAnswer({ kv: [], next_position: '' });
     hold(bytesMax);
     const reply = await topics.list(coordinator, { name: '', position, limit, bytesMax });
     if (reply.kind !== 'success') return replyAnswer(reply);
-    const { kv, nextPosition } = await pageText(reply.value, time, bytesMax);
+    const { kv, nextPosition } = await pageText(reply.value, time, bytesMax, actor);
     return kvAnswer(kv, `,"next_position":"${nextPosition}"`);
   }
 
   /** Without a key the whole category, as far as one page holds it (P8); scanKV goes on from there. */
-  async function query({ coordinator, parameters, hold }: ApiRequest): Promise<Answer> {
+  async function query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<Answer> {
     if (isOtherCategory(parameters)) return valueAnswer({ kv: [] });
     const filter = { name: parameters.text('key'), position: '', limit: listLimitMax, bytesMax };
     if (filter.name === '') hold(bytesMax);
     const reply = await topics.list(coordinator, filter);
     if (reply.kind !== 'success') return replyAnswer(reply);
-    const { kv, nextPosition } = await pageText(reply.value, time, bytesMax);
+    const { kv, nextPosition } = await pageText(reply.value, time, bytesMax, actor);
     const isWhole = filter.name !== '' || nextPosition === '';
     return kvAnswer(kv, isWhole ? '' : `,"next_position":"${nextPosition}"`);
   }

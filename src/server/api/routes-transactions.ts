@@ -3,7 +3,8 @@
 //
 // Source: docs/protocol.md §1.4.
 
-import { newGid, type TransactionRequests } from '../requests/index.ts';
+import { newGidFor } from '../access/index.ts';
+import type { TransactionRequests } from '../requests/index.ts';
 import { type Answer, replyAnswer, textAnswer, unreadableAnswer, valueAnswer } from './answer.ts';
 import { type ApiRequest, type Route, route, standaloneRoute } from './route.ts';
 import { type TransactionBodyReader, UnreadableBodyError } from './transaction-body.ts';
@@ -51,8 +52,8 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
   }
 
   async function forceStop(request: ApiRequest): Promise<Answer> {
-    const { coordinator, text, remoteAddress } = request;
-    const by = `http ${remoteAddress}`;
+    const { coordinator, text, actor } = request;
+    const by = actor.method === 'anonymous' ? `http ${actor.address}` : actor.name;
     return replyAnswer(await requests.forceStop(coordinator, reader.readNamed(text()), by));
   }
 
@@ -62,7 +63,9 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
   }
 
   return [
-    standaloneRoute('newGid', () => valueAnswer({ dtm_result: 'SUCCESS', gid: newGid() })),
+    standaloneRoute('newGid', ({ actor }) =>
+      valueAnswer({ dtm_result: 'SUCCESS', gid: newGidFor(actor) }),
+    ),
     standaloneRoute('version', () => valueAnswer({ version })),
     route('POST', 'prepare', 'admission', prepare),
     route('POST', 'submit', 'admission', submit),

@@ -3,6 +3,7 @@
 import { positionAfter, type Transaction } from '../../engine/index.ts';
 import { jsonTextWithoutReservedWords } from './answer.ts';
 import { base64Pieces, LongValue, PartedText, viewText } from './long-json.ts';
+import { maskedView } from './masked-view.ts';
 import { Pacing } from './pacing.ts';
 import { branchRows, branchView, transactionView, type ViewTimes } from './transaction-view.ts';
 
@@ -57,7 +58,11 @@ async function addBranches(
     const room = lengthMax - to.length;
     const dataRoom = room - ROW_LENGTH * (rows.length - at);
     const view = branchView(transaction, row, times.format, dataOf);
-    const text = await viewText(view, dataRoom, pacing);
+    const text = await viewText(
+      times.isMasked === true ? maskedView(view) : view,
+      dataRoom,
+      pacing,
+    );
     if (text.length > room) return rows.length - at;
     if (at > 0) to.add(',');
     to.addAll(text);

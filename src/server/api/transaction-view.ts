@@ -15,6 +15,7 @@ import {
 import { isShownRow } from '../requests/index.ts';
 import { jsonText } from './answer.ts';
 import { LongValue, type View } from './long-json.ts';
+import { maskedView } from './masked-view.ts';
 
 type BranchDefinition = Transaction['definition']['branches'][number];
 type Payload = Transaction['definition']['payloads'][number];
@@ -84,6 +85,8 @@ function payloadsValue(payloads: readonly Payload[]): LongValue {
 export interface ViewTimes {
   readonly format: TimeFormat;
   readonly nowMs: () => number;
+  /** The client may not see payloads. */
+  readonly isMasked?: boolean;
 }
 
 export function transactionView(transaction: Transaction, times: ViewTimes): View {
@@ -120,7 +123,7 @@ export function transactionView(transaction: Transaction, times: ViewTimes): Vie
   if (!isFinal) view['waiting_for'] = waitingFor;
   putSaid(view, 'last_error', lastError(transaction)?.text);
   if (notUndone.length > 0) view['not_undone'] = LongValue.list(notUndone);
-  return view;
+  return times.isMasked === true ? maskedView(view, stepsView(transaction)) : view;
 }
 
 /** Nothing finished is due. dtm leaves the time there at which it would have looked again. */

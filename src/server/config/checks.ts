@@ -3,6 +3,7 @@
 import { isIP } from 'node:net';
 import { addressText, parseAddress, splitAddresses } from '../addresses.ts';
 import { egressProblems } from '../egress/rules.ts';
+import { accessProblems } from './access-lists.ts';
 import type { Config } from './schema.ts';
 import { exposedApiProblems, exposedPeerProblems, tlsProblems } from './tls-checks.ts';
 
@@ -150,7 +151,9 @@ function alertProblems({ alerts }: Config): readonly string[] {
   const isHttp = url?.protocol === 'http:' || url?.protocol === 'https:';
   return isHttp && isDecodable(url.username) && isDecodable(url.password)
     ? []
-    : [`alerts.webHook must be an http or https URL, not "${alerts.webHook}"`];
+    : [
+        'alerts.webHook must be an http or https URL; it is not shown here, because it may have a secret',
+      ];
 }
 
 function isDecodable(text: string): boolean {
@@ -172,6 +175,7 @@ export function configProblems(config: Config): readonly string[] {
     ...sizeProblems(config),
     ...tlsProblems(config),
     ...alertProblems(config),
+    ...accessProblems(config),
     ...textProblems(config),
   ];
 }

@@ -2,7 +2,7 @@
 
 import { DTM_KEYS, dtmEnvironmentName, isInEnvironment } from './dtm-keys.ts';
 import type { LoadedConfig } from './index.ts';
-import { SCHEMA } from './schema.ts';
+import { SCHEMA, SETTINGS } from './schema.ts';
 import { environmentName } from './sources.ts';
 import type { Setting } from './values.ts';
 
@@ -12,14 +12,19 @@ function valueText(value: unknown): string {
   return String(value);
 }
 
-/** YAML that can be read back, each value with where it was set. */
+/** YAML that can be read back, each value with where it was set. Secrets are left out. */
 export function printConfig(loaded: LoadedConfig): string {
   const lines: string[] = [];
   for (const [section, settings] of Object.entries(loaded.config)) {
     lines.push(`${section}:`);
     for (const [key, value] of Object.entries(settings as Readonly<Record<string, unknown>>)) {
       const origin = loaded.origins.get(`${section}.${key}`) ?? 'default';
-      lines.push(`  ${key}: ${valueText(value)} # ${origin}`);
+      const isHidden = SETTINGS.get(`${section}.${key}`)?.isSecret === true && value !== '';
+      lines.push(
+        isHidden
+          ? `  # ${key} is secret, and was set by ${origin}`
+          : `  ${key}: ${valueText(value)} # ${origin}`,
+      );
     }
   }
   return `${lines.join('\n')}\n`;

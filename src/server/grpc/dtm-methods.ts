@@ -4,11 +4,11 @@
 // cancelled (§12.22).
 
 import { status as Status } from '@grpc/grpc-js';
-import type { Coordinator } from '../../engine/index.ts';
+import type { Actor, Coordinator } from '../../engine/index.ts';
+import { newGidFor } from '../access/index.ts';
 import type { Lane } from '../api/index.ts';
 import {
   type InputLimits,
-  newGid,
   type Reply,
   registrationInput,
   successReply,
@@ -47,12 +47,15 @@ export interface Method {
 /** Answered without the engine: also while it starts. */
 export interface StandaloneMethod {
   readonly name: string;
-  handle(): object;
+  handle(actor: Actor): object;
 }
 
 const EMPTY = {};
 
-export const newGidMethod: StandaloneMethod = { name: 'NewGid', handle: () => ({ Gid: newGid() }) };
+export const newGidMethod: StandaloneMethod = {
+  name: 'NewGid',
+  handle: (actor) => ({ Gid: newGidFor(actor) }),
+};
 
 const asInternal = (): InvalidStatus => Status.INTERNAL;
 const asUnknown = (): InvalidStatus => Status.UNKNOWN;

@@ -7,7 +7,12 @@
 // bounded, which it does not do. TLS ends here as well, so the library sees only plain text.
 
 import { once } from 'node:events';
-import type { ServerOptions as Http2Options, Http2Session, ServerHttp2Stream } from 'node:http2';
+import type {
+  ServerOptions as Http2Options,
+  Http2Session,
+  IncomingHttpHeaders,
+  ServerHttp2Stream,
+} from 'node:http2';
 import { type AddressInfo, createServer, type Server as NetServer, type Socket } from 'node:net';
 import {
   type ConnectionInjector,
@@ -22,6 +27,7 @@ import {
 } from '@grpc/grpc-js';
 import { type Coordinator, isCallOfNode } from '../../engine/index.ts';
 import type { Logger } from '../../raft/index.ts';
+import type { Gate, Permit } from '../access/index.ts';
 import { Admission, type AdmissionLimits, RequestTurns } from '../api/index.ts';
 import type { Health } from '../health.ts';
 import { Connections } from '../listening.ts';
@@ -37,6 +43,7 @@ import { systemClock } from '../system-ports.ts';
 import { Handshakes, type PortTls } from '../tls/index.ts';
 import { countBytesUnderWay } from './bytes-under-way.ts';
 import { CallTurns } from './call-turns.ts';
+import { Checkpoint } from './checkpoint.ts';
 import { type DtmMessage, type Method, newGidMethod } from './dtm-methods.ts';
 import { EmptyFrames } from './empty-frames.ts';
 import { readFirstBytes } from './first-bytes.ts';
@@ -62,6 +69,7 @@ export interface GrpcServerDeps {
   readonly tls: PortTls | undefined;
   /** Told to those who speak HTTP/1 here. */
   readonly httpPort: number;
+  readonly gate: Gate;
   readonly methods: readonly Method[];
   /** Beside dtm's service: health, reflection. */
   readonly others: readonly {
@@ -112,6 +120,7 @@ const NO_FIELDS: ReadonlySet<number> = new Set();
 export class GrpcServer {
   readonly #deps: GrpcServerDeps;
   readonly #admission: Admission;
+  readonly #checkpoint: Checkpoint;
   readonly #server: Server;
   readonly #listener: NetServer;
   readonly #injector: ConnectionInjector;
@@ -133,6 +142,11 @@ export class GrpcServer {
     this.#admission = new Admission(limits);
     this.#connections = new Connections(limits);
     this.#emptyFrames = new EmptyFrames(limits.headerBytesMax);
+    this.#checkpoint = new Checkpoint({
+      ...deps,
+      services: [deps, ...deps.others].map(({ service }) => service),
+      cutShort: (socket) => this.#emptyFrames.callCutShort(socket),
+    });
     const laneOfPath = new Map(
       deps.methods.map(({ name, lane }) => [deps.service.definition[name]?.path, lane]),
     );
@@ -148,7 +162,7 @@ export class GrpcServer {
       ],
     });
     limitHeaders(this.#server, limits.headerBytesMax);
-    onCallArrived(this.#server, (stream, begin) => this.#arrived(stream, begin));
+    onCallArrived(this.#server, (stream, headers, begin) => this.#arrived(stream, headers, begin));
     this.#server.addService(
       measured(deps.service.definition, limits.jsonValuesMax),
       this.#implementation(),
@@ -256,13 +270,13 @@ export class GrpcServer {
     else session.goaway();
   }
 
-  #arrived(stream: ServerHttp2Stream, begin: () => void): void {
+  #arrived(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, begin: () => void): void {
     const socket = this.#socketOf(stream);
     if (socket === undefined) return;
     this.#connections.requestBegan(socket, stream);
     stream.once('close', () => this.#connections.requestEnded(socket, stream));
     this.#emptyFrames.callBegan(socket);
-    this.#callTurns.take(socket, begin);
+    this.#callTurns.take(socket, () => this.#checkpoint.pass(stream, socket, headers, begin));
   }
 
   /** Returns what is to be told of the content that arrives. */
@@ -301,9 +315,9 @@ export class GrpcServer {
 
   #implementation(): UntypedServiceImplementation {
     const implementation: UntypedServiceImplementation = {
-      [newGidMethod.name]: (_call: Call, answer: Answer) => {
+      [newGidMethod.name]: (call: Call, answer: Answer) => {
         const startedMs = performance.now();
-        answer(null, newGidMethod.handle());
+        answer(null, newGidMethod.handle(this.#checkpoint.permitOf(call).actor));
         this.#count(newGidMethod.name, startedMs, Status.OK, undefined);
       },
     };
@@ -331,16 +345,18 @@ export class GrpcServer {
       this.#answer({ method, message }, reply, answer, startedMs);
       return;
     }
+    const permit = this.#checkpoint.permitOf(call);
     const hasRoom = this.#admission.takeBytes(length, method.lane);
     const reply = hasRoom
       ? await new Promise<Reply<object>>((resolve) => {
-          this.#turns.take(() => resolve(this.#reply(method, message, problem)));
+          this.#turns.take(() => resolve(this.#reply(method, message, problem, permit)));
         })
       : errorReply(
           'OVERLOADED',
           'the requests that this node serves at the moment are too large together',
           { retryAfterMs: RETRY_MS },
         );
+    if (reply.kind === 'error') this.#deps.gate.answered(permit, reply.code);
     if (hasRoom) this.#admission.giveBytes(length);
     this.#answer({ method, message }, reply, answer, startedMs);
     this.#admission.leave();
@@ -351,6 +367,7 @@ export class GrpcServer {
     method: Method,
     message: DtmMessage,
     problem: string | undefined,
+    permit: Permit,
   ): Promise<Reply<object>> {
     if (problem !== undefined) return invalidReply(problem);
     const coordinator = this.#deps.coordinator();
@@ -361,7 +378,7 @@ export class GrpcServer {
         : errorReply('STARTING', 'the node is starting', more);
     }
     try {
-      return await method.handle(coordinator, message);
+      return await method.handle(this.#deps.gate.engineFor(permit, coordinator), message);
     } catch (error) {
       if (error instanceof InvalidRequestError) return invalidReply(error.message);
       this.#deps.logger.error(
@@ -440,13 +457,13 @@ type StreamHandler = (interceptors: unknown, stream: ServerHttp2Stream, ...rest:
  */
 function onCallArrived(
   server: Server,
-  arrived: (stream: ServerHttp2Stream, begin: () => void) => void,
+  arrived: (stream: ServerHttp2Stream, headers: IncomingHttpHeaders, begin: () => void) => void,
 ): void {
   const library = server as unknown as { _streamHandler: StreamHandler };
   const handle = library._streamHandler;
   library._streamHandler = function (this: unknown, interceptors, stream, ...rest) {
     stream.on('error', () => undefined);
-    arrived(stream, () => {
+    arrived(stream, rest[0] as IncomingHttpHeaders, () => {
       if (!stream.destroyed) handle.call(this, interceptors, stream, ...rest);
     });
   };

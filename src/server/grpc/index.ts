@@ -2,6 +2,7 @@
 
 import type { Coordinator } from '../../engine/index.ts';
 import type { Logger } from '../../raft/index.ts';
+import type { Gate } from '../access/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
 import { inputLimits, requestsOptionsOf } from '../config/input-defaults.ts';
 import type { Egress } from '../egress/index.ts';
@@ -18,6 +19,7 @@ import { ReflectionService, reflectionProto } from './reflection-service.ts';
 export { GrpcServer } from './grpc-server.ts';
 
 export interface GrpcParts {
+  readonly gate: Gate;
   readonly egress: Egress;
   /** Absent: plain text, as with dtm. */
   readonly tls?: PortTls | undefined;
@@ -57,6 +59,7 @@ export function createGrpcServer(config: Config, parts: GrpcParts): GrpcServer {
     tls: parts.tls,
     httpPort: config.listen.httpPort,
     methods,
+    gate: parts.gate,
     others,
     coordinator,
     health,

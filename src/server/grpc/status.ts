@@ -30,6 +30,7 @@ const CATALOGUED: ReadonlyMap<number, Status> = new Map(
     Status.UNIMPLEMENTED,
     Status.INTERNAL,
     Status.UNAVAILABLE,
+    Status.UNAUTHENTICATED,
   ].map((code) => [code, code]),
 );
 

@@ -139,12 +139,28 @@ export const ERROR_CODES = {
     meaning:
       'The body or a parameter of a request to /v1 is wrong. The message names the field, its value and what is allowed.',
   },
-  LOCAL_ONLY: {
-    http: 403,
+  WRONG_HOST: {
+    http: 421,
     grpc: 7,
     retryable: false,
     outcome: 'none',
-    meaning: 'This route of /v1 only answers programs on the machine of the node.',
+    meaning: 'The name in the header Host is not in security.allowedHosts.',
+  },
+  RATE_LIMITED: {
+    http: 429,
+    grpc: 8,
+    retryable: true,
+    outcome: 'none',
+    meaning:
+      'This client or its address has sent too many requests, or too many wrong credentials. Retry-After says how long to wait.',
+  },
+  PROVIDER_DOWN: {
+    http: 503,
+    grpc: 14,
+    retryable: true,
+    outcome: 'none',
+    meaning:
+      'A JWT or a login cannot be checked, because the identity provider does not answer. Tokens still work.',
   },
   OWN_CALL: {
     http: 403,

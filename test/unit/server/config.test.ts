@@ -331,11 +331,11 @@ describe('rules between settings', () => {
     ],
     [
       { 'alerts.webHook': 'http://a%user@hook' },
-      'alerts.webHook must be an http or https URL, not "http://a%user@hook"',
+      'alerts.webHook must be an http or https URL; it is not shown here, because it may have a secret',
     ],
     [
       { 'alerts.webHook': 'ftp://hook' },
-      'alerts.webHook must be an http or https URL, not "ftp://hook"',
+      'alerts.webHook must be an http or https URL; it is not shown here, because it may have a secret',
     ],
     [
       { 'logging.outputs': 'stderr,' },

@@ -18,9 +18,10 @@ import type {
   TransactionState,
 } from '../../../src/engine/transaction/index.ts';
 import type { Logger, RaftStatus } from '../../../src/raft/index.ts';
+import { Gate } from '../../../src/server/access/index.ts';
 import { type ApiServer, createApiServer } from '../../../src/server/api/index.ts';
 import { type Config, LiveSettings, loadConfig } from '../../../src/server/config/index.ts';
-import { Egress } from '../../../src/server/egress/index.ts';
+import { Egress, guardedFetch } from '../../../src/server/egress/index.ts';
 import { Health } from '../../../src/server/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import type { NodeStatusSource } from '../../../src/server/replica/status-source.ts';
@@ -257,6 +258,16 @@ export function testEgress(flags: Readonly<Record<string, string>> = {}): Egress
   });
 }
 
+export function testGate(flags: Readonly<Record<string, string>> = {}, clock = REAL_CLOCK): Gate {
+  const fetch: ReturnType<typeof guardedFetch> = (url, init) =>
+    guardedFetch(testEgress(flags))(url, init);
+  return new Gate(new LiveSettings(configWith(flags)), {
+    fetch,
+    clock,
+    logger: new RecordingLog(),
+  });
+}
+
 export function testApi(
   options: {
     readonly flags?: Readonly<Record<string, string>>;
@@ -276,6 +287,7 @@ export function testApi(
     replica: () => undefined,
     cluster: () => undefined,
     egress: testEgress(options.flags),
+    gate: testGate(options.flags),
     certificates: new Certificates(config, { clock: systemClock, logger, metrics }),
     coordinator: () => (options.open === false ? undefined : coordinator),
     status,

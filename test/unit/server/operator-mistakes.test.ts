@@ -25,6 +25,7 @@ import {
   statusSource,
   testApi,
   testEgress,
+  testGate,
 } from './fakes.ts';
 
 const KEYS = { host: 'listen.host', port: 'listen.httpPort' };
@@ -49,6 +50,7 @@ async function failureOf(work: Promise<unknown>): Promise<Error> {
 function grpcServer() {
   return createGrpcServer(configWith({}), {
     egress: testEgress(),
+    gate: testGate(),
     settings: new LiveSettings(configWith({})),
     coordinator: () => new FakeCoordinator(),
     health: new Health(statusSource(), 1_000),

@@ -27,6 +27,7 @@ import {
   statusSource,
   testApi,
   testEgress,
+  testGate,
   transaction,
 } from './fakes.ts';
 
@@ -103,6 +104,7 @@ export async function connectionAgeEnds(flags: Flags): Promise<void> {
 async function withGrpc<T>(flags: Flags, use: (port: number) => Promise<T>): Promise<T> {
   const server = createGrpcServer(configWith(flags), {
     egress: testEgress(),
+    gate: testGate(),
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => new FakeCoordinator(),
     health: new Health(statusSource(), 1_000),

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type SCHEMA, SETTINGS } from '../../../src/server/config/schema.ts';
 import { freePort, freePorts } from '../../helpers/free-ports.ts';
+import { ACCESS_PROOFS } from './access/setting-proofs.ts';
 import { type Composition, compose, differences } from './composition.ts';
 import { certificatesWith, configWith, saga, testApi, testEgress, transaction } from './fakes.ts';
 import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
@@ -376,10 +377,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'retention.purgeIntervalMs': number(10_009, 'replica.scheduler.purgeIntervalMs'),
   'retention.purgeBatchMax': number(501, 'replica.scheduler.purgeBatchMax'),
   'compat.strictResubmit': transactionDefault(true, 'strictResubmit'),
-  'security.profile': {
-    shows: () =>
-      expect(configWith({ 'security.profile': 'strict' }).security.profile).toBe('strict'),
-  },
+  ...ACCESS_PROOFS,
   'security.insecurePeers': {
     shows: () => {
       const open = { 'listen.peerHost': '0.0.0.0' };

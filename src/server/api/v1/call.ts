@@ -8,16 +8,18 @@ import type {
 } from '../../../contract/index.ts';
 import type {
   Actor,
+  Coordinator,
   DirectiveAnswer,
   DirectiveInput,
   DirectiveName,
   LocalReplica,
+  Permission,
   ReadableState,
   Rescue,
 } from '../../../engine/index.ts';
-import { type Coordinator, may, type Permission } from '../../../engine/index.ts';
+import { may } from '../../../engine/index.ts';
 import type { Logger, NodeId } from '../../../raft/index.ts';
-import { actingAs } from '../../access/index.ts';
+import { actingAs, type Gate } from '../../access/index.ts';
 import type { HostPort } from '../../addresses.ts';
 import type { LiveSettings } from '../../config/index.ts';
 import type { Egress } from '../../egress/index.ts';
@@ -36,6 +38,7 @@ export interface Cluster {
 
 /** The parts of the node that handlers use. */
 export interface V1Parts {
+  readonly gate: Gate;
   readonly egress: Egress;
   readonly certificates: Certificates;
   /** Undefined until it is open. */
@@ -62,11 +65,13 @@ export class ApiError extends Error {
   readonly code: ErrorCode;
   /** Further fields of the answer. */
   readonly details: object;
+  readonly retryAfterMs: number | undefined;
 
-  constructor(code: ErrorCode, message: string, details: object = {}) {
+  constructor(code: ErrorCode, message: string, details: object = {}, retryAfterMs?: number) {
     super(message);
     this.code = code;
     this.details = details;
+    this.retryAfterMs = retryAfterMs;
   }
 }
 
@@ -80,20 +85,37 @@ export class Call {
   readonly parts: V1Parts;
   readonly request: ApiRequest;
   readonly actor: Actor;
+  /** Further headers of the answer, also of an error. */
+  readonly headers: Record<string, string> = {};
 
   constructor(parts: V1Parts, request: ApiRequest) {
     this.parts = parts;
     this.request = request;
-    this.actor = {
-      method: 'local',
-      name: 'local',
-      roles: ['admin'],
-      address: request.remoteAddress,
-    };
+    this.actor = request.actor;
   }
 
   may(permission: Permission): boolean {
     return may(this.actor, permission);
+  }
+
+  /** To be awaited before payloads are shown. They are not shown if the audit log cannot take a record. @throws ApiError */
+  async auditReveal(gid: string, reason: string | undefined): Promise<void> {
+    if (!this.replica.directives.areKnown) return;
+    const waitMs = this.parts.gate.witness.takeReveal();
+    if (waitMs > 0) {
+      throw new ApiError(
+        'RATE_LIMITED',
+        'this node has shown so many payloads that their records could push others out of the audit log',
+        {},
+        waitMs,
+      );
+    }
+    await this.direct('note', { action: 'payload.read', subject: gid }, reason);
+  }
+
+  /** False as soon as its credentials have ended, or its address is refused. It costs little. */
+  stillStands(): boolean {
+    return this.parts.gate.stillStands(this.actor, this.request.arrival);
   }
 
   /** @throws ApiError */

@@ -53,7 +53,7 @@ export function eventHandlers() {
 }
 
 function lastEventId({ request }: Call): number | undefined {
-  const id = String(request.headers['last-event-id'] ?? '');
+  const id = String(request.arrival.headers['last-event-id'] ?? '');
   if (id === '') return undefined;
   if (/^\d{1,15}$/.test(id)) return Number(id);
   throw new ApiError(
@@ -65,7 +65,7 @@ function lastEventId({ request }: Call): number | undefined {
 async function* events(rounds: Rounds, call: Call, after: number): AsyncGenerator<string, void> {
   const { replica, request } = call;
   const { health } = call.parts;
-  const goesOn = (): boolean => !health.draining && !request.isGone();
+  const goesOn = (): boolean => !health.draining && !request.isGone() && call.stillStands();
   let index = after;
   let toldCluster = '';
   let beatMs = performance.now();

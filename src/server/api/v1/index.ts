@@ -13,12 +13,14 @@ import { egressHandlers } from './egress.ts';
 import { eventHandlers } from './events.ts';
 import { checkedInput } from './input.ts';
 import { jobHandlers } from './jobs.ts';
+import { loginHandlers } from './logins.ts';
 import { openApiHandlers } from './openapi.ts';
 import { overviewHandlers } from './overview.ts';
 import { repairHandlers } from './repairs.ts';
 import { rescueHandlers } from './rescue.ts';
 import { settingsHandlers } from './settings.ts';
 import { targetHandlers } from './targets.ts';
+import { tokenHandlers } from './tokens.ts';
 import { topicHandlers } from './topics.ts';
 import { transactionHandlers } from './transactions.ts';
 
@@ -28,6 +30,8 @@ const RETRY_MS = 1_000;
 
 export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[] {
   const handlers: Handlers = {
+    ...loginHandlers(),
+    ...tokenHandlers,
     ...auditHandlers,
     ...clusterHandlers(),
     ...transactionHandlers(),
@@ -55,16 +59,19 @@ export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[
       lane: 'progress',
       standalone: isProbe,
       isProbe,
-      isLocalOnly: !isProbe && name !== 'GET /v1/members',
       handle: async (request) => {
+        const call = new Call(parts, request);
+        const { headers } = call;
         try {
           const input = checkedInput(name, ENDPOINTS[name], request);
-          const value = await handle(input as never, new Call(parts, request));
-          return stream === undefined ? valueAnswer(value) : streamAnswer(stream, value as Stream);
+          const value = await handle(input as never, call);
+          return stream === undefined
+            ? { ...valueAnswer(value), headers }
+            : streamAnswer(stream, value as Stream);
         } catch (error) {
-          if (error instanceof ApiError) return refusal(error);
           if (error instanceof InvalidRequestError)
             return errorAnswer('BAD_REQUEST', error.message);
+          if (error instanceof ApiError) return { ...refusal(error), headers };
           throw error;
         }
       },
@@ -72,7 +79,7 @@ export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[
   });
 }
 
-function refusal({ code, message, details }: ApiError): Answer {
-  const retryAfterMs = ERROR_CODES[code].http === 503 ? RETRY_MS : undefined;
+function refusal({ code, message, details, retryAfterMs: wantedMs }: ApiError): Answer {
+  const retryAfterMs = wantedMs ?? (ERROR_CODES[code].http === 503 ? RETRY_MS : undefined);
   return errorAnswer(code, message, { details, retryAfterMs });
 }

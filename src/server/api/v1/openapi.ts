@@ -16,7 +16,7 @@ const SECURITY_SCHEMES = {
   login: {
     type: 'apiKey',
     in: 'cookie',
-    name: 'assent_login',
+    name: 'assent-login',
     description: 'POST /v1/login sets it. A change also needs the header Assent-Csrf.',
   },
 };

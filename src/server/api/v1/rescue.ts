@@ -45,19 +45,25 @@ export const rescueHandlers = {
     };
   },
 
-  'POST /v1/quarantine/submit': async ({ gid }, call) => {
+  'POST /v1/quarantine/submit': async ({ gid, reason = '' }, call) => {
     const { defaults } = requestsOptionsOf(call.parts.settings.current);
-    await carryOut(call, (rescue, timeoutMs) => rescue.submit(gid, defaults, timeoutMs));
+    await carryOut(call, (rescue, timeoutMs) =>
+      rescue.submit(gid, defaults, timeoutMs, { actor: call.actor, reason }),
+    );
     return { gid, status: 'submitted' };
   },
 
-  'POST /v1/quarantine/abort': async ({ gid }, call) => {
-    await carryOut(call, (rescue, timeoutMs) => rescue.abort(gid, timeoutMs));
+  'POST /v1/quarantine/abort': async ({ gid, reason = '' }, call) => {
+    await carryOut(call, (rescue, timeoutMs) =>
+      rescue.abort(gid, timeoutMs, { actor: call.actor, reason }),
+    );
     return { gid, status: 'aborting' };
   },
 
-  'POST /v1/quarantine/release': async (_input, call) => {
-    await carryOut(call, (rescue, timeoutMs) => rescue.release(timeoutMs));
+  'POST /v1/quarantine/release': async ({ reason = '' }, call) => {
+    await carryOut(call, (rescue, timeoutMs) =>
+      rescue.release(timeoutMs, { actor: call.actor, reason }),
+    );
     return { quarantined: false };
   },
 } satisfies Partial<Handlers>;
@@ -71,7 +77,13 @@ async function carryOut(
   if (outcome === undefined) return;
   if (outcome.kind === 'refused') throw new ApiError(outcome.code, outcome.message);
   if (outcome.kind === 'unknown') throw new ApiError('OUTCOME_UNKNOWN', outcome.message);
-  if (outcome.result.kind !== 'success') throw new ApiError('BAD_REQUEST', outcome.result.message);
+  const { result } = outcome;
+  if (result.kind === 'success') return;
+  const code = result.kind === 'error' ? result.code : undefined;
+  throw new ApiError(
+    code === 'FORBIDDEN' || code === 'UNAUTHENTICATED' ? code : 'BAD_REQUEST',
+    result.message,
+  );
 }
 
 function backupStream(backup: Backup, call: Call, reason: string | undefined): Stream {

@@ -2,11 +2,13 @@
 
 import type { AnswerOf, CheckedInputOf } from '../../../contract/index.ts';
 import {
+  lackForSettings,
   type ReadableState,
   SETTINGS_HISTORY,
   type SettingValues,
   settingChanges,
 } from '../../../engine/index.ts';
+import { lockOutBy } from '../../access/index.ts';
 import { addressText } from '../../addresses.ts';
 import { configProblems } from '../../config/checks.ts';
 import { type Config, SETTINGS } from '../../config/schema.ts';
@@ -98,6 +100,10 @@ async function change(
   const problems = configProblems(call.parts.settings.with(values));
   if (problems.length > 0) throw new ApiError('BAD_REQUEST', problems.join('; '));
   const changes = settingChanges(before.values, values);
+  const lack = lackForSettings(call.actor, changes);
+  if (lack !== undefined) throw new ApiError('FORBIDDEN', lack);
+  const lockOut = lockOutBy(call.parts.settings.with(values), call.request.arrival);
+  if (lockOut !== undefined) throw new ApiError('NOT_POSSIBLE', lockOut);
   if (dryRun) return { version, changes, index: null };
   const { answer, index } = await call.direct(
     'changeSettings',

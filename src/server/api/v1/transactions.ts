@@ -44,16 +44,14 @@ export function transactionHandlers() {
       }),
 
     'GET /v1/transactions/{gid}': async ({ gid, payloads, fromRow, reason }, call) => {
-      const { store, insight, directives } = call.replica;
+      const { store, insight } = call.replica;
       const texts = call.may('payload:read');
       if (payloads && !texts)
         throw new ApiError('FORBIDDEN', 'payloads are shown only with the permission payload:read');
       return inLine(details, call, async () => {
         const index = store.appliedIndex;
         const transaction = await load(call, gid, payloads);
-        // If the record cannot be written, the payloads are not shown.
-        if (payloads && directives.areKnown)
-          await call.direct('note', { action: 'payload.read', subject: gid }, reason);
+        if (payloads) await call.auditReveal(gid, reason);
         return {
           ...detailView(transaction, insight.circumstances(), { texts, payloads, fromRow }),
           index,

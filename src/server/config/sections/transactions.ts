@@ -10,6 +10,7 @@ import {
   live,
   MIB,
   ms,
+  secret,
   text,
   YEAR_MS,
 } from '../values.ts';
@@ -140,9 +141,11 @@ export const TRANSACTION_SECTIONS = {
     ),
   },
   alerts: {
-    webHook: text(
-      '',
-      'URL to which alerts about calls that keep failing are sent. If it is empty, they are only listed and logged.',
+    webHook: secret(
+      text(
+        '',
+        'URL to which alerts about calls that keep failing are sent. If it is empty, they are only listed and logged.',
+      ),
     ),
     retryLimit: count(
       3,

@@ -27,6 +27,11 @@ const CONFIG = {
   log: { segmentBytes: 64 * 1024, freeBytesMin: 1024 * 1024, ballastBytes: 0 },
 };
 
+const ASKER = {
+  actor: { method: 'jwt', name: 'ada', roles: ['admin'], address: '' },
+  reason: 'the bank has it',
+} as const;
+
 describe('a node that was restored from a backup of last week', () => {
   let clock: ManualClock;
   let disk: Disk;
@@ -99,25 +104,25 @@ describe('a node that was restored from a backup of last week', () => {
         ],
       },
     });
-    await of(rescue.release(5_000));
+    await of(rescue.release(5_000, ASKER));
     await pass(3_000);
     expect(await seen()).toEqual([1, 'failed', undefined]);
   });
 
   it('lets an operator submit a transaction whose time is up', async () => {
-    await of(rescue.submit('late', DEFAULTS, 5_000));
-    await of(rescue.release(5_000));
+    await of(rescue.submit('late', DEFAULTS, 5_000, ASKER));
+    await of(rescue.release(5_000, ASKER));
     await pass(1_000);
     expect(await statusOf('late')).toBe('succeed');
   });
 
   it('lets an operator abort a prepared TCC, so that no repeated submit confirms it', async () => {
-    const abort = (gid: string) => of(rescue.abort(gid, 5_000));
+    const abort = (gid: string) => of(rescue.abort(gid, 5_000, ASKER));
     expect(await abort('running')).toMatchObject({ result: { kind: 'error' } });
     expect(await abort('late')).toMatchObject({ result: { kind: 'success' } });
     expect(await abort('late')).toMatchObject({ result: { kind: 'success' } });
     expect(await statusOf('late')).toBe('aborting');
-    await of(rescue.release(5_000));
+    await of(rescue.release(5_000, ASKER));
     const transaction = bareInput('late', { type: 'tcc' });
     await of(
       replica.coordinator.execute({ kind: 'submit', transaction, defaults: DEFAULTS }, 5_000),
@@ -127,17 +132,17 @@ describe('a node that was restored from a backup of last week', () => {
   });
 
   it('stays released after a restart, and then proposes no further release', async () => {
-    await of(rescue.release(5_000));
+    await of(rescue.release(5_000, ASKER));
     await of(replica.stop());
     await start();
     expect(replica.scheduler.stats().leading).toBe(true);
-    expect(await of(rescue.release(5_000))).toBeUndefined();
+    expect(await of(rescue.release(5_000, ASKER))).toBeUndefined();
   });
 
   it('B1: refuses a backup rather than give an older state when its disk is nearly full', async () => {
     disk.files.capacityBytes = 512 * 1024;
     await clock.until(() => replica.log.isSpaceLow());
-    await of(rescue.submit('late', DEFAULTS, 5_000));
+    await of(rescue.submit('late', DEFAULTS, 5_000, ASKER));
     expect(await of(rescue.backup())).toMatchObject({ code: 'NO_SPACE' });
     disk.files.capacityBytes = Number.POSITIVE_INFINITY;
     await clock.until(() => !replica.log.isSpaceLow());

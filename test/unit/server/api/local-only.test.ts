@@ -11,7 +11,7 @@ async function isRefused(request: string, remoteAddress: string, headers: object
     remoteAddress,
     headers: { host: 'localhost:36789', ...headers },
   });
-  return reply.headers['assent-code'] === 'LOCAL_ONLY';
+  return reply.statusCode === 401 || reply.statusCode === 403;
 }
 
 describe('a route that changes the cluster', () => {

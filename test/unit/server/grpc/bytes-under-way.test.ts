@@ -22,6 +22,7 @@ import {
   RecordingLog,
   statusSource,
   testEgress,
+  testGate,
   transaction,
 } from '../fakes.ts';
 
@@ -41,6 +42,7 @@ async function fixture(flags: Record<string, string>) {
   const health = new Health(statusSource({}), 1_000);
   const server = createGrpcServer(configWith(flags), {
     egress: testEgress(),
+    gate: testGate(),
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => coordinator,
     health,

@@ -9,7 +9,14 @@ import { EmptyFrames } from '../../../../src/server/grpc/empty-frames.ts';
 import { createGrpcServer, type GrpcServer } from '../../../../src/server/grpc/index.ts';
 import { Health } from '../../../../src/server/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
-import { configWith, FakeCoordinator, RecordingLog, statusSource, testEgress } from '../fakes.ts';
+import {
+  configWith,
+  FakeCoordinator,
+  RecordingLog,
+  statusSource,
+  testEgress,
+  testGate,
+} from '../fakes.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -141,6 +148,7 @@ describe('the gRPC port', () => {
   async function listening(flags: Record<string, string> = {}): Promise<number> {
     const server = createGrpcServer(configWith(flags), {
       egress: testEgress(),
+      gate: testGate(),
       settings: new LiveSettings(configWith(flags)),
       coordinator: () => new FakeCoordinator(),
       health: new Health(statusSource({}), 1_000),

@@ -33,6 +33,7 @@ import {
   raftStatus,
   statusSource,
   testEgress,
+  testGate,
   transaction,
 } from '../fakes.ts';
 
@@ -75,6 +76,7 @@ async function fixture(
   const logger = new RecordingLog();
   const server = createGrpcServer(configWith(options.flags ?? {}), {
     egress: testEgress(),
+    gate: testGate(),
     settings: new LiveSettings(configWith(options.flags ?? {})),
     coordinator: () => (options.open === false ? undefined : coordinator),
     health,

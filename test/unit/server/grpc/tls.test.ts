@@ -15,7 +15,14 @@ import { ConfigError, LiveSettings } from '../../../../src/server/config/index.t
 import { createGrpcServer, type GrpcServer } from '../../../../src/server/grpc/index.ts';
 import { Health } from '../../../../src/server/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
-import { certificatesWith, configWith, RecordingLog, statusSource, testEgress } from '../fakes.ts';
+import {
+  certificatesWith,
+  configWith,
+  RecordingLog,
+  statusSource,
+  testEgress,
+  testGate,
+} from '../fakes.ts';
 
 const file = (name: string): string =>
   fileURLToPath(new URL(`../../../fixtures/tls/${name}`, import.meta.url));
@@ -34,6 +41,7 @@ afterEach(async () => {
 function create(flags: Readonly<Record<string, string>>): GrpcServer {
   const server = createGrpcServer(configWith(flags), {
     egress: testEgress(),
+    gate: testGate(),
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => undefined,
     health: new Health(statusSource(), 1_000),

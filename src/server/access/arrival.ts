@@ -1,0 +1,104 @@
+// What is known of a request before its body is read, and what this says about where it comes from.
+//
+// A browser lends its address, its cookies and its certificate to every page that it shows. A foreign page can make it send
+// requests, which `Origin` and `Sec-Fetch-Site` show. And it can read the answers if its own name is made to point here,
+// which `Host` shows. A proxy lends its address to everybody, and so does a node, because any client can name a route
+// as a step of a saga.
+
+import type { IncomingHttpHeaders } from 'node:http';
+import { isIP, type Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
+import { isCallOfNode } from '../../engine/index.ts';
+import { isLoopback } from '../config/checks.ts';
+import type { ErrorCode } from '../requests/index.ts';
+
+export interface Arrival {
+  readonly socket: Socket;
+  readonly headers: IncomingHttpHeaders;
+  /** Only HTTP/1 has these two. */
+  readonly rawHeaders?: readonly string[];
+  readonly url?: string | undefined;
+}
+
+export interface Refusal {
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly retryAfterMs?: number;
+}
+
+/** The server ignores further headers, so those of a proxy could be hidden behind so many. */
+export const HEADERS_MAX = 100;
+
+const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via'] as const;
+
+export function peerOf({ socket }: Arrival): string {
+  const address = socket.remoteAddress ?? '';
+  return address.startsWith('::ffff:') ? address.slice('::ffff:'.length) : address;
+}
+
+export function mayHideHeaders({ rawHeaders = [] }: Arrival): boolean {
+  return rawHeaders.length >= 2 * HEADERS_MAX;
+}
+
+/** A proxy could go by the one, and this node by the other. */
+export function hasTwoHosts({ rawHeaders = [] }: Arrival): boolean {
+  let count = 0;
+  for (let at = 0; at < rawHeaders.length; at += 2) {
+    const name = rawHeaders[at];
+    if (name?.length === 4 && name.toLowerCase() === 'host') count += 1;
+  }
+  return count > 1;
+}
+
+function hostOf({ headers: { host = '' } }: Arrival): string {
+  return host
+    .replace(/:\d+$/, '')
+    .replace(/^\[(.*)\]$/, '$1')
+    .toLowerCase();
+}
+
+/** Nobody can make an address or localhost point elsewhere. */
+export function isKnownHost(arrival: Arrival, names: readonly string[]): boolean {
+  const host = hostOf(arrival);
+  return host === '' || host === 'localhost' || isIP(host) !== 0 || names.includes(host);
+}
+
+/** Whether the client uses TLS. One that lies about it only spoils its own cookie. */
+export function isSecure({ socket, headers }: Arrival): boolean {
+  return socket instanceof TLSSocket || headers['x-forwarded-proto'] === 'https';
+}
+
+export function isOfBrowser({ headers }: Arrival): boolean {
+  if (headers.origin !== undefined || headers['sec-fetch-site'] !== undefined) return true;
+  return (
+    headers['accept-language'] !== undefined &&
+    headers['user-agent']?.startsWith('Mozilla/') === true
+  );
+}
+
+/**
+ * Over plain HTTP a browser sends neither of the two headers with a GET, and some GETs of dtm change something. For these,
+ * `mustProve` makes a page foreign unless its `Referer` shows otherwise.
+ */
+export function isOfForeignPage({ headers }: Arrival, mustProve: boolean): boolean {
+  const { host, origin, referer = '', 'sec-fetch-site': site } = headers;
+  // This also holds behind a proxy that changes the host.
+  if (site === 'same-origin') return false;
+  if (site !== undefined && site !== 'none') return true;
+  const page = origin ?? (mustProve && site === undefined ? referer : undefined);
+  return page !== undefined && !(URL.canParse(page) && new URL(page).host === host);
+}
+
+/** Says why the client does not count as a program on the machine of this node, or undefined if it does. */
+export function strangenessOf(arrival: Arrival): string | undefined {
+  const { headers } = arrival;
+  if (!isLoopback(peerOf(arrival))) return `it came from ${peerOf(arrival)}`;
+  if (mayHideHeaders(arrival)) return 'it has too many headers to check them';
+  if (!isLoopback(hostOf(arrival))) return 'its header Host is not localhost or a loopback address';
+  const passedOn = PROXY_HEADERS.find((name) => headers[name] !== undefined);
+  if (passedOn !== undefined) return `its header ${passedOn} shows that a proxy has passed it on`;
+  if (headers.origin !== undefined && headers.origin.replace(/^https?:\/\//, '') !== headers.host) {
+    return 'it came from a page on another host';
+  }
+  return isCallOfNode(headers) ? 'it is a step of a transaction' : undefined;
+}

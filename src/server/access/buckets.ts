@@ -1,0 +1,61 @@
+// Rates for many clients, in bounded memory.
+
+/** Keeps what was used last: at least `countMin` values, and at most twice as many. */
+export class Recent<T> {
+  readonly #countMin: number;
+  #young = new Map<string, T>();
+  #old = new Map<string, T>();
+
+  constructor(countMin: number) {
+    this.#countMin = countMin;
+  }
+
+  get(key: string): T | undefined {
+    const young = this.#young.get(key);
+    if (young !== undefined) return young;
+    const old = this.#old.get(key);
+    if (old !== undefined) this.set(key, old);
+    return old;
+  }
+
+  set(key: string, value: T): void {
+    if (this.#young.size >= this.#countMin) {
+      this.#old = this.#young;
+      this.#young = new Map();
+    }
+    this.#young.set(key, value);
+  }
+}
+
+const CLIENTS_MIN = 10_000;
+
+/** Each key may take `count` at once, and gets them back evenly over `periodMs`. A count of 0 means no limit. */
+export class Buckets {
+  readonly #count: number;
+  readonly #refillMs: number;
+  readonly #used = new Recent<{ readonly count: number; readonly atMs: number }>(CLIENTS_MIN);
+
+  constructor(count: number, periodMs: number) {
+    this.#count = count;
+    this.#refillMs = periodMs / count;
+  }
+
+  /** 0: the key could take one now. */
+  waitMs(key: string, nowMs: number): number {
+    if (this.#count === 0) return 0;
+    return Math.max(0, this.#usedBy(key, nowMs) + 1 - this.#count) * this.#refillMs;
+  }
+
+  /** Takes one and returns 0, or returns how long the key has to wait. */
+  take(key: string, nowMs: number): number {
+    const waitMs = this.waitMs(key, nowMs);
+    if (waitMs === 0 && this.#count > 0)
+      this.#used.set(key, { count: this.#usedBy(key, nowMs) + 1, atMs: nowMs });
+    return waitMs;
+  }
+
+  #usedBy(key: string, nowMs: number): number {
+    const used = this.#used.get(key);
+    return used === undefined ? 0 : Math.max(0, used.count - (nowMs - used.atMs) / this.#refillMs);
+  }
+}

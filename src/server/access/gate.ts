@@ -1,0 +1,241 @@
+// The one decision that every request passes, in every protocol: who asks, and whether it is served.
+//
+// Invariants
+//   G1. It needs only the connection and the headers. So a request that is refused takes no place, and its body is not kept.
+//   G2. For an anonymous client and for known credentials it is made at once, from memory.
+//   G3. No live setting can take /v1 away from an admin on the machine of a node, who can therefore take it back.
+
+import {
+  type Actor,
+  type Coordinator,
+  type LocalReplica,
+  lackOf,
+  may,
+} from '../../engine/index.ts';
+import { itemsOf } from '../config/access-lists.ts';
+import type { Config, LiveSettings } from '../config/index.ts';
+import { actingAs } from './acting.ts';
+import { AddressLists, networkOf } from './address-lists.ts';
+import {
+  type Arrival,
+  hasTwoHosts,
+  isKnownHost,
+  isOfBrowser,
+  isOfForeignPage,
+  type Refusal,
+  strangenessOf,
+} from './arrival.ts';
+import { Buckets } from './buckets.ts';
+import { ANONYMOUS, type Found, Identities } from './identities.ts';
+import type { Identity } from './keyring.ts';
+import type { ProviderPorts } from './provider.ts';
+import type { RouteRule } from './route-rules.ts';
+import { derived, hashOf, secretOfCookie } from './secrets.ts';
+import { Witness } from './witness.ts';
+
+export type Verdict = Actor | Refusal;
+
+/** A request that was let in. */
+export interface Permit {
+  readonly rule: RouteRule;
+  readonly actor: Actor;
+}
+
+/** Every request comes here, so all properties are named (CONTRIBUTING.md). */
+export function actorAt(address: string, identity: Identity): Actor {
+  const { method, name, roles, gidPrefix, expiresAtMs, secretHash, loginHash } = identity;
+  return { method, name, roles, address, gidPrefix, expiresAtMs, secretHash, loginHash };
+}
+
+function forbidden(message: string): Refusal {
+  return { code: 'FORBIDDEN', message };
+}
+
+function ratesOf({ security }: Config) {
+  const { actorRequestsPerSecond: ofActor, addressRequestsPerSecond: ofAddress } = security;
+  if (ofActor + ofAddress === 0) return undefined;
+  return { actors: new Buckets(ofActor, 1_000), addresses: new Buckets(ofAddress, 1_000) };
+}
+
+export class Gate {
+  readonly identities: Identities;
+  readonly witness: Witness;
+  readonly #ports: ProviderPorts;
+  readonly #isStrict: boolean;
+  readonly #hosts: readonly string[];
+  readonly #lists: () => AddressLists;
+  readonly #rates: () => ReturnType<typeof ratesOf>;
+  #replica: LocalReplica | undefined;
+
+  constructor(settings: LiveSettings, ports: ProviderPorts) {
+    const { profile, allowedHosts } = settings.started.security;
+    this.#ports = ports;
+    this.#isStrict = profile === 'strict';
+    this.#hosts = itemsOf(allowedHosts.toLowerCase());
+    this.#lists = settings.derive((config) => new AddressLists(config));
+    this.#rates = settings.derive(ratesOf);
+    this.identities = new Identities(settings, () => this.#replica, ports);
+    this.witness = new Witness({
+      logger: ports.logger,
+      nowMs: () => ports.clock.monotonicMs(),
+      record: async (actor, deed) =>
+        (await this.#replica?.directives.give('note', deed, { actor }))?.kind === 'done',
+    });
+  }
+
+  /** From now on the tokens and logins of the cluster are known. */
+  opened(replica: LocalReplica): void {
+    this.#replica = replica;
+    this.identities.keyring.follow(replica);
+  }
+
+  /** The promise never rejects. */
+  decide(rule: RouteRule, arrival: Arrival): Verdict | Promise<Verdict> {
+    const address = this.#lists().clientOf(arrival);
+    if (rule.needs === 'probe') return actorAt(address, ANONYMOUS);
+    const found =
+      this.#refusalOfSource(rule, arrival, address) ?? this.#identify(rule, arrival, address);
+    if (!(found instanceof Promise)) return this.#judge(rule, arrival, address, found);
+    return found
+      .then((late) => this.#judge(rule, arrival, address, late))
+      .catch((error: unknown): Refusal => {
+        this.#ports.logger.error(
+          { err: error },
+          'an error occurred while credentials were checked',
+        );
+        return { code: 'INTERNAL', message: 'internal error' };
+      });
+  }
+
+  /** Whether the roles of the actor are enough for the route. Undefined: they are. */
+  refusalByRole({ name, needs, isOpen }: RouteRule, actor: Actor): Refusal | undefined {
+    if (needs === undefined) return forbidden(`${name} has no rule of access`);
+    if (needs === 'probe' || needs === 'nothing' || needs === 'credentials') return undefined;
+    if (actor.method === 'anonymous' && isOpen && !this.#isStrict) return undefined;
+    const lack = lackOf(actor, needs);
+    return lack === undefined ? undefined : forbidden(lack);
+  }
+
+  /** The daily work of anonymous clients goes to the leader as it is. */
+  engineFor({ rule, actor }: Permit, engine: Coordinator): Coordinator {
+    if (actor.method === 'anonymous' && rule.needs === 'txn:write') return engine;
+    return actingAs(engine, this.#replica, { actor, reason: '' });
+  }
+
+  /** Audits the answer if it is a denial. Handlers and the leader deny, too. */
+  answered({ rule, actor }: Permit, code: string | undefined): void {
+    if (code === 'FORBIDDEN' || code === 'UNAUTHENTICATED') {
+      this.witness.saw(actor, { action: 'access.deny', subject: rule.name, code });
+    }
+  }
+
+  /** For a stream of /v1: whether its request would still be let in. */
+  stillStands(actor: Actor, arrival: Arrival): boolean {
+    return this.identities.keyring.stands(actor) && reachesV1(this.#lists(), arrival);
+  }
+
+  #refusalOfSource(rule: RouteRule, arrival: Arrival, address: string): Refusal | undefined {
+    const lists = this.#lists();
+    if (!(rule.isV1 ? reachesV1(lists, arrival) : lists.admits(address))) {
+      return forbidden(`the address ${address} is not served`);
+    }
+    // dtm takes a whole URL in the place of a path.
+    const isWholeUrl = (rule.isV1 || this.#isStrict) && arrival.url?.startsWith('/') === false;
+    if (isWholeUrl || hasTwoHosts(arrival)) {
+      return {
+        code: 'MALFORMED_HTTP',
+        message: 'a request must name its host once, in the header Host',
+      };
+    }
+    if (this.#hosts.length > 0 && !isKnownHost(arrival, this.#hosts)) {
+      return {
+        code: 'WRONG_HOST',
+        message: 'the name in the header Host is not in security.allowedHosts',
+      };
+    }
+    const isHarmless = !rule.isChange && (rule.isOpen || rule.needs === 'nothing');
+    if (!isHarmless && isOfBrowser(arrival) && isOfForeignPage(arrival, rule.isChange)) {
+      return forbidden(
+        'the request came from a foreign web page, or from a browser that does not name its page',
+      );
+    }
+    return undefined;
+  }
+
+  #identify(rule: RouteRule, arrival: Arrival, address: string): Found | Promise<Found> {
+    if (rule.needs === 'nothing') return ANONYMOUS;
+    return rule.isOpen && !this.#isStrict
+      ? this.identities.optional(arrival, address)
+      : this.identities.required(arrival, address, rule.isV1);
+  }
+
+  #judge(rule: RouteRule, arrival: Arrival, address: string, found: Found): Verdict {
+    const actor = actorAt(address, 'code' in found ? ANONYMOUS : found);
+    const refusal =
+      'code' in found
+        ? found
+        : (this.#refusalByRate(rule, arrival, actor) ??
+          this.refusalByRole(rule, actor) ??
+          this.#refusalOfForgery(rule, arrival, actor));
+    if (refusal !== undefined) this.answered({ rule, actor }, refusal.code);
+    return refusal ?? actor;
+  }
+
+  #refusalByRate(rule: RouteRule, arrival: Arrival, actor: Actor): Refusal | undefined {
+    const rates = this.#rates();
+    if (rates === undefined) return undefined;
+    const { method, name, address } = actor;
+    const isAnonymous = method === 'anonymous';
+    if (
+      rule.isV1 &&
+      (isAnonymous ? this.identities.isLocal(arrival) : may(actor, 'security:admin'))
+    )
+      return undefined;
+    const nowMs = this.#ports.clock.monotonicMs();
+    // An actor that is over its own rate uses up nothing of its neighbours at the same address.
+    const ownMs = isAnonymous ? 0 : rates.actors.take(`${method} ${name}`, nowMs);
+    const retryAfterMs = ownMs > 0 ? ownMs : rates.addresses.take(networkOf(address), nowMs);
+    if (retryAfterMs === 0) return undefined;
+    const [who, setting] =
+      ownMs > 0 ? [name, 'actorRequestsPerSecond'] : [address, 'addressRequestsPerSecond'];
+    return {
+      code: 'RATE_LIMITED',
+      message: `${who} sends more than security.${setting} allows`,
+      retryAfterMs,
+    };
+  }
+
+  /** A page can have passed for our own so far, if its name points here, or if its browser is old. */
+  #refusalOfForgery(rule: RouteRule, arrival: Arrival, actor: Actor): Refusal | undefined {
+    if (!rule.isChange) return undefined;
+    if (
+      actor.method === 'anonymous' &&
+      rule.isOpen &&
+      isOfBrowser(arrival) &&
+      !isKnownHost(arrival, this.#hosts)
+    ) {
+      return forbidden(
+        'a web page may make changes without credentials only if its host is in security.allowedHosts',
+      );
+    }
+    if (actor.loginHash === undefined) return undefined;
+    const { 'assent-csrf': given, 'content-type': type = 'application/json' } = arrival.headers;
+    const expected = derived(secretOfCookie(arrival, 'login') ?? '', 'csrf');
+    if (hashOf(String(given)) === hashOf(expected) && /^application\/json *(;|$)/i.test(type))
+      return undefined;
+    return forbidden(
+      'a change with a cookie must be JSON, and have the csrf of /v1/whoami in the header Assent-Csrf',
+    );
+  }
+}
+
+function reachesV1(lists: AddressLists, arrival: Arrival): boolean {
+  return lists.admits(lists.clientOf(arrival)) || strangenessOf(arrival) === undefined;
+}
+
+/** Says why these settings would refuse the very request that asks for them, or undefined. */
+export function lockOutBy(config: Config, arrival: Arrival): string | undefined {
+  const lists = new AddressLists(config);
+  if (reachesV1(lists, arrival)) return undefined;
+  return `this change would lock you out: your address would be ${lists.clientOf(arrival)}, which security.allowedAddresses or security.deniedAddresses would refuse`;
+}

@@ -1,0 +1,149 @@
+// Finds out who a client is, by the header Authorization, a cookie, a certificate, or its machine, in this order.
+//
+// Owns: that wrong credentials cause bounded work. Does not own: what an identity may do (gate.ts).
+
+import { isCallOfNode, type LocalReplica } from '../../engine/index.ts';
+import type { LiveSettings } from '../config/index.ts';
+import { networkOf } from './address-lists.ts';
+import { type Arrival, type Refusal, strangenessOf } from './arrival.ts';
+import { Buckets } from './buckets.ts';
+import { Jwts, NOT_VALID } from './jwt.ts';
+import { type Identity, Keyring } from './keyring.ts';
+import type { ProviderPorts } from './provider.ts';
+import { hashOf, secretOfAuthorization, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
+
+export type Found = Identity | Refusal;
+
+export const ANONYMOUS: Identity = { method: 'anonymous', name: 'anonymous', roles: [] };
+const LOCAL: Identity = { method: 'local', name: 'local', roles: ['admin'] };
+
+/** Requests that wait while their credentials are checked, in all and of one address. */
+const WAITING_MAX = 4_096;
+const WAITING_PER_ADDRESS_MAX = 512;
+const RETRY_MS = 1_000;
+
+export class Identities {
+  readonly keyring: Keyring;
+  readonly jwts: Jwts;
+  readonly #isStrict: boolean;
+  readonly #clock: ProviderPorts['clock'];
+  readonly #replica: () => LocalReplica | undefined;
+  readonly #failures: () => Buckets;
+  readonly #waiting = new Map<string, number>();
+  #waitingCount = 0;
+
+  constructor(
+    settings: LiveSettings,
+    replica: () => LocalReplica | undefined,
+    ports: ProviderPorts,
+  ) {
+    this.keyring = new Keyring(settings.started, () => ports.clock.wallMs());
+    this.jwts = new Jwts(settings.started, ports);
+    this.#isStrict = settings.started.security.profile === 'strict';
+    this.#clock = ports.clock;
+    this.#replica = replica;
+    this.#failures = settings.derive(
+      ({ security }) => new Buckets(security.failedLoginsPerMinute, 60_000),
+    );
+  }
+
+  isLocal(arrival: Arrival): boolean {
+    return !this.#isStrict && strangenessOf(arrival) === undefined;
+  }
+
+  /**
+   * For a route that needs no credentials. Those that are meant for somebody else, such as a proxy, are ignored. But one of
+   * our tokens must be valid, so that its owner learns of a mistake before the routes are closed.
+   */
+  optional(arrival: Arrival, address: string): Found | Promise<Found> {
+    const { authorization } = arrival.headers;
+    const otherwise = this.#certified(arrival) ?? ANONYMOUS;
+    if (authorization === undefined) return otherwise;
+    const secret = secretOfAuthorization(authorization);
+    if (secret.startsWith(TOKEN_PREFIX)) return this.#bySecret(secret, address);
+    const orOtherwise = (found: Found): Identity =>
+      'code' in found || found.roles.length === 0 ? otherwise : found;
+    const known = this.#known(hashOf(secret));
+    if (known !== undefined || !this.jwts.isPlausible(secret))
+      return orOtherwise(known ?? otherwise);
+    return this.attempt(address, () => this.jwts.verify(secret)).then(orOtherwise);
+  }
+
+  required(arrival: Arrival, address: string, takesCookie: boolean): Found | Promise<Found> {
+    const { authorization } = arrival.headers;
+    if (authorization !== undefined)
+      return this.#bySecret(secretOfAuthorization(authorization), address);
+    const cookie = takesCookie ? secretOfCookie(arrival, 'login') : undefined;
+    const login = () => (cookie === undefined ? undefined : this.keyring.login(hashOf(cookie)));
+    const found =
+      login() ?? this.#certified(arrival) ?? (this.isLocal(arrival) ? LOCAL : undefined);
+    if (found !== undefined) return found;
+    if (cookie !== undefined) return this.attempt(address, () => this.#whenCurrent(login));
+    const because = this.#isStrict ? 'security.profile is strict' : (strangenessOf(arrival) ?? '');
+    return {
+      code: 'UNAUTHENTICATED',
+      message: `this request needs a token or other credentials, because ${because}`,
+    };
+  }
+
+  /**
+   * Runs a check that costs something, unless the address has failed too often. Credentials that are known never come here,
+   * so a client with an old token does not shut out its neighbours.
+   */
+  async attempt(address: string, check: () => Promise<Found>): Promise<Found> {
+    const client = networkOf(address);
+    const retryAfterMs = this.#failures().waitMs(client, this.#clock.monotonicMs());
+    if (retryAfterMs > 0) {
+      const message = `more wrong credentials have come from ${address} than security.failedLoginsPerMinute allows`;
+      return { code: 'RATE_LIMITED', message, retryAfterMs };
+    }
+    if (
+      this.#waitingCount >= WAITING_MAX ||
+      (this.#waiting.get(client) ?? 0) >= WAITING_PER_ADDRESS_MAX
+    ) {
+      return {
+        code: 'OVERLOADED',
+        message: 'this node checks too many credentials at the moment',
+        retryAfterMs: RETRY_MS,
+      };
+    }
+    this.#count(client, 1);
+    const found = await check().finally(() => this.#count(client, -1));
+    if (found === NOT_VALID) this.#failures().take(client, this.#clock.monotonicMs());
+    return found;
+  }
+
+  #count(client: string, change: number): void {
+    const count = (this.#waiting.get(client) ?? 0) + change;
+    if (count === 0) this.#waiting.delete(client);
+    else this.#waiting.set(client, count);
+    this.#waitingCount += change;
+  }
+
+  #known(hash: string): Identity | undefined {
+    return this.keyring.token(hash) ?? this.jwts.known(hash);
+  }
+
+  #bySecret(secret: string, address: string): Found | Promise<Found> {
+    const hash = hashOf(secret);
+    const check = () =>
+      secret.startsWith(TOKEN_PREFIX)
+        ? this.#whenCurrent(() => this.keyring.token(hash))
+        : this.jwts.verify(secret);
+    return this.#known(hash) ?? this.attempt(address, check);
+  }
+
+  /** A node shows its own certificate to services, in calls that any client can order. */
+  #certified({ socket, headers }: Arrival): Identity | undefined {
+    const identity = this.keyring.certificate(socket);
+    return identity === undefined || isCallOfNode(headers) ? undefined : identity;
+  }
+
+  /** The token or the login may be so new that this node has not applied it yet. */
+  async #whenCurrent(find: () => Identity | undefined): Promise<Found> {
+    const read = await this.#replica()?.coordinator.readNewest(async () => find());
+    if (read === undefined)
+      return { code: 'STARTING', message: 'the node is starting', retryAfterMs: RETRY_MS };
+    return read.kind === 'value' ? (read.value ?? NOT_VALID) : read;
+  }
+}

@@ -1,0 +1,117 @@
+// The credentials that this node recognizes without asking anybody: tokens, logins and client certificates.
+
+import type { Socket } from 'node:net';
+import { type PeerCertificate, TLSSocket } from 'node:tls';
+import {
+  type Actor,
+  BOOTSTRAP_NAME,
+  LOGINS,
+  type LocalReplica,
+  type Role,
+  TOKENS,
+} from '../../engine/index.ts';
+import { type Grant, grantsOf, itemsOf } from '../config/access-lists.ts';
+import type { Config } from '../config/index.ts';
+import { hashOf } from './secrets.ts';
+
+/** An actor, wherever it asks from. */
+export type Identity = Omit<Actor, 'address'>;
+
+export function rolesOf(grants: readonly Grant[], names: readonly unknown[]): readonly Role[] {
+  return [...new Set(grants.filter(({ name }) => names.includes(name)).map(({ role }) => role))];
+}
+
+export class Keyring {
+  readonly #nowMs: () => number;
+  readonly #grants: readonly Grant[];
+  readonly #certified = new WeakMap<Socket, Identity | undefined>();
+  /** These three are by the hash of the secret. */
+  readonly #ofSettings = new Map<string, Identity>();
+  readonly #tokens = new Map<string, Identity>();
+  readonly #logins = new Map<string, Identity>();
+
+  constructor({ security }: Config, nowMs: () => number) {
+    this.#nowMs = nowMs;
+    this.#grants = grantsOf(security.certificateRoles);
+    for (const secretHash of itemsOf(security.adminToken).map(hashOf)) {
+      this.#ofSettings.set(secretHash, {
+        method: 'token',
+        name: BOOTSTRAP_NAME,
+        roles: ['admin'],
+        secretHash,
+      });
+    }
+  }
+
+  follow({ directives }: LocalReplica): void {
+    directives.watch(TOKENS, (state) => {
+      this.#tokens.clear();
+      for (const { name, role, gidPrefix, secrets } of TOKENS.all(state)) {
+        for (const { hash, expiresAtMs } of secrets) {
+          this.#tokens.set(hash, {
+            method: 'token',
+            name,
+            roles: [role],
+            gidPrefix: gidPrefix ?? undefined,
+            expiresAtMs: expiresAtMs ?? undefined,
+            secretHash: hash,
+          });
+        }
+      }
+    });
+    directives.watch(LOGINS, (state) => {
+      this.#logins.clear();
+      for (const login of LOGINS.all(state)) this.#logins.set(login.loginHash, login);
+    });
+  }
+
+  token(hash: string): Identity | undefined {
+    const found = this.#ofSettings.get(hash) ?? this.#tokens.get(hash);
+    return found === undefined || this.#hasExpired(found) ? undefined : found;
+  }
+
+  login(hash: string): Identity | undefined {
+    const found = this.#logins.get(hash);
+    return found !== undefined && this.stands(found) ? found : undefined;
+  }
+
+  /** Undefined: the connection has no verified certificate, or the settings give it no role. */
+  certificate(socket: Socket): Identity | undefined {
+    if (
+      this.#grants.length === 0 ||
+      !(socket instanceof TLSSocket) ||
+      !socket.authorized ||
+      socket.destroyed
+    )
+      return undefined;
+    if (!this.#certified.has(socket)) {
+      const names = namesOf(socket.getPeerCertificate());
+      const name = this.#grants.find((grant) => names.includes(grant.name))?.name;
+      const roles = rolesOf(this.#grants, names);
+      this.#certified.set(
+        socket,
+        name === undefined ? undefined : { method: 'certificate', name, roles },
+      );
+    }
+    return this.#certified.get(socket);
+  }
+
+  stands(identity: Identity): boolean {
+    const { secretHash, loginHash } = identity;
+    return (
+      !this.#hasExpired(identity) &&
+      (loginHash === undefined || this.#logins.has(loginHash)) &&
+      (secretHash === undefined || this.token(secretHash) !== undefined)
+    );
+  }
+
+  #hasExpired({ expiresAtMs }: Identity): boolean {
+    return expiresAtMs !== undefined && expiresAtMs <= this.#nowMs();
+  }
+}
+
+/** Node escapes a comma within a name, so no name can pass for two. */
+function namesOf({ subject, subjectaltname = '' }: Partial<PeerCertificate>): readonly string[] {
+  const common: unknown = subject?.CN;
+  return [...(typeof common === 'string' ? [`CN:${common}`] : []), ...subjectaltname.split(', ')];
+}

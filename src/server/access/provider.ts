@@ -1,0 +1,129 @@
+// What a node fetches from the identity provider, and how long it keeps it.
+//
+// Invariants
+//   I1. Only the settings and the provider itself name the URLs. Nothing in a JWT does.
+//   I2. Whatever clients send, each document is asked for at most once in 30 seconds.
+
+import type { JSONWebKeySet } from 'jose';
+import { createLocalJWKSet } from 'jose/jwks/local';
+import type { Clock, Logger } from '../../raft/index.ts';
+import { isSafeUrl } from '../config/access-lists.ts';
+import type { Config } from '../config/index.ts';
+import type { guardedFetch } from '../egress/index.ts';
+import type { Refusal } from './arrival.ts';
+
+export interface ProviderPorts {
+  /** It keeps to the egress policy, follows no redirect, and bounds the time and the length of an answer. */
+  readonly fetch: ReturnType<typeof guardedFetch>;
+  readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
+  readonly logger: Logger;
+}
+
+const PAUSE_MS = 30_000;
+const FRESH_MS = 5 * 60_000;
+/** For so long after it was fetched, a document is used although the provider is down. */
+const STALE_MS_MAX = 3_600_000;
+
+export const PROVIDER_DOWN: Refusal = {
+  code: 'PROVIDER_DOWN',
+  message:
+    'the identity provider cannot be asked, and the log of this node says why; tokens still work',
+  retryAfterMs: PAUSE_MS,
+};
+
+class Kept<T> {
+  readonly #ports: ProviderPorts;
+  readonly #fetch: () => Promise<T>;
+  #value: T | undefined;
+  #fetchedMs = Number.NEGATIVE_INFINITY;
+  #triedMs = Number.NEGATIVE_INFINITY;
+  #trying: Promise<void> | undefined;
+
+  constructor(ports: ProviderPorts, fetch: () => Promise<T>) {
+    this.#ports = ports;
+    this.#fetch = fetch;
+  }
+
+  /** Waits for the provider only if nothing is kept that `suffices`. Undefined: the provider is down. */
+  async get(suffices: (value: T) => boolean = () => true): Promise<T | undefined> {
+    const nowMs = this.#ports.clock.monotonicMs();
+    const ageMs = nowMs - this.#fetchedMs;
+    if (ageMs > STALE_MS_MAX) this.#value = undefined;
+    const isNeeded = this.#value === undefined || !suffices(this.#value);
+    if ((isNeeded || ageMs > FRESH_MS) && nowMs - this.#triedMs >= PAUSE_MS)
+      this.#trying = this.#try(nowMs);
+    if (isNeeded) await this.#trying;
+    return this.#value;
+  }
+
+  async #try(nowMs: number): Promise<void> {
+    this.#triedMs = nowMs;
+    try {
+      this.#value = await this.#fetch();
+      this.#fetchedMs = nowMs;
+    } catch (error) {
+      this.#ports.logger.warn(
+        { reason: String(error) },
+        'the identity provider could not be asked',
+      );
+    }
+  }
+}
+
+type Document = Readonly<Record<string, unknown>>;
+type KeySet = ReturnType<typeof createLocalJWKSet>;
+
+/** Empty if the text is no JSON object. The error of the parser is dropped, because it quotes the text. */
+export function documentOf(text: string): Document {
+  try {
+    const value: unknown = JSON.parse(text);
+    return typeof value === 'object' && value !== null ? (value as Document) : {};
+  } catch {
+    return {};
+  }
+}
+
+export class Provider {
+  readonly #ports: ProviderPorts;
+  readonly #description: Kept<Document>;
+  readonly #keys: Kept<{ readonly ids: readonly unknown[]; readonly set: KeySet }>;
+
+  constructor({ security: { jwtIssuer, jwksUrl } }: Config, ports: ProviderPorts) {
+    this.#ports = ports;
+    this.#description = new Kept(ports, async () => {
+      const found = await this.#get(
+        `${jwtIssuer.replace(/\/$/, '')}/.well-known/openid-configuration`,
+      );
+      if (found['issuer'] === jwtIssuer) return found;
+      throw new Error(
+        `it calls itself ${JSON.stringify(found['issuer'])}, which is not security.jwtIssuer`,
+      );
+    });
+    this.#keys = new Kept(ports, async () => {
+      const url = jwksUrl === '' ? await this.urlOf('jwks_uri') : jwksUrl;
+      if (url === undefined) throw new Error('it has named no https URL for its keys');
+      const found = (await this.#get(url)) as unknown as JSONWebKeySet;
+      return { set: createLocalJWKSet(found), ids: found.keys.map(({ kid }) => kid) };
+    });
+  }
+
+  async urlOf(
+    name: 'jwks_uri' | 'authorization_endpoint' | 'token_endpoint',
+  ): Promise<string | undefined> {
+    const url = (await this.#description.get())?.[name];
+    return typeof url === 'string' && isSafeUrl(url) ? url : undefined;
+  }
+
+  /** An id that is not known may be that of a new key. */
+  async keys(wantedId: string | undefined): Promise<KeySet | undefined> {
+    return (await this.#keys.get(({ ids }) => wantedId === undefined || ids.includes(wantedId)))
+      ?.set;
+  }
+
+  async #get(url: string): Promise<Document> {
+    const answer = await this.#ports.fetch(url);
+    const { status } = answer;
+    if (status !== 200) throw new Error(`it answered ${status} for ${new URL(url).pathname}`);
+    return documentOf(await answer.text());
+  }
+}

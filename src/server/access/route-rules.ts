@@ -1,0 +1,43 @@
+// Finds the row of the table for a route, as its server names it.
+
+import { RULES, type Rule } from './table.ts';
+
+export interface RouteRule {
+  /** It is never a text of the client. */
+  readonly name: string;
+  /** Undefined: the table lacks the route, so nobody may use it. */
+  readonly needs: Rule['needs'] | undefined;
+  readonly isOpen: boolean;
+  readonly isV1: boolean;
+  readonly isChange: boolean;
+}
+
+/** dtm changes things by GET, too. */
+const CHANGING: readonly unknown[] = ['txn:operate', 'topic:write'] satisfies Rule['needs'][];
+
+/** For a request that gets "not found" in any case. */
+export const NO_ROUTE: RouteRule = {
+  name: 'no route',
+  needs: 'nothing',
+  isOpen: false,
+  isV1: false,
+  isChange: false,
+};
+
+const keyOf = (name: string): string => name.replace(/\{\w+\}|:\w+/g, '{}');
+
+const BY_KEY: ReadonlyMap<string, RouteRule> = new Map(
+  Object.entries(RULES).map(([name, { needs, isOpen }]) => {
+    const isV1 = name.includes(' /v1/');
+    const isChange = !name.startsWith('GET ') || (!isV1 && CHANGING.includes(needs));
+    return [keyOf(name), { name, needs, isOpen, isV1, isChange }];
+  }),
+);
+
+/** `way`: a method of HTTP, `gRPC` or `JSON-RPC`. */
+export function ruleOf(way: string, path: string): RouteRule {
+  const name = `${way} ${path}`;
+  return (
+    BY_KEY.get(keyOf(name)) ?? BY_KEY.get(`ANY ${path}`) ?? { ...NO_ROUTE, name, needs: undefined }
+  );
+}

@@ -1,0 +1,56 @@
+// Secrets: how they are drawn, and where a request has them.
+//
+// They have 256 random bits, so a fast hash is enough. They are found and compared by their hashes, so the time that this
+// takes says nothing about them.
+
+import { createHmac, hash, randomBytes } from 'node:crypto';
+import { type Arrival, isSecure } from './arrival.ts';
+
+/** By this a token is told from the credentials of a proxy, and scanners can find one that has leaked. */
+export const TOKEN_PREFIX = 'assent_';
+
+export function newSecret(): string {
+  return randomBytes(32).toString('hex');
+}
+
+export function hashOf(secret: string): string {
+  return hash('sha256', secret);
+}
+
+/** A value that only the holder of the secret can know, and that does not give the secret away. */
+export function derived(secret: string, purpose: 'csrf' | 'state' | 'nonce' | 'verifier'): string {
+  return createHmac('sha256', secret).update(purpose).digest('hex');
+}
+
+/** Basic is what HTTP libraries make of `http://name:token@host`. The name means nothing. */
+export function secretOfAuthorization(header: string): string {
+  const [, scheme = '', value = ''] = /^(bearer|basic) +(\S+)$/i.exec(header) ?? [];
+  if (scheme.toLowerCase() !== 'basic') return value;
+  const [name = '', password = ''] = Buffer.from(value, 'base64').toString().split(':');
+  return password === '' ? name : password;
+}
+
+type CookieKind = 'login' | 'oidc';
+
+/** With this prefix, browsers take the cookie only from this very host. They allow it only with TLS. */
+function cookieName(arrival: Arrival, kind: CookieKind): string {
+  return `${isSecure(arrival) ? '__Host-' : ''}assent-${kind}`;
+}
+
+export function secretOfCookie(arrival: Arrival, kind: CookieKind): string | undefined {
+  const start = `${cookieName(arrival, kind)}=`;
+  const pairs = arrival.headers.cookie?.split(/; */);
+  const value = pairs?.find((pair) => pair.startsWith(start))?.slice(start.length);
+  return value === '' ? undefined : value;
+}
+
+/** The value of a header Set-Cookie. */
+export function cookieOf(
+  arrival: Arrival,
+  kind: CookieKind,
+  secret: string,
+  lifeMs: number,
+): string {
+  const flags = `Path=/; HttpOnly; SameSite=Strict${isSecure(arrival) ? '; Secure' : ''}`;
+  return `${cookieName(arrival, kind)}=${secret}; Max-Age=${Math.ceil(lifeMs / 1_000)}; ${flags}`;
+}

@@ -1,0 +1,76 @@
+// Audits what clients can cause at will: denials, logins, and looks at payloads.
+//
+// The audit log forgets its oldest records, so a flood of these could wipe out the record of a change. Therefore each kind has
+// its own allowance, of which one client can use only a part. What goes beyond it is counted in the next record of its kind.
+
+import type { Actor, Deed } from '../../engine/index.ts';
+import type { Logger } from '../../raft/index.ts';
+import { networkOf } from './address-lists.ts';
+import { Buckets } from './buckets.ts';
+
+export interface Sighting {
+  readonly action: 'access.deny' | 'login.begin' | 'login.end' | 'payload.read';
+  readonly subject: string;
+  /** Of a denial. */
+  readonly code?: string;
+}
+
+interface WitnessPorts {
+  /** Resolves to whether it is in the audit log. */
+  readonly record: (actor: Actor, deed: Deed) => Promise<boolean>;
+  readonly nowMs: () => number;
+  readonly logger: Logger;
+}
+
+const PERIOD_MS = 12 * 3_600_000;
+
+export class Witness {
+  readonly #ports: WitnessPorts;
+  readonly #repeats = new Buckets(1, 60_000);
+  readonly #ofClients = new Buckets(60, PERIOD_MS);
+  readonly #ofKinds = new Buckets(240, PERIOD_MS);
+  readonly #reveals = new Buckets(1_000, PERIOD_MS);
+  readonly #lines = new Buckets(60, 60_000);
+  readonly #omitted = new Map<string, number>();
+
+  constructor(ports: WitnessPorts) {
+    this.#ports = ports;
+  }
+
+  /** Nobody waits for the record, so that a node without a majority still answers. */
+  saw(actor: Actor, { action, subject, code }: Sighting): void {
+    const nowMs = this.#ports.nowMs();
+    const { method, name, address } = actor;
+    const isStranger = actor.roles.length === 0;
+    const kind = isStranger ? 'stranger' : action;
+    const client = `${kind} ${isStranger ? networkOf(address) : `${method} ${name}`}`;
+    const isNew = this.#repeats.take(`${client} ${address} ${code ?? ''} ${subject}`, nowMs) === 0;
+    if (isNew && this.#lines.take(kind, nowMs) === 0) {
+      this.#ports.logger.info(
+        { type: action, actor: name, address, subject, code },
+        'an access was noted',
+      );
+    }
+    if (!isNew || this.#ofClients.take(client, nowMs) > 0 || this.#ofKinds.take(kind, nowMs) > 0) {
+      this.#omit(kind, 1);
+      return;
+    }
+    const omitted = this.#omitted.get(kind) ?? 0;
+    this.#omitted.delete(kind);
+    const outcome = action === 'access.deny' ? ({ outcome: 'denied' } as const) : {};
+    void this.#ports
+      .record(actor, { action, subject, after: { code, omitted }, ...outcome })
+      .then((isRecorded) => {
+        if (!isRecorded) this.#omit(kind, omitted + 1);
+      });
+  }
+
+  /** On /v1 no look at payloads goes without a record, so the looks themselves are limited. Returns 0, or how long to wait. */
+  takeReveal(): number {
+    return this.#reveals.take('', this.#ports.nowMs());
+  }
+
+  #omit(kind: string, count: number): void {
+    this.#omitted.set(kind, (this.#omitted.get(kind) ?? 0) + count);
+  }
+}

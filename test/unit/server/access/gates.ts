@@ -1,0 +1,45 @@
+// A gate without a server, whose time passes only when a test says so.
+
+import type { Socket } from 'node:net';
+import { ruleOf } from '../../../../src/server/access/index.ts';
+import { systemClock } from '../../../../src/server/system-ports.ts';
+import { testGate } from '../fakes.ts';
+
+export type Texts = Readonly<Record<string, string>>;
+
+export const ADMIN_TOKEN = 'canary-of-the-first-admin-0123456789';
+export const STRICT = {
+  'listen.host': '127.0.0.1',
+  'security.profile': 'strict',
+  'security.adminToken': ADMIN_TOKEN,
+  'egress.allow': '127.0.0.1',
+};
+
+export function bearer(secret: string | null): Texts {
+  return { authorization: `Bearer ${secret ?? ''}` };
+}
+
+export function gateWith(flags: Texts = {}) {
+  let nowMs = Date.now();
+  const gate = testGate(flags, { ...systemClock, wallMs: () => nowMs, monotonicMs: () => nowMs });
+  return {
+    gate,
+    pass: (durationMs: number): void => {
+      nowMs += durationMs;
+    },
+    /** Returns the code of the refusal, or the name of the actor. */
+    ask: async (
+      route: string,
+      headers: Texts = {},
+      from: string | Socket = '10.0.0.1',
+    ): Promise<string> => {
+      const [way = '', path = ''] = route.split(' ');
+      const socket = typeof from === 'string' ? ({ remoteAddress: from } as Socket) : from;
+      const verdict = await gate.decide(ruleOf(way, path), {
+        socket,
+        headers: { host: 'localhost', ...headers },
+      });
+      return 'code' in verdict ? verdict.code : verdict.name;
+    },
+  };
+}
