@@ -359,7 +359,7 @@ export class LocalReplica {
       clock: this.#ports.clock,
       nowMs: () => this.raft.logTimeNowMs(),
       isQuarantined: () => this.quarantine.isActive,
-      conditionOf: () => undefined,
+      conditionOf: (target) => this.targets.conditionOf(target),
     });
   }
 

@@ -18,6 +18,8 @@ import { ApiError, type Call, type Handlers } from './call.ts';
 
 const NAMES_SHOWN_MAX = 5;
 
+type Served = Extract<keyof Handlers, `${string} /v1/${'targets' | 'alerts'}${string}`>;
+
 interface Survey {
   readonly names: readonly string[];
   readonly figures: ReadonlyMap<string, LiveTarget> | undefined;
@@ -32,7 +34,7 @@ interface Changing {
   readonly force?: boolean;
 }
 
-export const targetHandlers = {
+export const targetHandlers: Pick<Handlers, Served> = {
   'GET /v1/targets': async ({ limit }, call) => {
     const { names, figures, alerts } = await survey(call);
     const targets = names
@@ -77,7 +79,7 @@ export const targetHandlers = {
     const alerts = states.flatMap((wanted) => shown.filter((alert) => alert.state === wanted));
     return { alerts: alerts.slice(0, limit) };
   },
-} satisfies Partial<Handlers>;
+};
 
 function survey(call: Call): Promise<Survey> {
   const { targets, alerts: desk } = call.replica;
