@@ -3,7 +3,7 @@
 // Invariants
 //   I1. While nobody asks, no transaction is decoded or remembered for this. Only the flow is counted, from the index keys.
 
-import { type AppliedEntry, gidOfBytes, statusOfIndexes } from '../machine/index.ts';
+import { type AppliedEntry, gidOfBytes, statusOfIndexes, type TargetRecord } from '../machine/index.ts';
 import type { Store } from '../store/index.ts';
 import { isFinal } from '../transaction/index.ts';
 import type { Circumstances, Hold } from './explanation.ts';
@@ -15,12 +15,7 @@ interface InsightDeps {
   readonly clock: SurveyDeps['clock'];
   readonly nowMs: () => number;
   readonly isQuarantined: () => boolean;
-  readonly conditionOf: (target: string) => Condition | undefined;
-}
-
-interface Condition {
-  readonly pause: { readonly by: string; readonly untilMs: number | null } | null;
-  readonly downSinceMs: number | null;
+  readonly conditionOf: (target: string) => TargetRecord | undefined;
 }
 
 /** If nobody has asked for so long, the survey is forgotten. */
@@ -93,7 +88,7 @@ export class Insight {
   }
 }
 
-function holdBy(condition: Condition | undefined): Hold | undefined {
+function holdBy(condition: TargetRecord | undefined): Hold | undefined {
   if (condition === undefined) return undefined;
   const { pause, downSinceMs } = condition;
   if (pause !== null) return { kind: 'paused', by: pause.by, untilMs: pause.untilMs ?? undefined };

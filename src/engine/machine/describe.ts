@@ -1,37 +1,19 @@
-// A transaction explained to a person: what it waits for, until when, and what would unblock it (P4).
+// What a transaction waits for, and what went wrong with it, in the words that dtm's routes show (P4).
 
 import { createPatterns, isOwnCall, type NextActions, twoPhaseOf } from '../patterns/index.ts';
 import {
-  type Attempt,
   awaitsOperator,
   type BranchDefinition,
-  type BranchOp,
   type BranchProgress,
-  isFinal,
   lastAttempt,
   type Transaction,
   type TransactionStatus,
 } from '../transaction/index.ts';
-import { targetOf } from './keyspace.ts';
 
-export interface BranchDescription {
-  readonly branchId: string;
-  readonly op: BranchOp;
-  readonly url: string;
-  readonly attemptCount: number;
-  readonly lastOutcome: Attempt['outcome'];
-  readonly lastDetail: string;
-  readonly nextAttemptMs: number | undefined;
-}
-
-export interface TransactionDescription {
+interface TransactionDescription {
   readonly status: TransactionStatus;
   readonly waitingFor: string;
   readonly untilMs: number | undefined;
-  /** What a person could do, or make happen; empty when nothing is needed. */
-  readonly unblock: string;
-  /** Open rows that have been called without success. */
-  readonly stuck: readonly BranchDescription[];
   /** After a forced stop: branches that did something, or may have, and were not undone. */
   readonly notUndone: readonly string[];
 }
@@ -52,60 +34,30 @@ export function describeTransaction(
 ): TransactionDescription {
   const { definition, state } = transaction;
   const next = nextOf(transaction, nowMs);
-  const stuck = stuckBranches(transaction);
   return {
     status: state.status,
     waitingFor: next?.waitingFor() ?? `support of trans type '${definition.type}'`,
     untilMs: next?.waitUntilMs,
-    unblock: unblockOf(transaction, stuck),
-    stuck,
     notUndone: state.forced === undefined ? [] : notUndone(transaction),
   };
 }
 
-/** The pattern of a parked transaction is not asked, because it would cause the same error again. */
+/** The pattern of a parked transaction is not asked, because it might cause the same error again. */
+export function plannedActions(transaction: Transaction, nowMs: number): NextActions | undefined {
+  const { type, parked } = transaction.state;
+  return parked === undefined
+    ? PATTERNS[type]?.next(transaction, nowMs, COMMITTED_ONLY)
+    : undefined;
+}
+
 function nextOf(
   transaction: Transaction,
   nowMs: number,
 ): Pick<NextActions, 'waitingFor' | 'waitUntilMs'> | undefined {
-  const { type, parked } = transaction.state;
-  if (parked === undefined) return PATTERNS[type]?.next(transaction, nowMs, COMMITTED_ONLY);
+  const { parked } = transaction.state;
+  if (parked === undefined) return plannedActions(transaction, nowMs);
   const waitingFor = () => `the next try to drive it, which failed: ${parked.reason}`;
   return { waitingFor, waitUntilMs: parked.untilMs };
-}
-
-function stuckBranches({ definition, state }: Transaction): readonly BranchDescription[] {
-  if (isFinal(state.status)) return [];
-  const stuck: BranchDescription[] = [];
-  for (const [row, progress] of state.branches.entries()) {
-    const branch = definition.branches[row];
-    const last = progress.lastAttempts.at(-1) ?? progress.firstAttempts.at(-1);
-    if (branch === undefined || last === undefined) continue;
-    if (!holdsUp(state.status, branch, progress)) continue;
-    stuck.push({
-      branchId: branch.branchId,
-      op: branch.op,
-      url: branch.url,
-      attemptCount: progress.attemptCount,
-      lastOutcome: last.outcome,
-      lastDetail: last.detail,
-      nextAttemptMs: progress.retryAtMs,
-    });
-  }
-  return stuck;
-}
-
-function unblockOf({ state }: Transaction, stuck: readonly BranchDescription[]): string {
-  if (isFinal(state.status)) return '';
-  const [first] = stuck;
-  if (state.status === 'prepared' && first === undefined) return 'a submit of this gid';
-  if (first === undefined) return '';
-  const branch = `${first.op} ${first.branchId} at ${targetOf(first.url)}`;
-  const answer =
-    first.lastOutcome === 'ongoing'
-      ? `${branch} answering something else than ongoing`
-      : `${branch} answering success; its last answer was ${first.lastOutcome}`;
-  return state.status === 'prepared' ? `a submit of this gid, or ${answer}` : answer;
 }
 
 /**

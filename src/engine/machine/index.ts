@@ -4,8 +4,7 @@ export { objectionTo } from './authority.ts';
 export { decodeCommand, encodeCommand, sizeOfCommand } from './command-codec.ts';
 export { decodeAnswer, encodeAnswer } from './comparison-codec.ts';
 export { validateInput } from './creation.ts';
-export type { BranchDescription, TransactionDescription } from './describe.ts';
-export { describeTransaction, holdsUp, lastError, rowError } from './describe.ts';
+export { describeTransaction, holdsUp, lastError, plannedActions, rowError } from './describe.ts';
 export { ALERTS, type Alert, type AlertExample } from './directives/alerts.ts';
 export { AUDIT_LOG, type AuditRecord } from './directives/audit.ts';
 export {
@@ -107,7 +106,6 @@ export {
   obstacleOf,
   obstaclesOf,
   overdueAtMs,
-  plannedActions,
   targetOfRow,
 } from './obstacles.ts';
 export { decodeOrigin, encodeOrigin, type Origin, originOf } from './origin.ts';

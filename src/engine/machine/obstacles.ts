@@ -2,7 +2,6 @@
 //
 // This follows from the committed state alone. So every node says the same, and a command can ask it too.
 
-import { createPatterns, type NextActions } from '../patterns/index.ts';
 import {
   awaitsOperator,
   isFinal,
@@ -10,7 +9,7 @@ import {
   type Transaction,
   targetNameOf,
 } from '../transaction/index.ts';
-import { holdsUp } from './describe.ts';
+import { holdsUp, plannedActions } from './describe.ts';
 import { errorKindOf } from './error-kind.ts';
 
 export interface Obstacle {
@@ -27,24 +26,8 @@ export interface Obstacle {
 /** Whether calls to a target are known to be held back. */
 export type IsHeld = (target: string) => boolean;
 
-const PATTERNS = createPatterns();
-const COMMITTED_ONLY = {
-  drivenSinceAccepted: true,
-  started: new Set<number>(),
-  inflight: new Set<number>(),
-  held: new Map<number, never>(),
-  commitEachResult: false,
-};
 /** The time that a result may take to be recorded, beyond the timeout of its call. */
 const RECORDING_MS = 1_000;
-
-/** The pattern of a parked transaction is not asked, because it might cause the same error again. */
-export function plannedActions(transaction: Transaction, nowMs: number): NextActions | undefined {
-  const { type, parked } = transaction.state;
-  return parked === undefined
-    ? PATTERNS[type]?.next(transaction, nowMs, COMMITTED_ONLY)
-    : undefined;
-}
 
 /** The rows whose calls it needs next: first those that have failed, then those whose turn has come. */
 export function awaitedRows(transaction: Transaction, nowMs: number): readonly number[] {

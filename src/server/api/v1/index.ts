@@ -3,6 +3,7 @@
 import { ENDPOINTS, type Endpoint, type EndpointName } from '../../../contract/index.ts';
 import { ERROR_CODES, InvalidRequestError, type TopicRequests } from '../../requests/index.ts';
 import { type Answer, errorAnswer, streamAnswer, valueAnswer } from '../answer.ts';
+import { PartedText } from '../long-json.ts';
 import type { Method, Route } from '../route.ts';
 import type { Stream } from '../stream.ts';
 import { auditHandlers } from './audit.ts';
@@ -26,6 +27,7 @@ import { transactionHandlers } from './transactions.ts';
 
 export type { V1Parts } from './call.ts';
 
+const HELD_LENGTH_MIN = 65_536;
 const RETRY_MS = 1_000;
 
 export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[] {
@@ -66,7 +68,7 @@ export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[
           const input = checkedInput(name, ENDPOINTS[name], request);
           const value = await handle(input as never, call);
           return stream === undefined
-            ? { ...valueAnswer(value), headers }
+            ? { ...heldAnswer(value), headers }
             : streamAnswer(stream, value as Stream);
         } catch (error) {
           if (error instanceof InvalidRequestError)
@@ -82,4 +84,13 @@ export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[
 function refusal({ code, message, details, retryAfterMs: wantedMs }: ApiError): Answer {
   const retryAfterMs = wantedMs ?? (ERROR_CODES[code].http === 503 ? RETRY_MS : undefined);
   return errorAnswer(code, message, { details, retryAfterMs });
+}
+
+/** A long answer is given as parts, because then it counts as in flight until its client has taken it. */
+function heldAnswer(value: unknown): Answer {
+  const answer = valueAnswer(value);
+  if (typeof answer.body !== 'string' || answer.body.length < HELD_LENGTH_MIN) return answer;
+  const body = new PartedText();
+  body.add(answer.body);
+  return { ...answer, body };
 }

@@ -17,7 +17,8 @@ const SECURITY_SCHEMES = {
     type: 'apiKey',
     in: 'cookie',
     name: 'assent-login',
-    description: 'POST /v1/login sets it. A change also needs the header Assent-Csrf.',
+    description:
+      'POST /v1/login sets it. With TLS, its name begins with __Host-. A change also needs the header Assent-Csrf.',
   },
 };
 

@@ -6,6 +6,7 @@ import {
   describeTransaction,
   expiryRange,
   gidOfExpiryKey,
+  obstaclesOf,
   stuckOfKey,
   stuckRange,
 } from '../../../../src/engine/machine/index.ts';
@@ -237,9 +238,10 @@ describe('indexes and explanations', () => {
     expect(describeTransaction(replica.get('g'), replica.nowMs)).toMatchObject({
       waitingFor: 'the next attempt of action 01',
       untilMs: START_MS + 10_000,
-      unblock: 'action 01 at http://s0 answering success; its last answer was unknown',
-      stuck: [{ branchId: '01', lastDetail: 'ECONNREFUSED' }],
     });
+    expect(obstaclesOf(replica.get('g'), replica.nowMs)).toMatchObject([
+      { row: 1, attemptCount: 1 },
+    ]);
     replica.advance('g', 'submitted', [result(1, 'success', { attempt: 2 })], { to: 'succeed' });
     expect(replica.state.keys(stuckRange('http://s0'))).toEqual([]);
     expect(replica.state.keys(activeRange())).toEqual([]);
@@ -281,7 +283,6 @@ describe('indexes and explanations', () => {
     const description = describeTransaction(replica.get('g'), replica.nowMs);
     expect(description).toMatchObject({
       waitingFor: 'its submit',
-      unblock: 'a submit of this gid',
     });
   });
 });

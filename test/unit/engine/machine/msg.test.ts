@@ -2,7 +2,11 @@
 // with the number of the statement in docs/protocol.md that they check.
 
 import { describe, expect, test } from 'vitest';
-import { describeTransaction, validateInput } from '../../../../src/engine/machine/index.ts';
+import {
+  describeTransaction,
+  obstaclesOf,
+  validateInput,
+} from '../../../../src/engine/machine/index.ts';
 import { isOwnCall } from '../../../../src/engine/patterns/index.ts';
 import type {
   OperationResult,
@@ -408,19 +412,16 @@ test('P4: what a prepared message waits for is told, and its failing check-back'
   expect(describeTransaction(replica.get('g'), replica.nowMs)).toMatchObject({
     waitingFor: 'its submit or abort',
     untilMs: START_MS + 35_000,
-    unblock: 'a submit of this gid',
-    stuck: [],
   });
+  expect(obstaclesOf(replica.get('g'), replica.nowMs)).toMatchObject([]);
   replica.nowMs += 35_000;
   replica.advance('g', 'prepared', [
     result(0, 'unknown', { detail: 'refused', retryAtMs: START_MS + 55_000 }),
   ]);
   expect(describeTransaction(replica.get('g'), replica.nowMs)).toMatchObject({
     untilMs: START_MS + 55_000,
-    unblock:
-      'a submit of this gid, or msg 00 at http://ap answering success; its last answer was unknown',
-    stuck: [{ op: 'msg', lastOutcome: 'unknown', lastDetail: 'refused' }],
   });
+  expect(obstaclesOf(replica.get('g'), replica.nowMs)).toMatchObject([{ row: 0, attemptCount: 1 }]);
   replica.submit(bare());
-  expect(describeTransaction(replica.get('g'), replica.nowMs).stuck).toEqual([]);
+  expect(obstaclesOf(replica.get('g'), replica.nowMs)).toEqual([]);
 });

@@ -7,6 +7,7 @@ import {
   definitionKey,
   describeTransaction,
   type OperationRequest,
+  obstaclesOf,
   stateKey,
 } from '../../../../src/engine/machine/index.ts';
 import { BRANCH_ID_BYTES_MAX } from '../../../../src/engine/machine/operations.ts';
@@ -254,7 +255,7 @@ describe.each(['tcc', 'xa'] as const)('%s', (type) => {
     replica.submit(bare(type));
     const row = type === 'tcc' ? 3 : 1;
     replica.advance('g', 'submitted', [result(row, 'unknown')]);
-    expect(description().stuck).toHaveLength(1);
+    expect(obstaclesOf(replica.get('g'), replica.nowMs)).toHaveLength(1);
     expect(description().waitingFor).toMatch(/^the next attempt of (confirm 02|commit 01)$/);
   });
 
