@@ -8,6 +8,7 @@ import { FAILOVER_DEFAULTS, type FailoverOptions } from './coordinator/failover.
 import { type Credentials, GrpcChannels } from './coordinator/grpc-channels.ts';
 import { GrpcCoordinator } from './coordinator/grpc-coordinator.ts';
 import { HttpCoordinator, httpEndpoint } from './coordinator/http-coordinator.ts';
+import { secureContextOf, type TlsOptions, type Token } from './coordinator/identity.ts';
 import { UsageError } from './errors.ts';
 import { checkClientOptions, type FieldsOf } from './given.ts';
 import { Msg, type MsgOptions } from './msg.ts';
@@ -32,7 +33,11 @@ export interface ClientOptions extends Partial<FailoverOptions> {
    * branch names gets none: whoever sends that request would learn them.
    */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Of gRPC; default: not encrypted. */
+  /** Sent as `authorization: Bearer …`, like `headers` only to `endpoints`. */
+  readonly token?: Token;
+  /** Of the connections to `endpoints`, over HTTP and gRPC. Nobody else is shown the certificate. */
+  readonly tls?: TlsOptions;
+  /** Of gRPC to branches, and to `endpoints` unless `tls` is given; default: not encrypted. */
   readonly credentials?: Credentials;
   /** Told of an error that another one hides; default: a warning of the process. */
   readonly onHiddenError?: (error: unknown, doing: string) => void;
@@ -47,6 +52,8 @@ const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {
   pauseMsMax: true,
   branchTimeoutMs: true,
   headers: true,
+  token: true,
+  tls: true,
   credentials: true,
   onHiddenError: true,
 };
@@ -70,11 +77,7 @@ export class DtmClient {
     this.#options = options;
     this.#channels = new GrpcChannels(options.credentials);
     const caller = new BranchCaller(this.#channels, options.branchTimeoutMs ?? BRANCH_TIMEOUT_MS);
-    const coordinator = this.#coordinator(
-      options.protocol ?? 'http',
-      options.endpoints,
-      options.headers,
-    );
+    const coordinator = this.#ownCoordinator();
     this.#context = { coordinator, caller, onHiddenError: options.onHiddenError ?? warn };
   }
 
@@ -157,17 +160,28 @@ export class DtmClient {
   }
 
   close(): void {
+    this.#context.coordinator.close();
     this.#channels.close();
   }
 
-  #coordinator(
-    protocol: 'http' | 'grpc',
-    endpoints: readonly string[],
-    headers: Readonly<Record<string, string>> = {},
-  ): Coordinator {
-    const options = { ...FAILOVER_DEFAULTS, ...this.#options, endpoints };
-    if (protocol === 'http') return new HttpCoordinator({ ...options, headers });
-    return new GrpcCoordinator({ ...options, channels: this.#channels, metadata: headers });
+  #ownCoordinator(): Coordinator {
+    const { protocol, tls, headers = {} } = this.#options;
+    const options = { ...FAILOVER_DEFAULTS, ...this.#options };
+    const secureContext = tls && secureContextOf(tls);
+    if (protocol !== 'grpc') return new HttpCoordinator({ ...options, secureContext });
+    const channels = secureContext ? new GrpcChannels(secureContext) : this.#channels;
+    return new GrpcCoordinator({ ...options, channels, metadata: headers });
+  }
+
+  /** Whoever sends the request for a branch chooses this address, so it is told nothing of who this client is. */
+  #foreignCoordinator(address: string): Coordinator {
+    const { attemptTimeoutMs, totalTimeoutMs, pauseMs, pauseMsMax } = {
+      ...FAILOVER_DEFAULTS,
+      ...this.#options,
+    };
+    const options = { attemptTimeoutMs, totalTimeoutMs, pauseMs, pauseMsMax, endpoints: [address] };
+    if (address.includes('://')) return new HttpCoordinator(options);
+    return new GrpcCoordinator({ ...options, channels: this.#channels });
   }
 
   /** Of the coordinator that the initiator uses: this client's own, where it knows that endpoint. */
@@ -179,7 +193,7 @@ export class DtmClient {
     const known = this.#foreign.get(address);
     if (known !== undefined) return known;
     if (this.#foreign.size >= FOREIGN_MAX) this.#foreign.clear();
-    const coordinator = this.#coordinator(dtm.includes('://') ? 'http' : 'grpc', [address]);
+    const coordinator = this.#foreignCoordinator(address);
     const context = { ...this.#context, coordinator };
     this.#foreign.set(address, context);
     return context;

@@ -154,4 +154,12 @@ export function checkClientOptions(given: unknown, fields: Readonly<Record<strin
   }
   for (const option of ['pauseMs', 'pauseMsMax']) checkDuration(options[option], option, true);
   checkTexts(options['headers'], 'headers');
+  const { tls } = options;
+  if (tls === undefined) return;
+  // The value is not shown, because it may be a key.
+  if (!isObject(tls))
+    throw new UsageError('tls must be an object, which may have ca, cert and key');
+  checkFields(tls, 'tls', { ca: true, cert: true, key: true });
+  const plain = (endpoints as string[]).find((endpoint) => /^http:/i.test(endpoint));
+  if (plain !== undefined) throw refused('an endpoint', 'https:// where tls is given', plain);
 }

@@ -1,7 +1,15 @@
 // Unary gRPC calls of raw bytes, on one channel per target. grpc-js is loaded at the first call: who
 // uses HTTP alone need not have it.
 
-import type { ChannelCredentials, Client, Metadata, ServiceError } from '@grpc/grpc-js';
+import { isIP } from 'node:net';
+import { checkServerIdentity, type SecureContext } from 'node:tls';
+import type {
+  ChannelCredentials,
+  ChannelOptions,
+  Client,
+  Metadata,
+  ServiceError,
+} from '@grpc/grpc-js';
 import { UsageError } from '../errors.ts';
 
 export interface GrpcCall {
@@ -41,13 +49,13 @@ const asBuffer = (message: Uint8Array) =>
   Buffer.from(message.buffer, message.byteOffset, message.byteLength);
 
 export class GrpcChannels {
-  readonly #credentials: ChannelCredentials | undefined;
+  readonly #security: Credentials | SecureContext | undefined;
   /** By target; the one used last is the last. */
   readonly #clients = new Map<string, Client>();
   #library: Promise<GrpcLibrary> | undefined;
 
-  constructor(credentials?: Credentials) {
-    this.#credentials = credentials as ChannelCredentials | undefined;
+  constructor(security?: Credentials | SecureContext) {
+    this.#security = security;
   }
 
   /** Of the channels that are kept open. */
@@ -75,6 +83,19 @@ export class GrpcChannels {
     return await this.#library;
   }
 
+  #securityOf({ credentials }: GrpcLibrary, target: string): [ChannelCredentials, ChannelOptions?] {
+    const security = this.#security;
+    if (security === undefined) return [credentials.createInsecure()];
+    if ('compose' in security) return [security as ChannelCredentials];
+    const host = target.replace(/^\[|\]?:\d+$/g, '');
+    if (isIP(host) === 0) return [credentials.createFromSecureContext(security)];
+    // grpc-js would send the address as the name of the server, which TLS forbids and newer versions of Node refuse.
+    const byAddress = credentials.createFromSecureContext(security, {
+      checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
+    });
+    return [byAddress, { 'grpc.ssl_target_name_override': 'unnamed.invalid' }];
+  }
+
   #client(library: GrpcLibrary, target: string): Client {
     const known = this.#clients.get(target);
     if (known !== undefined) {
@@ -88,8 +109,9 @@ export class GrpcChannels {
       longestUnused[1].close();
       this.#clients.delete(longestUnused[0]);
     }
-    const credentials = this.#credentials ?? library.credentials.createInsecure();
+    const [credentials, options] = this.#securityOf(library, target);
     const client = new library.Client(target, credentials, {
+      ...options,
       // The first call after an outage should not wait for a long back-off of the channel.
       'grpc.initial_reconnect_backoff_ms': 100,
       'grpc.max_reconnect_backoff_ms': 2_000,

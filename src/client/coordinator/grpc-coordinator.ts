@@ -24,6 +24,7 @@ import {
   transactionMessage,
 } from './grpc-messages.ts';
 import { GrpcStatus } from './grpc-status.ts';
+import { type Token, withToken } from './identity.ts';
 import { type Change, gidUsedBefore, isOfEarlierCall, refusedOutcome } from './refusal.ts';
 
 const EMPTY = new Uint8Array();
@@ -102,16 +103,19 @@ export class GrpcCoordinator implements Coordinator {
   readonly #failover: Failover;
   readonly #channels: GrpcChannels;
   readonly #metadata: Readonly<Record<string, string>>;
+  readonly #token: Token | undefined;
 
   constructor(
     options: FailoverOptions & {
       readonly channels: GrpcChannels;
+      readonly token?: Token | undefined;
       readonly metadata?: Readonly<Record<string, string>>;
     },
   ) {
     this.#failover = new Failover({ ...options, endpoints: options.endpoints.map(grpcEndpoint) });
     this.#channels = options.channels;
     this.#metadata = options.metadata ?? {};
+    this.#token = options.token;
   }
 
   get address(): string {
@@ -179,9 +183,9 @@ export class GrpcCoordinator implements Coordinator {
     options: CallOptions,
     { waits = false, refused = refusedCall }: CallMeaning = {},
   ): Promise<Uint8Array> {
+    const metadata = withToken(this.#metadata, this.#token);
     return this.#failover.run(async ({ endpoint, signal, earlierOutcome }) => {
       const method = `/dtmgimp.Dtm/${name}`;
-      const metadata = this.#metadata;
       const call = { target: endpoint, method, message, metadata, signal };
       const answer = await this.#channels.call(call);
       if (answer.kind === 'ok') return answer.message;
@@ -189,7 +193,7 @@ export class GrpcCoordinator implements Coordinator {
       if (code === GrpcStatus.failedPrecondition) throw new OngoingError(details);
       if (code === GrpcStatus.aborted) throw refused(details, earlierOutcome);
       const outcome = outcomeOf(answer, waits);
-      if (ASK_ANOTHER.has(code)) {
+      if (ASK_ANOTHER.has(code) || answer.assentCode === 'RATE_LIMITED') {
         const hint = details.includes('Protocol error') ? HTTP_PORT_HINT : '';
         const isAnswer = answer.assentCode !== undefined;
         const message = `${endpoint} ${name}: ${hint}${details}`;

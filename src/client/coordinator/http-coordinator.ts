@@ -2,6 +2,8 @@
 //
 // Source: docs/protocol.md §1.
 
+import { Agent } from 'node:https';
+import type { SecureContext } from 'node:tls';
 import { CancelledError, CoordinatorError, joined, RefusedError, UsageError } from '../errors.ts';
 import type { BranchRegistration, TransactionRequest } from '../transaction.ts';
 import {
@@ -14,11 +16,14 @@ import { Failover, type FailoverOptions } from './failover.ts';
 import { jsonOf, successText } from './http-answer.ts';
 import { registrationBody, transactionBody } from './http-body.ts';
 import { sendHttp } from './http-request.ts';
+import { type Token, withToken } from './identity.ts';
 import { type Change, meaningOfRefusal, refusedOutcome } from './refusal.ts';
 import { compareTransaction } from './same-transaction.ts';
 import { parseWorkflowRecord } from './workflow-record.ts';
 
 const PREFIX = '/api/dtmsvr';
+/** As with fetch, an idle connection is given up before a server would close it under a request. */
+const IDLE_MS = 4_000;
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -44,11 +49,22 @@ export class HttpCoordinator implements Coordinator {
   readonly protocol = 'http';
   readonly #failover: Failover;
   readonly #headers: Readonly<Record<string, string>>;
+  readonly #token: Token | undefined;
+  readonly #agent: Agent | undefined;
 
-  constructor(options: FailoverOptions & { readonly headers?: Readonly<Record<string, string>> }) {
+  constructor(
+    options: FailoverOptions & {
+      readonly headers?: Readonly<Record<string, string>>;
+      readonly token?: Token | undefined;
+      readonly secureContext?: SecureContext | undefined;
+    },
+  ) {
+    const { secureContext } = options;
     const endpoints = options.endpoints.map(httpEndpoint);
     this.#failover = new Failover({ ...options, endpoints });
     this.#headers = options.headers ?? {};
+    this.#token = options.token;
+    this.#agent = secureContext && new Agent({ secureContext, keepAlive: true, timeout: IDLE_MS });
   }
 
   get address(): string {
@@ -112,7 +128,7 @@ export class HttpCoordinator implements Coordinator {
   }
 
   close(): void {
-    // The platform keeps the connections of fetch.
+    // Idle connections end by themselves, and do not keep the process alive.
   }
 
   async #change(change: Change, request: TransactionRequest, options: CallOptions): Promise<void> {
@@ -174,13 +190,15 @@ export class HttpCoordinator implements Coordinator {
 
   #text(call: RouteCall): Promise<string> {
     const { method, route, body, hasStoredTexts = false } = call;
+    const headers = withToken(this.#headers, this.#token);
     return this.#failover.run(async ({ endpoint, signal, earlierOutcome }) => {
       const url = `${endpoint}/${route}`;
       const answer = await sendHttp({
         method,
         url,
         body: body === undefined ? undefined : JSON.stringify(body),
-        headers: this.#headers,
+        headers,
+        agent: this.#agent,
         signal,
       });
       if (hasStoredTexts && answer.status === 200) return answer.text;

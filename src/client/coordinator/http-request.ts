@@ -1,5 +1,9 @@
-// One HTTP request and its whole answer, through the platform's fetch.
+// One HTTP request and its whole answer, through the platform's fetch. That takes no certificates, so a client with its own
+// uses node:https.
 
+import type { IncomingMessage } from 'node:http';
+import { type Agent, request as requestHttps } from 'node:https';
+import { buffer } from 'node:stream/consumers';
 import { messageOf, type Outcome } from '../errors.ts';
 import { AttemptError } from './failover.ts';
 import type { HttpAnswer } from './http-answer.ts';
@@ -10,6 +14,8 @@ export interface HttpRequest {
   readonly body?: string | Uint8Array | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** It has the certificates. */
+  readonly agent?: Agent | undefined;
 }
 
 /** Conditions in which no byte of the request has left this machine. */
@@ -23,6 +29,14 @@ const NOT_SENT = new Set([
   // The other side speaks no TLS: the request is sent only after the handshake.
   'ERR_SSL_WRONG_VERSION_NUMBER',
   'ERR_SSL_PACKET_LENGTH_TOO_LONG',
+  // Its certificate was not accepted.
+  'CERT_HAS_EXPIRED',
+  'CERT_NOT_YET_VALID',
+  'DEPTH_ZERO_SELF_SIGNED_CERT',
+  'ERR_TLS_CERT_ALTNAME_INVALID',
+  'SELF_SIGNED_CERT_IN_CHAIN',
+  'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
+  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
 ]);
 
 /** The likely cause, where the platform's own words do not tell it. */
@@ -66,10 +80,22 @@ function headersWith(given: Readonly<Record<string, string>> = {}): Headers {
   return headers;
 }
 
+async function sendBy(agent: Agent, request: HttpRequest): Promise<HttpAnswer> {
+  const { method, url, body, signal } = request;
+  const headers = Object.fromEntries(headersWith(request.headers));
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    requestHttps(url, { agent, method, headers, signal }, resolve).on('error', reject).end(body);
+  });
+  const bytes = await buffer(response);
+  const assentCode = response.headers['assent-code']?.toString();
+  return { status: response.statusCode ?? 0, assentCode, bytes, text: bytes.toString() };
+}
+
 /** Throws an AttemptError when there is no whole answer. */
 export async function sendHttp(request: HttpRequest): Promise<HttpAnswer> {
   const { method, url, body, headers, signal } = request;
   try {
+    if (request.agent !== undefined) return await sendBy(request.agent, request);
     const response = await fetch(url, {
       method,
       headers: headersWith(headers),

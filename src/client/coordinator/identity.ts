@@ -1,0 +1,49 @@
+// How a client and its own endpoints know each other: certificates, and a token. No message here quotes either.
+
+import { createSecureContext, type SecureContext } from 'node:tls';
+import { messageOf, UsageError } from '../errors.ts';
+
+/** The contents of PEM files, under the names that Node gives them. */
+export interface TlsOptions {
+  /** The authorities that sign the certificates of the nodes. Default: those of Node. */
+  readonly ca?: string | Uint8Array;
+  /** The certificate of this client, for nodes that ask for one. */
+  readonly cert?: string | Uint8Array;
+  readonly key?: string | Uint8Array;
+}
+
+/** A function is asked for each request, so the token can change while the program runs. */
+export type Token = string | (() => string);
+
+type Headers = Readonly<Record<string, string>>;
+
+/** @throws UsageError */
+export function secureContextOf(tls: TlsOptions): SecureContext {
+  const pem = (name: keyof TlsOptions): Buffer | undefined => {
+    const given: unknown = tls[name];
+    if (given === undefined) return undefined;
+    const isContent = typeof given === 'string' || given instanceof Uint8Array;
+    const bytes = isContent ? Buffer.from(given) : undefined;
+    if (bytes?.includes('-----BEGIN ') === true) return bytes;
+    throw new UsageError(`tls.${name} must be the content of a PEM file, and not its name`);
+  };
+  const parts = { ca: pem('ca'), cert: pem('cert'), key: pem('key') };
+  if ((parts.cert === undefined) !== (parts.key === undefined)) {
+    throw new UsageError('tls.cert and tls.key need each other');
+  }
+  try {
+    return createSecureContext(parts);
+  } catch (error) {
+    throw new UsageError(`tls cannot be used: ${messageOf(error)}`, error);
+  }
+}
+
+/** @throws UsageError */
+export function withToken(headers: Headers, token: Token | undefined): Headers {
+  if (token === undefined) return headers;
+  const given: unknown = typeof token === 'function' ? token() : token;
+  // One that was read from a file ends with a line break.
+  const secret = typeof given === 'string' ? given.trim() : '';
+  if (/^[!-~]+$/.test(secret)) return { ...headers, authorization: `Bearer ${secret}` };
+  throw new UsageError('token must be ASCII text without spaces, or a function that returns it');
+}
