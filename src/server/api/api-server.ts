@@ -162,6 +162,8 @@ export class ApiServer {
       keepAliveTimeout: keepAliveTimeoutMs,
       http: {
         maxHeaderSize: headerBytesMax,
+        // Node compares the two before Fastify has set its own.
+        requestTimeout: receiveTimeoutMs,
         headersTimeout: headersTimeoutMs,
         connectionsCheckingInterval: Math.min(
           CONNECTIONS_CHECK_MS_MAX,
