@@ -222,7 +222,7 @@ export class LocalCluster {
     });
   }
 
-  signal(id: number, signal: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT'): void {
+  signal(id: number, signal: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT' | 'SIGHUP'): void {
     const node = this.node(id);
     node.child?.kill(signal);
     if (signal === 'SIGKILL') node.child = undefined;

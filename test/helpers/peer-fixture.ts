@@ -36,6 +36,7 @@ export interface TestPeer {
 export interface PeerOptions {
   readonly self?: Partial<SelfIdentity>;
   readonly limits?: Partial<PeerLimits>;
+  readonly sockets?: SocketFactory;
   readonly port?: number;
   readonly started?: boolean;
   /** Whether a connection gets through, given how many were dialled before it. Otherwise it is refused. */
@@ -51,11 +52,11 @@ export class PeerFixture {
     const protocolErrors: string[] = [];
     const messages: Message[] = [];
     const dialled: Socket[] = [];
-    const plain = plainTcp();
+    const real = options.sockets ?? plainTcp();
     const sockets: SocketFactory = {
-      ...plain,
+      ...real,
       connect: (host, port) => {
-        const socket = plain.connect(host, options.reaches?.(dialled.length) === false ? 1 : port);
+        const socket = real.connect(host, options.reaches?.(dialled.length) === false ? 1 : port);
         dialled.push(socket);
         return socket;
       },

@@ -10,6 +10,7 @@ const PAGES = [
   'settings.md',
   'audit.md',
   'egress.md',
+  'certificates.md',
   'bootstrap.md',
   'backup.md',
   'restore.md',

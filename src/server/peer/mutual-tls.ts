@@ -23,7 +23,11 @@ import { DEFAULT_PEER_LIMITS } from './limits.ts';
 
 const PROTOCOL = { minVersion: 'TLSv1.3' } as const;
 
-export function mutualTls(tls: PortTls, stage: Config['peerTls']['stage']): SocketFactory {
+export function mutualTls(
+  tls: PortTls,
+  stage: Config['peerTls']['stage'],
+  limits = DEFAULT_PEER_LIMITS,
+): SocketFactory {
   const tcp = plainTcp();
   return {
     ...tcp,
@@ -35,8 +39,8 @@ export function mutualTls(tls: PortTls, stage: Config['peerTls']['stage']): Sock
       };
       const handshakes = new Handshakes(tls, {
         protocol: PROTOCOL,
-        timeoutMs: DEFAULT_PEER_LIMITS.handshakeMsMax,
-        pendingMax: DEFAULT_PEER_LIMITS.strangersMax,
+        timeoutMs: limits.handshakeMsMax,
+        pendingMax: limits.strangersMax,
         plain: stage === 'require' ? undefined : take,
         secured: (socket) => {
           take(socket);
