@@ -208,6 +208,8 @@ async function served(sendTimeoutMs: number) {
     const socket = connect((server.address() as AddressInfo).port, host, own.client);
     const heard = heardUntilClosed(socket);
     await once(socket, 'session');
+    // Node does not send what is written while it tells of a session.
+    await new Promise(setImmediate);
     const ask = async () => {
       socket.write(REQUEST);
       return (await once(server, 'request'))[1] as ServerResponse;

@@ -1,119 +1,17 @@
 // TLS between nodes: who is let in, and that all that travels without it also does with it.
 
 import { once } from 'node:events';
-import { type AddressInfo, connect as connectPlain, createServer } from 'node:net';
-import { type ConnectionOptions, connect, createServer as createTlsServer } from 'node:tls';
+import { type AddressInfo, connect as connectPlain } from 'node:net';
+import { createServer as createTlsServer } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
-import { Metrics } from '../../src/server/metrics/index.ts';
-import { FRAME, makeFrame } from '../../src/server/peer/frames.ts';
-import { encodeHello, type Hello } from '../../src/server/peer/handshake.ts';
-import { DEFAULT_PEER_LIMITS, mutualTls, plainTcp, probe } from '../../src/server/peer/index.ts';
+import { mutualTls, plainTcp, probe } from '../../src/server/peer/index.ts';
 import { systemClock } from '../../src/server/system-ports.ts';
-import { Certificates } from '../../src/server/tls/index.ts';
-import { heartbeat, introduce, lanes, PeerFixture, snapshotOf } from '../helpers/peer-fixture.ts';
-import { certificatesWith, configWith, RecordingLog } from '../unit/server/fakes.ts';
+import { lanes, snapshotOf } from '../helpers/peer-fixture.ts';
+import { certificatesWith } from '../unit/server/fakes.ts';
 import { startCluster, until } from '../unit/server/real-nodes.ts';
-import { newAuthority, PemFiles, type Pems } from './lib/authority.ts';
+import { PemFiles } from './lib/authority.ts';
 import { heardUntilClosed, trickleUntilClosed } from './lib/sockets.ts';
-
-const [own, other] = [newAuthority(), newAuthority()];
-const host = '127.0.0.1';
-/** No deadline for a connection is reached, however busy the machine is. */
-const PATIENT = {
-  connectMsMax: 60_000,
-  handshakeMsMax: 60_000,
-  idleMsMax: 60_000,
-  keepaliveMs: 30_000,
-};
-const limits = { ...DEFAULT_PEER_LIMITS, ...PATIENT };
-
-async function open(nodeId: number, pems: Pems = own.peer, bounds = limits) {
-  const files = new PemFiles('peerTls', pems);
-  const parts = { clock: systemClock, logger: new RecordingLog(), metrics: new Metrics('v0') };
-  const certificates = new Certificates(configWith(files.flags), parts);
-  const sockets = mutualTls(certificates.peer!, 'require', bounds);
-  const fixture = new PeerFixture();
-  onTestFinished(() => fixture.close());
-  const rejected = async () => {
-    const lines = (await parts.metrics.text()).matchAll(/port="peer",reason="(\w+)"\} (\d+)/g);
-    return Object.fromEntries([...lines].map(([, reason, count]) => [reason!, Number(count)]));
-  };
-  const peer = await fixture.open(nodeId, { sockets, limits: bounds });
-  return Object.assign(peer, { files, certificates, sockets, rejected });
-}
-
-async function pair(first = own.peer, second = own.peer) {
-  const [one, two] = [await open(1, first), await open(2, second)];
-  introduce(one, 2, two);
-  introduce(two, 1, one);
-  await until(async () => lanes(one, 2).length + lanes(two, 1).length === 6);
-  return [one, two] as const;
-}
-
-/** What node 2 says to node 1. */
-function hello(changes: Partial<Hello> = {}): Buffer {
-  const self = { nodeId: 2, birthId: 'birth-2', clusterId: 'cluster-a', bootId: 1 };
-  const to = { lane: 'control', toNodeId: 1, toBirthId: 'birth-1' } as const;
-  return makeFrame(FRAME.hello, encodeHello({ ...self, ...to, ...changes }));
-}
-
-it('case 48: strangers at the peer port are closed and counted, and the connections of members stay', async () => {
-  const [one, two] = await pair();
-  const dialled = two.dialled.length;
-  const say = (options: ConnectionOptions, bytes = hello()) =>
-    heardUntilClosed(connect(one.port, host, { ...options, rejectUnauthorized: false }), bytes);
-  expect(await heardUntilClosed(connectPlain(one.port, host), hello())).toContain('only TLS');
-  expect(await say({})).toContain('none was shown');
-  expect(await say(other.peer)).toContain('not from a trusted authority');
-  expect(await say(own.client)).toContain('key usage');
-  expect(await say(own.api)).toContain('key usage');
-  expect(await say({ ...own.peer, maxVersion: 'TLSv1.2' })).toBe('');
-  await expect
-    .poll(one.rejected)
-    .toEqual({ plain_text: 1, no_certificate: 1, untrusted: 1, wrong_purpose: 2, handshake: 1 });
-  await say(own.peer, hello({ clusterId: 'cluster-b' }));
-  await say(own.peer, hello({ birthId: 'another' }));
-  await say(own.peer, hello({ bootId: 0 }));
-  expect(one.refusals).toEqual(['foreignCluster', 'wrongBirthId', 'olderBoot']);
-  two.network.send([heartbeat(2, 1, 7)]);
-  await expect.poll(() => one.messages).toEqual([heartbeat(2, 1, 7)]);
-  expect(two.dialled).toHaveLength(dialled);
-});
-
-it('case 64: what was captured between two nodes has no effect when it is sent again', async () => {
-  const [one, two] = [await open(1), await open(2)];
-  const taps: { readonly chunks: Buffer[]; readonly repeatLast: () => Promise<string> }[] = [];
-  const tap = createServer((from) => {
-    const to = connectPlain(one.port, host);
-    const chunks: Buffer[] = [];
-    taps.push({ chunks, repeatLast: () => heardUntilClosed(to, chunks.at(-1)) });
-    from
-      .on('data', (chunk: Buffer) => chunks.push(chunk))
-      .pipe(to)
-      .pipe(from);
-    from.on('error', () => to.destroy());
-    to.on('error', () => from.destroy());
-  });
-  await once(tap.listen(0, host), 'listening');
-  onTestFinished(() => void tap.close());
-  introduce(one, 2, two);
-  introduce(two, 1, tap.address() as AddressInfo);
-  await until(async () => lanes(two, 1).length === 3);
-  const forwarded: string[] = [];
-  one.network.onForward((_from, request, reply) => {
-    forwarded.push(Buffer.from(request).toString());
-    reply(request);
-  });
-  await new Promise((resolve) => two.network.forward(1, Buffer.from('pay 100'), resolve));
-  for (const { chunks, repeatLast } of taps.slice(0, 3)) {
-    const captured = Buffer.concat(chunks);
-    expect(captured.includes('pay 100')).toBe(false);
-    await heardUntilClosed(connectPlain(one.port, host), captured);
-    await repeatLast();
-  }
-  expect(forwarded).toEqual(['pay 100']);
-  await expect.poll(one.rejected).toEqual({ handshake: 3 });
-});
+import { hello, host, limits, open, other, own, pair } from './lib/tls-peers.ts';
 
 it('a certificate of the right authority and purpose is rejected for its name', async () => {
   const one = await open(1);

@@ -5,36 +5,39 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll } from 'vitest';
+import { onTestFinished } from 'vitest';
 
 const SCRIPT = fileURLToPath(new URL('../../../cluster/certificates.sh', import.meta.url));
-const FOLDER = mkdtempSync(join(tmpdir(), 'assent-tls-'));
-afterAll(() => rmSync(FOLDER, { recursive: true, force: true }));
 
 export type Pems = Readonly<Record<'ca' | 'cert' | 'key', string>>;
 export type Authority = Readonly<Record<'api' | 'peer' | 'client', Pems>>;
 
 /** The certificate of its client lasts for a day, and the others for `days`. */
 export function newAuthority(days = 30): Authority {
-  const folder = mkdtempSync(join(FOLDER, 'authority-'));
+  const folder = mkdtempSync(join(tmpdir(), 'assent-authority-'));
   const read = (name: string) => readFileSync(join(folder, `${name}.pem`), 'utf8');
   const make = (kind: string, lasts: number, ...more: string[]): Pems => {
     execFileSync(SCRIPT, [kind, folder, ...more], { env: { ...process.env, DAYS: String(lasts) } });
     return { ca: read('authority'), cert: read(kind), key: read(`${kind}-key`) };
   };
-  make('authority', 2 * days);
-  return {
-    api: make('api', days, 'api', 'localhost', '127.0.0.1'),
-    peer: make('peer', days, 'peer'),
-    client: make('client', 1, 'client'),
-  };
+  try {
+    make('authority', 2 * days);
+    return {
+      api: make('api', days, 'api', 'localhost', '127.0.0.1'),
+      peer: make('peer', days, 'peer'),
+      client: make('client', 1, 'client'),
+    };
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 }
 
 export class PemFiles {
-  readonly #folder = mkdtempSync(join(FOLDER, 'files-'));
+  readonly #folder = mkdtempSync(join(tmpdir(), 'assent-pem-'));
   readonly flags: Readonly<Record<string, string>>;
 
   constructor(section: 'tls' | 'peerTls', pems: Pems) {
+    onTestFinished(() => rmSync(this.#folder, { recursive: true }));
     this.write(pems);
     const authorities = section === 'tls' ? 'clientAuthoritiesFile' : 'authoritiesFile';
     this.flags = {
