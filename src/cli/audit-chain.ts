@@ -15,6 +15,9 @@ export interface Anchor {
   readonly witness: string;
 }
 
+/** A cluster drops its oldest record only when it has so many. */
+export const RECORDS_KEPT = 250_000;
+
 export class Chain {
   /** What the copy claims to hold. */
   readonly bounds: Bounds;
@@ -66,6 +69,8 @@ export class Chain {
     const { first, last } = this.bounds;
     if (this.#seq < last) return `the end is cut off: it stops at record ${this.#seq} of ${last}`;
     if (this.#seq > last) return `it goes on behind record ${last}, which should be its last`;
+    if (first > Math.max(1, last - RECORDS_KEPT + 1))
+      return `the beginning is cut off: the records before ${first} should still be kept`;
     const outside = this.#anchors.find(({ seq }) => seq < first || seq > last);
     if (outside === undefined) return undefined;
     const known = `${outside.witness} knows record ${outside.seq}`;

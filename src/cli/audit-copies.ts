@@ -5,7 +5,7 @@
 import { open } from 'node:fs/promises';
 import type { OutputOf } from '../contract/command.ts';
 import { type Anchor, type Bounds, Chain } from './audit-chain.ts';
-import type { Cluster } from './cluster.ts';
+import { type Cluster, problemAt } from './cluster.ts';
 import { Failure, fileFailure } from './failure.ts';
 import type { Progress } from './progress.ts';
 import { jsonLine, numberText, parsedOrUndefined } from './text.ts';
@@ -91,7 +91,7 @@ export async function checkNodes(
   return copies.map(({ endpoint: source, answer, failure }) =>
     failure === undefined
       ? answer
-      : { source, state: 'unread', ...UNKNOWN, problem: failure.message },
+      : { source, state: 'unread', ...UNKNOWN, problem: problemAt(source, failure) },
   );
 }
 

@@ -16,7 +16,7 @@ interface Link {
   readonly signal: AbortSignal;
 }
 
-interface Manner {
+export interface Manner {
   /** `repeatable`: making it twice is the same as making it once. Without this, the method and `dryRun` decide. */
   readonly effect?: 'none' | 'repeatable' | 'once';
   /** For how long the node may work, beyond the usual timeout. */
@@ -43,8 +43,9 @@ export class Cluster {
     this.#link = link;
   }
 
-  at(...endpoints: readonly string[]): Cluster {
-    return new Cluster(endpoints, this.#link);
+  /** The same nodes, for requests that end with `signal`. */
+  until(signal: AbortSignal): Cluster {
+    return new Cluster(this.#order, { ...this.#link, signal });
   }
 
   /** @throws Failure */
@@ -81,7 +82,7 @@ export class Cluster {
     const all = await Promise.all(
       this.endpoints.map(async (endpoint): Promise<FromNode<T>> => {
         try {
-          return { endpoint, answer: await ask(this.at(endpoint), endpoint) };
+          return { endpoint, answer: await ask(new Cluster([endpoint], this.#link), endpoint) };
         } catch (error) {
           if (!(error instanceof Failure) || error.exit === 'interrupted') throw error;
           return { endpoint, failure: error };
@@ -93,9 +94,9 @@ export class Cluster {
     return all;
   }
 
-  /** Ends early on Ctrl-C, which the next request then reports. */
-  async pause(ms: number): Promise<void> {
-    await delay(ms, undefined, { signal: this.#link.signal }).catch(() => undefined);
+  /** False: it was interrupted, which the next request reports. */
+  pause(ms: number): Promise<boolean> {
+    return delay(ms, true, { signal: this.#link.signal }).catch(() => false);
   }
 
   async #ask<T>(
@@ -131,6 +132,22 @@ export class Cluster {
       await this.pause(PAUSE_MS);
     }
   }
+}
+
+/** As commands print it. */
+export function reportsOf<T>(all: readonly FromNode<T>[]) {
+  return {
+    nodes: all.map(({ endpoint, answer, failure }) => ({
+      endpoint,
+      answer: answer ?? null,
+      problem: failure === undefined ? null : problemAt(endpoint, failure),
+    })),
+  };
+}
+
+/** Names the endpoint once. */
+export function problemAt(endpoint: string, { message }: Failure): string {
+  return message.startsWith(SILENCE) ? message.slice(SILENCE.length) : `${endpoint}: ${message}`;
 }
 
 function requestOf(name: string, input: object, silenceMs: number): WireRequest {

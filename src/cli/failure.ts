@@ -61,6 +61,7 @@ const BY_STATUS: Readonly<Record<number, readonly [exit: Exit, hint?: string]>> 
   403: ['forbidden', '"assent whoami" shows who you are to the cluster.'],
   404: ['notFound'],
   413: ['usage'],
+  421: ['forbidden'],
   422: ['notPossible'],
   429: ['unavailable'],
   503: ['unavailable', '"assent member list" shows which nodes work, also without a leader.'],

@@ -82,7 +82,14 @@ function addOptions(parser: Command, options: Parameters): void {
     // Here `--no-wait` is a flag like any other, and not the opposite of one.
     option.negate = false;
     if (option.required)
-      option.argParser((word, before: string[] | undefined) => [...(before ?? []), word]);
+      option.argParser((word, before: string[] | undefined) => {
+        // If a script has `--reason $EMPTY --dry-run`, the change must not be made for the reason "--dry-run".
+        if (!Object.keys(options).map(optionName).includes(word)) return [...(before ?? []), word];
+        throw usageFailure(
+          `${optionName(key)} must have a value, got the option ${word}`,
+          helpHint(parser),
+        );
+      });
     parser.addOption(option);
   }
 }
@@ -159,6 +166,8 @@ function report(
   const exitCode = EXIT[exit];
   const json: OutputOf<'error'> = { error: { code, message, hint, exitCode } };
   const lines = [`error: ${message} (${code})`, ...(hint === null ? [] : [`hint: ${hint}`])];
-  stderr.write(`${isJson ? jsonLine(json) : harmless(lines).join('\n')}\n`);
+  // Whoever has pressed Ctrl-C knows that, and is only told what goes on.
+  if (isJson || exit !== 'interrupted' || hint !== null)
+    stderr.write(`${isJson ? jsonLine(json) : harmless(lines).join('\n')}\n`);
   return exitCode;
 }

@@ -150,7 +150,7 @@ export const GLOBAL_OPTIONS = {
   key: file('ASSENT_KEY', 'The key of your certificate.'),
   timeout: orElse('15s', period('How long to wait for a node, and for a leader.')),
   json: flag('Prints JSON with a stable schema, for scripts.'),
-  wide: flag('Cuts nothing to fit the terminal.'),
+  wide: flag('Breaks no lines to fit the terminal.'),
 };
 
 export type Globals = Values<typeof GLOBAL_OPTIONS>;

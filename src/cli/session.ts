@@ -7,6 +7,7 @@ import type { Definition } from './definition.ts';
 import { type Exit, Failure, fileFailure, interruption } from './failure.ts';
 import type { Globals } from './parameters.ts';
 import type { Progress } from './progress.ts';
+import { asPicture, ENTER_SCREEN, LEAVE_SCREEN } from './screen.ts';
 import type { Output, Terminal } from './terminal.ts';
 import { harmless, jsonLine } from './text.ts';
 import { type Lines, textOf, View } from './view.ts';
@@ -26,6 +27,7 @@ export class Session {
   readonly terminal: Terminal;
   readonly globals: Globals;
   readonly #input: Consent;
+  #hasScreen = false;
 
   /** @throws Failure */
   constructor(terminal: Terminal, globals: Globals, input: object) {
@@ -54,12 +56,16 @@ export class Session {
       await this.confirm(plan, (shown, view) => view.wrapped(shown));
     const results = definition.run(input, this);
     let exit: Exit = 'ok';
-    for await (const result of results instanceof Promise ? [results] : results) {
-      const isRead = await this.#print(result, (shown, view) =>
-        definition.show(shown, view, input),
-      );
-      exit = definition.exit?.(result) ?? 'ok';
-      if (!isRead) break;
+    try {
+      for await (const result of results instanceof Promise ? [results] : results) {
+        const isRead = await this.#print(result, (shown, view) =>
+          definition.show(shown, view, input),
+        );
+        exit = definition.exit?.(result) ?? 'ok';
+        if (!isRead) break;
+      }
+    } finally {
+      if (this.#hasScreen) this.terminal.stdout.write(LEAVE_SCREEN);
     }
     return exit;
   }
@@ -82,6 +88,22 @@ export class Session {
     stderr.write('Go on? [y/N] ');
     if (!/^y(es)?$/i.test(await this.#answer()))
       throw new Failure('notConfirmed', 'NOT_CONFIRMED', 'nothing was changed');
+  }
+
+  /** Makes a change whose endpoint has a dry run, which serves as its preview. @throws Failure */
+  async previewed<T>(send: (dryRun: boolean) => Promise<T>, show: Show<T>): Promise<T> {
+    const preview = await send(true);
+    if (this.#input.dryRun === true) return preview;
+    // The result says the same again.
+    if (this.#input.yes !== true) await this.confirm(preview, show);
+    return send(false);
+  }
+
+  /** On a terminal, each further result takes the place of the one before. */
+  takeScreen(): void {
+    const { stdout, environment } = this.terminal;
+    this.#hasScreen = stdout.isTTY === true && environment['TERM'] !== 'dumb' && !this.globals.json;
+    if (this.#hasScreen) stdout.write(ENTER_SCREEN);
   }
 
   /** Tells a person something that is no result. */
@@ -116,7 +138,7 @@ export class Session {
       ? `${jsonLine(result)}\n`
       : this.#text(stdout, result, show) + footer;
     const error = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) =>
-      stdout.write(text, resolve),
+      stdout.write(this.#hasScreen ? asPicture(text, stdout) : text, resolve),
     );
     if (error && error.code !== 'EPIPE') throw fileFailure('the standard output', error);
     return !error;

@@ -21,9 +21,9 @@ const PLAIN = {
 };
 
 const GOOD = /^(ok|well|healthy|succeed|done|finished|leader|allowed|valid|whole|ended)$/;
-const BAD = /^(problem|failed|failing|down|denied|unreachable|open|expired|broken)$/;
+const BAD = /^(problem|unavailable|failed|failing|down|denied|unreachable|open|expired|broken)$/;
 const DOUBTFUL =
-  /^(warning|paused|aborting|behind|recovering|releasing|stopped|parked|older|unread)$/;
+  /^(warning|degraded|paused|aborting|behind|recovering|releasing|stopped|parked|older|unread)$/;
 
 export function textOf(lines: Lines): string {
   if (lines === false) return '';
@@ -35,6 +35,25 @@ function widthOf(text: string): number {
   return text.replace(/\p{Cc}\[\d+m/gu, '').replace(/[\u1100-\u11ff\u2030-\uffff©®]/g, '  ').length;
 }
 
+function widthsOf(rows: readonly (readonly string[])[]): number[] {
+  return rows.reduce<number[]>(
+    (widths, row) => row.map((cell, at) => Math.max(widths[at] ?? 1, widthOf(cell))),
+    [],
+  );
+}
+
+/** A word that is too long stays whole, because people copy gids and URLs. */
+function broken(text: string, width: number): string[] {
+  const lines: string[] = [];
+  let used = 0;
+  for (const word of text.split(' ')) {
+    const fits = lines.length > 0 && used + widthOf(word) < width;
+    lines.push(fits ? `${lines.pop() ?? ''} ${word}` : word);
+    used = (fits ? used + 1 : 0) + widthOf(word);
+  }
+  return lines;
+}
+
 function cellText(cell: Cell): string {
   if (typeof cell === 'number') return numberText(cell);
   return cell === '' ? '-' : (cell ?? '-');
@@ -42,7 +61,7 @@ function cellText(cell: Cell): string {
 
 export class View {
   readonly colors: ReturnType<typeof picocolors.createColors>;
-  readonly output: Output;
+
   readonly nowMs: number;
   readonly #columns: number;
 
@@ -50,23 +69,27 @@ export class View {
     const { NO_COLOR = '', CLICOLOR_FORCE = '0', TERM } = environment;
     const canColor = CLICOLOR_FORCE !== '0' || (output.isTTY === true && TERM !== 'dumb');
     this.colors = picocolors.createColors(canColor && NO_COLOR === '');
-    this.output = output;
+
     this.nowMs = nowMs();
     this.#columns = isWide ? Number.POSITIVE_INFINITY : columnsOf(output);
   }
 
-  /** Only the last column is ever cut, so names that people copy belong into the others. */
+  /** Nothing is cut. The last column is broken into lines, so sentences belong there. */
   table<T>(items: readonly T[], columns: Readonly<Record<string, (item: T) => Cell>>): string[] {
     if (items.length === 0) return [];
     const heads = Object.keys(columns).map((head) => this.colors.dim(head.toUpperCase()));
     const cells = items.map((item) => Object.values(columns).map((cellOf) => cellOf(item)));
-    const rows = [heads, ...cells.map((row) => row.map(cellText))];
-    const colWidths = heads.map((_, at) =>
-      rows.reduce((most, row) => Math.max(most, widthOf(row[at] ?? '')), 1),
+    const whole = [heads, ...cells.map((row) => row.map(cellText))];
+    const left = widthsOf(whole)
+      .slice(0, -1)
+      .reduce((rest, width) => rest - width - GAP.length, this.#columns);
+    const rows = whole.flatMap((row) =>
+      broken(row.at(-1) ?? '', Math.max(left, LAST_COLUMN_MIN)).map((line, at) => [
+        ...row.slice(0, -1).map((cell) => (at === 0 ? cell : '')),
+        line,
+      ]),
     );
-    const last = colWidths.pop() ?? 1;
-    const left = colWidths.reduce((rest, width) => rest - width - GAP.length, this.#columns);
-    colWidths.push(Math.min(last, Math.max(left, LAST_COLUMN_MIN)));
+    const colWidths = widthsOf(rows);
     const colAligns = heads.map((_, at) =>
       cells.some((row) => typeof row[at] === 'number') ? 'right' : 'left',
     );
@@ -77,6 +100,11 @@ export class View {
       lines.push(...table.toString().split('\n'));
     }
     return lines.map((line) => line.trimEnd());
+  }
+
+  /** Sets lines apart from what is above them, if there are any. */
+  section(lines: readonly string[]): Lines {
+    return lines.length > 0 && ['', lines];
   }
 
   /** One line for each value that there is. */
@@ -93,15 +121,9 @@ export class View {
   /** Breaks lines between words. Further lines begin below the end of `label`. */
   wrapped(text: string, label = ''): string[] {
     const indent = widthOf(label);
-    const lines: string[] = [];
-    for (const word of text.split(' ')) {
-      const line = lines.pop();
-      if (line === undefined) lines.push(word);
-      else if (indent + widthOf(line) + widthOf(word) < this.#columns)
-        lines.push(`${line} ${word}`);
-      else lines.push(line, word);
-    }
-    return lines.map((line, at) => `${at === 0 ? label : ' '.repeat(indent)}${line}`);
+    return broken(text, this.#columns - indent).map(
+      (line, at) => `${at === 0 ? label : ' '.repeat(indent)}${line}`,
+    );
   }
 
   /** The commands that may come next, by what they are for. */
@@ -126,10 +148,10 @@ export class View {
   }
 
   /** Such as "5m 3s ago" or "in 8s". */
-  when(timeMs: number | null | undefined): string | null {
+  when(timeMs: number | null | undefined, nowMs = this.nowMs): string | null {
     if (timeMs === null || timeMs === undefined) return null;
-    const span = durationText(Math.abs(timeMs - this.nowMs));
+    const span = durationText(Math.abs(timeMs - nowMs));
     if (span === '0s') return 'now';
-    return timeMs > this.nowMs ? `in ${span}` : `${span} ago`;
+    return timeMs > nowMs ? `in ${span}` : `${span} ago`;
   }
 }

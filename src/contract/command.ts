@@ -1,7 +1,15 @@
 // What the command `assent` prints with --json, where that is not simply the answer of an endpoint (docs/cli.md).
 
 import { z } from 'zod';
-import type { AnswerOf, EndpointName, Unchangeable } from './index.ts';
+import { type AnswerOf, ENDPOINTS, type EndpointName, type Unchangeable } from './index.ts';
+
+function ofEachNode<Answer extends z.ZodType>(answer: Answer) {
+  return z.object({
+    nodes: z.array(
+      z.object({ endpoint: z.string(), answer: answer.nullable(), problem: z.string().nullable() }),
+    ),
+  });
+}
 
 export const OUTPUTS = {
   error: z.object({
@@ -13,6 +21,29 @@ export const OUTPUTS = {
     }),
   }),
   plan: z.object({ plan: z.string() }),
+  script: z.object({ lines: z.array(z.string()) }),
+  backup: z.object({ file: z.string(), endpoint: z.string(), index: z.int(), bytes: z.int() }),
+  nodes: ofEachNode(ENDPOINTS['GET /v1/node'].answer),
+  certificates: ofEachNode(ENDPOINTS['GET /v1/certificates'].answer),
+  transaction: ENDPOINTS['GET /v1/transactions/{gid}'].answer.extend(
+    ENDPOINTS['GET /v1/transactions/{gid}/repairs'].answer.shape,
+  ),
+  top: z.object({
+    overview: ENDPOINTS['GET /v1/overview'].answer,
+    targets: ENDPOINTS['GET /v1/targets'].answer.shape.targets,
+    jobs: ENDPOINTS['GET /v1/jobs'].answer.shape.jobs,
+    problem: z.string().nullable(),
+  }),
+  check: z.object({
+    healthy: z.boolean(),
+    checks: z.array(
+      z.object({
+        name: z.enum(['endpoints', 'cluster', 'transactions', 'targets', 'certificates']),
+        state: z.enum(['ok', 'warning', 'problem']),
+        message: z.string(),
+      }),
+    ),
+  }),
   auditCopies: z.object({
     copies: z.array(
       z.object({

@@ -81,7 +81,6 @@ function showChanged({ changes, index, version }: Changed, view: View): Lines {
       `The settings have version ${version} now.`,
       view.next({ 'Undo it': `config rollback ${version - 1}` }),
     ];
-  // No table, because nobody should agree to a value that is cut.
   return changes.map(
     ({ name, before, after }) =>
       `${name}: ${valueText(before)} → ${view.colors.bold(valueText(after))}`,

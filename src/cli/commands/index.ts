@@ -1,8 +1,23 @@
 // All commands, in the order of the help.
 
-import type { Definition } from '../definition.ts';
+import { command, type Definition } from '../definition.ts';
+import { choice } from '../parameters.ts';
+import { ACCESS_COMMANDS } from './access.ts';
 import { AUDIT_COMMANDS } from './audit.ts';
+import { CERTIFICATE_COMMANDS } from './certificates.ts';
+import { CHECK_COMMANDS } from './check.ts';
 import { CONFIG_COMMANDS } from './config.ts';
+import { EVENTS_COMMAND } from './events.ts';
+import { JOB_COMMANDS } from './jobs.ts';
+import { MEMBER_COMMANDS } from './members.ts';
+import { RAFT_COMMANDS } from './raft.ts';
+import { REPAIR_COMMANDS } from './repairs.ts';
+import { RESCUE_COMMANDS } from './rescue.ts';
+import { STUCK_COMMAND } from './stuck.ts';
+import { TARGET_COMMANDS } from './targets.ts';
+import { TOP_COMMAND } from './top.ts';
+import { TOPIC_COMMANDS } from './topics.ts';
+import { TRANSACTION_COMMANDS } from './transactions.ts';
 
 export const GROUPS: Readonly<Record<string, string>> = {
   txn: 'Finds, explains and repairs transactions.',
@@ -21,4 +36,37 @@ export const GROUPS: Readonly<Record<string, string>> = {
   cert: 'Shows and reloads the certificates of the nodes.',
 };
 
-export const COMMANDS: readonly Definition[] = [...CONFIG_COMMANDS, ...AUDIT_COMMANDS];
+const completion = command({
+  name: 'completion',
+  summary: 'Prints a script by which your shell completes commands and options.',
+  details:
+    'Load it with "source <(assent completion bash)", likewise in zsh after compinit, or with "assent completion fish | source".',
+  example: 'bash',
+  args: { shell: choice('shell', 'Your shell.', ['bash', 'zsh', 'fish']) },
+  prints: ['script'],
+  async run({ shell }) {
+    const { completionScript } = await import('../completion.ts');
+    return { lines: completionScript(shell, COMMANDS).split('\n') };
+  },
+  show: ({ lines }) => lines,
+});
+
+export const COMMANDS: readonly Definition[] = [
+  ...CHECK_COMMANDS,
+  STUCK_COMMAND,
+  TOP_COMMAND,
+  EVENTS_COMMAND,
+  ...TRANSACTION_COMMANDS,
+  ...REPAIR_COMMANDS,
+  ...JOB_COMMANDS,
+  ...TARGET_COMMANDS,
+  ...TOPIC_COMMANDS,
+  ...MEMBER_COMMANDS,
+  ...RAFT_COMMANDS,
+  ...RESCUE_COMMANDS,
+  ...CONFIG_COMMANDS,
+  ...AUDIT_COMMANDS,
+  ...ACCESS_COMMANDS,
+  ...CERTIFICATE_COMMANDS,
+  completion,
+];

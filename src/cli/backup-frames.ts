@@ -1,0 +1,59 @@
+// Checks a backup on its way to a file, by the chain of hashes that src/engine/backup/backup-file.ts describes.
+//
+// HTTP alone does not always show that an answer was cut: a proxy may end it as if it were whole.
+
+import { createHash } from 'node:crypto';
+import { Failure } from './failure.ts';
+
+const START = Buffer.from('ASSENTBK\x00\x01');
+const LENGTH_BYTES = 4;
+const HASH_BYTES = 32;
+const FRAME_BYTES_MAX = 65 * 1_024 * 1_024;
+
+function damaged(what: string): Failure {
+  return new Failure(
+    'failed',
+    'BROKEN_OFF',
+    `the backup ${what}, so nothing was saved`,
+    'Ask another node.',
+  );
+}
+
+/** Yields how many bytes it needs next, and is given them. */
+function* reading(): Generator<number, undefined, Buffer> {
+  let hash = yield START.length;
+  if (!hash.equals(START)) throw damaged('has a format that this command does not know');
+  for (;;) {
+    const head = yield LENGTH_BYTES;
+    const length = head.readUInt32BE();
+    if (length > FRAME_BYTES_MAX) throw damaged('is damaged');
+    hash = createHash('sha256')
+      .update(hash)
+      .update(head)
+      .update(yield length)
+      .digest();
+    if (!hash.equals(yield HASH_BYTES)) throw damaged('is damaged');
+    if (length === 0) return;
+  }
+}
+
+/** Passes the pieces on. @throws Failure unless they are a whole backup */
+export async function* checkedBackup(pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  const reader = reading();
+  let needed = reader.next().value;
+  let held: Buffer[] = [];
+  let heldBytes = 0;
+  for await (const piece of pieces) {
+    held.push(piece);
+    heldBytes += piece.length;
+    while (needed !== undefined && heldBytes >= needed) {
+      const bytes = Buffer.concat(held);
+      held = [bytes.subarray(needed)];
+      heldBytes -= needed;
+      needed = reader.next(bytes.subarray(0, needed)).value;
+    }
+    if (needed === undefined && heldBytes > 0) throw damaged('goes on behind its end');
+    yield piece;
+  }
+  if (needed !== undefined) throw damaged('is cut off');
+}

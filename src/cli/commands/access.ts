@@ -1,0 +1,141 @@
+// assent token and assent whoami.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { command } from '../definition.ts';
+import { CHANGE_OPTIONS, choice, duration, optional, orElse, text } from '../parameters.ts';
+import type { Session } from '../session.ts';
+import { timeText } from '../text.ts';
+
+type Issued = AnswerOf<'POST /v1/tokens'>;
+
+const args = { name: text('name', 'The name of the token, which the audit log shows.') };
+
+function tokenText({ name, role, expiresAtMs }: Issued['token']): string {
+  return `The token ${name} has the role ${role}, and ${expiresAtMs === null ? 'does not expire' : `expires at ${timeText(expiresAtMs)}`}.`;
+}
+
+/** Only the secret goes to the standard output, so that it can be put into a file or a variable. */
+function announced(issued: Issued, session: Session): Issued {
+  const { token, secret } = issued;
+  if (secret === null) return issued;
+  session.note(tokenText(token));
+  if (token.previousExpiresAtMs !== null)
+    session.note(`Its former secret ends at ${timeText(token.previousExpiresAtMs)}.`);
+  session.note('Its secret is shown only this once.');
+  return issued;
+}
+
+function showIssued({ token, secret }: Issued): string {
+  return secret ?? tokenText(token);
+}
+
+function showRevoked({ token, index }: AnswerOf<'POST /v1/tokens/{name}/revoke'>): string[] {
+  return index === null
+    ? [tokenText(token), 'Whoever uses it will be refused at once.']
+    : [`The token ${token.name} is revoked.`];
+}
+
+export const ACCESS_COMMANDS = [
+  command({
+    name: 'token list',
+    summary: 'Lists the tokens, without their secrets.',
+    prints: ['GET /v1/tokens'],
+    run: (_input, { cluster }) => cluster.call('GET /v1/tokens', {}),
+    show: ({ tokens }, view) => [
+      tokens.length === 0 && 'There are no tokens.',
+      view.table(tokens, {
+        name: ({ name }) => name,
+        role: ({ role }) => role,
+        'gid prefix': ({ gidPrefix }) => gidPrefix,
+        expires: ({ expiresAtMs }) =>
+          expiresAtMs !== null && expiresAtMs <= view.nowMs
+            ? view.state('expired')
+            : (view.when(expiresAtMs) ?? 'never'),
+        rotated: ({ rotatedAtMs }) => view.when(rotatedAtMs),
+        created: ({ createdAtMs, createdBy }) => `${timeText(createdAtMs)} by ${createdBy}`,
+      }),
+    ],
+  }),
+  command({
+    name: 'token create',
+    summary: 'Creates a token, and prints its secret.',
+    example: 'alice --role operator --expires-in 90d',
+    args,
+    options: {
+      role: choice('role', 'What it may do.', ['viewer', 'service', 'operator', 'admin']),
+      gidPrefix: optional(text('prefix', 'Confines a service to the gids that begin so.')),
+      expiresIn: optional(duration('How long it is valid. Without this, it does not expire.')),
+      ...CHANGE_OPTIONS,
+    },
+    prints: ['POST /v1/tokens'],
+    run: async ({ name, role, gidPrefix, expiresIn: expiresInMs, reason, dryRun }, session) =>
+      announced(
+        await session.cluster.call('POST /v1/tokens', {
+          name,
+          role,
+          gidPrefix,
+          expiresInMs,
+          reason,
+          dryRun,
+        }),
+        session,
+      ),
+    show: showIssued,
+  }),
+  command({
+    name: 'token rotate',
+    summary: 'Gives a token a new secret, and prints it.',
+    example: 'alice --grace 1d',
+    args,
+    options: {
+      grace: orElse('1h', duration('How long the present secret stays valid.')),
+      expiresIn: optional(
+        duration('How long the new one is valid. Without this, as long as the present one was.'),
+      ),
+      ...CHANGE_OPTIONS,
+    },
+    prints: ['POST /v1/tokens/{name}/rotate'],
+    run: async ({ name, grace: graceMs, expiresIn: expiresInMs, reason, dryRun }, session) =>
+      announced(
+        await session.cluster.call('POST /v1/tokens/{name}/rotate', {
+          name,
+          graceMs,
+          expiresInMs,
+          reason,
+          dryRun,
+        }),
+        session,
+      ),
+    show: showIssued,
+  }),
+  command({
+    name: 'token revoke',
+    summary: 'Deletes a token. Its secrets and its logins end at once.',
+    example: 'alice',
+    args,
+    options: CHANGE_OPTIONS,
+    prints: ['POST /v1/tokens/{name}/revoke'],
+    run: ({ name, reason }, session) =>
+      session.previewed(
+        (dryRun) => session.cluster.call('POST /v1/tokens/{name}/revoke', { name, reason, dryRun }),
+        showRevoked,
+      ),
+    show: showRevoked,
+  }),
+  command({
+    name: 'whoami',
+    summary: 'Says who you are to the cluster, and what you may do.',
+    prints: ['GET /v1/whoami'],
+    run: (_input, { cluster }) => cluster.call('GET /v1/whoami', {}),
+    show: ({ actor, permissions, gidPrefix, expiresAtMs }, view) =>
+      view.facts({
+        name: view.colors.bold(actor.name),
+        roles: actor.roles.join(', ') || 'none',
+        'known by': actor.method,
+        address: actor.address,
+        'gid prefix': gidPrefix,
+        expires: expiresAtMs && timeText(expiresAtMs),
+        permissions: permissions.join(', ') || 'none',
+      }),
+  }),
+];

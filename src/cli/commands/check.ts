@@ -1,0 +1,185 @@
+// assent check: is all well? And may the nodes call this URL?
+
+import type { OutputOf } from '../../contract/command.ts';
+import type { AnswerOf } from '../../contract/index.ts';
+import { type FromNode, problemAt } from '../cluster.ts';
+import { command } from '../definition.ts';
+import { duration, orElse, text } from '../parameters.ts';
+import { counted, durationText, timeText } from '../text.ts';
+import { leaderText, toleranceText } from './members.ts';
+
+type Finding = OutputOf<'check'>['checks'][number];
+type Overview = AnswerOf<'GET /v1/overview'>;
+type Certified = FromNode<AnswerOf<'GET /v1/certificates'>>;
+
+const DAY_MS = 86_400_000;
+const EXPIRY_WARNING_MS = 21 * DAY_MS;
+const EXPIRY_PROBLEM_MS = 3 * DAY_MS;
+
+const NEXT = {
+  endpoints: 'raft status',
+  cluster: 'member list',
+  transactions: 'stuck',
+  targets: 'target list',
+  certificates: 'cert show',
+};
+
+function finding(
+  name: Finding['name'],
+  well: string,
+  problems: readonly string[],
+  warnings: readonly string[] = [],
+): Finding {
+  if (problems.length > 0) return { name, state: 'problem', message: problems.join(' ') };
+  return warnings.length > 0
+    ? { name, state: 'warning', message: warnings.join(' ') }
+    : { name, state: 'ok', message: well };
+}
+
+function ofEndpoints(nodes: readonly Certified[]): Finding {
+  const problems = nodes.flatMap(({ endpoint, failure }) =>
+    failure ? [`${problemAt(endpoint, failure)}.`] : [],
+  );
+  return finding(
+    'endpoints',
+    `${counted(nodes.length, 'endpoint answers', 'endpoints answer')}.`,
+    problems,
+  );
+}
+
+function ofCluster({ cluster: { health, problems, leaderId, tolerance } }: Overview): Finding {
+  const message = [
+    ...problems,
+    ...(leaderId === null ? [] : [leaderText(leaderId), toleranceText(tolerance)]),
+  ].join(' ');
+  return { name: 'cluster', state: health === 'well' ? 'ok' : 'problem', message };
+}
+
+function ofTransactions({ stuck, unfinished, complete }: Overview, patienceMs: number): Finding {
+  const { count, oldestAgeMs } = stuck;
+  if (oldestAgeMs === null) {
+    const doubts = complete ? [] : ['There are too many to look at all.'];
+    return finding(
+      'transactions',
+      `${counted(unfinished.count, 'is', 'are')} under way, and none is stuck.`,
+      [],
+      doubts,
+    );
+  }
+  const message = `${counted(count, 'is', 'are')} stuck. The oldest began ${durationText(oldestAgeMs)} ago.`;
+  return {
+    name: 'transactions',
+    state: oldestAgeMs >= patienceMs ? 'problem' : 'warning',
+    message,
+  };
+}
+
+/** A target in trouble becomes a problem by the transactions that are stuck on it. */
+function ofTargets({ targets }: AnswerOf<'GET /v1/targets'>): Finding {
+  const troubled = targets.filter(({ health }) => ['paused', 'down', 'failing'].includes(health));
+  return finding(
+    'targets',
+    'None is paused, down or failing.',
+    [],
+    troubled.map(({ target, health }) => `${target} is ${health}.`),
+  );
+}
+
+function ofCertificates(nodes: readonly Certified[], nowMs: number): Finding {
+  const uses = nodes.flatMap(
+    ({ endpoint, answer }) => answer?.uses.map((use) => ({ endpoint, ...use })) ?? [],
+  );
+  // A bundle may hold old authorities that sign nothing any more.
+  const endMs = Math.min(
+    ...uses.flatMap(({ certificates, authorities }) => [
+      ...certificates.map(({ notAfterMs }) => notAfterMs),
+      ...(authorities.length === 0
+        ? []
+        : [Math.max(...authorities.map(({ notAfterMs }) => notAfterMs))]),
+    ]),
+  );
+  const expiry = Number.isFinite(endMs)
+    ? `The first one is valid until ${timeText(endMs)}.`
+    : 'None is in use.';
+  const within = (ms: number) => (endMs - nowMs < ms ? [expiry] : []);
+  const problems = uses.flatMap(({ endpoint, problem }) =>
+    problem === null ? [] : [`${endpoint}: ${problem}.`],
+  );
+  return finding(
+    'certificates',
+    expiry,
+    [...problems, ...within(EXPIRY_PROBLEM_MS)],
+    within(EXPIRY_WARNING_MS),
+  );
+}
+
+const check = command({
+  name: 'check',
+  summary: 'Says whether all is well, and ends with code 5 if it is not.',
+  details:
+    'It looks at the endpoints, the members, the transactions, the targets and the certificates. A warning does not change the exit code.',
+  options: {
+    patience: orElse(
+      '5m',
+      duration('A stuck transaction that is younger than this is only a warning.'),
+    ),
+  },
+  prints: ['check'],
+  async run({ patience }, { cluster, terminal }) {
+    const overview = await cluster.call('GET /v1/overview', {});
+    const nodes = await cluster.each((node) => node.call('GET /v1/certificates', {}));
+    const checks = [
+      ofEndpoints(nodes),
+      ofCluster(overview),
+      ...(overview.stale
+        ? []
+        : [
+            ofTransactions(overview, patience),
+            ofTargets(await cluster.call('GET /v1/targets', { limit: 5 })),
+          ]),
+      ofCertificates(nodes, terminal.nowMs()),
+    ];
+    return { healthy: checks.every(({ state }) => state !== 'problem'), checks };
+  },
+  show({ checks }, view) {
+    const open = checks.filter(({ state }) => state !== 'ok');
+    return [
+      checks.map(({ name, state, message }) =>
+        view.wrapped(
+          message,
+          `${view.state(state)}${' '.repeat(9 - state.length)}${name.padEnd(14)}`,
+        ),
+      ),
+      open.length === 0 && ['', 'All is well.'],
+      view.next(Object.fromEntries(open.map(({ name }) => [`See the ${name}`, NEXT[name]]))),
+    ];
+  },
+  exit: ({ healthy }) => (healthy ? 'ok' : 'unhealthy'),
+});
+
+const egress = command({
+  name: 'check egress',
+  summary: 'Explains whether a node may call a URL, and ends with code 5 if it may not.',
+  details: 'The node looks the name up, and calls nothing.',
+  example: 'http://bank:8081/debit',
+  args: { url: text('url', 'An HTTP URL, or host:port/package.Service/Method.') },
+  prints: ['GET /v1/egress'],
+  run: (input, { cluster }) => cluster.call('GET /v1/egress', input),
+  show: ({ allowed, reason, steps }, view) => [
+    view.table(steps, {
+      check: (step) => step.check,
+      of: ({ subject }) => subject,
+      result: ({ result }) => view.state(result),
+      why: ({ message }) => message,
+    }),
+    '',
+    view.wrapped(
+      allowed
+        ? `The call is ${view.state('allowed')}.`
+        : `The call is ${view.state('denied')}: ${reason ?? ''}`,
+    ),
+  ],
+  exit: ({ allowed }) => (allowed ? 'ok' : 'unhealthy'),
+});
+
+export const CHECK_COMMANDS = [check, egress];

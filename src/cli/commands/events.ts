@@ -1,0 +1,85 @@
+// assent events: follows the event stream, and goes on at another node where it has stopped.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { command } from '../definition.ts';
+import { Failure } from '../failure.ts';
+import { integer, optional } from '../parameters.ts';
+import type { Session } from '../session.ts';
+import { timeText } from '../text.ts';
+import { leaderText } from './members.ts';
+
+type ClusterEvent = AnswerOf<'GET /v1/events'>;
+
+/** A node sends heartbeats far more often. */
+const SILENCE_MS = 30_000;
+const RECONNECT_MS = 500;
+
+/** A node puts the data of an event on one line. */
+async function* eventsIn(pieces: AsyncIterable<Buffer>): AsyncGenerator<ClusterEvent> {
+  const decoder = new TextDecoder();
+  let rest = '';
+  for await (const piece of pieces) {
+    const lines = (rest + decoder.decode(piece, { stream: true })).split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines) {
+      if (line.startsWith('data:')) yield JSON.parse(line.slice('data:'.length)) as ClusterEvent;
+    }
+  }
+}
+
+/** Once it has begun, it outlasts any outage. */
+async function* follow(from: number | undefined, session: Session): AsyncGenerator<ClusterEvent> {
+  let after = from;
+  let state: 'new' | 'following' | 'lost' = 'new';
+  for (;;) {
+    try {
+      const { pieces } = await session.cluster.open('/v1/events', { after }, SILENCE_MS);
+      state = 'following';
+      for await (const event of eventsIn(pieces)) {
+        after = event.index;
+        if (event.kind !== 'heartbeat') yield event;
+      }
+    } catch (error) {
+      if (state === 'new' || !(error instanceof Failure && error.isPassing)) throw error;
+    }
+    const goesOn = await session.cluster.pause(RECONNECT_MS);
+    if (goesOn && state === 'following')
+      session.note('The stream was broken off. It goes on when a node answers.');
+    state = 'lost';
+  }
+}
+
+export const EVENTS_COMMAND = command({
+  name: 'events',
+  summary: 'Prints what happens in the cluster, until you press Ctrl-C.',
+  details: 'With --json, each event is one line.',
+  example: '--limit 1',
+  options: {
+    after: optional(integer('Begins behind this index of the log, and not now.', 0)),
+    limit: optional(integer('Ends after so many events.')),
+  },
+  prints: ['GET /v1/events'],
+  async *run({ after, limit }, session) {
+    let count = 0;
+    for await (const event of follow(after, session)) {
+      yield event;
+      count += 1;
+      if (count === limit) return;
+    }
+  },
+  show(event, view) {
+    const head = view.colors.dim(
+      `${timeText(event.kind === 'change' ? event.timeMs : view.nowMs)}  ${event.index}`,
+    );
+    if (event.kind === 'cluster')
+      return `${head}  ${leaderText(event.leaderId)} The term is ${event.term}. Voters: ${event.voters.join(', ')}.`;
+    if (event.kind !== 'change')
+      return `${head}  ${view.colors.yellow('Some events were missed.')}`;
+    return [
+      event.transactions.map(
+        ({ gid, status }) => `${head}  ${gid}: ${view.state(status ?? 'deleted')}`,
+      ),
+      event.collections.length > 0 && `${head}  Changed: ${event.collections.join(', ')}.`,
+    ];
+  },
+});

@@ -1,0 +1,97 @@
+// assent raft and assent upgrade: the replicated log, its leader, and the cluster version.
+
+import { reportsOf } from '../cluster.ts';
+import { command } from '../definition.ts';
+import { flag, integer, optional } from '../parameters.ts';
+import { changeOptions, changing, leaderText, planOf } from './members.ts';
+
+export const RAFT_COMMANDS = [
+  command({
+    name: 'raft status',
+    summary: 'Shows what each endpoint says of itself and its log. It needs no leader.',
+    prints: ['nodes'],
+    run: async (_input, { cluster }) =>
+      reportsOf(await cluster.each((node) => node.call('GET /v1/node', {}))),
+    show: ({ nodes }, view) => [
+      view.table(nodes, {
+        endpoint: ({ endpoint }) => endpoint,
+        node: ({ answer }) => answer?.nodeId,
+        role: ({ answer }) => view.state(answer?.role ?? answer?.phase ?? 'unread'),
+        term: ({ answer }) => answer?.term,
+        leader: ({ answer }) => answer?.leaderId,
+        last: ({ answer }) => answer?.lastIndex,
+        committed: ({ answer }) => answer?.commitIndex,
+        applied: ({ answer }) => answer?.appliedIndex,
+        release: ({ answer }) => answer?.version,
+      }),
+      view.section(nodes.flatMap(({ problem, answer }) => problem ?? answer?.reason ?? [])),
+    ],
+    exit: ({ nodes }) => (nodes.some(({ problem }) => problem !== null) ? 'partly' : 'ok'),
+  }),
+  command({
+    name: 'raft transfer-leader',
+    summary: 'Lets another voter lead.',
+    example: '--to 2',
+    options: {
+      to: optional(integer('The node that is to lead. Without it, any other one does.')),
+      ...changeOptions('30s'),
+    },
+    prints: ['POST /v1/raft/transfer-leader'],
+    plan: ({ to }, session) =>
+      planOf(`${to === undefined ? 'Another voter' : 'It'} will lead.`, session, to),
+    run: ({ to, ...how }, session) =>
+      changing(how, session, (fields, manner) =>
+        session.cluster.call(
+          'POST /v1/raft/transfer-leader',
+          { to, ...fields },
+          to === undefined ? { ...manner, effect: 'once' } : manner,
+        ),
+      ),
+    show: ({ leaderId }) => leaderText(leaderId),
+  }),
+  command({
+    name: 'upgrade status',
+    summary: 'Shows the cluster version, and whether all nodes are ready for a higher one.',
+    prints: ['GET /v1/members'],
+    run: (_input, { cluster }) => cluster.call('GET /v1/members', {}),
+    show({ members, clusterVersion }, view) {
+      const late = members
+        .filter(({ clusterVersionMax = 0 }) => clusterVersionMax <= clusterVersion)
+        .map(({ id }) => id);
+      const waiting =
+        late.length === members.length
+          ? 'No node that answers knows a higher one.'
+          : `Not upgraded yet, or not answering: node ${late.join(', ')}.`;
+      return [
+        view.table(members, {
+          node: ({ id }) => String(id),
+          state: ({ state }) => view.state(state),
+          'knows version': ({ clusterVersionMax }) => clusterVersionMax,
+        }),
+        '',
+        `The cluster version is ${clusterVersion}. ${late.length === 0 ? 'All nodes are ready for a higher one.' : waiting}`,
+        view.next({ 'Raise it for good': late.length === 0 && 'upgrade finalize' }),
+      ];
+    },
+  }),
+  command({
+    name: 'upgrade finalize',
+    summary: 'Raises the cluster version. No node can go back to the release before then.',
+    options: {
+      acceptUnreachable: flag('Agrees that a minority is down.'),
+      ...changeOptions('30s'),
+    },
+    prints: ['POST /v1/upgrade/finalize'],
+    asks: true,
+    plan: (_input, session) =>
+      planOf(
+        'The cluster version will be raised. After this, no node can go back to the release before.',
+        session,
+      ),
+    run: ({ acceptUnreachable, ...how }, session) =>
+      changing(how, session, (fields, manner) =>
+        session.cluster.call('POST /v1/upgrade/finalize', { acceptUnreachable, ...fields }, manner),
+      ),
+    show: ({ clusterVersion }) => `The cluster version is ${clusterVersion}.`,
+  }),
+];

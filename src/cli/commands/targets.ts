@@ -1,0 +1,227 @@
+// assent target and assent alert: the services that the cluster calls.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { command } from '../definition.ts';
+import { usageFailure } from '../failure.ts';
+import {
+  CHANGE_OPTIONS,
+  duration,
+  flag,
+  integer,
+  optional,
+  orElse,
+  parsed,
+  text,
+} from '../parameters.ts';
+import { counted, numberText, operand, shellWord, timeText } from '../text.ts';
+import type { Lines, View } from '../view.ts';
+
+type Target = AnswerOf<'GET /v1/targets'>['targets'][number];
+
+const args = {
+  target: text('name', 'Its name as "assent target list" shows it, or any of its URLs.'),
+};
+const force = flag('Accepts a target that was never called.');
+const limit = orElse('100', integer('How many to show at most.', 1, 1_000));
+
+function limitsText({ limits: { callsPerSecond, concurrency, releasePerSecond } }: Target): string {
+  return [
+    callsPerSecond && `${numberText(callsPerSecond)}/s`,
+    concurrency && `${numberText(concurrency)} at once`,
+    releasePerSecond && `release ${numberText(releasePerSecond)}/s`,
+  ]
+    .filter(Boolean)
+    .join(', ');
+}
+
+export function targetTable(targets: readonly Target[], view: View): string[] {
+  return view.table(targets, {
+    target: ({ target }) => target,
+    health: ({ health }) => view.state(health),
+    'calls/min': ({ live }) => live?.calls,
+    errors: ({ live }) => live?.errors,
+    'p99 ms': ({ live }) => live?.latencyMs && Math.round(live.latencyMs.p99),
+    held: ({ live }) => live?.waiting,
+    limits: limitsText,
+  });
+}
+
+function alertTable(alerts: AnswerOf<'GET /v1/alerts'>['alerts'], view: View): string[] {
+  return view.table(alerts, {
+    alert: ({ state }) => view.state(state),
+    target: ({ target }) => target,
+    error: ({ errorKind }) => errorKind,
+    stuck: ({ count }) => count,
+    most: ({ countMax }) => countMax,
+    since: ({ openedMs, endedMs }) => view.when(endedMs ?? openedMs),
+    'web hook': ({ delivery }) => (delivery === 'noWebHook' ? null : view.state(delivery)),
+  });
+}
+
+const list = command({
+  name: 'target list',
+  summary: 'Lists the services that are called, those in trouble first.',
+  options: { limit },
+  prints: ['GET /v1/targets'],
+  run: (input, { cluster }) => cluster.call('GET /v1/targets', input),
+  show: ({ targets, total }, view) => [
+    total === 0 && 'No service was called lately.',
+    targetTable(targets, view),
+    total > targets.length && `and ${numberText(total - targets.length)} more`,
+    view.next({ 'Look at one': targets[0] && `target show ${operand(targets[0].target)}` }),
+  ],
+});
+
+const show = command({
+  name: 'target show',
+  summary: 'Shows how a target is, and what has happened to it.',
+  example: 'http://bank:8081',
+  args,
+  prints: ['GET /v1/targets/{target}'],
+  run: (input, { cluster }) => cluster.call('GET /v1/targets/{target}', input),
+  show(shown, view) {
+    const { target, health, summary, live, alerts, history } = shown;
+    const latencies = Object.entries(live?.latencyMs ?? {}).map(
+      ([name, ms]) => `${name} ${numberText(Math.round(ms))} ms`,
+    );
+    return [
+      view.facts({
+        target: view.colors.bold(target),
+        health: view.state(health),
+        now: summary,
+        limits: limitsText(shown) || 'none',
+        circuit: live?.circuit,
+        calls:
+          live && `${numberText(live.inflight)} under way, ${numberText(live.waiting)} held back`,
+        'last minute':
+          live &&
+          [
+            counted(live.calls, 'call'),
+            ...Object.entries(live.errorsByKind).map(
+              ([kind, count]) => `${numberText(count)} × ${kind}`,
+            ),
+          ].join(', '),
+        latency: latencies.join(', '),
+        'last answer': view.when(live?.lastAnswerMs),
+      }),
+      view.section(alertTable(alerts, view)),
+      view.section(
+        view.table(history, {
+          time: ({ timeMs }) => timeText(timeMs),
+          event: ({ event }) => view.state(event),
+          by: ({ by }) => by,
+          detail: ({ detail }) => detail,
+        }),
+      ),
+      view.next({ 'See what is stuck': `txn list --stuck --target ${shellWord(target)}` }),
+    ];
+  },
+});
+
+/** Its health would mislead here, because that tells of the minute before the change. */
+function showChanged(
+  { target, changed }: AnswerOf<'POST /v1/targets/{target}/pause'>,
+  view: View,
+): Lines {
+  const bounds = limitsText(target);
+  return [
+    view.wrapped(target.pause === null ? `${target.target} may be called.` : target.summary),
+    bounds === ''
+      ? target.pause === null && 'It has no limits of its own.'
+      : `Its limits: ${bounds}.`,
+    !changed && 'It was so already.',
+  ];
+}
+
+const pause = command({
+  name: 'target pause',
+  summary: 'Starts no more calls of a target.',
+  details: 'New transactions are still accepted, and timeouts go on.',
+  example: 'http://bank:8081 --for 30m --reason "its database is being restored"',
+  args,
+  options: { for: optional(duration('Resumes it after this time.')), force, ...CHANGE_OPTIONS },
+  prints: ['POST /v1/targets/{target}/pause'],
+  run: ({ target, reason, dryRun, ...more }, { cluster }) =>
+    cluster.call('POST /v1/targets/{target}/pause', {
+      target,
+      reason,
+      dryRun,
+      forMs: more.for,
+      force: more.force,
+    }),
+  show: (changed, view) => [
+    showChanged(changed, view),
+    view.next({ 'End the pause': `target resume ${operand(changed.target.target)}` }),
+  ],
+});
+
+const resume = command({
+  name: 'target resume',
+  summary: 'Ends a pause. The calls that were held back are released at a limited rate.',
+  example: 'http://bank:8081',
+  args,
+  options: CHANGE_OPTIONS,
+  prints: ['POST /v1/targets/{target}/resume'],
+  run: ({ target, reason, dryRun }, { cluster }) =>
+    cluster.call('POST /v1/targets/{target}/resume', { target, reason, dryRun }),
+  show: (changed, view) => [
+    showChanged(changed, view),
+    view.next({
+      'Hurry what waits for a retry': `txn retry --target ${shellWord(changed.target.target)}`,
+    }),
+  ],
+});
+
+function bound(help: string) {
+  return optional(
+    parsed('n', help, 'a number, or "none"', (word) => {
+      if (word === 'none') return null;
+      return /^\d{1,9}(\.\d+)?$/.test(word) ? Number(word) : undefined;
+    }),
+  );
+}
+
+const limits = command({
+  name: 'target limit',
+  summary: 'Limits the calls of a target.',
+  details: 'The value "none" takes a limit away. One that you do not name stays.',
+  example: 'http://bank:8081 --rate 200 --concurrency none',
+  args,
+  options: {
+    rate: bound('How many calls may start in a second.'),
+    concurrency: bound('How many calls may be under way at once.'),
+    releaseRate: bound('How many calls of its backlog may start in a second when it comes back.'),
+    force,
+    ...CHANGE_OPTIONS,
+  },
+  prints: ['POST /v1/targets/{target}/limits'],
+  run({ target, rate, concurrency, releaseRate, reason, dryRun, ...more }, { cluster }) {
+    const given = { callsPerSecond: rate, concurrency, releasePerSecond: releaseRate };
+    if (Object.values(given).every((value) => value === undefined))
+      throw usageFailure('give --rate, --concurrency or --release-rate');
+    return cluster.call('POST /v1/targets/{target}/limits', {
+      target,
+      ...given,
+      reason,
+      dryRun,
+      force: more.force,
+    });
+  },
+  show: showChanged,
+});
+
+const alerts = command({
+  name: 'alert list',
+  summary: 'Lists the open alerts, and then those that have ended.',
+  options: { open: flag('Only those that are open.'), limit },
+  prints: ['GET /v1/alerts'],
+  run: (input, { cluster }) =>
+    cluster.call('GET /v1/alerts', { limit: input.limit, state: input.open ? 'open' : undefined }),
+  show: (answer, view) => [
+    answer.alerts.length === 0 && 'There are no alerts.',
+    alertTable(answer.alerts, view),
+    view.next({ 'See what is stuck': answer.alerts[0]?.state === 'open' && 'stuck' }),
+  ],
+});
+
+export const TARGET_COMMANDS = [list, show, pause, resume, limits, alerts];

@@ -1,0 +1,104 @@
+// assent top: the whole cluster on one screen, drawn again and again.
+
+import type { OutputOf } from '../../contract/command.ts';
+import type { Cluster } from '../cluster.ts';
+import { command } from '../definition.ts';
+import { Failure } from '../failure.ts';
+import { flag, orElse, period } from '../parameters.ts';
+import { durationText, numberText, timeText } from '../text.ts';
+import type { Lines, View } from '../view.ts';
+import { jobTable } from './jobs.ts';
+import { leaderText, toleranceText } from './members.ts';
+import { stuckTable } from './stuck.ts';
+import { targetTable } from './targets.ts';
+
+type Picture = OutputOf<'top'>;
+
+const ROWS = 5;
+const SECONDS = 60;
+const BARS = '▁▂▃▄▅▆▇█';
+
+async function pictureOf(cluster: Cluster): Promise<Picture> {
+  const overview = await cluster.call('GET /v1/overview', {});
+  if (overview.stale)
+    return { overview, targets: [], jobs: [], problem: 'no majority has confirmed them' };
+  const { targets } = await cluster.call('GET /v1/targets', { limit: ROWS });
+  const { jobs } = await cluster.call('GET /v1/jobs', {});
+  return {
+    overview,
+    targets,
+    jobs: jobs.filter(({ status }) => status === 'running'),
+    problem: null,
+  };
+}
+
+/** All three have the same scale, and only zero has the lowest bar. */
+function flows({ history, perSecond }: Picture['overview'], { colors }: View): Lines {
+  const seconds = history.slice(-SECONDS);
+  const most = Math.max(
+    1,
+    ...seconds.flatMap(({ begun, succeeded, failed }) => [begun, succeeded, failed]),
+  );
+  const paint = { begun: colors.cyan, succeeded: colors.green, failed: colors.red };
+  return (['begun', 'succeeded', 'failed'] as const).map((name) => {
+    const bars = seconds.map(
+      (second) => BARS[Math.ceil((second[name] / most) * (BARS.length - 1))],
+    );
+    return `${colors.dim(name.padEnd(10))}${numberText(Math.round(perSecond[name])).padStart(6)}/s  ${paint[name](bars.join(''))}`;
+  });
+}
+
+export const TOP_COMMAND = command({
+  name: 'top',
+  summary: 'Shows the cluster and its work live, until you press Ctrl-C.',
+  details: 'With --json, each picture is one line.',
+  example: '--once',
+  options: {
+    interval: orElse('1s', period('The pause between two pictures.')),
+    once: flag('Prints one picture, and ends.'),
+  },
+  prints: ['top'],
+  async *run({ interval, once }, session) {
+    const { cluster } = session;
+    let picture = await pictureOf(cluster);
+    if (!once) session.takeScreen();
+    yield picture;
+    while (!once) {
+      await cluster.pause(interval);
+      try {
+        picture = await pictureOf(cluster);
+      } catch (error) {
+        if (!(error instanceof Failure && error.isPassing)) throw error;
+        picture = { ...picture, problem: error.message };
+      }
+      yield picture;
+    }
+  },
+  show({ overview, targets, jobs, problem }, view) {
+    const { cluster, unfinished, stuck, nowMs } = overview;
+    const { count, prepared, submitted, aborting, oldestAgeMs } = unfinished;
+    const statuses = `${numberText(prepared)} prepared, ${numberText(submitted)} submitted, ${numberText(aborting)} aborting`;
+    const bound = overview.complete ? '' : 'at least ';
+    return [
+      problem !== null &&
+        view.wrapped(`These figures may be old: ${problem}.`).map(view.colors.red),
+      view.facts({
+        time: `${timeText(nowMs)}, at node ${overview.nodeId}`,
+        cluster: `${view.state(cluster.health)}. ${leaderText(cluster.leaderId)} ${toleranceText(cluster.tolerance)}`,
+        problems: cluster.problems.join(' '),
+        nodes: cluster.members.map(({ id, state }) => `${id} ${view.state(state)}`).join(', '),
+        unfinished:
+          oldestAgeMs === null
+            ? 0
+            : `${bound}${numberText(count)} (${statuses}), the oldest ${durationText(oldestAgeMs)}`,
+        stuck: `${bound}${numberText(stuck.count)}`,
+      }),
+      '',
+      flows(overview, view),
+      view.section(stuckTable(stuck.groups.slice(0, ROWS), nowMs, view)),
+      view.section(jobTable(jobs, view)),
+      view.section(targetTable(targets, view)),
+      '',
+    ];
+  },
+});

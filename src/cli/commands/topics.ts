@@ -1,0 +1,109 @@
+// assent topic: who gets the messages that are sent to a topic.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { command } from '../definition.ts';
+import { CHANGE_OPTIONS, optional, text } from '../parameters.ts';
+import { counted, operand, timeText } from '../text.ts';
+
+const NAME = text('name', 'The name of the topic.');
+const SUBSCRIBER = { name: NAME, url: text('url', 'The URL of the subscriber.') };
+
+function showChanged({
+  name,
+  subscribersBefore,
+  subscribersAfter,
+  index,
+}: AnswerOf<'DELETE /v1/topics/{name}'>): string {
+  return `The topic ${name} ${index === null ? 'would have' : 'now has'} ${counted(subscribersAfter, 'subscriber')} instead of ${subscribersBefore}.`;
+}
+
+function showDeleted({
+  name,
+  subscribersBefore,
+  index,
+}: AnswerOf<'DELETE /v1/topics/{name}'>): string {
+  const topic = `The topic ${name} with ${counted(subscribersBefore, 'subscriber')}`;
+  return index === null
+    ? `${topic} would be deleted, and new messages to it refused.`
+    : `${topic} is deleted.`;
+}
+
+export const TOPIC_COMMANDS = [
+  command({
+    name: 'topic list',
+    summary: 'Lists the topics.',
+    prints: ['GET /v1/topics'],
+    async run(_input, { cluster }) {
+      let page = await cluster.call('GET /v1/topics', {});
+      const topics = [...page.topics];
+      while (page.next !== null) {
+        page = await cluster.call('GET /v1/topics', { cursor: page.next });
+        topics.push(...page.topics);
+      }
+      return { ...page, topics };
+    },
+    show: ({ topics }, view) => [
+      topics.length === 0 && 'There are no topics.',
+      view.table(topics, {
+        topic: ({ name }) => name,
+        subscribers: ({ subscribers }) => subscribers.length,
+        changed: ({ updatedMs }) => timeText(updatedMs),
+      }),
+      view.next({ 'Look at one': topics[0] && `topic show ${operand(topics[0].name)}` }),
+    ],
+  }),
+  command({
+    name: 'topic show',
+    summary: 'Lists the subscribers of a topic.',
+    example: 'orders',
+    args: { name: NAME },
+    prints: ['GET /v1/topics/{name}'],
+    run: (input, { cluster }) => cluster.call('GET /v1/topics/{name}', input),
+    show: ({ name, subscribers }, view) => [
+      `The topic ${name} has ${counted(subscribers.length, 'subscriber')}.`,
+      view.section(
+        view.table(subscribers, { url: ({ url }) => url, remark: ({ remark }) => remark }),
+      ),
+    ],
+  }),
+  command({
+    name: 'topic subscribe',
+    summary: 'Adds a subscriber, and creates the topic if there is none.',
+    example: 'orders http://bank:8081/orders',
+    args: SUBSCRIBER,
+    options: { remark: optional(text('text', 'A note on the subscriber.')), ...CHANGE_OPTIONS },
+    prints: ['POST /v1/topics/{name}/subscribe'],
+    run: ({ name, url, remark, reason, dryRun }, { cluster }) =>
+      cluster.call('POST /v1/topics/{name}/subscribe', { name, url, remark, reason, dryRun }),
+    show: showChanged,
+  }),
+  command({
+    name: 'topic unsubscribe',
+    summary: 'Removes a subscriber. It still gets the messages that were accepted before.',
+    example: 'orders http://bank:8081/orders',
+    args: SUBSCRIBER,
+    options: CHANGE_OPTIONS,
+    prints: ['POST /v1/topics/{name}/unsubscribe'],
+    run: ({ name, url, reason }, session) =>
+      session.previewed(
+        (dryRun) =>
+          session.cluster.call('POST /v1/topics/{name}/unsubscribe', { name, url, reason, dryRun }),
+        showChanged,
+      ),
+    show: showChanged,
+  }),
+  command({
+    name: 'topic delete',
+    summary: 'Deletes a topic. New messages to it are refused.',
+    example: 'orders',
+    args: { name: NAME },
+    options: CHANGE_OPTIONS,
+    prints: ['DELETE /v1/topics/{name}'],
+    run: ({ name, reason }, session) =>
+      session.previewed(
+        (dryRun) => session.cluster.call('DELETE /v1/topics/{name}', { name, reason, dryRun }),
+        showDeleted,
+      ),
+    show: showDeleted,
+  }),
+];

@@ -1,0 +1,217 @@
+// assent txn list, show and explain.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { command } from '../definition.ts';
+import { usageFailure } from '../failure.ts';
+import { flag, integer, optional, orElse, REASON, text } from '../parameters.ts';
+import { csvLine, durationText, numberText, operand, shellWord, timeText } from '../text.ts';
+import type { Lines, View } from '../view.ts';
+import { FILTER_OPTIONS, filterOf, GID } from './filter.ts';
+
+type Summary = AnswerOf<'GET /v1/transactions'>['transactions'][number];
+type Whole = AnswerOf<'GET /v1/transactions/{gid}'>;
+
+const PAGE_MAX = 1_000;
+
+function csvOf(transactions: readonly Summary[]): Lines {
+  return [
+    'gid,type,status,created,finished,attempts,target,error',
+    transactions.map(({ gid, type, status, createdMs, finishedMs, attemptCount, obstacle }) =>
+      csvLine([
+        gid,
+        type,
+        status,
+        timeText(createdMs),
+        finishedMs && timeText(finishedMs),
+        attemptCount,
+        obstacle?.target,
+        obstacle?.errorKind,
+      ]),
+    ),
+  ];
+}
+
+const list = command({
+  name: 'txn list',
+  summary: 'Lists transactions, the newest first.',
+  details: 'If --gid-prefix can match finished ones, they come in the order of their gids.',
+  example: '--stuck --older-than 5m',
+  options: {
+    ...FILTER_OPTIONS,
+    limit: orElse('30', integer('How many to show at most.', 1, 100_000)),
+    cursor: optional(
+      text('cursor', 'Goes on where an earlier list with the same filter has ended.'),
+    ),
+    csv: flag('Prints CSV for a spreadsheet.'),
+  },
+  prints: ['GET /v1/transactions'],
+  async run(input, session) {
+    if (input.csv && session.globals.json) throw usageFailure('give --csv or --json, but not both');
+    const filter = await filterOf(input, session);
+    const transactions: Summary[] = [];
+    const answer = await session.withProgress(async (progress) => {
+      let { cursor } = input;
+      let index: number | undefined;
+      for (let scanned = 0; ; ) {
+        const limit = Math.min(PAGE_MAX, input.limit - transactions.length);
+        const page = await session.cluster.call('GET /v1/transactions', {
+          ...filter,
+          cursor,
+          limit,
+        });
+        transactions.push(...page.transactions);
+        scanned += page.scanned;
+        index ??= page.index;
+        if (page.next === null || transactions.length >= input.limit)
+          return { ...page, transactions, scanned, index };
+        cursor = page.next;
+        progress.update(`${numberText(transactions.length)} found among ${numberText(scanned)}`);
+      }
+    });
+    if (input.csv && answer.next !== null) session.note(moreAfter(answer.next));
+    return answer;
+  },
+  show({ transactions, next, nowMs }, view, { csv }) {
+    if (csv) return csvOf(transactions);
+    const sample = transactions.find(({ obstacle }) => obstacle !== null) ?? transactions[0];
+    if (sample === undefined) return 'There are no such transactions.';
+    return [
+      view.table(transactions, {
+        gid: ({ gid }) => gid,
+        type: ({ type }) => type,
+        status: ({ status }) => view.state(status),
+        age: ({ createdMs }) => durationText(nowMs - createdMs),
+        tries: ({ attemptCount }) => attemptCount,
+        'stuck on': ({ obstacle }) =>
+          obstacle &&
+          [view.colors.red(obstacle.errorKind), obstacle.target].filter(Boolean).join(' at '),
+      }),
+      next !== null && ['', moreAfter(next)],
+      view.next({ 'Look at one': `txn show ${operand(sample.gid)}` }),
+    ];
+  },
+});
+
+function moreAfter(cursor: string): string {
+  return `There may be more. Raise --limit, or add --cursor ${shellWord(cursor)}`;
+}
+
+function remedies({ gid, obstacle }: Pick<Summary, 'gid' | 'obstacle'>) {
+  const target = obstacle?.target ? operand(obstacle.target) : undefined;
+  return {
+    'See the target': target && `target show ${target}`,
+    'End the pause': obstacle?.hold === 'paused' && target && `target resume ${target}`,
+    'See the quarantine': obstacle?.hold === 'quarantine' && 'quarantine status',
+    'Try it now': obstacle?.hold === null && `txn retry ${operand(gid)}`,
+  };
+}
+
+function showRows({ rows, nowMs }: Whole, view: View): Lines {
+  const attempts = rows
+    .flatMap(({ branchId, op, attempts: made }) =>
+      made.map((one) => ({ ...one, step: `${branchId} ${op}` })),
+    )
+    .sort((a, b) => a.atMs - b.atMs);
+  return [
+    view.section(
+      view.table(rows, {
+        branch: ({ branchId }) => branchId,
+        op: ({ op }) => op,
+        status: ({ status, awaited }) =>
+          awaited ? view.colors.yellow('awaited') : view.state(status),
+        tries: ({ attemptCount }) => attemptCount,
+        'next try': ({ nextTryMs }) => view.when(nextTryMs, nowMs),
+        url: ({ url }) => url,
+      }),
+    ),
+    view.section(
+      view.table(attempts, {
+        called: ({ atMs }) => timeText(atMs),
+        step: ({ step }) => step,
+        try: ({ attempt }) => attempt,
+        ms: ({ durationMs }) => Math.round(durationMs),
+        result: ({ errorKind, outcome }) =>
+          errorKind === null ? outcome : view.colors.red(errorKind),
+        answer: ({ answer }) => answer,
+      }),
+    ),
+    view.section(
+      rows.flatMap(({ branchId, op, payload }) =>
+        payload === null
+          ? []
+          : [`Payload of ${branchId} ${op} (${payload.encoding}): ${payload.data}`],
+      ),
+    ),
+  ];
+}
+
+const show = command({
+  name: 'txn show',
+  summary: 'Shows a transaction with its steps, their calls, and what operators did to it.',
+  example: 'order-7',
+  args: { gid: GID },
+  options: {
+    payloads: flag('Also shows payloads and headers. This is audited.'),
+    reason: optional(REASON),
+  },
+  prints: ['transaction'],
+  async run(input, { cluster }) {
+    const whole = await cluster.call('GET /v1/transactions/{gid}', input);
+    const rows = [...whole.rows];
+    for (let page = whole; page.nextRow !== null; rows.push(...page.rows)) {
+      page = await cluster.call('GET /v1/transactions/{gid}', { ...input, fromRow: page.nextRow });
+    }
+    const repairs = await cluster.call('GET /v1/transactions/{gid}/repairs', { gid: input.gid });
+    return { ...whole, ...repairs, rows, nextRow: null };
+  },
+  show(whole, view) {
+    const { gid, type, status, protocol, createdMs, finishedMs, timeoutMs, forced, data } = whole;
+    return [
+      view.facts({
+        gid: view.colors.bold(gid),
+        type: `${whole.concurrent ? 'concurrent ' : ''}${type} over ${protocol}`,
+        status: view.state(status),
+        created: `${timeText(createdMs)}, ${durationText(whole.nowMs - createdMs)} ago`,
+        finished: finishedMs && timeText(finishedMs),
+        timeout: timeoutMs && durationText(timeoutMs),
+        'retry limit': whole.retryLimit,
+        'rolled back': whole.rollbackReason,
+        'stopped by': forced?.by,
+        'not undone': forced?.notUndone.join(', '),
+        headers: Object.entries(data?.headers ?? {})
+          .map((pair) => pair.join(': '))
+          .join('; '),
+        'custom data': data?.customData,
+        result: data?.result,
+        now: whole.explanation.sentence,
+      }),
+      showRows(whole, view),
+      view.section(
+        view.table(whole.repairs, {
+          repaired: ({ atMs }) => timeText(atMs),
+          action: ({ action, branchId, op }) => [action, branchId, op].filter(Boolean).join(' '),
+          by: ({ by }) => by,
+          job: ({ jobId }) => jobId,
+          reason: ({ reason }) => reason,
+        }),
+      ),
+      whole.redacted && [
+        '',
+        'What services and clients have said is hidden, because you may not read payloads.',
+      ],
+      view.next(remedies(whole)),
+    ];
+  },
+});
+
+const explain = command({
+  name: 'txn explain',
+  summary: 'Says what a transaction waits for, until when, and what would unblock it.',
+  example: 'order-7',
+  args: { gid: GID },
+  prints: ['GET /v1/transactions/{gid}/explanation'],
+  run: (input, { cluster }) => cluster.call('GET /v1/transactions/{gid}/explanation', input),
+  show: (explained, view) => [view.wrapped(explained.sentence), view.next(remedies(explained))],
+});
+
+export const TRANSACTION_COMMANDS = [list, show, explain];

@@ -1,0 +1,88 @@
+// Scripts by which shells complete commands, options and their fixed values. They never start the command, so a cluster that
+// is down cannot make a shell hang.
+
+import { type Definition, optionName } from './definition.ts';
+import { GLOBAL_OPTIONS } from './parameters.ts';
+
+/** The words that may come next, by the command so far, or by the command and an option that takes a value. */
+function wordsByPlace(commands: readonly Definition[]): [place: string, words: string][] {
+  const places = new Map<string, readonly string[]>();
+  const add = (place: string, words: readonly string[]) =>
+    places.set(place, [...(places.get(place) ?? []), ...words]);
+  for (const { name, args = {}, options = {} } of commands) {
+    let place = 'assent';
+    for (const word of name.split(' ')) {
+      add(place, [word]);
+      place += ` ${word}`;
+    }
+    add(place, [
+      ...Object.values(args).flatMap(({ choices = [] }) => choices),
+      ...Object.keys(options).map(optionName),
+    ]);
+    for (const [key, { choices }] of Object.entries(options)) {
+      if (choices !== undefined) add(`${place} ${optionName(key)}`, choices);
+    }
+  }
+  return [...places].map(([place, words]) => [place, [...new Set(words)].join(' ')]);
+}
+
+export function completionScript(
+  shell: 'bash' | 'zsh' | 'fish',
+  commands: readonly Definition[],
+): string {
+  const places = wordsByPlace(commands);
+  const globals = [...Object.keys(GLOBAL_OPTIONS).map(optionName), '--help'].join(' ');
+  if (shell === 'fish') return forFish(places, globals);
+  const shared = `_assent_words() {
+  case "$1" in
+${places.map(([place, words]) => `    '${place}') echo '${words}' ;;`).join('\n')}
+    *) return 1 ;;
+  esac
+}
+_assent_offers() {
+  local place=assent current="$1" word='' offer
+  shift
+  for word in "$@"; do
+    if [[ "$word" != -* ]] && _assent_words "$place $word" >/dev/null; then place="$place $word"; fi
+  done
+  if [[ "$word" = -* ]] && _assent_words "$place $word"; then return; fi
+  for offer in $(_assent_words "$place") ${globals}; do
+    if [[ "$offer" != -* || "$current" = -* ]]; then echo "$offer"; fi
+  done
+}`;
+  return shell === 'bash'
+    ? `${shared}
+_assent() {
+  COMPREPLY=($(compgen -W "$(_assent_offers "$2" "\${COMP_WORDS[@]:1:COMP_CWORD-1}")" -- "$2"))
+}
+complete -o default -F _assent assent`
+    : `${shared}
+_assent() {
+  compadd -- $(_assent_offers "$PREFIX" "\${(@)words[2,CURRENT-1]}") || _files
+}
+compdef _assent assent`;
+}
+
+function forFish(places: readonly (readonly [string, string])[], globals: string): string {
+  return `function __assent_words
+  switch $argv[1]
+${places.map(([place, words]) => `    case '${place}'; string split -n ' ' -- '${words}'; return 0`).join('\n')}
+  end
+  return 1
+end
+function __assent_offers
+  set -l place assent
+  set -l words (commandline -opc)
+  set -l current (commandline -ct)
+  for word in (string match -v -- '-*' $words)
+    if __assent_words "$place $word" >/dev/null; set place "$place $word"; end
+  end
+  if __assent_words "$place $words[-1]"; return; end
+  if string match -q -- '-*' "$current"
+    string join \\n -- (__assent_words $place) ${globals}
+  else
+    string match -v -- '-*' (__assent_words $place); or __fish_complete_path "$current"
+  end
+end
+complete -c assent -f -a '(__assent_offers)'`;
+}

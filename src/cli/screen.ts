@@ -1,0 +1,13 @@
+// The second screen of a terminal, on which each picture takes the place of the one before.
+
+import type { Output } from './terminal.ts';
+
+/** Also hides the cursor, and has long lines cut, so that a line is a row. */
+export const ENTER_SCREEN = '\x1b[?1049h\x1b[?25l\x1b[?7l';
+export const LEAVE_SCREEN = '\x1b[?7h\x1b[?25h\x1b[?1049l';
+
+/** It writes over the old picture, because clearing this first would flicker. */
+export function asPicture(text: string, { rows = 0 }: Output): string {
+  const lines = text.split('\n', rows > 0 ? rows : undefined);
+  return `\x1b[H${lines.map((line) => `\x1b[K${line}`).join('\n')}\x1b[J`;
+}
