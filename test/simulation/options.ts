@@ -148,7 +148,35 @@ export function drawClusterOptions(random: Prng, nodes: number | undefined): Rep
   };
 }
 
+export interface RepairOptions {
+  /** For each call. */
+  readonly repairProbability: number;
+  readonly jobMeanMs: number;
+}
+
+export function drawRepairOptions(random: Prng, nodes: number | undefined): ReplicaOptions {
+  const options = drawReplicaOptions(random, nodes);
+  const { workload, faults, participants } = options;
+  return {
+    ...options,
+    durationMs: Math.round(options.durationMs / 2),
+    segmentBytes: 256 * 1024,
+    // Jobs need stuck transactions to work on, and leaders that change under them.
+    faults: { ...faults, transferMeanMs: random.pick([700, 3_000]) },
+    participants: { ...participants, breakProbability: random.pick([0.1, 0.4]), lateProbability: 0.1 },
+    workload: {
+      ...workload,
+      sagaMeanMs: random.pick([60, 200]),
+      mix: { ...workload.mix, saga: Math.max(...Object.values(workload.mix)) },
+      sagaHeaders: { 'Assent-Park-After-Retries': random.pick(['0', '1', '9']) },
+    },
+    repair: { repairProbability: random.pick([0.15, 0.6]), jobMeanMs: random.pick([200, 1_000]) },
+  };
+}
+
 export interface ReplicaOptions {
+  /** Absent: nobody repairs transactions. */
+  readonly repair?: RepairOptions;
   /** Absent: members and programs never change. */
   readonly operator?: OperatorOptions;
   /** Clients have worked for so long a day earlier. The retention of their transactions ends during the run. */

@@ -140,10 +140,17 @@ export class Oracle {
   /** A row is never another one, and what has ended never changes. */
   #requireRecordKept(index: number, before: Transaction, after: Transaction): void {
     const { gid } = after.definition;
+    const repair = after.state.repairs?.at(-1);
+    const isCorrection =
+      repair?.action === 'edit-branch' && repair.seq !== before.state.repairs?.at(-1)?.seq;
     for (const [row, branch] of before.definition.branches.entries()) {
       const now = after.definition.branches[row];
+      const mayMove =
+        isCorrection && repair.row === row && before.state.branches[row]?.status === 'prepared';
       const same =
-        now?.branchId === branch.branchId && now.op === branch.op && now.url === branch.url;
+        now?.branchId === branch.branchId &&
+        now.op === branch.op &&
+        (now.url === branch.url || mayMove);
       require(same, 'P3', () => `entry ${index} makes row ${row} of ${gid} another one`);
       const status = before.state.branches[row]?.status;
       if (status === 'prepared') continue;

@@ -17,17 +17,20 @@ import { compareStates } from './equal-states.ts';
 import {
   describeOptions,
   drawClusterOptions,
+  drawRepairOptions,
   drawReplicaOptions,
   type OperatorOptions,
+  type RepairOptions,
   type ReplicaOptions,
 } from './options.ts';
 import { Oracle } from './oracle.ts';
 import { Prng } from './prng.ts';
 import { Promises } from './promises.ts';
 import { ReferenceState } from './reference-state.ts';
+import { Repairer } from './repairer.ts';
 import { ReplicaFaults } from './replica-faults.ts';
 import { addressOf, ReplicaHost } from './replica-host.ts';
-import type { Level, RunRequest, RunResult } from './run-result.ts';
+import type { RunRequest, RunResult } from './run-result.ts';
 import { SimProcess } from './sim-clock.ts';
 import { SimNetwork } from './sim-network.ts';
 import { Participants } from './sim-participants.ts';
@@ -37,6 +40,12 @@ import { VirtualTime } from './virtual-time.ts';
 import { Workload } from './workload.ts';
 
 const LIVENESS_MS = 240_000;
+const DRAW_OPTIONS = {
+  replica: drawReplicaOptions,
+  cluster: drawClusterOptions,
+  repair: drawRepairOptions,
+};
+type Level = keyof typeof DRAW_OPTIONS;
 
 class ReplicaSimulation {
   readonly options: ReplicaOptions;
@@ -53,12 +62,12 @@ class ReplicaSimulation {
   readonly #promises = new Promises();
   readonly #faults: ReplicaFaults;
   readonly #operator: ClusterOperator | undefined;
+  readonly #repairer: Repairer | undefined;
   #failure: Error | undefined;
 
   constructor(request: RunRequest, level: Level, trace: Trace) {
-    const isOperated = level === 'cluster';
-    this.#random = new Prng(isOperated ? `cluster${request.seed}` : request.seed);
-    const draw = isOperated ? drawClusterOptions : drawReplicaOptions;
+    this.#random = new Prng(level === 'replica' ? request.seed : level + request.seed);
+    const draw = DRAW_OPTIONS[level];
     this.options = draw(this.#random.split('options'), request.nodes);
     this.#trace = trace;
     const { options, time } = this;
@@ -92,6 +101,7 @@ class ReplicaSimulation {
       options.workload,
     );
     this.#operator = options.operator && this.#makeOperator(options.operator);
+    this.#repairer = options.repair && this.#makeRepairer(options.repair);
   }
 
   get stats(): Record<string, number> {
@@ -100,6 +110,7 @@ class ReplicaSimulation {
       ...this.#oracle.stats,
       ...this.#faults.counts,
       ...this.#operator?.stats,
+      ...this.#repairer?.watch.stats,
     };
   }
 
@@ -114,6 +125,7 @@ class ReplicaSimulation {
     if (yesterdayMs > 0) await this.#liveYesterday(yesterdayMs);
     this.#faults.start();
     this.#operator?.start();
+    this.#repairer?.start();
     this.#workload.start();
     await this.#runFor(this.options.durationMs);
     this.#heal();
@@ -178,6 +190,20 @@ class ReplicaSimulation {
     );
   }
 
+  #makeRepairer(options: RepairOptions): Repairer {
+    return new Repairer(
+      {
+        time: this.time,
+        hosts: this.#hosts,
+        participants: this.#participants,
+        note: (nodeId, event, detail) => this.#note(nodeId, event, detail),
+        fail: (error) => this.fail(error),
+      },
+      this.#random.split('repairer'),
+      options,
+    );
+  }
+
   #host(nodeId: number): ReplicaHost | undefined {
     return this.#hosts.find((host) => host.nodeId === nodeId);
   }
@@ -193,6 +219,7 @@ class ReplicaSimulation {
         const appliedIndex = replica?.store.appliedIndex ?? 0;
         this.#guard(() => this.#oracle.written(call, { nodeId, term, logTimeMs, appliedIndex }));
         this.#guard(() => this.#promises.called(nodeId, term));
+        this.#repairer?.called(call);
       },
       ended: (nodeId, call) => this.#oracle.ended(nodeId, call),
       effect: (entry) => {
@@ -253,6 +280,7 @@ class ReplicaSimulation {
       }
     }
     this.#oracle.applied(host.nodeId, entry);
+    this.#repairer?.watch.applied(entry);
   }
 
   #opened(host: ReplicaHost): void {
@@ -294,6 +322,8 @@ class ReplicaSimulation {
   }
 
   #missing(): string | undefined {
+    const unrepaired = this.#repairer?.missing();
+    if (unrepaired !== undefined) return unrepaired;
     const unfinished = this.#oracle.unfinished();
     if (unfinished.length > 0) {
       return `unfinished: ${unfinished.slice(0, 5).join(', ')} (${unfinished.length})`;
@@ -355,16 +385,20 @@ class ReplicaSimulation {
   }
 }
 
-function foundersOf({ nodes, operator }: ReplicaOptions): Member[] {
-  return Array.from({ length: nodes }, (_, at) => ({
+function firstVersionOf({ operator, repair }: ReplicaOptions): number {
+  return operator?.firstVersion ?? (repair === undefined ? 1 : CLUSTER_VERSION_MAX);
+}
+
+function foundersOf(options: ReplicaOptions): Member[] {
+  return Array.from({ length: options.nodes }, (_, at) => ({
     nodeId: at + 1,
     birthId: `birth${at + 1}`,
-    ...((operator?.firstVersion ?? 1) > 1 ? { address: addressOf(at + 1) } : {}),
+    ...(firstVersionOf(options) > 1 ? { address: addressOf(at + 1) } : {}),
   }));
 }
 
 function identityOf({ nodeId, birthId }: Member, options: ReplicaOptions): Identity {
-  const version = options.operator?.firstVersion ?? 1;
+  const version = firstVersionOf(options);
   const voters = foundersOf(options);
   return { clusterId: 'simulated', nodeId, birthId, voters, ...(version > 1 ? { version } : {}) };
 }

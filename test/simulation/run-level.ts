@@ -10,6 +10,7 @@ export const GATE_SEEDS: Readonly<Record<Level, number>> = {
   raft: 500,
   replica: 500,
   cluster: 200,
+  repair: 40,
 };
 /** Every mistake must be found within this many seeds. */
 export const SEARCH_SEEDS = 200;

@@ -18,6 +18,7 @@ const USAGE = `Runs a cluster in a simulated world, from a seed.
   --seconds S       begins no new seed after this time                       (no limit)
   --level LEVEL     replica: whole nodes; raft: cores of consensus alone;    (replica)
                     cluster: whole nodes that are added, removed, wiped and upgraded
+                    repair: whole nodes whose transactions an operator repairs
   --nodes N         instead of the number that the seed would draw
   --plant NAME      with a mistake planted in a copy of the program: reports the first seed that
                     finds it; with --seed, that one run in full

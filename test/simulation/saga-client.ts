@@ -15,6 +15,8 @@ export interface SagaOptions {
   readonly timeoutProbability: number;
   readonly retryLimitProbability: number;
   readonly prepareProbability: number;
+  /** Of the sagas that have no timeout and no retry limit. */
+  readonly sagaHeaders?: Readonly<Record<string, string>>;
 }
 
 const STEP_URL = 'http://bank.example/move';
@@ -86,6 +88,9 @@ function plan(
     options: {
       waitResult: options.waitResult,
       retryIntervalS: 1,
+      ...(timeout || limited || options.sagaHeaders === undefined
+        ? {}
+        : { branchHeaders: options.sagaHeaders }),
       ...(timeout ? { timeoutToFailS: 1 + random.int(8) } : {}),
       ...(limited ? { retryLimit: 1 + random.int(3) } : {}),
     },

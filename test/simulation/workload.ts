@@ -33,6 +33,8 @@ export interface WorkloadOptions {
   readonly forceStopProbability: number;
   readonly hurryProbability: number;
   readonly prepareProbability: number;
+  /** Of the sagas that have no timeout and no retry limit. */
+  readonly sagaHeaders?: Readonly<Record<string, string>>;
   readonly nestedProbability: number;
   readonly contradictProbability: number;
   readonly delayProbability: number;

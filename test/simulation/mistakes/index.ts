@@ -7,6 +7,7 @@
 import { CONSENSUS_MISTAKES } from './consensus.ts';
 import { MEMBER_MISTAKES } from './members.ts';
 import { OPERATING_MISTAKES } from './operating.ts';
+import { REPAIR_MISTAKES } from './repairs.ts';
 import { STORAGE_MISTAKES } from './storage.ts';
 import { TRANSACTION_MISTAKES } from './transactions.ts';
 import type { Mistake, Variation } from './types.ts';
@@ -20,6 +21,7 @@ export const MISTAKES: readonly Mistake[] = [
   ...STORAGE_MISTAKES,
   ...TRANSACTION_MISTAKES,
   ...OPERATING_MISTAKES,
+  ...REPAIR_MISTAKES,
 ];
 
 export const EVERYTHING_PLANTED: readonly Variation[] = [...MISTAKES, ...VARIATIONS];

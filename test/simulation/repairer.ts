@@ -1,0 +1,127 @@
+// An operator who repairs transactions at the worst moments, namely while their calls are on the way, and who starts
+// and stops jobs.
+//
+// He tells no lies: he does the work of a branch before he marks it as done, and a corrected payload means the same as
+// the old one. So every promise must still hold, and the money must add up.
+
+import {
+  type Actor,
+  type DirectiveInput,
+  type DirectiveName,
+  ENDED_JOBS,
+  type RepairRequest,
+  RUNNING_JOBS,
+} from '../../src/engine/machine/index.ts';
+import type { BranchCall } from '../../src/engine/participants/index.ts';
+import { JobWatch } from './job-watch.ts';
+import type { RepairOptions } from './options.ts';
+import type { Prng } from './prng.ts';
+import type { ReplicaHost } from './replica-host.ts';
+import type { Participants } from './sim-participants.ts';
+import { InvariantViolated } from './violation.ts';
+import type { VirtualTime } from './virtual-time.ts';
+
+interface World {
+  readonly time: VirtualTime;
+  readonly hosts: readonly ReplicaHost[];
+  readonly participants: Participants;
+  note(nodeId: number, event: string, detail: string): void;
+  fail(error: unknown): void;
+}
+
+const ACTOR: Actor = { method: 'local', name: 'ann', roles: ['admin'], address: '' };
+
+export class Repairer {
+  readonly watch = new JobWatch();
+  readonly #world: World;
+  readonly #random: Prng;
+  readonly #options: RepairOptions;
+  #jobCount = 0;
+
+  constructor(world: World, random: Prng, options: RepairOptions) {
+    this.#world = world;
+    this.#random = random;
+    this.#options = options;
+  }
+
+  start(): void {
+    const random = this.#random;
+    this.#world.time.after(random.exponential(this.#options.jobMeanMs), () => {
+      if (!this.#world.participants.faulty) return;
+      if (random.chance(0.15)) this.#give('stopJob', { id: `job${this.#jobCount}` });
+      else
+        this.#startJob(
+          random.pick(['retry', 'retry', 'abort'] as const),
+          random.pick([{}, {}, { stuck: true }]),
+        );
+      this.start();
+    });
+  }
+
+  /** A node writes a request. */
+  called(call: BranchCall): void {
+    const { time, participants } = this.#world;
+    if (!participants.faulty || !this.#random.chance(this.#options.repairProbability)) return;
+    time.after(this.#random.exponential(this.#random.pick([1, 30])), () => {
+      this.#give('repairTransaction', { gid: call.gid, ...this.#repairOf(call) });
+    });
+  }
+
+  /** What is still to be done when the faults are over. Parked transactions end only if he retries them. */
+  missing(): string | undefined {
+    const state = this.#world.hosts[0]?.replica?.directives.state;
+    if (state === undefined) return 'the first node is down';
+    const running = RUNNING_JOBS.names(state);
+    if (running.length > 0) return `jobs at work: ${running.join(', ')}`;
+    for (const job of ENDED_JOBS.all(state)) this.watch.ended(job);
+    if (this.watch.parked.size === 0) return undefined;
+    this.#startJob('retry', { errorKind: 'parked' });
+    return `parked: ${[...this.watch.parked].join(', ')}`;
+  }
+
+  #repairOf(call: BranchCall): RepairRequest {
+    const { type, branchId, op } = call;
+    const choice = this.#random.int(5);
+    // Only the sender of a prepared message knows whether it may be dropped.
+    if (choice < 2 && op !== 'msg') return { action: 'abort' };
+    if (choice === 2) {
+      // Some make the transaction a large one.
+      const blanks = Buffer.alloc(this.#random.pick([1, 1, 300, 17_000]), ' ');
+      const payloadBase64 =
+        call.payload.length === 0
+          ? undefined
+          : Buffer.concat([call.payload, blanks]).toString('base64');
+      return { action: 'edit-branch', branchId, op, url: `${call.url}/moved`, payloadBase64 };
+    }
+    const isByHand = choice === 3 && (type === 'saga' || type === 'tcc');
+    return isByHand && this.#world.participants.bank.serve(call).kind === 'success'
+      ? { action: 'resolve-branch', branchId, op }
+      : { action: 'retry' };
+  }
+
+  #startJob(action: 'retry' | 'abort', filter: DirectiveInput<'startJob'>['filter']): void {
+    this.#jobCount += 1;
+    const ratePerSecond = this.#random.pick([10, 30, 200]);
+    const uncounted = { total: 0, newestMs: Number.MAX_SAFE_INTEGER, countMax: null };
+    this.#give('startJob', {
+      id: `job${this.#jobCount}`,
+      action,
+      filter,
+      ratePerSecond,
+      ...uncounted,
+    });
+  }
+
+  #give<N extends DirectiveName>(name: N, input: DirectiveInput<N>): void {
+    const { nodeId, replica } = this.#random.pick(this.#world.hosts);
+    const what = `${name} ${JSON.stringify(input).slice(0, 100)}`;
+    this.#world.note(nodeId, 'direct', what);
+    replica?.directives
+      .give(name, input, { actor: ACTOR })
+      .then((given) => {
+        if (given.kind === 'failed' && given.code === 'INTERNAL')
+          throw new InvariantViolated('JOB', `${what}: ${given.message}`);
+      })
+      .catch((error: unknown) => this.#world.fail(error));
+  }
+}
