@@ -11,6 +11,7 @@ const PAGES = [
   'audit.md',
   'egress.md',
   'certificates.md',
+  'repair.md',
   'bootstrap.md',
   'backup.md',
   'restore.md',

@@ -166,9 +166,12 @@ describe('the options of Assent', () => {
           .add({ action: `${base}/hang`, compensate: '' })
           .submit();
       } finally {
-        await client.close();
+        client.close();
       }
       await expect.poll(() => countOf({ gidPrefix: gid, errorKind: 'parked' })).toBe(1);
+      expect(
+        JSON.stringify(await node.v1('GET /v1/transactions/{gid}/explanation', { gid })),
+      ).toContain('parked by its retry limit');
       expect(await query(gid)).toContain('parked until an operator retries it');
       expect(callsOf(gid)[0]?.headers.join()).not.toMatch(/assent-(park|step)/);
       expect(await node.v1('POST /v1/transactions/{gid}/force-stop', { gid })).toMatchObject({

@@ -10,7 +10,7 @@ import {
   plannedActions,
   targetOfRow,
 } from '../machine/index.ts';
-import { isFinal, type Transaction } from '../transaction/index.ts';
+import { awaitsOperator, callTimeoutMs, isFinal, type Transaction } from '../transaction/index.ts';
 import { errorWords, rollbackWords, rowName, spanText, TYPE_NAMES } from './words.ts';
 
 /** Why calls to a target are held back. */
@@ -86,6 +86,7 @@ function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
   const [obstacle, ...others] = obstaclesOf(transaction, nowMs, isHeld);
   if (obstacle === undefined) return ordinaryWait(transaction, nowMs);
   const call = callName(transaction, obstacle.row ?? 0, others.length);
+  if (awaitsOperator(transaction.state)) return limitWait(call, obstacle);
   if (obstacle.errorKind === 'parked') return parkedWait(obstacle);
   const hold = holdOf(obstacle.target);
   const wait =
@@ -96,6 +97,14 @@ function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
 function callName(transaction: Transaction, row: number, otherCount: number): string {
   const name = `${rowName(transaction.definition.branches[row])} at ${targetOfRow(transaction, row)}`;
   return otherCount === 0 ? name : `${otherCount + 1} calls, first for ${name}`;
+}
+
+function limitWait(call: string, { attemptCount }: Obstacle): Wait {
+  return {
+    cause: 'parked',
+    waitsFor: `${call}, and was parked by its retry limit at attempt ${attemptCount}`,
+    unblock: 'an operator retries it ("assent txn retry")',
+  };
 }
 
 function parkedWait({ nextTryMs }: Obstacle): Wait {
@@ -159,7 +168,7 @@ function withOtherWaysOut({ definition, state }: Transaction, wait: Wait): Wait 
 function ordinaryWait(transaction: Transaction, nowMs: number): Wait {
   const [row, ...others] = awaitedRows(transaction, nowMs);
   if (row !== undefined) {
-    const limit = spanText(transaction.definition.requestTimeoutMs);
+    const limit = spanText(callTimeoutMs(transaction.definition, row));
     return {
       cause: 'running',
       waitsFor: `${callName(transaction, row, others.length)}, which has ${limit} to answer`,

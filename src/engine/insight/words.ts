@@ -56,6 +56,7 @@ const ROLLBACKS: readonly (readonly [RegExp, string])[] = [
   [/^url:|^fail message lost$/, 'a service refused it'],
   [/^Timeout after \d+ seconds$/, 'its time was up'],
   [/^RetryCount is greater/, 'it reached its retry limit'],
+  [/^aborted by /, 'it was aborted'],
   [/^Not submitted within/, 'it was never submitted'],
 ];
 

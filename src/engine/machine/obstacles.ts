@@ -4,6 +4,7 @@
 
 import {
   awaitsOperator,
+  headerOptionsOf,
   isFinal,
   lastAttempt,
   type Transaction,
@@ -92,7 +93,9 @@ export function obstaclesOf(
 
 /** The earliest time at which one of its calls counts as not made. */
 export function overdueAtMs({ definition, state }: Transaction): number {
-  return state.updateTimeMs + definition.requestTimeoutMs + RECORDING_MS;
+  const { timeoutsMs } = headerOptionsOf(definition.options.branchHeaders);
+  const longestMs = timeoutsMs === undefined ? 0 : Math.max(...timeoutsMs.values());
+  return state.updateTimeMs + Math.max(definition.requestTimeoutMs, longestMs) + RECORDING_MS;
 }
 
 function overdueRows(transaction: Transaction, nowMs: number): ReadonlySet<number> {

@@ -6,10 +6,10 @@ import {
   awaitsOperator,
   type BranchProgress,
   type BranchResult,
+  callTimeoutMs,
   headerOptionsOf,
   lastAttempt,
   payloadBytes,
-  stepTimeoutMs,
   type Transaction,
 } from '../transaction/index.ts';
 
@@ -22,7 +22,6 @@ export function branchCall(transaction: Transaction, pattern: Pattern, row: numb
     throw new Error(`transaction ${definition.gid} has no row ${row}`);
   }
   const payload = branch.payload === undefined ? undefined : definition.payloads[branch.payload];
-  const options = headerOptionsOf(definition.options.branchHeaders);
   const call: BranchCall = {
     gid: definition.gid,
     type: definition.type,
@@ -31,8 +30,8 @@ export function branchCall(transaction: Transaction, pattern: Pattern, row: numb
     url: branch.url,
     protocol: definition.protocol,
     payload: payload === undefined ? NO_PAYLOAD : payloadBytes(payload),
-    headers: options.sent,
-    timeoutMs: stepTimeoutMs(options, branch) ?? definition.requestTimeoutMs,
+    headers: headerOptionsOf(definition.options.branchHeaders).sent,
+    timeoutMs: callTimeoutMs(definition, row),
   };
   const particular = pattern.callOf?.(transaction, row);
   return particular === undefined ? call : { ...call, ...particular };

@@ -1,7 +1,7 @@
 // The options that dtm does not have. They are written as branch headers, because every client of dtm can send
-// those, in every pattern and protocol (docs/protocol.md §Options that dtm does not have).
+// those, in every pattern and protocol (docs/protocol.md §13).
 
-import type { BranchDefinition, TransactionInput, TransactionState } from './types.ts';
+import type { TransactionDefinition, TransactionInput, TransactionState } from './types.ts';
 
 type Headers = Readonly<Record<string, string>>;
 
@@ -73,13 +73,15 @@ function readTimeouts(value: string, options: HeaderOptions): void {
 }
 
 /** The timeout of a step also counts for each subscriber of its topic, whose ids are like `01-02`. */
-export function stepTimeoutMs(
-  { timeoutsMs }: Readonly<HeaderOptions>,
-  { branchId, op }: BranchDefinition,
-): number | undefined {
-  if (timeoutsMs === undefined) return undefined;
-  const id = op === 'action' ? branchId.replace(/-\d+$/, '') : branchId;
-  return timeoutsMs.get(`${id}.${op}`) ?? timeoutsMs.get(id);
+export function callTimeoutMs(
+  { options, branches, requestTimeoutMs }: TransactionDefinition,
+  row: number,
+): number {
+  const { timeoutsMs } = headerOptionsOf(options.branchHeaders);
+  const branch = branches[row];
+  if (timeoutsMs === undefined || branch === undefined) return requestTimeoutMs;
+  const id = branch.op === 'action' ? branch.branchId.replace(/-\d+$/, '') : branch.branchId;
+  return timeoutsMs.get(`${id}.${branch.op}`) ?? timeoutsMs.get(id) ?? requestTimeoutMs;
 }
 
 /** An option that could have no effect is refused, so that nobody relies on it. */

@@ -20,7 +20,7 @@ export const REPAIR_MISTAKES: readonly Mistake[] = [
     name: 'jobTouchesTwice',
     level: 'repair',
     what: "a former leader's step of a job counts although the next leader has made it too",
-    knownSeed: 1,
+    knownSeed: 13,
     edits: [
       {
         file: 'engine/machine/directives/jobs.ts',

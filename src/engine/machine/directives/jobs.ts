@@ -13,6 +13,7 @@ import { type DirectiveContext, load } from '../creation.ts';
 import { Catalog, Journal, type ReadableState } from '../documents.ts';
 import { matches, type TransactionFilter } from '../filter.ts';
 import { positionAfter } from '../listing.ts';
+import { originOf } from '../origin.ts';
 import { impossible, type JobAction } from '../repairs/plan.ts';
 import { planRepair } from '../repairs/repair.ts';
 import { saveRepaired } from './repairs.ts';
@@ -146,6 +147,11 @@ export function stopJob(
 export function advanceJob(context: DirectiveContext, step: JobStep): DirectiveOutcome<number> {
   let job = RUNNING_JOBS.get(context.state, step.id);
   if (job?.index !== step.index || job.cursor !== step.from) return { kind: 'done', answer: 0 };
+  if (job.index <= (originOf(context.state)?.index ?? 0)) {
+    const reason = 'the cluster was restored, and the job may have been stopped in the old one';
+    const stopped = { by: context.actor.name, reason };
+    return { ...end(context, { ...job, status: 'stopped', stopped }, 'job.stop'), answer: 0 };
+  }
   let { to } = step;
   let count = 0;
   let bytes = 0;

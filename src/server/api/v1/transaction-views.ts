@@ -8,6 +8,7 @@ import { isUtf8 } from 'node:buffer';
 import type { AnswerOf } from '../../../contract/index.ts';
 import {
   awaitedRows,
+  awaitsOperator,
   type Circumstances,
   describeTransaction,
   errorKindOf,
@@ -152,6 +153,7 @@ function rowsView(
       after,
       compensates,
       ...progressView(progress, awaited.has(row), shown),
+      ...(awaitsOperator(state) ? { nextTryMs: null } : {}),
       payloadBytes: payload?.length ?? 0,
       payload: shown.payloads && payload !== undefined ? payloadView(payloadBytes(payload)) : null,
     };

@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { foundCluster, LocalReplica, Rescue } from '../../../../src/engine/index.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
 import { replicaConfig } from '../../../../src/server/replica/config.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { SeededRandom, SILENT } from '../../../helpers/raft-memory.ts';
@@ -129,6 +130,51 @@ describe('a node that was restored from a backup of last week', () => {
     );
     await pass(1_000);
     expect(await statusOf('late')).toBe('failed');
+  });
+
+  async function startAtVersion3(): Promise<void> {
+    await of(replica.stop());
+    disk = new Disk();
+    const old = new Replica();
+    old.nowMs = clock.wallMs() - DAY_MS;
+    old.submit(sagaInput('running', 1));
+    const voters = TARGET.identity.voters.map((voter) => ({ ...voter, address: 'a:1' }));
+    await foundCluster(disk, sourceOf(old), {
+      ...TARGET,
+      identity: { ...TARGET.identity, voters, version: 3 },
+    });
+    await start();
+  }
+
+  it('takes repairs and runs jobs in the quarantine, and calls nobody for them', async () => {
+    await startAtVersion3();
+    await pass(10);
+    const by = { actor: CLUSTER_ACTOR };
+    await of(replica.directives.give('repairTransaction', { action: 'abort', gid: 'running' }, by));
+    expect(await statusOf('running')).toBe('aborting');
+    const order = {
+      id: 'j',
+      filter: {},
+      ratePerSecond: 10,
+      total: 1,
+      newestMs: clock.wallMs(),
+      countMax: 1,
+    };
+    await of(replica.directives.give('startJob', { ...order, action: 'force-stop' }, by));
+    await pass(300);
+    expect([callCount, await statusOf('running')]).toEqual([0, 'failed']);
+  });
+
+  it('refuses the options that an older leader would ignore, because its cluster version is below 3', async () => {
+    await of(rescue.release(5_000, ASKER));
+    const transaction = sagaInput('new', 1, {
+      options: { branchHeaders: { 'Assent-Park-After-Retries': '1' } },
+    });
+    const outcome = await of(
+      replica.coordinator.execute({ kind: 'submit', transaction, defaults: DEFAULTS }, 5_000),
+    );
+    expect(JSON.stringify(outcome)).toContain('needs cluster version 3');
+    expect(await statusOf('new')).toBeUndefined();
   });
 
   it('stays released after a restart, and then proposes no further release', async () => {

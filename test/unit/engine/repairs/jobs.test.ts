@@ -2,7 +2,13 @@
 
 import { expect, it } from 'vitest';
 import { JobRunner } from '../../../../src/engine/jobs/index.ts';
-import { JOB_FAILURES, type JobOrder, jobOf } from '../../../../src/engine/machine/index.ts';
+import {
+  encodeOrigin,
+  JOB_FAILURES,
+  type JobOrder,
+  jobOf,
+  ORIGIN_KEY,
+} from '../../../../src/engine/machine/index.ts';
 import { NODE_DEFAULTS as defaults, saga } from '../../../helpers/scheduler-node.ts';
 import { RecordingLog } from '../../server/fakes.ts';
 import { OperatedNode } from './operated-node.ts';
@@ -131,4 +137,19 @@ it('four jobs can run, a hundred others are kept, and an id names one job', asyn
     'stopped',
     'stopped',
   ]);
+});
+
+it('a job that comes from a backup is stopped before it changes anything', async () => {
+  const { node, gids, step, job } = await started(1, { action: 'force-stop' });
+  node.state.put(
+    ORIGIN_KEY,
+    encodeOrigin({
+      clusterId: 'c',
+      index: job().index,
+      timeMs: node.clock.nowMs,
+      isQuarantined: true,
+    }),
+  );
+  step(gids);
+  expect([job().status, await node.status('g0')]).toEqual(['stopped', 'submitted']);
 });
