@@ -10,6 +10,7 @@ const PAGES = [
   'settings.md',
   'audit.md',
   'egress.md',
+  'targets.md',
   'certificates.md',
   'repair.md',
   'bootstrap.md',

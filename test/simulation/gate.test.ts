@@ -51,6 +51,7 @@ describe('variations of the program', () => {
       'drivingFails',
       'the rules throw for some transactions, which are parked and end all the same',
     ],
+    ['limitTargets', 'every target holds calls back by its limits'],
     ['executeInSlices', 'each command has an entry of its own'],
   ])('%s: %s', async (variation) => {
     const ranges = [

@@ -1,5 +1,6 @@
 // The course of one alert: what it says when it opens, when it is updated, and when it ends. Pure.
 
+import { spanText } from '../insight/index.ts';
 import type { Alert } from '../machine/index.ts';
 import { type Group, MANY } from './tally.ts';
 import type { AlertsConfig } from './types.ts';
@@ -62,7 +63,7 @@ function figuresOf(group: Group, count: number, nowMs: number) {
   }
   const [who, oldest] =
     count === 1 ? ['1 transaction is', 'it'] : [`${count} transactions are`, 'the oldest'];
-  const summary = `${who} ${troubleOf(group)}; ${oldest} began ${durationText(nowMs - oldestMs)} ago.`;
+  const summary = `${who} ${troubleOf(group)}; ${oldest} began ${spanText(nowMs - oldestMs)} ago.`;
   return { count, oldestMs, gids, summary, example: group.example, updatedMs: nowMs };
 }
 
@@ -74,10 +75,4 @@ function troubleOf({ target, errorKind }: Pick<Alert, 'target' | 'errorKind'>): 
   if (errorKind === MANY) return 'stuck on targets that are too many for an alert each';
   if (errorKind !== 'parked') return `stuck on ${target} with ${errorKind}`;
   return target === '' ? 'parked' : `parked at ${target}`;
-}
-
-function durationText(durationMs: number): string {
-  const seconds = Math.round(durationMs / 1_000);
-  if (seconds < 120) return `${seconds} s`;
-  return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`;
 }

@@ -4,4 +4,4 @@ export { type Circumstances, explain } from './explanation.ts';
 export { Insight } from './insight.ts';
 export { searchTransactions } from './search.ts';
 export type { Count } from './survey.ts';
-export { rollbackWords } from './words.ts';
+export { rollbackWords, spanText } from './words.ts';

@@ -15,6 +15,17 @@ export const VARIATIONS: readonly Variation[] = [
     ],
   },
   {
+    // Every target has tight limits, so that calls are held back and woken.
+    name: 'limitTargets',
+    edits: [
+      {
+        file: 'engine/machine/directives/targets.ts',
+        replace: 'callsPerSecond: null, concurrency: null,',
+        by: 'callsPerSecond: 20, concurrency: 2,',
+      },
+    ],
+  },
+  {
     // Each command has an entry of its own: the simulator's clock stands still while commands are executed.
     name: 'executeInSlices',
     edits: [

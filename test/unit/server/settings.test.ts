@@ -189,7 +189,11 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'store.scrubBytesPerSecond': number(1_000_003, 'replica.store.scrubBytesMax'),
   'transactions.timeoutToFailMs': transactionDefault(36_001, 'timeoutToFailMs'),
   'transactions.retryIntervalMs': transactionDefault(11_001, 'retryIntervalMs'),
-  'transactions.retryIntervalMsMax': number(3_600_001, 'replica.scheduler.retryIntervalMsMax'),
+  'transactions.retryIntervalMsMax': number(
+    3_600_001,
+    'replica.scheduler.retryIntervalMsMax',
+    'replica.alerts.intervalMsMax',
+  ),
   'transactions.requestTimeoutMs': number(
     3_001,
     'replica.coordinator.requestTimeoutMs',

@@ -1,12 +1,23 @@
-// Random sagas, answers, changes of leader, lost leases and refused proposals: nothing runs before it
-// is recorded (P2), everything ends (P4), and what ran in a saga that failed is compensated.
+// Random sagas, answers, changes of leader, pauses and limits of targets, lost leases and refused proposals:
+// nothing runs before it is recorded (P2), everything ends (P4), and what ran in a saga that failed is compensated.
 
+import { CLUSTER_ACTOR, type TargetChange } from '../../../../src/engine/machine/index.ts';
 import type { BranchCall } from '../../../../src/engine/participants/index.ts';
 import type { SchedulerConfig } from '../../../../src/engine/scheduler/index.ts';
+import { targetNameOf } from '../../../../src/engine/transaction/index.ts';
 import { seededRandom } from '../../../helpers/scheduler-clock.ts';
 import { type Plan, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
 
 const SAGA_COUNT = 12;
+
+const TARGET_CHANGES: readonly TargetChange[] = [
+  { kind: 'pause', forMs: 300 },
+  { kind: 'pause', forMs: 8_000 },
+  { kind: 'resume' },
+  { kind: 'limits', limits: { concurrency: 1 } },
+  { kind: 'limits', limits: { callsPerSecond: 3 } },
+  { kind: 'limits', limits: { callsPerSecond: null, concurrency: null, releasePerSecond: 2 } },
+];
 
 function randomPlan(random: () => number): Plan {
   const draw = random();
@@ -37,6 +48,7 @@ export async function problemsOf(seed: number): Promise<readonly string[]> {
   const { runningCount, inflightCallCount, readyCount, memoryBytes, resumingCount } =
     ran.node.scheduler.stats();
   const left = [runningCount, inflightCallCount, readyCount, memoryBytes, resumingCount];
+  left.push(ran.node.targets.stats().heldBackCount);
   if (left.some((count) => count !== 0)) {
     ran.problems.push(`left in memory: ${left.join(', ')}`);
   }
@@ -48,6 +60,7 @@ function randomConfig(random: () => number): Partial<SchedulerConfig> {
     transactionsInFlightMax: random() < 0.3 ? 3 : 1000,
     readyMax: random() < 0.3 ? 2 : 1000,
     dueEntriesMax: random() < 0.3 ? 4 : 1000,
+    heldBackMax: random() < 0.3 ? 4 : 1000,
     commitEachResult: random() < 0.3,
     retryIntervalMsMax: 20_000,
     pageSize: 4,
@@ -68,6 +81,7 @@ async function run(random: () => number): Promise<Ran> {
     node.leadAgain();
   };
   lead();
+  const changeShare = random() < 0.5 ? 0 : 0.6;
   for (let i = 0; i < SAGA_COUNT; i += 1) {
     const retryLimit = random() < 0.2 ? 1 : 0;
     const timeoutToFailS = random() < 0.3 ? 5 : 0;
@@ -76,6 +90,11 @@ async function run(random: () => number): Promise<Ran> {
     const transaction = saga(`g${i}`, 1 + Math.floor(random() * 4), { customData, options });
     await node.submit(transaction);
     await node.clock.advance(Math.floor(random() * 200));
+    if (random() < changeShare) {
+      const change = TARGET_CHANGES[Math.floor(random() * TARGET_CHANGES.length)]!;
+      const target = `http://s${1 + Math.floor(random() * 3)}:80`;
+      void node.directives.give('changeTarget', { target, change }, { actor: CLUSTER_ACTOR });
+    }
     node.lease = random() < 0.85;
     node.refusing = random() < 0.1;
     node.deliverForwarded = random() < 0.5;
@@ -95,11 +114,14 @@ async function run(random: () => number): Promise<Ran> {
 }
 
 /** P2 and the dispatch lease, at the moment a request is written. */
-function checkWrite(ran: Ran, { gid, op, branchId }: BranchCall, leading: boolean): void {
+function checkWrite(ran: Ran, { gid, op, branchId, url }: BranchCall, leading: boolean): void {
   const status = ran.node.committedNow(gid)?.state.status;
   const wanted = op === 'action' ? 'submitted' : 'aborting';
   if (status !== wanted || !ran.node.lease || !leading) {
     ran.problems.push(`${op} ${branchId} of ${gid} was called while ${String(status)}`);
+  }
+  if (ran.node.targets.conditionOf(targetNameOf(url))?.pause) {
+    ran.problems.push(`${url} was called while it was paused`);
   }
   if (op === 'action') {
     ran.actions.set(gid, (ran.actions.get(gid) ?? new Set()).add(branchId));

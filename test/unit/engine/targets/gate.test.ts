@@ -109,7 +109,7 @@ describe('a paused target', () => {
     expect(node.caller.written[1]?.atMs).toBe(plannedMs);
   });
 
-  it('TR2: is resumed when its time is over', async () => {
+  it('is resumed when its time is over', async () => {
     const node = new Leader();
     node.changeTarget(S1, { kind: 'pause', forMs: 5_000 });
     node.sagas('g', 1);
@@ -224,7 +224,7 @@ describe('the limits of a target', () => {
 });
 
 describe('any number of targets', () => {
-  it('TR1, G4: takes bounded room, and crowds out no pause', async () => {
+  it('G4: takes bounded room, and crowds out no pause', async () => {
     const node = new Leader();
     const { gate } = node.scheduler;
     node.changeTarget(S1, PAUSE);
