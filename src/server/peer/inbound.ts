@@ -67,6 +67,8 @@ export class InboundConnection {
         this.#parser.push(chunk);
       } catch (cause) {
         if (!(cause instanceof PeerError)) throw cause;
+        // The frame may have come in one piece with the greeting, and then the link has the socket.
+        this.#link?.close(cause);
         this.#end(cause);
       }
     });
