@@ -90,6 +90,13 @@ function bounded(value: unknown): unknown {
   return value;
 }
 
+/** JSON leaves these as they are, but a terminal acts on them. */
+const CONTROLS = /[\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
+
+function harmlessLine(json: string): string {
+  return json.replace(CONTROLS, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
 /** Stack and code of an error and of its causes. */
 function errorFields(error: Error, depth = 0): Readonly<Record<string, unknown>> {
   const { code } = error as { readonly code?: unknown };
@@ -153,6 +160,7 @@ export function createLog(
       // A node that joins a cluster gets its id while it runs.
       mixin: () => ({ nodeId: options.nodeId() }),
       messageKey: 'msg',
+      hooks: { streamWrite: harmlessLine },
       // Errors arrive here as plain fields already.
       serializers: { err: (fields: unknown) => fields },
       timestamp: () => `,"ts":"${new Date().toISOString()}"`,

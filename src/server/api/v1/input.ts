@@ -49,8 +49,15 @@ function bodyOf(request: ApiRequest): object {
   } catch (error) {
     throw error instanceof InvalidRequestError ? new ApiError('BAD_REQUEST', error.message) : error;
   }
+  if (namesPrototype(body)) throw new ApiError('BAD_REQUEST', 'no key may be __proto__');
   if (typeof body === 'object' && body !== null && !Array.isArray(body)) return body;
   throw new ApiError('BAD_REQUEST', `the body must be a JSON object, got ${shownValue(body)}`);
+}
+
+/** A schema would leave this key out without a word, and the request would seem to have been carried out. */
+function namesPrototype(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  return Object.hasOwn(value, '__proto__') || Object.values(value).some(namesPrototype);
 }
 
 /** A URL has only texts, and lists are separated by commas. What does not fit is left for the schema to refuse. */
