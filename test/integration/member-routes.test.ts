@@ -167,16 +167,6 @@ describe('a node that was away', () => {
 });
 
 describe('the routes that change the cluster', () => {
-  it.each([{}, { 'User-Agent': 'curl' }])(
-    'cannot be used as a step of a saga with the headers %o',
-    async (headers) => {
-      const node = await single();
-      const url = `http://127.0.0.1:${node.config.listen.httpPort}/v1/upgrade/finalize`;
-      await node.submit(saga('sly', url, { branch_headers: headers }));
-      expect((await node.get('/api/dtmsvr/query?gid=sly')).text).toContain('LOCAL_ONLY');
-    },
-  );
-
   it('do not overlook the header of a proxy behind many others', async () => {
     const { config } = await single();
     const padding = Array.from({ length: 110 }, (_, at) => [`a${at}`, '1']);

@@ -52,14 +52,16 @@ function isLoopback({ host }: Place, meanings: readonly Address[]): boolean {
 
 const cluster: Check = ({ members }, place, meanings) => {
   const { host, port, isPing } = place;
-  const spellings = [host, ...meanings.map(String)];
-  const isLocal = isLoopback(place, meanings);
-  const there = members.filter(
-    ({ hosts, isHere }) => (isHere && isLocal) || spellings.some((one) => hosts.has(one)),
-  );
+  const there = members
+    .filter(({ httpPort, otherPorts }) => httpPort === port || otherPorts.includes(port))
+    .filter(
+      ({ hosts, isHere }) =>
+        (isHere && isLoopback(place, meanings)) ||
+        [host, ...meanings].some((one) => hosts.has(one.toString())),
+    );
   const isHttp = there.some(({ httpPort }) => httpPort === port);
   if (isHttp && isPing) return [true, 'is a port of this cluster, but /api/ping may be called'];
-  return isHttp || there.some(({ otherPorts }) => otherPorts.includes(port))
+  return there.length > 0
     ? [false, 'is a port of this cluster, of which only /api/ping may be called']
     : [true, 'is no port of this cluster'];
 };

@@ -72,9 +72,11 @@ export function dangerOf(address: Address): string | undefined {
   return DANGERS.find(({ range }) => isIn(address, range))?.what;
 }
 
+const LOOPBACK = ['127.0.0.0/8', '0.0.0.0/8', '::/127'].map((range) => ipaddr.parseCIDR(range));
+
 /** Whether a connection to it stays on this machine, whichever addresses the machine has. */
 export function isLoopbackAddress(address: Address): boolean {
-  return address.range() === 'loopback' || address.range() === 'unspecified';
+  return LOOPBACK.some((range) => isIn(address, range));
 }
 
 /** RFC 6761 §6.3. */

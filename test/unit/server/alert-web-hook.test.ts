@@ -104,6 +104,13 @@ describe('the alert web hook (docs/protocol.md §9)', () => {
     await expect.poll(sendAgain).toEqual({ delivered: true });
   });
 
+  it('obeys the egress policy', async () => {
+    const { port, seen } = await serve(answering(200));
+    const outcome = await send(`http://0.0.0.0:${port}/`);
+    expect(outcome.delivered ? '' : outcome.reason).toMatch(/^refused by the egress policy/);
+    expect(seen).toEqual([]);
+  });
+
   it('a closed port is not delivered', async () => {
     const { port } = await serve(answering(200));
     opened.server?.close();

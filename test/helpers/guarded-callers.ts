@@ -1,0 +1,112 @@
+// The real callers under the real egress policy, with a name server that the test controls.
+
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { type AddressInfo, createServer, isIP, type LookupFunction, type Server } from 'node:net';
+import { onTestFinished } from 'vitest';
+import {
+  DEFAULT_PARTICIPANTS_CONFIG,
+  GrpcCaller,
+  HttpCaller,
+  JsonRpcCaller,
+  ProtocolCaller,
+} from '../../src/engine/index.ts';
+import { errorKindOf } from '../../src/engine/machine/index.ts';
+import type { CallOutcome } from '../../src/engine/participants/index.ts';
+import { LiveSettings } from '../../src/server/config/index.ts';
+import { Egress } from '../../src/server/egress/index.ts';
+import { configWith, RecordingLog } from '../unit/server/fakes.ts';
+import { SeededRandom } from './raft-memory.ts';
+import { REAL_CLOCK } from './real-clock.ts';
+
+type Flags = Readonly<Record<string, string>>;
+
+const PATIENCE_MS = 30_000;
+/** The system gives no service of a test such a port. */
+const OWN_PORTS = { 'listen.httpPort': '701', 'listen.grpcPort': '702', 'listen.peerPort': '703' };
+
+export function pemOf(name: string): string {
+  return readFileSync(new URL(`../fixtures/tls/${name}`, import.meta.url), 'latin1');
+}
+
+/** It ends with the test. */
+export function policyWith(flags: Flags = {}, dockerHost = false) {
+  const names = new Map<string, readonly string[]>();
+  const lookup: LookupFunction = (name, _options, done) => {
+    const found = (names.get(name) ?? []).map((address) => ({ address, family: isIP(address) }));
+    setImmediate(done, null, found);
+  };
+  const settings = new LiveSettings(configWith({ ...OWN_PORTS, ...flags }));
+  const logger = new RecordingLog();
+  const counted: string[] = [];
+  const metrics = { egressRefused: (...labels: string[]) => void counted.push(labels.join(' ')) };
+  const egress = new Egress({ settings, lookup, dockerHost, clock: REAL_CLOCK, metrics, logger });
+  onTestFinished(() => egress.close());
+  return { egress, names, settings, logger, counted };
+}
+
+/** The thread for TLS, which trusts the authority of the tests. */
+async function trustingThread(): Promise<URL> {
+  const { TLS_THREAD } = await import('./tls-thread.ts');
+  const program = `import { workerData } from 'node:worker_threads';
+    workerData.authorities = ${JSON.stringify(pemOf('authority.pem'))};
+    await import(${JSON.stringify(TLS_THREAD.href)});`;
+  return new URL(`data:text/javascript,${encodeURIComponent(program)}`);
+}
+
+/** They end with the test. `call` gives `success`, or the kind of error that operators are shown. */
+export async function guardedCallers(flags: Flags = {}, dockerHost = false) {
+  const policy = policyWith(flags, dockerHost);
+  const { egress } = policy;
+  const random = new SeededRandom(1);
+  const ports = { clock: REAL_CLOCK, random, egress, lookup: egress.lookup };
+  const config = {
+    ...DEFAULT_PARTICIPANTS_CONFIG,
+    dockerHost,
+    connectTimeoutMs: PATIENCE_MS,
+    sendDelayMsMax: PATIENCE_MS,
+  };
+  const http = new HttpCaller({ ...ports, tlsThreadFile: await trustingThread() }, config);
+  const grpc = new GrpcCaller(ports, config);
+  const caller = new ProtocolCaller({ http, grpc, 'json-rpc': new JsonRpcCaller(http, random) });
+  onTestFinished(() => caller.close());
+  const call = async (url: string): Promise<string | undefined> => {
+    const ids = { gid: 'g', type: 'saga', branchId: '01', op: 'action' } as const;
+    // With this protocol, the form of the URL chooses the transport.
+    const how = { url, protocol: 'json-rpc', headers: {}, timeoutMs: PATIENCE_MS } as const;
+    const outcome = await new Promise<CallOutcome>((resolve) => {
+      caller.call({ ...ids, ...how, payload: Buffer.from('{}') }, () => true, resolve);
+    });
+    if (outcome.kind !== 'unknown') return outcome.kind;
+    return errorKindOf({ outcome: 'unknown', detail: outcome.detail });
+  };
+  return { ...policy, call };
+}
+
+/** URLs for HTTP, HTTPS, JSON-RPC and gRPC. */
+export function byEveryTransport(host: string): readonly string[] {
+  return [
+    `http://${host}/in`,
+    `https://${host}/in`,
+    `http://${host}/?method=in`,
+    `${host}/busi.Busi/TransIn`,
+  ];
+}
+
+/** It listens on loopback until the test ends. */
+export async function served(server: Server) {
+  const connections: { destroy(): unknown }[] = [];
+  server.on('connection', (socket) => connections.push(socket.on('error', () => undefined)));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => {
+    server.close();
+    for (const socket of connections) socket.destroy();
+  });
+  const { port } = server.address() as AddressInfo;
+  return { port, url: `http://127.0.0.1:${port}`, connections };
+}
+
+/** A port to which nobody must connect. */
+export function trap(): ReturnType<typeof served> {
+  return served(createServer((socket) => socket.destroy()));
+}
