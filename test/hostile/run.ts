@@ -1,6 +1,7 @@
 // Hostile requests against a cluster of three nodes with default settings, while honest clients measure
-// how long they wait.
+// how long they wait. The numbered abuse cases come first.
 
+import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { CASES } from './cases/index.ts';
@@ -15,7 +16,8 @@ const HELP = `npm run test:hostile -- [options]
 
 Sends hostile requests to three nodes with default settings, case by case, while honest clients measure how
 long they wait. Prints a table; exits with 1 when a case made others wait too long, ended a node, took too
-much memory, caused an election, or left the cluster in unrest.
+much memory, caused an election, or left the cluster in unrest. Before these, it runs the 64 abuse cases of
+test/hostile/abuse, unless --case is given.
 
   --list              names every case and says what it sends
   --case NAME         only this one; may be repeated
@@ -139,6 +141,11 @@ async function main(): Promise<number> {
   return failed;
 }
 
+function abuseCasesPass(): boolean {
+  const words = ['--no', '--', 'vitest', 'run', '--project', 'abuse'];
+  return spawnSync('npx', words, { stdio: 'inherit' }).status === 0;
+}
+
 async function stop(): Promise<void> {
   await stage?.destroy();
   stage = undefined;
@@ -151,7 +158,8 @@ if (options.help) console.log(HELP);
 else if (options.list) for (const { name, sends } of CASES) console.log(`${name}: ${sends}`);
 else {
   try {
-    process.exitCode = (await main()) === 0 ? 0 : 1;
+    const isAbuseRefused = options.case !== undefined || abuseCasesPass();
+    process.exitCode = (await main()) === 0 && isAbuseRefused ? 0 : 1;
   } finally {
     await stop();
   }
