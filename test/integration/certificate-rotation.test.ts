@@ -60,7 +60,13 @@ it('no request fails while all certificates and their authority are replaced, an
   const [old, fresh] = [newAuthority(30), newAuthority(90)];
   const both = old.api.ca + fresh.api.ca;
   const service = await Participant.start();
-  const cluster = await startCluster([], { 'api.operationTimeoutMs': '30s' });
+  const cluster = await startCluster([], {
+    'api.operationTimeoutMs': '30s',
+    // So every request needs the role of its certificate.
+    'security.profile': 'strict',
+    'security.certificateRoles': 'DNS:client=admin',
+    'egress.allow': '127.0.0.1',
+  });
   onTestFinished(async () => {
     await cluster.close();
     await service.stop();

@@ -49,13 +49,13 @@ const asBuffer = (message: Uint8Array) =>
   Buffer.from(message.buffer, message.byteOffset, message.byteLength);
 
 export class GrpcChannels {
-  readonly #security: Credentials | SecureContext | undefined;
+  readonly #security: ChannelCredentials | SecureContext | undefined;
   /** By target; the one used last is the last. */
   readonly #clients = new Map<string, Client>();
   #library: Promise<GrpcLibrary> | undefined;
 
   constructor(security?: Credentials | SecureContext) {
-    this.#security = security;
+    this.#security = security as ChannelCredentials | SecureContext | undefined;
   }
 
   /** Of the channels that are kept open. */
@@ -86,7 +86,7 @@ export class GrpcChannels {
   #securityOf({ credentials }: GrpcLibrary, target: string): [ChannelCredentials, ChannelOptions?] {
     const security = this.#security;
     if (security === undefined) return [credentials.createInsecure()];
-    if ('compose' in security) return [security as ChannelCredentials];
+    if ('compose' in security) return [security];
     const host = target.replace(/^\[|\]?:\d+$/g, '');
     if (isIP(host) === 0) return [credentials.createFromSecureContext(security)];
     // grpc-js would send the address as the name of the server, which TLS forbids and newer versions of Node refuse.
