@@ -11,6 +11,7 @@ const PAGES = [
   'audit.md',
   'egress.md',
   'targets.md',
+  'access.md',
   'certificates.md',
   'repair.md',
   'bootstrap.md',

@@ -26,8 +26,8 @@ import {
   strangenessOf,
 } from './arrival.ts';
 import { Buckets } from './buckets.ts';
+import type { Identity } from './credentials.ts';
 import { ANONYMOUS, type Found, Identities } from './identities.ts';
-import type { Identity } from './keyring.ts';
 import type { ProviderPorts } from './provider.ts';
 import type { RouteRule } from './route-rules.ts';
 import { derived, hashOf, secretOfCookie } from './secrets.ts';
@@ -86,7 +86,7 @@ export class Gate {
   /** From now on the tokens and logins of the cluster are known. */
   opened(replica: LocalReplica): void {
     this.#replica = replica;
-    this.identities.keyring.follow(replica);
+    this.identities.credentials.follow(replica);
   }
 
   /** The promise never rejects. */
@@ -131,7 +131,7 @@ export class Gate {
 
   /** For a stream of /v1: whether its request would still be let in. */
   stillStands(actor: Actor, arrival: Arrival): boolean {
-    return this.identities.keyring.stands(actor) && reachesV1(this.#lists(), arrival);
+    return this.identities.credentials.stands(actor) && reachesV1(this.#lists(), arrival);
   }
 
   #refusalOfSource(rule: RouteRule, arrival: Arrival, address: string): Refusal | undefined {

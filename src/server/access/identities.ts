@@ -7,8 +7,8 @@ import type { LiveSettings } from '../config/index.ts';
 import { networkOf } from './address-lists.ts';
 import { type Arrival, type Refusal, strangenessOf } from './arrival.ts';
 import { Buckets } from './buckets.ts';
+import { Credentials, type Identity } from './credentials.ts';
 import { Jwts, NOT_VALID } from './jwt.ts';
-import { type Identity, Keyring } from './keyring.ts';
 import type { ProviderPorts } from './provider.ts';
 import { hashOf, secretOfAuthorization, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
 
@@ -23,7 +23,7 @@ const WAITING_PER_ADDRESS_MAX = 512;
 const RETRY_MS = 1_000;
 
 export class Identities {
-  readonly keyring: Keyring;
+  readonly credentials: Credentials;
   readonly jwts: Jwts;
   readonly #isStrict: boolean;
   readonly #clock: ProviderPorts['clock'];
@@ -37,7 +37,7 @@ export class Identities {
     replica: () => LocalReplica | undefined,
     ports: ProviderPorts,
   ) {
-    this.keyring = new Keyring(settings.started, () => ports.clock.wallMs());
+    this.credentials = new Credentials(settings.started, () => ports.clock.wallMs());
     this.jwts = new Jwts(settings.started, ports);
     this.#isStrict = settings.started.security.profile === 'strict';
     this.#clock = ports.clock;
@@ -74,7 +74,7 @@ export class Identities {
     if (authorization !== undefined)
       return this.#bySecret(secretOfAuthorization(authorization), address);
     const cookie = takesCookie ? secretOfCookie(arrival, 'login') : undefined;
-    const login = () => (cookie === undefined ? undefined : this.keyring.login(hashOf(cookie)));
+    const login = () => (cookie === undefined ? undefined : this.credentials.login(hashOf(cookie)));
     const found =
       login() ?? this.#certified(arrival) ?? (this.isLocal(arrival) ? LOCAL : undefined);
     if (found !== undefined) return found;
@@ -121,21 +121,21 @@ export class Identities {
   }
 
   #known(hash: string): Identity | undefined {
-    return this.keyring.token(hash) ?? this.jwts.known(hash);
+    return this.credentials.token(hash) ?? this.jwts.known(hash);
   }
 
   #bySecret(secret: string, address: string): Found | Promise<Found> {
     const hash = hashOf(secret);
     const check = () =>
       secret.startsWith(TOKEN_PREFIX)
-        ? this.#whenCurrent(() => this.keyring.token(hash))
+        ? this.#whenCurrent(() => this.credentials.token(hash))
         : this.jwts.verify(secret);
     return this.#known(hash) ?? this.attempt(address, check);
   }
 
   /** A node shows its own certificate to services, in calls that any client can order. */
   #certified({ socket, headers }: Arrival): Identity | undefined {
-    const identity = this.keyring.certificate(socket);
+    const identity = this.credentials.certificate(socket);
     return identity === undefined || isCallOfNode(headers) ? undefined : identity;
   }
 

@@ -13,7 +13,7 @@ import type { Config } from '../config/index.ts';
 import { wellFormed } from '../requests/index.ts';
 import type { Refusal } from './arrival.ts';
 import { Recent } from './buckets.ts';
-import { type Identity, rolesOf } from './keyring.ts';
+import { type Identity, rolesOf } from './credentials.ts';
 import { documentOf, PROVIDER_DOWN, Provider, type ProviderPorts } from './provider.ts';
 import { derived, hashOf } from './secrets.ts';
 

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { foundCluster, LocalReplica, Rescue } from '../../../../src/engine/index.ts';
-import { CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
+import { AUDIT_LOG, CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
 import { replicaConfig } from '../../../../src/server/replica/config.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { SeededRandom, SILENT } from '../../../helpers/raft-memory.ts';
@@ -115,6 +115,8 @@ describe('a node that was restored from a backup of last week', () => {
     await of(rescue.release(5_000, ASKER));
     await pass(1_000);
     expect(await statusOf('late')).toBe('succeed');
+    // Below cluster version 3, nothing is written that an older node would not know.
+    expect(AUDIT_LOG.newest(replica.directives.state)).toBeUndefined();
   });
 
   it('lets an operator abort a prepared TCC, so that no repeated submit confirms it', async () => {
@@ -145,6 +147,17 @@ describe('a node that was restored from a backup of last week', () => {
     });
     await start();
   }
+
+  it('audits who has released it', async () => {
+    await startAtVersion3();
+    await of(rescue.release(5_000, ASKER));
+    expect(AUDIT_LOG.newest(replica.directives.state)).toMatchObject({
+      ...ASKER,
+      action: 'quarantine.release',
+      before: { quarantined: true },
+      after: { quarantined: false },
+    });
+  });
 
   it('takes repairs and runs jobs in the quarantine, and calls nobody for them', async () => {
     await startAtVersion3();

@@ -21,7 +21,7 @@ export function rolesOf(grants: readonly Grant[], names: readonly unknown[]): re
   return [...new Set(grants.filter(({ name }) => names.includes(name)).map(({ role }) => role))];
 }
 
-export class Keyring {
+export class Credentials {
   readonly #nowMs: () => number;
   readonly #grants: readonly Grant[];
   readonly #certified = new WeakMap<Socket, Identity | undefined>();

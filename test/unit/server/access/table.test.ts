@@ -1,0 +1,106 @@
+// The table of access has exactly the routes that the servers serve, and docs/security.md has exactly its roles.
+
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { readFileSync } from 'node:fs';
+import { Server } from '@grpc/grpc-js';
+import type { FastifyInstance } from 'fastify';
+import { describe, expect, it, vi } from 'vitest';
+import { may, PERMISSIONS } from '../../../../src/engine/index.ts';
+import { RULES, ruleOf } from '../../../../src/server/access/index.ts';
+import { type JsonRpcOptions, procedures } from '../../../../src/server/api/json-rpc.ts';
+import { testApi } from '../fakes.ts';
+import { startCluster } from '../real-nodes.ts';
+import { ADMIN_TOKEN, bearer, gateWith, STRICT } from './gates.ts';
+
+/** Watches what a whole node registers with the two libraries. */
+async function served(): Promise<readonly string[]> {
+  const rules = [...procedures({} as JsonRpcOptions).keys()].map((name) =>
+    ruleOf('JSON-RPC', name),
+  );
+  const watch = (message: unknown): void => {
+    (message as { fastify: FastifyInstance }).fastify.addHook('onRoute', ({ method, url }) => {
+      rules.push(...[method].flat().map((one) => ruleOf(one, url)));
+    });
+  };
+  const registered = vi.spyOn(Server.prototype, 'register');
+  subscribe('fastify.initialization', watch);
+  try {
+    await (await startCluster([1], { 'api.grpcReflection': 'true' })).close();
+    rules.push(...registered.mock.calls.map(([path]) => ruleOf('gRPC', path)));
+  } finally {
+    unsubscribe('fastify.initialization', watch);
+    registered.mockRestore();
+  }
+  return [...new Set(rules.map(({ name }) => name))];
+}
+
+async function openToStrangers(
+  flags: Readonly<Record<string, string>>,
+  from: string,
+): Promise<readonly string[]> {
+  const { ask } = gateWith(flags);
+  const names = Object.keys(RULES).sort();
+  const answers = await Promise.all(names.map((name) => ask(name, {}, from)));
+  return names.filter((_, at) => answers[at] !== 'UNAUTHENTICATED');
+}
+
+const LOGIN = ['GET /v1/login', 'POST /v1/login/oidc', 'POST /v1/login/oidc/finish'];
+
+describe('the table of access', () => {
+  it('has a row for every route that a node serves, and no other', async () => {
+    expect((await served()).toSorted()).toEqual(Object.keys(RULES).sort());
+  });
+
+  it('refuses a route without a row, even to an admin', async () => {
+    const { app } = testApi({ flags: { 'security.adminToken': ADMIN_TOKEN } }).api;
+    app.get('/forgotten', () => 'served');
+    expect((await app.inject({ url: '/forgotten', headers: bearer(ADMIN_TOKEN) })).statusCode).toBe(
+      403,
+    );
+  });
+
+  it('leaves only probes and the login open under the strict profile, also to this machine', async () => {
+    const probes = /^\w+ \/(livez|readyz|healthz|startupz|api\/ping|api\/health|grpc\.health\..*)$/;
+    const open = await openToStrangers(STRICT, '127.0.0.1');
+    expect(open.filter((name) => !probes.test(name))).toEqual(LOGIN);
+    expect(open).toEqual(
+      expect.arrayContaining(Object.keys(RULES).filter((name) => probes.test(name))),
+    );
+  });
+
+  it("leaves all of dtm's routes open by default, and little of /v1", async () => {
+    const dtm = Object.keys(RULES).filter((name) => !name.includes(' /v1/'));
+    expect(await openToStrangers({}, '10.0.0.1')).toEqual(
+      [...dtm, ...LOGIN, 'GET /v1/members', 'GET /v1/node'].sort(),
+    );
+  });
+
+  it('lets a viewer change nothing but its login', () => {
+    const { gate } = gateWith();
+    const viewer = { method: 'jwt', name: 'v', roles: ['viewer'], address: '' } as const;
+    const changes = Object.keys(RULES)
+      .map((name) => ruleOf(...(name.split(' ') as [string, string])))
+      .filter(
+        (rule) =>
+          rule.isChange && rule.needs !== 'probe' && gate.refusalByRole(rule, viewer) === undefined,
+      );
+    expect(
+      changes
+        .map(({ name }) => name)
+        .filter((name) => !/\/v1\/log(in|out)|NewGid|Reflection/.test(name)),
+    ).toEqual([]);
+  });
+
+  it('gives the roles what docs/security.md says', () => {
+    const page = readFileSync(new URL('../../../../docs/security.md', import.meta.url), 'utf8');
+    const roles = ['service', 'viewer', 'operator', 'admin'] as const;
+    const rows = PERMISSIONS.map((permission) => {
+      const marks = roles.map((role) =>
+        may({ method: 'jwt', name: '', roles: [role], address: '' }, permission) ? 'yes' : '-',
+      );
+      return `| \`${permission}\` | ${marks.join(' | ')} |`;
+    });
+    expect(page).toContain(`| permission | ${roles.join(' | ')} |`);
+    expect(page.match(/^\| `\w+:\w+` \|( (yes|-) \|){4}/gm)).toEqual(rows);
+  });
+});
