@@ -91,7 +91,6 @@ export {
   SUBSCRIBER_URL_BYTES_MAX,
   settingChanges,
   shownToken,
-  stands,
   type TargetChange,
   type TargetRecord,
   TOKENS,

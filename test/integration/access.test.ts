@@ -117,7 +117,9 @@ describe('a token', () => {
       expect((await rpc(shop, saga(`${gid}r`))).text).toContain('"error":null');
       expect((await rpc(shop, saga('bank-1'))).text).toContain('FORBIDDEN');
       const call = grpcAt(node);
-      expect(await call(SUBMIT.path, shop, message(`${gid}g`))).toBeNull();
+      expect(
+        await call(SUBMIT.path, { ...shop, origin: 'https://shop.example' }, message(`${gid}g`)),
+      ).toBeNull();
       expect((await call(SUBMIT.path, shop, message('bank-1')))?.code).toBe(
         Status.PERMISSION_DENIED,
       );

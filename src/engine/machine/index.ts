@@ -11,7 +11,6 @@ export {
   BOOTSTRAP_NAME,
   LOGINS,
   shownToken,
-  stands,
   TOKENS,
   type Token,
 } from './directives/credentials.ts';

@@ -69,6 +69,8 @@ export function isSecure({ socket, headers }: Arrival): boolean {
 }
 
 export function isOfBrowser({ headers }: Arrival): boolean {
+  // No page can call gRPC, but a service may pass on the headers of its own client as metadata.
+  if (headers[':path'] !== undefined) return false;
   if (headers.origin !== undefined || headers['sec-fetch-site'] !== undefined) return true;
   return (
     headers['accept-language'] !== undefined &&

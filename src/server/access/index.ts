@@ -1,6 +1,7 @@
 // The door of access: who a client is, and whether it may have what it asks for (docs/security.md).
 
 export { actingAs, newGidFor } from './acting.ts';
+export { networkOf } from './address-lists.ts';
 export { type Arrival, HEADERS_MAX, type Refusal } from './arrival.ts';
 export { Buckets } from './buckets.ts';
 export { actorAt, Gate, lockOutBy, type Permit, type Verdict } from './gate.ts';

@@ -60,6 +60,7 @@ export class Witness {
     const outcome = action === 'access.deny' ? ({ outcome: 'denied' } as const) : {};
     void this.#ports
       .record(actor, { action, subject, after: { code, omitted }, ...outcome })
+      .catch(() => false)
       .then((isRecorded) => {
         if (!isRecorded) this.#omit(kind, omitted + 1);
       });

@@ -8,6 +8,7 @@ import {
   cookieOf,
   derived,
   hashOf,
+  networkOf,
   newSecret,
   type Refusal,
   secretOfCookie,
@@ -16,7 +17,7 @@ import { ApiError, type Call, type Handlers } from './call.ts';
 
 /** How long a person may take at the identity provider. */
 const OIDC_MS = 10 * 60_000;
-/** Of one actor. Each is a write on every node. */
+/** Of one actor, because each is a write on every node. By OIDC also of one address, because each asks the provider. */
 const LOGINS_PER_MINUTE = 60;
 
 export function loginHandlers() {
@@ -59,6 +60,7 @@ export function loginHandlers() {
     'POST /v1/login/oidc/finish': async (input, call) => {
       const identities = withOidc(call);
       const { address } = call.actor;
+      count(rate, networkOf(address));
       const secret = secretOfCookie(call.request.arrival, 'oidc');
       const found = await identities.attempt(address, () =>
         identities.jwts.finishLogin(secret, input),
@@ -83,6 +85,17 @@ function errorOf({ code, message, retryAfterMs }: Refusal): ApiError {
   return new ApiError(code, message, {}, retryAfterMs);
 }
 
+function count(rate: Buckets, client: string): void {
+  const waitMs = rate.take(client, performance.now());
+  if (waitMs > 0)
+    throw new ApiError(
+      'RATE_LIMITED',
+      `a client may log in ${LOGINS_PER_MINUTE} times a minute`,
+      {},
+      waitMs,
+    );
+}
+
 function withOidc({ parts }: Call) {
   if (parts.settings.current.security.oidcClientId !== '') return parts.gate.identities;
   throw new ApiError(
@@ -95,14 +108,7 @@ async function logIn(actor: Actor, call: Call, rate: Buckets): Promise<AnswerOf<
   const { method, name, roles, expiresAtMs: endMs = Number.POSITIVE_INFINITY } = actor;
   if (roles.length === 0)
     throw new ApiError('FORBIDDEN', `security.jwtRoles gives ${name} no role`);
-  const retryAfterMs = rate.take(`${method} ${name}`, performance.now());
-  if (retryAfterMs > 0) {
-    throw errorOf({
-      code: 'RATE_LIMITED',
-      message: `${name} logs in more than ${LOGINS_PER_MINUTE} times a minute`,
-      retryAfterMs,
-    });
-  }
+  count(rate, `${method} ${name}`);
   const secret = newSecret();
   const nowMs = Date.now();
   const expiresAtMs = Math.min(endMs, nowMs + call.parts.settings.current.security.loginMs);
