@@ -5,7 +5,7 @@
 // is summed up in a line of its own. Nothing that a client or a participant wrote is logged but gid,
 // branch id and address.
 
-import type { EndedCall, Transaction } from '../../engine/index.ts';
+import { type EndedCall, shownUrl, type Transaction } from '../../engine/index.ts';
 import type { Clock, Logger } from '../../raft/index.ts';
 
 const MINUTE_MS = 60_000;
@@ -161,6 +161,6 @@ function opOf({ type, op }: EndedCall['call']): string {
 
 /** Where a call goes, without its query, its fragment and its user information. */
 export function shownAddress(url: string): string {
-  const bare = url.replace(/[?#].*$/s, '').replace(/^([a-z][a-z0-9+.-]*:\/\/)[^/]*@/i, '$1');
+  const bare = shownUrl(url);
   return bare.length <= ADDRESS_LENGTH_MAX ? bare : `${bare.slice(0, ADDRESS_LENGTH_MAX)}…`;
 }
