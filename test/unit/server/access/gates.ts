@@ -1,6 +1,6 @@
 // A gate without a server, whose time passes only when a test says so.
 
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import { ruleOf } from '../../../../src/server/access/index.ts';
 import { systemClock } from '../../../../src/server/system-ports.ts';
 import { testGate } from '../fakes.ts';
@@ -34,7 +34,10 @@ export function gateWith(flags: Texts = {}) {
       from: string | Socket = '10.0.0.1',
     ): Promise<string> => {
       const [way = '', path = ''] = route.split(' ');
-      const socket = typeof from === 'string' ? ({ remoteAddress: from } as Socket) : from;
+      const socket =
+        typeof from === 'string'
+          ? Object.defineProperty(new Socket(), 'remoteAddress', { value: from })
+          : from;
       const verdict = await gate.decide(ruleOf(way, path), {
         socket,
         headers: { host: 'localhost', ...headers },
