@@ -63,7 +63,7 @@ it('case 43: no answer of /v1 may be framed, kept, or taken for another type', a
 it('case 44: a gid that is a formula is no formula in the CSV of the command', async () => {
   const gids = ["=cmd|' /C calc'!A0", '+1+1', '-1+1', '@SUM(A1)'];
   for (const gid of gids) await victim.submit(sagaOf('', { gid }));
-  const csv = await assent('txn', 'list', '--all', '--csv');
+  const csv = await assent('txn', 'list', '--csv');
   for (const gid of gids) expect(csv).toContain(`'${gid}`);
   expect(csv).not.toMatch(/(^|,)"?[=+\-@]/m);
 });
@@ -92,12 +92,13 @@ it('case 57: no text can forge a line of the log or act on a terminal', async ()
   const forged = 'a\n{"level":"fatal"}\u001b[2J\u009b2J\u202e';
   expectInvalid(await victim.submit(sagaOf('', { gid: forged })), /^gid must [ -~]+$/);
 
-  let written = '';
+  const writes: string[] = [];
   const log = createLog(
     { level: 'info', nodeId: () => 1 },
-    { write: (line) => void (written += line) },
+    { write: (line) => void writes.push(line) },
   );
   log.warn({ gid: forged, error: new Error(forged) }, 'a transaction is stuck');
+  const written = writes.join('');
   expect(written).not.toMatch(ACTS_ON_A_TERMINAL);
   expect(
     written
