@@ -14,6 +14,7 @@ export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'actor',
   'address',
+  'alert',
   'applied',
   'appliedIndex',
   'attempt',
@@ -42,6 +43,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'from',
   'generation',
   'gid',
+  'id',
   'index',
   'key',
   'lagMs',
@@ -69,6 +71,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'signal',
   'state',
   'status',
+  'summary',
   'subject',
   'target',
   'term',
