@@ -21,7 +21,7 @@ function directive(name: string, input: unknown) {
 const DEBUG = directive('changeSettings', { basedOn: 0, values: { 'logging.level': 'debug' } });
 
 describe('a directive', () => {
-  it('leaves a record whose hash covers who, what, when, from where, before and after (AU1, AU2)', () => {
+  it('leaves a record whose hash covers who, what, when, from where, before and after', () => {
     const replica = new Replica();
     replica.operate(DEBUG);
     const canonical =
@@ -64,7 +64,7 @@ describe('a directive', () => {
   });
 });
 
-describe('a full collection (D1)', () => {
+describe('a full collection', () => {
   it('takes no new name if it is a catalog, but still takes changes', () => {
     const state = new MemoryState();
     const catalog = new Catalog<number>('c', 2);
@@ -75,7 +75,7 @@ describe('a full collection (D1)', () => {
     expect([catalog.all(state), catalog.get(state, '')]).toEqual([[3, 4], undefined]);
   });
 
-  it('loses its oldest record if it is a journal (D2)', () => {
+  it('loses its oldest record if it is a journal', () => {
     const state = new MemoryState();
     const journal = new Journal<number>('j', 2);
     for (const _ of [1, 2, 3]) journal.append(state, (seq) => seq * 10);
