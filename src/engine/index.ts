@@ -101,7 +101,7 @@ export {
   targetOfRow,
   validateInput,
 } from './machine/index.ts';
-export { type Members, noSuchMember, type Wish, type WishOutcome } from './members/index.ts';
+export { noSuchMember, type Wish, type WishOutcome } from './members/index.ts';
 export type {
   Coordinator,
   ForwardHandler,

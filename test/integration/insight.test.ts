@@ -186,6 +186,21 @@ describe('a node', () => {
     });
   });
 
+  it('shows what waits behind an open circuit', async () => {
+    const [node] = await start(1);
+    const steps = [{ action: 'http://127.0.0.1:1/', compensate: '' }];
+    let count = 0;
+    await until(async () => {
+      count += 1;
+      await node.submit({ ...saga(`g${count}`, 200), steps });
+      const { groups } = await node.v1('GET /v1/stuck');
+      return groups.some(
+        ({ errorKind, hold }) => errorKind === 'not_called' && hold === 'circuit_open',
+      );
+    });
+    expect(await node.v1('GET /v1/stuck')).toMatchObject({ count });
+  });
+
   it('sends events to 200 clients, each until it leaves or its token is revoked', async () => {
     const [node] = await start(1);
     const eve = await listen(node, '', await viewer(node));
