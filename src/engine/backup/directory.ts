@@ -93,15 +93,24 @@ async function writeUncertain(
 async function* firstPairs(source: Source): AsyncGenerator<StatePair, void> {
   const { index, timeMs } = source.meta;
   const sessions = sessionRange();
-  let origin = encodeOrigin({ clusterId: source.clusterId, index, timeMs, isQuarantined: true });
+  let origin: Uint8Array | undefined = encodeOrigin({
+    clusterId: source.clusterId,
+    index,
+    timeMs,
+    isQuarantined: true,
+  });
   for await (const [key, value] of source.pairs()) {
     if (isWithin(key, sessions)) continue;
+    // A state must be written in the order of its keys.
+    if (origin !== undefined && key > ORIGIN_KEY) {
+      yield [ORIGIN_KEY, origin];
+      origin = undefined;
+    }
     if (key !== ORIGIN_KEY) yield [key, value];
     // A cluster that never left its quarantine knows no more than what it began with.
     else if (decodeOrigin(value).isQuarantined) origin = value;
   }
-  // No key sorts behind this one. Otherwise writing the state would fail.
-  yield [ORIGIN_KEY, origin];
+  if (origin !== undefined) yield [ORIGIN_KEY, origin];
 }
 
 /**
