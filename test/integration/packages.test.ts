@@ -104,6 +104,13 @@ describe('the packages', () => {
       await cluster.startAll();
       const printed = await run(process.execPath, ['program.js', cluster.node(1).url], consumer);
       expect(printed).toBe('succeed 30\ngRPC needs another package: npm install @grpc/grpc-js\n');
+      const command = join(server, 'node_modules/.bin/assent');
+      const listed = await run(
+        command,
+        ['txn', 'list', '--endpoints', cluster.node(1).url],
+        server,
+      );
+      expect(listed).toMatch(/saga +succeed/);
     } finally {
       await cluster.destroy();
     }

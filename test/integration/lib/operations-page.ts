@@ -25,8 +25,9 @@ export const PAGES_UNDER_LOAD = [
   'replace.md',
 ] as const;
 
+/** incident.test.ts plays incident.md in a way of its own. */
 export function operationsPages(): readonly string[] {
-  return readdirSync(PAGES).filter((name) => name.endsWith('.md'));
+  return readdirSync(PAGES).filter((name) => name.endsWith('.md') && name !== 'incident.md');
 }
 
 /** The machine 10.0.0.N becomes the Nth node of this machine, and ports and folders become those of the test. */

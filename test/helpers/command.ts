@@ -1,0 +1,71 @@
+// Runs the command `assent` in this process, on a terminal of the test.
+
+import assert from 'node:assert/strict';
+import { PassThrough, Writable } from 'node:stream';
+import type { z } from 'zod';
+import { COMMANDS } from '../../src/cli/commands/index.ts';
+import type { Definition } from '../../src/cli/definition.ts';
+import { runCommand } from '../../src/cli/index.ts';
+import { OUTPUTS, type OutputName } from '../../src/contract/command.ts';
+import { ENDPOINTS, type EndpointName } from '../../src/contract/index.ts';
+
+export interface Ran {
+  code: number;
+  stdout: string;
+  stderr: string;
+}
+
+type Environment = Readonly<Record<string, string>>;
+
+/** Words are separated by spaces, unless they are in double quotes. */
+export function launch(line: string, environment: Environment = {}, { isTTY = false } = {}) {
+  const words = [...line.matchAll(/"([^"]*)"|\S+/g)].map(([word, quoted]) => quoted ?? word);
+  const seen: Ran = { code: -1, stdout: '', stderr: '' };
+  const output = (name: 'stdout' | 'stderr') => {
+    const write = (piece: Buffer, _encoding: string, done: () => void): void => {
+      seen[name] += piece.toString();
+      done();
+    };
+    return Object.assign(new Writable({ write }), { isTTY });
+  };
+  const keyboard = Object.assign(new PassThrough(), { isTTY });
+  const interrupted = new AbortController();
+  const terminal = {
+    stdin: () => keyboard,
+    stdout: output('stdout'),
+    stderr: output('stderr'),
+    environment,
+    signal: interrupted.signal,
+    nowMs: Date.now,
+  };
+  const ended = runCommand(words, terminal, 'v0').then((code) => Object.assign(seen, { code }));
+  const interrupt = (): Promise<Ran> => {
+    interrupted.abort();
+    return ended;
+  };
+  return { seen, keyboard, interrupt, ended };
+}
+
+export function assent(line: string, environment?: Environment): Promise<Ran> {
+  return launch(line, environment).ended;
+}
+
+export function definitionOf(line: string): Definition {
+  return COMMANDS.findLast(({ name }) => `${line} `.startsWith(`${name} `))!;
+}
+
+/** The example of its help, in a form that asks nothing. */
+export function exampleOf({ name, example = '', options = {} }: Definition): string {
+  return `${name} ${example}${'yes' in options ? ' --yes' : ''}`;
+}
+
+/** Fails unless the JSON has exactly the fields of one of these schemas. */
+export function assertFits(json: string, names: readonly OutputName[]): void {
+  const value: unknown = JSON.parse(json);
+  const own: Readonly<Record<string, z.ZodType>> = OUTPUTS;
+  const results = names.map((name) =>
+    (own[name] ?? ENDPOINTS[name as EndpointName].answer).safeParse(value),
+  );
+  const best = results.find(({ success }) => success) ?? results[0]!;
+  assert.deepEqual(value, best.data ?? best.error?.issues);
+}

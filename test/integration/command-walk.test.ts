@@ -1,0 +1,256 @@
+// Every command of `assent` against real nodes: what it shows people, what it gives scripts, and how it is refused.
+
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { COMMANDS } from '../../src/cli/commands/index.ts';
+import { parseCommandLine } from '../../src/server/command-line.ts';
+import { runDataCommand } from '../../src/server/data/index.ts';
+import { assent, assertFits, definitionOf, exampleOf } from '../helpers/command.ts';
+import { freePorts } from '../helpers/free-ports.ts';
+import { configWith } from '../unit/server/fakes.ts';
+import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
+import { Participant } from './lib/participant.ts';
+
+const urlOf = ({ config }: RealNode) => `http://127.0.0.1:${config.listen.httpPort}`;
+const peerOf = ({ config }: RealNode) => `127.0.0.1:${config.listen.peerPort}`;
+
+function temporaryFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'assent-command-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+async function restored(cluster: RealCluster, file: string): Promise<RealNode> {
+  const [port] = await freePorts(1);
+  const flags = { 'node.dataDir': `${file}.data`, 'listen.peerPort': String(port) };
+  const line = parseCommandLine(['data', 'restore', file, '--accept-data-loss']);
+  if (line.kind !== 'data') throw new Error('this is a command for data');
+  const all = {
+    ...cluster.nodes[0]!.flags,
+    ...flags,
+    'cluster.peers': `1=127.0.0.1:${String(port)}`,
+  };
+  await runDataCommand(line.command, configWith(all), {
+    say: () => undefined,
+    progress: () => undefined,
+  });
+  return cluster.startAnother(flags);
+}
+
+it.each(['people', 'scripts'])(
+  'every command works, and prints what %s need',
+  async (reader) => {
+    const folder = temporaryFolder();
+    const cluster = await startCluster([1], { 'alerts.retryLimit': '1' });
+    const bank = await Participant.start();
+    onTestFinished(async () => {
+      await cluster.close();
+      await bank.stop();
+    });
+    const node = cluster.nodes[0]!;
+    const environment = { ASSENT_ENDPOINTS: urlOf(node) };
+    const walked = new Set<string>();
+    async function step(line: string, shown: RegExp, exitCode = 0): Promise<void> {
+      const definition = definitionOf(line);
+      const { code, stdout, stderr } = await assent(
+        reader === 'people' ? line : `${line} --json`,
+        environment,
+      );
+      expect.soft(code, `${line}\n${stdout}${stderr}`).toBe(exitCode);
+      if (stdout !== '') walked.add(definition.name);
+      if (reader === 'people') {
+        expect.soft(stderr + stdout, line).toMatch(shown);
+        expect.soft(stdout, line).not.toMatch(/undefined|NaN|\[object/);
+      } else if (stdout === '') {
+        assertFits(stderr, ['error']);
+      } else {
+        expect(stderr, line).toBe('');
+        assertFits(
+          stdout,
+          'plan' in definition && line.includes('--dry-run') ? ['plan'] : definition.prints,
+        );
+      }
+    }
+    const becomes = (gid: string, status: string) =>
+      expect.poll(() => node.v1('GET /v1/transactions/{gid}', { gid })).toMatchObject({ status });
+
+    await step('check', /ok +cluster +Node 1 leads.*All is well/s);
+    await step('stuck', /^Nothing is stuck/);
+    const action = bank.on('debit', { status: 503, body: 'closed' });
+    const target = new URL(action).origin;
+    for (const gid of ['a-1', 'a-2', 'a-3', 'a-4', 'b-1', 'b-2']) {
+      const steps = [{ action, compensate: bank.url('undo') }];
+      await node.submit({
+        gid,
+        trans_type: 'saga',
+        steps,
+        payloads: ['{"sum":30}'],
+        retry_interval: 3_600,
+      });
+    }
+    await node.submit({
+      gid: 'm-1',
+      trans_type: 'msg',
+      steps: [{ action }],
+      payloads: ['{}'],
+      retry_interval: 3_600,
+    });
+    await expect
+      .poll(() => node.v1('GET /v1/stuck'))
+      .toMatchObject({ groups: [{ errorKind: 'http_503', count: 7 }] });
+    await expect.poll(() => node.v1('GET /v1/overview')).toMatchObject({ stuck: { count: 7 } });
+
+    await step('stuck', /^7 transactions are stuck.*http_503 +7 .*assent txn explain a-1/s);
+    await step('check --patience 0s', /problem +transactions +7 are stuck/, 5);
+    await step(`check egress ${action}`, /The call is allowed/);
+    await step('check egress http://169.254.169.254/', /The call is denied/, 5);
+    await step('top --once', /unfinished +7 .*http_503/s);
+    await step('events --limit 1', /Node 1 leads/);
+    await step(
+      'txn list --stuck --type saga --newer-than 1h --limit 2',
+      /b-2 +saga +submitted.*b-1.*--cursor/s,
+    );
+    await step('txn list --older-than 1h', /no such transactions/);
+    await step('txn show a-1 --payloads', /01 +action +awaited.*http_503.*closed.*"sum":30/s);
+    await step('txn show nobody', /NO_SUCH_THING/, 6);
+    await step('txn explain a-1', /503.*assent txn retry a-1/s);
+    await step('target list', /TARGET +HEALTH.*\nhttp:/);
+    await step(`target limit ${target} --rate 200 --concurrency 9`, /200\/s, 9 at once/);
+    await step(`target limit ${target} --rate none`, /limits: 9 at once/);
+    await step(`target pause ${target} --for 1h --reason repairs`, /is paused by local until/);
+    await step(`target show ${target}`, /paused +local.*repairs/);
+    await step(`target resume ${target}`, /may be called/);
+    await expect
+      .poll(() => node.v1('GET /v1/alerts'))
+      .toMatchObject({ alerts: [{ state: 'open' }] });
+    await step('alert list --open', /\nopen +http\S+ +http_503/);
+
+    await step(
+      `txn edit a-1 01 action --url ${bank.url('new')} --payload {} --reason moved --yes`,
+      /Done/,
+    );
+    await becomes('a-1', 'succeed');
+    expect(bank.callsOf('new')).toMatchObject([{ body: '{}' }]);
+    await step('txn abort a-1 --reason late --yes', /NOT_POSSIBLE/, 7);
+    await step('txn resolve a-2 01 action --reason booked --yes', /Done/);
+    await becomes('a-2', 'succeed');
+    await step('txn show a-2', /resolve-branch 01 action +local +- +booked/);
+    await step('txn abort a-3 --reason cancelled --yes', /Done/);
+    await becomes('a-3', 'failed');
+    await step('txn force-stop a-4 --reason refunded --yes', /Done/);
+    await becomes('a-4', 'failed');
+    await step('txn force-stop --all --dry-run', /3 transactions match.*Nothing was changed/s);
+    await step('txn force-stop --all --reason tired', /3 transactions match.*--yes/s, 10);
+    await step(
+      'txn abort --stuck --job-id undo --reason closed --yes',
+      /2 of 3 changed, 0 skipped, 1 failed/,
+      8,
+    );
+    await step('job failures undo', /\nm-1 +\w/);
+    await step('job show undo', /stuck=true.*closed/s);
+    await step('txn retry --type msg --job-id again --no-wait --yes', /Job again is/);
+    await step('job watch again', /is done.*1 of 1 changed/);
+    await step('job stop again', /is done/);
+    await step('job list', /again +retry +done.*undo +abort/s);
+    await step('txn retry m-1', /assent txn show m-1/);
+
+    await step(`topic subscribe a/b ${action} --remark bank`, /now has 1 subscriber/);
+    await step('topic list', /a\/b +1 /);
+    await step('topic show a/b', /debit +bank/);
+    await step(`topic unsubscribe a/b ${action} --yes`, /now has 0 subscribers/);
+    await step('topic delete a/b --yes', /is deleted/);
+    await step('config set logging.level=loud --yes', /logging.level must be/, 2);
+    await step(
+      'config set logging.level=warn --yes --reason noise',
+      /\(not set\) → warn.*version 1/s,
+    );
+    await step('config unset logging.level --yes', /version 2/);
+    await step('config rollback 1 --yes', /version 3/);
+    await step('config get logging.level', /^warn\n$/);
+    await step('config list logging', /logging.level +cluster +live +warn/);
+    await step('config history', /Version 1, .* by local: noise/);
+    await step('token create alice --role viewer --expires-in 2d', /only this once.\n\S+\n$/);
+    await step('token rotate alice', /former secret ends/);
+    await step('token list', /alice +viewer +- +in [12]d/);
+    await step('token revoke alice --yes', /is revoked/);
+    await step('whoami', /roles +admin/);
+    await step('cert show', /uses no certificates/);
+    await step('cert reload', /uses no certificates/);
+    await step('audit list', /local.*a-4 +"refunded"/);
+    await step(`audit export ${folder}/audit`, /The chain is whole/);
+    await step('audit verify', /\n\d+:[0-9a-f]{64}\n$/);
+    await step('completion fish', /complete -c assent/);
+
+    for (const gid of ['t-1', 't-2']) {
+      const body = JSON.stringify({ gid, trans_type: 'tcc', timeout_to_fail: 3_600 });
+      await fetch(`${urlOf(node)}/api/dtmsvr/prepare`, { method: 'POST', body });
+    }
+    await step(`backup save ${folder}/backup`, /Saved .*is whole/s);
+    await step('upgrade status', /The cluster version is \d/);
+    await step('upgrade finalize --yes', /The cluster version is \d/);
+    await step('raft transfer-leader --to 1', /Node 1 leads/);
+    await step('raft status', / 1 +leader/);
+    const second = await cluster.startAnother({ 'cluster.join': 'true' });
+    const third = await cluster.startAnother({ 'cluster.join': 'true' });
+    await step(`member add ${peerOf(second)} --learner --yes`, /Node 2 is a learner/);
+    await step('member remove 2 --dry-run', /Node 2 is a learner.*Nothing was changed/s);
+    await step('member remove 2', /NOT_CONFIRMED/, 10);
+    await step(`member move 2 ${peerOf(second)} --yes`, /has its new address/);
+    await step(`member replace 2 ${peerOf(third)} --yes`, /learners +3\n/);
+    await step('member promote 3 --yes', /voters +1, 3\n/);
+    await step('member list', /\n3 +127\S+ +voter/);
+    await step('member demote 3 --yes', /learners +3\n/);
+    await step('member remove 3 --yes', /Node 3 is removed/);
+
+    environment.ASSENT_ENDPOINTS = urlOf(await restored(cluster, `${folder}/backup`));
+    await step('quarantine status', /is in quarantine.*t-1 +tcc +prepared +wait/s);
+    await step('config get logging.level', /^warn\n$/);
+    await step('audit verify', /The chain is whole/);
+    await step('quarantine submit t-1 --yes', /t-1 is submitted/);
+    await step('quarantine abort t-2 --yes', /t-2 is aborting/);
+    await step('quarantine release --yes', /is released/);
+
+    expect([...walked].sort()).toEqual(COMMANDS.map(({ name }) => name).sort());
+  },
+  180_000,
+);
+
+describe('the example in the help of every command', () => {
+  let cluster: RealCluster;
+  let token: string;
+  beforeAll(async () => {
+    cluster = await startCluster([1]);
+    const created = await cluster.nodes[0]!.v1('POST /v1/tokens', {
+      name: 'shop',
+      role: 'service',
+    });
+    token = created.secret!;
+  });
+  afterAll(() => cluster.close());
+
+  it.each(COMMANDS.filter(({ name }) => name !== 'completion'))(
+    '$name ends with 9 if it is not allowed, and with 3 if the cluster is down',
+    async (definition) => {
+      const folder = temporaryFolder();
+      const line = exampleOf(definition).replace(/\w+\.(backup|jsonl)/, `${folder}/$&`);
+      // A service may do these.
+      const isOpen = /^(whoami|topic (\w*subscribe|delete))$/.test(definition.name);
+      const refused = await assent(`${line} --json`, {
+        ASSENT_ENDPOINTS: urlOf(cluster.nodes[0]!),
+        ASSENT_TOKEN: isOpen ? `${token}x` : token,
+      });
+      expect(refused, refused.stderr).toMatchObject({ code: 9, stdout: '' });
+      assertFits(refused.stderr, ['error']);
+      expect(refused.stderr).toContain(isOpen ? 'UNAUTHENTICATED' : 'FORBIDDEN');
+
+      const down = await assent(line, { ASSENT_ENDPOINTS: '127.0.0.1:1,127.0.0.1:2' });
+      expect(down).toMatchObject({ code: 3, stdout: '' });
+      expect(down.stderr).toMatch(
+        /^error: no node answers; \S+:1: nothing listens there; \S+:2: .*\nhint: Do the nodes run/m,
+      );
+      expect(readdirSync(folder)).toEqual([]);
+    },
+  );
+});

@@ -1,0 +1,149 @@
+// Every command, as far as it needs no cluster: its help, its mistakes, its completion and its documentation.
+
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { FILTER_OPTIONS } from '../../../src/cli/commands/filter.ts';
+import { COMMANDS } from '../../../src/cli/commands/index.ts';
+import {
+  argumentUsage,
+  type Definition,
+  helpOf,
+  optionName,
+  optionUsage,
+} from '../../../src/cli/definition.ts';
+import { EXIT } from '../../../src/cli/failure.ts';
+import { CHANGE_OPTIONS, GLOBAL_OPTIONS, type Parameters } from '../../../src/cli/parameters.ts';
+import { OUTPUTS } from '../../../src/contract/command.ts';
+import { assent, assertFits } from '../../helpers/command.ts';
+import { ROOT } from '../../helpers/pattern-pages.ts';
+
+/** If a mistake should pass, it must not reach a cluster on the default port. */
+const NOWHERE = { ASSENT_ENDPOINTS: '127.0.0.1:1' };
+
+it.each(COMMANDS)(
+  '$name has help, and answers an unknown option with code 2',
+  async ({ name, summary, options = {} }) => {
+    const help = await assent(`${name} --help`, NOWHERE);
+    expect(help).toMatchObject({ code: 0, stderr: '' });
+    for (const part of [
+      `Usage: assent ${name}`,
+      summary,
+      '--json',
+      ...Object.keys(options).map(optionName),
+    ])
+      expect(help.stdout).toContain(part);
+    const wrong = await assent(`${name} --token=hunter2 --json`, NOWHERE);
+    expect(wrong).toMatchObject({ code: 2, stdout: '' });
+    assertFits(wrong.stderr, ['error']);
+    expect(wrong.stderr).toContain(`assent ${name} --help`);
+    expect(wrong.stderr).not.toContain('hunter2');
+  },
+);
+
+it.each([
+  ['txn', 'Usage: assent txn'],
+  ['txn lsit', 'Did you mean list?'],
+  ['txn show', "missing required argument 'gid'"],
+  [
+    'txn list --older-than 5',
+    '--older-than must be a time such as 500ms, 90s, 5m, 2h or 7d, got "5"',
+  ],
+  [
+    'txn list --status failed,done',
+    'must be one of prepared, submitted, aborting, succeed, failed, got "done"',
+  ],
+  ['txn list --target a --target b', '--target must be given only once'],
+  ['txn retry --yes', 'give either a gid, or a filter'],
+  ['txn retry a --stuck', 'give either a gid, or a filter'],
+  ['txn retry a b', 'too many arguments'],
+  ['txn abort --gid-prefix "" --yes --reason r', '--gid-prefix must be a text that is not empty'],
+  ['txn force-stop --all --yes', '--reason must be given'],
+  [
+    'txn abort --all --yes --reason --dry-run',
+    '--reason must have a value, got the option --dry-run',
+  ],
+  ['token create a', '--role must be given'],
+  ['member remove 1e3', '<id> must be a whole number from 1, got "1e3"'],
+  ['stuck --endpoints http://a/api/dtmsvr', 'without a path'],
+  ['stuck --endpoints http://a:b@c', 'must not have a user or a password (USAGE)'],
+  ['stuck --cert a', '--cert and --key must be given together'],
+])('"%s" is a mistake, and is told so', async (line, complaint) => {
+  const { code, stderr } = await assent(line, NOWHERE);
+  expect(stderr).toContain(complaint);
+  expect(code).toBe(2);
+});
+
+it('bash completes commands, options and values', async () => {
+  const lines = [
+    'ta',
+    '--json txn re',
+    'txn abort a-1 --dr',
+    'txn list --stuck --status su',
+    'backup save x',
+  ];
+  const trials = lines.map(
+    (line) =>
+      `COMP_WORDS=(assent ${line}); COMP_CWORD=${line.split(' ').length}; _assent assent "\${COMP_WORDS[-1]}"; echo "\${COMPREPLY[*]}"`,
+  );
+  const script = (await assent('completion bash')).stdout + trials.join('\n');
+  expect(execFileSync('bash', ['-c', script]).toString()).toBe(
+    'target\nretry resolve\n--dry-run\nsubmitted succeed\n\n',
+  );
+});
+
+describe('docs/cli.md', () => {
+  const path = join(ROOT, 'docs/cli.md');
+  const MARK =
+    '<!-- The rest is made from the definitions: npx vitest run --project unit cli/definitions --update -->\n';
+  const [written = ''] = readFileSync(path, 'utf8').split(MARK);
+  const SHARED: Readonly<Record<string, Parameters>> = {
+    'every command': GLOBAL_OPTIONS,
+    filters: FILTER_OPTIONS,
+    changes: CHANGE_OPTIONS,
+  };
+  const items = (parameters: Parameters, usage: typeof optionUsage) =>
+    Object.entries(parameters)
+      .map(([key, one]) => `- \`${usage(key, one)}\`: ${helpOf(one)}\n`)
+      .join('');
+
+  function section({
+    name,
+    summary,
+    details = '',
+    example,
+    args = {},
+    options = {},
+    prints,
+  }: Definition): string {
+    const sets = Object.entries(SHARED).filter(([, set]) =>
+      Object.keys(set).every((key) => key in options),
+    );
+    const own = Object.entries(options).filter(
+      ([key, one]) => !sets.some(([, set]) => set[key] === one),
+    );
+    return [
+      `### assent ${name}\n\n${`${summary} ${details}`.trim()}\n\n`,
+      items(args, argumentUsage),
+      items(Object.fromEntries(own), optionUsage),
+      ...sets.map(([title]) => `- It takes the [options of ${title}](#options-of-${title}).\n`),
+      `- JSON: \`${prints.join('` or `')}\`\n`,
+      example === undefined ? '' : `- Example: \`assent ${name} ${example}\`\n`,
+    ].join('');
+  }
+
+  it('describes every command as it is defined', async () => {
+    const shared = Object.entries(SHARED).map(
+      ([title, set]) => `## Options of ${title}\n\n${items(set, optionUsage)}`,
+    );
+    await expect(
+      [written + MARK, ...shared, '## Commands\n', ...COMMANDS.map(section)].join('\n'),
+    ).toMatchFileSnapshot(path);
+  });
+
+  it('lists every exit code and every schema', () => {
+    for (const code of Object.values(EXIT)) expect(written).toContain(`\n| ${code} |`);
+    for (const name of Object.keys(OUTPUTS)) expect(written).toContain(`\n| \`${name}\` |`);
+  });
+});
