@@ -7,10 +7,6 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 usage 2 "cluster/backup.sh FILE [N]" "$@"
 [[ "${1:--}" != -* ]] || die "expected the name of a file, got '${1:-}'; usage: cluster/backup.sh FILE [N]"
 file="$1"
-[ ! -e "$file" ] || die "$file exists already, and a backup never replaces a file"
-folder="$(dirname "$file")"
-[ -d "$folder" ] || die "there is no folder $folder; make it first"
-[ -w "$folder" ] || die "you may not write in the folder $folder"
 require_cluster
 
 if [ $# -eq 2 ]; then
@@ -21,21 +17,9 @@ elif ! id="$(ask backup)"; then
 fi
 node_live "$id" >/dev/null || die "node $id does not answer"
 
-# Only its owner can read this file: a backup has all payloads and headers.
-part="$(mktemp "$file.part-XXXX")"
-trap 'rm --force "$part"' EXIT
 echo "taking a backup from node $id"
-meter=()
-[ -t 2 ] || meter=(--no-progress-meter)
-status="$(curl "${meter[@]}" --noproxy '*' --retry 3 --speed-limit 1 --speed-time 60 --output "$part" \
-  --write-out '%{http_code}' "http://127.0.0.1:$(http_port "$id")/v1/backup")" ||
-  die "the backup was broken off; see cluster/logs.sh $id"
-[ "$status" = 200 ] || die "node $id answered $status: $(head --bytes=500 "$part")"
-node "$(program_of "$(node_build "$id")")" data verify "$part" |
-  while IFS= read -r line; do echo "${line//"${part##*/}"/"${file##*/}"}"; done
-sync "$part"
-# Whether mv fails when it leaves a file alone depends on its version.
-mv --no-clobber --no-target-directory "$part" "$file" || [ -e "$file" ]
-[ ! -e "$part" ] || die "$file was made meanwhile, and a backup never replaces a file"
-sync "$folder"
-echo "saved $file ($(stat --format=%s "$file") bytes)"
+"$CLUSTER_DIR/assent" backup save "$file" --endpoints "127.0.0.1:$(http_port "$id")"
+node "$(program_of "$(node_build "$id")")" data verify "$file" || {
+  rm -- "$file"
+  die "the backup was deleted again; take one from another node"
+}
