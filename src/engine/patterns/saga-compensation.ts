@@ -50,12 +50,8 @@ export function compensationsWanted(view: SagaView): readonly number[] {
 }
 
 /** The same for somebody who knows of no call, and so must reckon with all that are possible (S3). */
-export function compensationsOfAnyLeader({ definition, state }: Transaction): readonly number[] {
-  // A service may refuse the repeat of a call whose success an earlier leader has held and built on.
-  const branches = state.branches.map((progress) =>
-    progress.status === 'failed' ? { ...progress, status: 'prepared' as const } : progress,
-  );
-  return compensationsWanted(viewOf({ definition, state: { ...state, branches } }, NOTHING_KNOWN));
+export function compensationsOfAnyLeader(transaction: Transaction): readonly number[] {
+  return compensationsWanted(viewOf(transaction, NOTHING_KNOWN));
 }
 
 /** S3: steps that a leader before this one may have started without a trace in the log. */
@@ -66,7 +62,9 @@ function startedByEarlierLeader(view: SagaView): ReadonlySet<number> {
     const succeeded = (step: number): boolean =>
       progressOf(view, actionRow(step)).status === 'succeed' || (level > 0 && before.has(step));
     for (let step = 0; step < view.stepCount; step += 1) {
-      const open = progressOf(view, actionRow(step)).status === 'prepared';
+      // A service may refuse the repeat of a call whose success an earlier leader has held and built on. While the saga
+      // is parked, that refusal is recorded before the decision.
+      const open = progressOf(view, actionRow(step)).status !== 'succeed';
       if (open && isRunnable(view, step, succeeded)) reached.add(step);
     }
   }

@@ -66,3 +66,23 @@ it.each<readonly [object, string]>([
 ])('an option that could have no effect is refused: %j', (given, words) => {
   expect(JSON.stringify(validateInput(saga('g', 2, given)))).toContain(words);
 });
+
+it('a rollback after a parking undoes the step that an earlier leader started behind the refused one', async () => {
+  const node = failingAt('');
+  node.caller.answer = ({ branchId }) => ({
+    kind: 'success',
+    afterMs: branchId === '02' ? 1 : 2500,
+  });
+  const customData = '{"concurrent":true,"orders":{"2":[1]}}';
+  await node.submit(saga('g', 3, { customData, options: parking('0') }));
+  await node.clock.advance(10);
+  expect(node.caller.sequence).toContain('action 03');
+  node.caller.answer = ({ op, branchId }) => {
+    if (op === 'compensate') return { kind: 'success' };
+    return branchId === '01' ? { kind: 'unknown' } : { kind: 'failure', afterMs: 100 };
+  };
+  node.leadAgain();
+  await node.clock.advance(10_000);
+  expect(await node.status()).toBe('failed');
+  expect(node.caller.sequence).toContain('compensate 03');
+});
