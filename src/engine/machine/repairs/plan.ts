@@ -1,7 +1,7 @@
 // The plan of a repair: what becomes of a transaction, and the words that tell a person so. A dry run shows a plan,
 // and a directive carries one out. So the two cannot follow different rules.
 
-import type { Transaction } from '../../transaction/index.ts';
+import { type Transaction, truncateText } from '../../transaction/index.ts';
 import type { DirectiveRefusal } from '../directives/types.ts';
 import type { ReadableState } from '../documents.ts';
 
@@ -51,7 +51,9 @@ export interface Refused {
 
 export type Plan = Planned | Refused;
 
-export const NAMED_BRANCHES_MAX = 10;
+const NAMED_BRANCHES_MAX = 10;
+/** Clients choose the ids. Forty of them must fit into the answer of a directive, where JSON can make six bytes of one. */
+const NAMED_ID_BYTES_MAX = 100;
 
 export function impossible(message: string): Refused {
   return { kind: 'refused', code: 'NOT_POSSIBLE', message };
@@ -65,11 +67,16 @@ export function unchanged(after: Transaction, because: string): Planned {
   return { kind: 'planned', after, summary: `Nothing changes, because ${because}.` };
 }
 
+/** As many of them, and as much of each, as a person is told. */
+export function namedBranches(branchIds: readonly string[]): readonly string[] {
+  return branchIds.slice(0, NAMED_BRANCHES_MAX).map((id) => truncateText(id, NAMED_ID_BYTES_MAX));
+}
+
 /** Such as "2 branches (01, 02)". */
 export function branchesText(branchIds: readonly string[]): string {
   const { length } = branchIds;
   if (length === 0) return 'no branch';
-  const named = branchIds.slice(0, NAMED_BRANCHES_MAX).join(', ');
+  const named = namedBranches(branchIds).join(', ');
   if (length === 1) return `branch ${named}`;
   return `${length} branches (${named}${length > NAMED_BRANCHES_MAX ? ' and more' : ''})`;
 }

@@ -8,7 +8,7 @@ import { planAbort, planForceStop } from './giving-up.ts';
 import {
   branchesText,
   hasEnded,
-  NAMED_BRANCHES_MAX,
+  namedBranches,
   type Occasion,
   type Plan,
   type Planned,
@@ -85,7 +85,7 @@ export type RepairReport = ReturnType<typeof repairReport>;
 export function repairReport(stored: Transaction, plan: Planned, { state }: Occasion) {
   const counted = (ids: readonly string[] = []) => ({
     count: ids.length,
-    branchIds: ids.slice(0, NAMED_BRANCHES_MAX),
+    branchIds: namedBranches(ids),
   });
   const { status } = plan.after.state;
   const waits = !isFinal(status) && originOf(state)?.isQuarantined === true;

@@ -205,3 +205,22 @@ it('a forced stop names the calls that are on their way as not undone', async ()
   await node.submit(saga('g', 4));
   expect(node.repair({ action: 'force-stop' }).notUndone.branchIds).toEqual(['01', '02']);
 });
+
+it.each(['abort', 'force-stop'] as const)(
+  'a client cannot prevent the %s of its TCC by long branch ids',
+  (action) => {
+    const node = new OperatedNode();
+    node.ask({ kind: 'prepare', transaction: saga('g', 0, { type: 'tcc' }), defaults });
+    for (let at = 0; at < 20; at++) {
+      node.ask({
+        kind: 'registerBranch',
+        gid: 'g',
+        branchId: String(at).padEnd(1024, '\x01'),
+        payload: new Uint8Array(),
+        registration: { kind: 'tcc', confirm: 'http://a', cancel: at < 10 ? 'http://a' : '' },
+      });
+    }
+    const { compensated, notUndone } = node.repair({ action });
+    expect(compensated.count + notUndone.count).toBe(20);
+  },
+);
