@@ -44,11 +44,21 @@ export const JOB_ENDPOINTS = {
         .describe(
           'The count of a dry run. The job is refused if more match, and never changes more.',
         ),
+      notUndoneMax: z
+        .int()
+        .min(0)
+        .optional()
+        .describe(
+          'The `notUndoneCount` of a dry run, or else that of the start. No more of those are aborted.',
+        ),
       reason: reason.optional(),
       dryRun,
     }),
     answer: z.object({
       count: z.int().describe('How many match.'),
+      notUndoneCount: z
+        .int()
+        .describe('In so many, something may have run that will not be undone.'),
       summary: z.string(),
       samples: z
         .array(

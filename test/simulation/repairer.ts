@@ -102,7 +102,12 @@ export class Repairer {
   #startJob(action: 'retry' | 'abort', filter: DirectiveInput<'startJob'>['filter']): void {
     this.#jobCount += 1;
     const ratePerSecond = this.#random.pick([10, 30, 200]);
-    const uncounted = { total: 0, newestMs: Number.MAX_SAFE_INTEGER, countMax: null };
+    const uncounted = {
+      total: 0,
+      newestMs: Number.MAX_SAFE_INTEGER,
+      countMax: null,
+      notUndoneMax: Number.MAX_SAFE_INTEGER,
+    };
     this.#give('startJob', {
       id: `job${this.#jobCount}`,
       action,

@@ -89,7 +89,11 @@ async function changeMany(
   const started = await cluster
     .call(
       'POST /v1/jobs',
-      { ...order, countMax: isFinal ? preview.count : undefined },
+      {
+        ...order,
+        countMax: isFinal ? preview.count : undefined,
+        notUndoneMax: preview.notUndoneCount,
+      },
       { effect: 'repeatable', workMs: COUNTING_MS },
     )
     .catch((error: unknown) => {

@@ -7,6 +7,8 @@
 //       transaction is touched twice, whichever leaders give such commands, and however late these arrive.
 //   J3. A transaction is changed only if it matches at that moment, and was created before the job.
 //   J4. A command ends early when it has written much (P8).
+//   J5. A saga can reach a step without a compensation while it waits for its turn. A job aborts no more of those than
+//       its operator was warned of.
 
 import { isFinal, type Transaction } from '../../transaction/index.ts';
 import { type DirectiveContext, load } from '../creation.ts';
@@ -14,7 +16,7 @@ import { Catalog, Journal, type ReadableState } from '../documents.ts';
 import { matches, type TransactionFilter } from '../filter.ts';
 import { positionAfter } from '../listing.ts';
 import { originOf } from '../origin.ts';
-import { impossible, type JobAction } from '../repairs/plan.ts';
+import { branchesText, impossible, type JobAction } from '../repairs/plan.ts';
 import { planRepair } from '../repairs/repair.ts';
 import { saveRepaired } from './repairs.ts';
 import { type DirectiveOutcome, refuse } from './types.ts';
@@ -29,6 +31,8 @@ export interface JobOrder {
   readonly newestMs: number;
   /** It changes no more than these. */
   readonly countMax: number | null;
+  /** In so many an abort may leave something that is not undone (J5). */
+  readonly notUndoneMax: number;
 }
 
 export interface Job extends JobOrder {
@@ -42,6 +46,8 @@ export interface Job extends JobOrder {
   readonly stopped: { readonly by: string; readonly reason: string } | null;
   readonly cursor: string;
   readonly done: number;
+  /** Those of `done` that count towards `notUndoneMax`. */
+  readonly notUndone: number;
   readonly skipped: number;
   readonly failed: number;
   /** Its newest record in `JOB_FAILURES`, or 0. */
@@ -115,6 +121,7 @@ export function startJob(context: DirectiveContext, order: JobOrder): DirectiveO
     stopped: null,
     cursor: '',
     done: 0,
+    notUndone: 0,
     skipped: 0,
     failed: 0,
     lastFailure: 0,
@@ -181,18 +188,25 @@ function touch(context: DirectiveContext, job: Job, stored: Transaction): Job {
   const skipped = { ...job, skipped: job.skipped + 1 };
   if (!matches(scopeOf(job), stored, timeMs)) return skipped;
   const plan = planRepair(stored, { action }, { state, timeMs, by, reason, jobId });
-  if (plan.kind === 'planned' && plan.after === stored) return skipped;
-  if (plan.kind === 'planned' && job.done !== countMax) {
-    saveRepaired(context, stored, plan.after);
-    return { ...job, done: job.done + 1 };
+  const failed = (message: string): Job => {
+    const failure = { jobId, gid: stored.state.gid, message, previous: job.lastFailure };
+    const { seq } = JOB_FAILURES.append(state, (next) => ({ seq: next, ...failure }));
+    return { ...job, failed: job.failed + 1, lastFailure: seq };
+  };
+  if (plan.kind === 'refused') return failed(plan.message);
+  if (plan.after === stored) return skipped;
+  if (job.done === countMax) {
+    return failed(`more transactions have come to match than the ${job.done} that were agreed to`);
   }
-  const message =
-    plan.kind === 'refused'
-      ? plan.message
-      : `more transactions have come to match than the ${job.done} that were agreed to`;
-  const failure = { jobId, gid: stored.state.gid, message, previous: job.lastFailure };
-  const { seq } = JOB_FAILURES.append(state, (next) => ({ seq: next, ...failure }));
-  return { ...job, failed: job.failed + 1, lastFailure: seq };
+  const left = action === 'abort' ? (plan.notUndone ?? []) : [];
+  const notUndone = job.notUndone + (left.length > 0 ? 1 : 0);
+  if (notUndone > job.notUndoneMax) {
+    return failed(
+      `what may have run in ${branchesText(left)} cannot be undone, and that was agreed to for ${job.notUndoneMax} transactions; look at it, and abort it on its own`,
+    );
+  }
+  saveRepaired(context, stored, plan.after);
+  return { ...job, done: job.done + 1, notUndone };
 }
 
 function end({ state, timeMs }: DirectiveContext, last: Job, action: string) {

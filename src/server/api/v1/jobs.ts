@@ -27,18 +27,20 @@ export const jobHandlers = {
       id = randomBytes(5).toString('hex'),
       ratePerSecond,
       countMax = null,
+      notUndoneMax,
       reason,
       dryRun,
       ...filter
     } = input;
     checkFilter(filter, all);
     const preview = await previewOf({ id, action, filter }, call);
-    const { count, samples, newestMs } = preview;
-    const order = { id, action, filter, ratePerSecond, countMax, total: count, newestMs };
+    const { count, notUndoneCount, samples, newestMs } = preview;
+    const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
+    const order = { id, action, filter, ratePerSecond, ...agreed, total: count, newestMs };
     const summary = summaryOf(order, preview);
-    if (dryRun) return { count, summary, samples, job: null, index: null };
+    if (dryRun) return { count, notUndoneCount, summary, samples, job: null, index: null };
     const { answer } = await call.direct('startJob', order, reason);
-    return { count, summary, samples, job: shown(answer), index: answer.index };
+    return { count, notUndoneCount, summary, samples, job: shown(answer), index: answer.index };
   },
 
   'GET /v1/jobs': (_input, call) =>

@@ -172,6 +172,7 @@ describe('a node that was restored from a backup of last week', () => {
       total: 1,
       newestMs: clock.wallMs(),
       countMax: 1,
+      notUndoneMax: 0,
     };
     await of(replica.directives.give('startJob', { ...order, action: 'force-stop' }, by));
     await pass(300);

@@ -11,7 +11,7 @@ import {
 } from '../../../../src/engine/machine/index.ts';
 import { NODE_DEFAULTS as defaults, saga } from '../../../helpers/scheduler-node.ts';
 import { RecordingLog } from '../../server/fakes.ts';
-import { OperatedNode } from './operated-node.ts';
+import { failingAt, OperatedNode } from './operated-node.ts';
 
 const ORDER: JobOrder = {
   id: 'j',
@@ -21,6 +21,7 @@ const ORDER: JobOrder = {
   total: 0,
   newestMs: 2 ** 47,
   countMax: null,
+  notUndoneMax: 0,
 };
 
 async function started(count: number, order: Partial<JobOrder> = {}, stepCount = 1) {
@@ -153,3 +154,22 @@ it('a job that comes from a backup is stopped before it changes anything', async
   step(gids);
   expect([job().status, await node.status('g0')]).toEqual(['stopped', 'submitted']);
 });
+
+it.each([
+  [0, 'submitted'],
+  [1, 'aborting'],
+])(
+  'if %i were counted that cannot be undone, a saga that reaches such a step before its turn is %s',
+  async (notUndoneMax, status) => {
+    const node = failingAt('http://pay');
+    const steps = saga('g', 3).steps!.with(2, { action: 'http://pay', compensate: '' });
+    const gids = ['g', 'h'];
+    for (const gid of gids) await node.submit(saga(gid, 3, { steps }));
+    await node.clock.advance(1);
+    const { id, index } = node.direct('startJob', { ...ORDER, action: 'abort', notUndoneMax });
+    await node.clock.advance(100);
+    node.direct('advanceJob', { id, index, from: '', gids, to: null });
+    expect(gids.map((gid) => node.committedNow(gid)?.state.status)).toEqual([status, 'submitted']);
+    expect(JOB_FAILURES.newest(node.state)?.message).toContain('branch 03');
+  },
+);
