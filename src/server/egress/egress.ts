@@ -44,6 +44,8 @@ const PING_PATH = '/api/ping';
 /** Further addresses of a name are not used, so they need no check (P8). */
 const ADDRESSES_MAX = 16;
 const REMEMBERED_MAX = 2_048;
+/** No URL of a step is longer, but a step that names a topic can fill a whole request. */
+const REMEMBERED_LENGTH_MAX = 4_096;
 /** Machines and the names of members can get other addresses. */
 const REFRESH_MS = 30_000;
 const WARN_EVERY_MS = 1_000;
@@ -260,6 +262,7 @@ function wrongForm(message: string): Step {
 }
 
 function remember(memory: Map<string, Objection>, key: string, objection: Objection): void {
+  if (key.length > REMEMBERED_LENGTH_MAX) return;
   if (memory.size >= REMEMBERED_MAX) memory.clear();
   memory.set(key, objection);
 }

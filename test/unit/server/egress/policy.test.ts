@@ -1,6 +1,8 @@
 // What the egress policy decides, and what it says about it.
 
 import { hostname } from 'node:os';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { hasComeBack } from '../../../../src/engine/index.ts';
 import type { Egress } from '../../../../src/server/egress/index.ts';
@@ -62,6 +64,19 @@ describe('an address', () => {
     expect(await denierOf(egress, 'https://169.254.1.7/')).toBe('dangerous');
     expect(await denierOf(egress, 'http://169.254.169.254/')).toBe('dangerous');
     expect(await denierOf(egress, 'http://0.0.0.0:701/v1/node')).toBe('cluster');
+  });
+});
+
+describe('the memory of the policy', () => {
+  it('keeps no long text, such as a topic that fills a whole request', () => {
+    setFlagsFromString('--expose-gc');
+    const collect = runInNewContext('gc') as () => void;
+    const { egress } = policyWith();
+    collect();
+    const beforeBytes = process.memoryUsage().heapUsed;
+    for (let at = 0; at < 100; at += 1) egress.refusalOfText(`topic://${'a'.repeat(500_000 + at)}`);
+    collect();
+    expect(process.memoryUsage().heapUsed - beforeBytes).toBeLessThan(25_000_000);
   });
 });
 
