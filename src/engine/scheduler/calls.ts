@@ -210,7 +210,7 @@ export class Calls {
       if (!isUnderWay) return;
       isUnderWay = false;
       this.#over(run, row, target, leadershipId === this.#leadershipId);
-      this.#gate.ended(lane, outcome);
+      this.#gate.ended(lane, request.url, outcome);
     };
     try {
       this.#ports.caller.call(request, mayWrite, (outcome) => {

@@ -72,14 +72,16 @@ export class TargetGate {
 
   /** To be called before the first call of a leader, and whenever the records have changed. */
   readRecords(): void {
+    const before = this.#records;
     this.#records = this.#ports.records();
     this.#rulesVersion += 1;
     for (const target of this.#records.keys()) {
       if (!this.#lanes.has(target)) this.#laneOf(target).rulesVersion = this.#rulesVersion;
     }
     for (const [target, lane] of this.#lanes) {
-      const record = this.#records.get(target);
-      if (record === undefined) continue;
+      if (!this.#records.has(target) && !before.has(target)) continue;
+      // One entry can end a pause and also give the place of its record to another target.
+      const record = this.#records.get(target) ?? plainTarget(target);
       if (rulesOf(record) !== rulesOf(lane.record)) lane.rulesVersion = this.#rulesVersion;
       lane.record = record;
       this.#arm(lane);
@@ -141,16 +143,18 @@ export class TargetGate {
     return lane;
   }
 
-  ended(lane: Lane, outcome: CallOutcome | undefined): void {
+  ended(lane: Lane, url: string, outcome: CallOutcome | undefined): void {
     lane.inflight -= 1;
     const nowMs = this.#ports.nowMs();
     const wasDown = lane.isDown;
     if (outcome?.kind === 'notSent') {
-      if (outcome.reason === 'circuitOpen') lane.circuitRefused(outcome.retryAfterMs ?? 0, nowMs);
+      if (outcome.reason === 'circuitOpen')
+        lane.circuitRefused(url, outcome.retryAfterMs ?? 0, nowMs);
     } else if (outcome !== undefined) {
       const { kind, detail, durationMs } = outcome;
       const errorKind = kind === 'unknown' ? errorKindOf({ outcome: kind, detail }) : undefined;
       lane.health.count(nowMs, durationMs, errorKind);
+      if (errorKind === undefined) lane.answeredUrl = url;
       if (wasDown && !isUnreached(errorKind)) lane.reached(nowMs);
     }
     if (lane.isDown !== wasDown) this.#ports.reachChanged();

@@ -40,6 +40,8 @@ export class Lane {
   rulesVersion = 0;
   /** What the cluster has been told. */
   isRecordedDown: boolean;
+  /** Of the last call that got a usable answer. */
+  answeredUrl: string | undefined;
   readonly #config: LaneConfig;
   readonly #backlog = new GidQueue();
   readonly #line = new GidQueue();
@@ -120,7 +122,12 @@ export class Lane {
     return Math.min(this.#turnInMs(this.#backlog, nowMs), this.#turnInMs(this.#line, nowMs));
   }
 
-  circuitRefused(retryAfterMs: number, nowMs: number): void {
+  /**
+   * Each spelling of a host has its own circuit, and `bank.` may be unknown where `bank` is found. So only the spelling
+   * that has answered last can bring the target down. Otherwise one wrong URL would hold back the calls of everybody.
+   */
+  circuitRefused(url: string, retryAfterMs: number, nowMs: number): void {
+    if (!this.#isDown && spellingOf(url) !== spellingOf(this.answeredUrl ?? url)) return;
     if (!this.#isDown && nowMs - this.#upMs >= STEADY_MS) this.#downMs = nowMs;
     this.#isDown = true;
     this.#probeAtMs = nowMs + Math.max(retryAfterMs, this.#config.probeGapMs());
@@ -189,6 +196,11 @@ export class Lane {
       0,
     );
   }
+}
+
+/** The host and the port as they are written. */
+function spellingOf(url: string): string | undefined {
+  return /^(?:https?:\/\/)?(?:[^/?#]*@)?([^/?#]*)/.exec(url)?.[1];
 }
 
 /** A token bucket whose rate may change at any time. */

@@ -1,7 +1,7 @@
 // Pauses, limits and the release of a backlog, in the real scheduler on a manual clock.
 
 import { describe, expect, it } from 'vitest';
-import { CLUSTER_ACTOR, targetHistory } from '../../../../src/engine/machine/index.ts';
+import { CLUSTER_ACTOR, TARGETS, targetHistory } from '../../../../src/engine/machine/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import {
   NODE_DEFAULTS,
@@ -182,6 +182,28 @@ describe('a backlog', () => {
   });
 });
 
+describe('a target that answers', () => {
+  it('is not held back because another spelling of its host cannot be reached', async () => {
+    const node = new Leader();
+    node.caller.answer = ({ url }) =>
+      url.includes('s1.')
+        ? { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 10_000 }
+        : { kind: 'success' };
+    node.sagas('before', 1);
+    await node.clock.advance(10);
+    node.sagas('odd', 1, { steps: [{ action: 'http://s1./act', compensate: '' }] });
+    await node.clock.advance(10);
+    node.sagas('after', 1);
+    await node.clock.advance(2_000);
+    // The odd one asks a second time, because a call of its target has ended.
+    expect([node.called, node.caller.askedCount]).toEqual([['before0', 'after0'], 4]);
+    node.caller.answer = () => ({ kind: 'notSent', reason: 'circuitOpen', retryAfterMs: 500 });
+    node.sagas('late', 1, { steps: [{ action: 'http://ada@s1/other', compensate: '' }] });
+    await node.clock.advance(2_000);
+    expect(node.history).toEqual(['down']);
+  });
+});
+
 describe('the limits of a target', () => {
   it('hold the rate from the first call of a new leader', async () => {
     const node = new Leader();
@@ -224,6 +246,16 @@ describe('the limits of a target', () => {
 });
 
 describe('any number of targets', () => {
+  it('leaves no pause behind if one entry resumes a target and crowds its record out', async () => {
+    const node = new Leader();
+    node.changeTarget(S1, PAUSE);
+    node.sagas('g', 1);
+    TARGETS.delete(node.state, S1);
+    node.directives.changed();
+    await node.clock.advance(100);
+    expect(node.called).toEqual(['g0']);
+  });
+
   it('G4: takes bounded room, and crowds out no pause', async () => {
     const node = new Leader();
     const { gate } = node.scheduler;
