@@ -120,6 +120,19 @@ describe('a node', () => {
       wait_result: true,
       ...more,
     });
+
+  it('answers a repeated submit as the first one, although its URL is denied by now (P6)', async () => {
+    const { url } = await served(createServer((_request, response) => response.end()));
+    const deny = (value: string | null) =>
+      node.v1('POST /v1/settings', { values: { 'egress.deny': value } });
+    expect((await saga('paid', url)).status).toBe(200);
+    await deny('127.0.0.1');
+    expect((await saga('paid', url)).status).toBe(200);
+    expect((await saga('not-paid', url)).text).toContain('egress.deny');
+    await expect(deny(',')).rejects.toThrow('not only commas');
+    await deny(null);
+  });
+
   const post = async (route: string, body: object) => {
     const url = `http://127.0.0.1:${node.config.listen.httpPort}/api/dtmsvr/${route}`;
     expect((await fetch(url, { method: 'POST', body: JSON.stringify(body) })).status).toBe(200);

@@ -201,16 +201,34 @@ describe('a node', () => {
     expect(await node.v1('GET /v1/stuck')).toMatchObject({ count });
   });
 
-  it('sends events to 200 clients, each until it leaves or its token is revoked', async () => {
+  it('sends events to 200 clients, 50 of one viewer, each until it leaves or its token is revoked', async () => {
     const [node] = await start(1);
-    const eve = await listen(node, '', await viewer(node));
-    const others = await Promise.all(Array.from({ length: 199 }, () => listen(node)));
+    const asEve = await viewer(node);
+    const eve = await listen(node, '', asEve);
+    await Promise.all(Array.from({ length: 49 }, () => listen(node, '', asEve)));
+    expect((await listen(node, '', asEve)).response.statusCode).toBe(503);
+    const others = await Promise.all(Array.from({ length: 150 }, () => listen(node)));
     expect((await listen(node)).response.statusCode).toBe(503);
     others[0]?.response.destroy();
     await until(async () => (await listen(node)).response.statusCode === 200);
     expect(eve.response.complete).toBe(false);
     await node.v1('POST /v1/tokens/{name}/revoke', { name: 'eve' });
     await until(async () => eve.response.complete);
+  });
+
+  it('says that a call may wait for the limits of its target', async () => {
+    const [{ v1, submit }] = await start(1);
+    await v1('POST /v1/targets/{target}/limits', { target, callsPerSecond: 0.01, force: true });
+    for (const gid of ['first', 'second']) {
+      await submit({
+        gid,
+        trans_type: 'saga',
+        steps: [{ action: `${target}/200` }],
+        payloads: ['{}'],
+      });
+    }
+    const { sentence } = await v1('GET /v1/transactions/{gid}/explanation', { gid: 'second' });
+    expect(sentence).toContain('the limits of the target');
   });
 
   it('changes topics, but not in a dry run', async () => {

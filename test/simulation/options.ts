@@ -163,7 +163,11 @@ export function drawRepairOptions(random: Prng, nodes: number | undefined): Repl
     segmentBytes: 256 * 1024,
     // Jobs need stuck transactions to work on, and leaders that change under them.
     faults: { ...faults, transferMeanMs: random.pick([700, 3_000]) },
-    participants: { ...participants, breakProbability: random.pick([0.1, 0.4]), lateProbability: 0.1 },
+    participants: {
+      ...participants,
+      breakProbability: random.pick([0.1, 0.4]),
+      lateProbability: 0.1,
+    },
     workload: {
       ...workload,
       sagaMeanMs: random.pick([60, 200]),

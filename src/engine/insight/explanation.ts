@@ -23,6 +23,8 @@ export interface Circumstances {
   readonly isQuarantined: boolean;
   readonly holdOf: (target: string) => Hold | undefined;
   readonly isHeld: (target: string) => boolean;
+  /** Whether an operator has limited its rate or its concurrency. */
+  readonly isLimited?: (target: string) => boolean;
 }
 
 interface Explanation {
@@ -84,7 +86,7 @@ function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
     };
   }
   const [obstacle, ...others] = obstaclesOf(transaction, nowMs, isHeld);
-  if (obstacle === undefined) return ordinaryWait(transaction, nowMs);
+  if (obstacle === undefined) return ordinaryWait(transaction, circumstances);
   const call = callName(transaction, obstacle.row ?? 0, others.length);
   if (awaitsOperator(transaction.state)) return limitWait(call, obstacle);
   if (obstacle.errorKind === 'parked') return parkedWait(obstacle);
@@ -165,13 +167,17 @@ function withOtherWaysOut({ definition, state }: Transaction, wait: Wait): Wait 
   return { ...wait, untilMs, event: 'its timeout rolls it back' };
 }
 
-function ordinaryWait(transaction: Transaction, nowMs: number): Wait {
+function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: Circumstances): Wait {
   const [row, ...others] = awaitedRows(transaction, nowMs);
   if (row !== undefined) {
     const limit = spanText(callTimeoutMs(transaction.definition, row));
+    const turn =
+      isLimited?.(targetOfRow(transaction, row)) === true
+        ? ' once the limits of the target let it be called'
+        : '';
     return {
       cause: 'running',
-      waitsFor: `${callName(transaction, row, others.length)}, which has ${limit} to answer`,
+      waitsFor: `${callName(transaction, row, others.length)}, which has ${limit} to answer${turn}`,
     };
   }
   const next = plannedActions(transaction, nowMs);

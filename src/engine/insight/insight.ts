@@ -3,7 +3,12 @@
 // Invariants
 //   I1. While nobody asks, no transaction is decoded or remembered for this. Only the flow is counted, from the index keys.
 
-import { type AppliedEntry, gidOfBytes, statusOfIndexes, type TargetRecord } from '../machine/index.ts';
+import {
+  type AppliedEntry,
+  gidOfBytes,
+  statusOfIndexes,
+  type TargetRecord,
+} from '../machine/index.ts';
 import type { Store } from '../store/index.ts';
 import { isFinal } from '../transaction/index.ts';
 import type { Circumstances, Hold } from './explanation.ts';
@@ -39,7 +44,17 @@ export class Insight {
     const isQuarantined = this.#deps.isQuarantined();
     const holdOf = (target: string): Hold | undefined =>
       isQuarantined ? { kind: 'quarantine' } : holdBy(this.#deps.conditionOf(target));
-    return { nowMs, isQuarantined, holdOf, isHeld: (target) => holdOf(target) !== undefined };
+    const isLimited = (target: string): boolean => {
+      const limits = this.#deps.conditionOf(target)?.limits;
+      return (limits?.callsPerSecond ?? limits?.concurrency ?? null) !== null;
+    };
+    return {
+      nowMs,
+      isQuarantined,
+      holdOf,
+      isLimited,
+      isHeld: (target) => holdOf(target) !== undefined,
+    };
   }
 
   history(untilMs: number): ReturnType<Flow['history']> {

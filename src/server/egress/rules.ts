@@ -59,6 +59,10 @@ export function egressProblems(
 ): readonly string[] {
   return LISTS.flatMap((key) => {
     const texts = splitAddresses(lists[key]);
+    // A script with unset variables must not switch a list off.
+    if (texts.length === 0 && lists[key] !== '') {
+      return [`egress.${key} must be empty or have entries, not only commas and spaces`];
+    }
     if (texts.length > RULES_MAX) {
       return [`egress.${key} must have at most ${RULES_MAX} entries, not ${texts.length}`];
     }

@@ -1,28 +1,44 @@
 // Refuses URLs that the egress policy forbids, before anything is recorded. No call of them could succeed.
 
-import type { Registration, TransactionInput } from '../../engine/index.ts';
+import type { Coordinator, Registration, TransactionInput } from '../../engine/index.ts';
 import type { Egress } from '../egress/index.ts';
 import { InvalidRequestError } from './errors.ts';
-
-/** `step`: the number of the step that has the field. @throws InvalidRequestError */
-export function checkAllowed(egress: Egress, url: string, field: string, step?: number): void {
-  const refusal = egress.refusalOfText(url);
-  if (refusal === undefined) return;
-  throw new InvalidRequestError(
-    `${step === undefined ? '' : `steps[${step}].`}${field} ${refusal}`,
-  );
-}
+import { type ErrorReply, invalidReply, readReply } from './reply.ts';
 
 /** @throws InvalidRequestError */
-export function checkTransactionAllowed(egress: Egress, input: TransactionInput): void {
+export function checkAllowed(egress: Egress, url: string, field: string): void {
+  const refusal = egress.refusalOfText(url);
+  if (refusal !== undefined) throw new InvalidRequestError(`${field} ${refusal}`);
+}
+
+/** Says which of its URLs is forbidden and why, or undefined. */
+export function forbiddenUrlOf(egress: Egress, input: TransactionInput): string | undefined {
   const { type, steps = [], queryPrepared = '' } = input;
   let at = 0;
   for (const { action, compensate } of steps) {
-    checkAllowed(egress, action, 'action', at);
-    checkAllowed(egress, compensate, 'compensate', at);
+    const ofAction = egress.refusalOfText(action);
+    if (ofAction !== undefined) return `steps[${at}].action ${ofAction}`;
+    const ofCompensation = egress.refusalOfText(compensate);
+    if (ofCompensation !== undefined) return `steps[${at}].compensate ${ofCompensation}`;
     at += 1;
   }
-  if (type === 'msg' || type === 'workflow') checkAllowed(egress, queryPrepared, 'query_prepared');
+  const refusal =
+    type === 'msg' || type === 'workflow' ? egress.refusalOfText(queryPrepared) : undefined;
+  return refusal === undefined ? undefined : `query_prepared ${refusal}`;
+}
+
+/**
+ * The policy may have changed since the transaction was accepted. Its client must not hear then that nothing was done (P6), so
+ * only a new transaction is refused. Each call is checked again anyway.
+ */
+export async function refusalIfNew(
+  coordinator: Coordinator,
+  gid: string,
+  forbidden: string,
+): Promise<ErrorReply | undefined> {
+  const found = readReply(await coordinator.query(gid));
+  if (found.kind !== 'success') return found;
+  return found.value === undefined ? invalidReply(forbidden) : undefined;
 }
 
 /** @throws InvalidRequestError */

@@ -13,7 +13,7 @@ import {
   validateInput,
 } from '../../engine/index.ts';
 import type { Egress } from '../egress/index.ts';
-import { checkRegistrationAllowed, checkTransactionAllowed } from './allowed-urls.ts';
+import { checkRegistrationAllowed, forbiddenUrlOf, refusalIfNew } from './allowed-urls.ts';
 import type { RegistrationInput } from './registration-input.ts';
 import {
   type ErrorReply,
@@ -61,7 +61,12 @@ export class TransactionRequests {
   }
 
   async prepare(coordinator: Coordinator, transaction: TransactionInput): Promise<Reply> {
-    checkTransactionAllowed(this.#egress, transaction);
+    const forbidden = forbiddenUrlOf(this.#egress, transaction);
+    const refusal =
+      forbidden === undefined
+        ? undefined
+        : await refusalIfNew(coordinator, transaction.gid, forbidden);
+    if (refusal !== undefined) return refusal;
     const problem = problemOf(transaction);
     if (problem !== undefined) return problem;
     const { defaults } = this.#options;
@@ -77,7 +82,12 @@ export class TransactionRequests {
       return invalidReply('req_extra.status must be succeed or failed to submit a workflow');
     }
     // The submit of a workflow ends it, so nobody is called back any more.
-    if (!isWorkflow) checkTransactionAllowed(this.#egress, transaction);
+    const forbidden = isWorkflow ? undefined : forbiddenUrlOf(this.#egress, transaction);
+    const refusal =
+      forbidden === undefined
+        ? undefined
+        : await refusalIfNew(coordinator, transaction.gid, forbidden);
+    if (refusal !== undefined) return refusal;
     // After a prepare, a submit may have no steps. Then its custom_data can only be checked together with the
     // stored transaction, when the command is executed.
     const problem =
@@ -127,7 +137,12 @@ export class TransactionRequests {
     if (type !== 'workflow') {
       return invalidReply(`trans_type must be workflow to prepare a workflow, got '${type}'`);
     }
-    checkTransactionAllowed(this.#egress, transaction);
+    const forbidden = forbiddenUrlOf(this.#egress, transaction);
+    const refusal =
+      forbidden === undefined
+        ? undefined
+        : await refusalIfNew(coordinator, transaction.gid, forbidden);
+    if (refusal !== undefined) return refusal;
     const problem = problemOf(transaction);
     if (problem !== undefined) return problem;
     const { defaults } = this.#options;

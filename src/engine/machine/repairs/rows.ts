@@ -186,6 +186,9 @@ function payloadRefusal(
       );
 }
 
+const CORRECTED_WARNING =
+  'It counts as done with its corrected payload, and a compensation gets that one, even if a call with the old payload still succeeds.';
+
 export function planResolve(stored: Transaction, named: NamedRow, occasion: Occasion): Plan {
   const found = find(stored, named);
   if (found.kind === 'refused') return found;
@@ -222,6 +225,11 @@ export function planResolve(stored: Transaction, named: NamedRow, occasion: Occa
     named.op === 'msg'
       ? 'The message is delivered, so its sender must have committed its own change.'
       : 'Its work must have been done in another way, and be noted in the barrier of the service. Otherwise a call that is on its way can still take effect, and a compensation finds nothing to undo.';
+  const isCorrected = state.repairs?.some(
+    (one) =>
+      one.action === 'edit-branch' && one.row === row && one.payloadBefore !== found.branch.payload,
+  );
+  const warnings = isCorrected === true ? [warning, CORRECTED_WARNING] : [warning];
   const notUndone = state.status === 'aborting' ? [named.branchId] : [];
-  return { kind: 'planned', after, summary, warnings: [warning], notUndone, row };
+  return { kind: 'planned', after, summary, warnings, notUndone, row };
 }

@@ -15,6 +15,8 @@ import { Pacing } from '../pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
 const CLIENTS_MAX = 200;
+/** So that one viewer cannot take all places. It does not hold for admins. */
+const CLIENTS_PER_ACTOR_MAX = 50;
 const ROUND_MS = 250;
 const HEARTBEAT_MS = 10_000;
 /** Of one event. */
@@ -31,21 +33,28 @@ interface Told {
 
 export function eventHandlers() {
   const rounds = new Rounds();
-  let clientCount = 0;
+  const clients = new Set<Call>();
   return {
     'GET /v1/events': (input, call) => {
       const after = lastEventId(call) ?? input.after ?? call.replica.store.appliedIndex;
       if (call.parts.health.draining) throw new ApiError('DRAINING', 'the node is stopping');
-      if (clientCount >= CLIENTS_MAX) {
+      if (clients.size >= CLIENTS_MAX) {
         throw new ApiError('OVERLOADED', `a node sends events to at most ${CLIENTS_MAX} clients`);
       }
-      clientCount += 1;
+      const own = [...clients].filter(({ actor }) => actor.name === call.actor.name);
+      if (own.length >= CLIENTS_PER_ACTOR_MAX && !call.may('cluster:admin')) {
+        throw new ApiError(
+          'OVERLOADED',
+          `a node sends at most ${CLIENTS_PER_ACTOR_MAX} streams of events to one actor`,
+        );
+      }
+      clients.add(call);
       return {
         // Otherwise nginx holds events back.
         headers: { 'x-accel-buffering': 'no' },
         pieces: events(rounds, call, after),
         close: () => {
-          clientCount -= 1;
+          clients.delete(call);
         },
       };
     },
