@@ -200,7 +200,7 @@ const SILENCE = 'no node answers; ';
 function summaryOf(failures: readonly Failure[]): Failure {
   const causes = failures.map(({ message }) => message.replace(SILENCE, '')).join('; ');
   const hint =
-    'Do the nodes run? Name them in --endpoints or ASSENT_ENDPOINTS, with https:// if they use TLS.';
+    'Do the nodes run? Name them in --endpoints or ASSENT_ENDPOINTS, with https:// if they use TLS. Mutual TLS also needs --cert and --key.';
   return (
     failures.find(({ exit }) => exit !== 'unreachable') ??
     new Failure('unreachable', 'UNREACHABLE', SILENCE + causes, hint)

@@ -39,7 +39,7 @@ export function command<N extends OutputName, A extends Parameters, O extends Pa
     readonly options?: O;
   },
 ): Definition {
-  return definition as Definition;
+  return definition;
 }
 
 type Given<P extends Parameters> = string extends keyof P ? object : Values<P>;

@@ -1,6 +1,6 @@
 // The command `assent` when something goes wrong: answers are lost or forged, texts are hostile, and users change their minds.
 
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -17,6 +17,7 @@ import type { AnswerOf } from '../../src/contract/index.ts';
 import { AUDIT_LOG } from '../../src/engine/index.ts';
 import { assent, launch } from '../helpers/command.ts';
 import { ROOT } from '../helpers/pattern-pages.ts';
+import { ADMIN_TOKEN } from '../unit/server/access/gates.ts';
 import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
 import { Participant } from './lib/participant.ts';
 
@@ -244,6 +245,32 @@ describe('several endpoints', () => {
         .toContain('no majority'),
     ]);
   });
+});
+
+it('speaks mutual TLS, and says what is missing for it', async () => {
+  for (const [kind = '', ...more] of [
+    ['authority'],
+    ['api', 'node', '127.0.0.1'],
+    ['client', 'ann'],
+  ])
+    execFileSync(join(ROOT, 'cluster/certificates.sh'), [kind, folder, ...more]);
+  const { config } = await cluster.startAnother({
+    'cluster.join': 'true',
+    'tls.certificatesFile': `${folder}/node.pem`,
+    'tls.privateKeyFile': `${folder}/node-key.pem`,
+    'tls.clientAuthoritiesFile': `${folder}/authority.pem`,
+    'security.adminToken': ADMIN_TOKEN,
+  });
+  writeFileSync(`${folder}/token`, `${ADMIN_TOKEN}\n`);
+  const secure = at(`https://127.0.0.1:${config.listen.httpPort}`);
+  const trusting = `raft status --token-file ${folder}/token --ca ${folder}/authority.pem`;
+  expect((await assent('raft status', secure)).stderr).toContain(
+    'its certificate is not trusted (--ca)',
+  );
+  expect((await assent(trusting, secure)).stderr).toContain('--cert and --key');
+  expect(
+    await assent(`${trusting} --cert ${folder}/ann.pem --key ${folder}/ann-key.pem`, secure),
+  ).toMatchObject({ code: 0, stderr: '' });
 });
 
 describe('on a terminal', () => {
