@@ -2,13 +2,14 @@
 
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { text as textOf } from 'node:stream/consumers';
 import { credentials, status as Status } from '@grpc/grpc-js';
 import { Agent, request } from 'undici';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { grpcCallOf, grpcMethods } from '../helpers/dtm-grpc.ts';
 import { IdentityProvider } from '../helpers/identity-provider.ts';
 import { ADMIN, grpcAt, loginAt, recordsAt, send, tokenAt } from '../unit/server/access/clients.ts';
-import { bearer, STRICT, type Texts } from '../unit/server/access/gates.ts';
+import { bearer, gateWith, STRICT, type Texts } from '../unit/server/access/gates.ts';
 import { type RealCluster, type RealNode, startCluster, until } from '../unit/server/real-nodes.ts';
 import { newAuthority, PemFiles } from './lib/authority.ts';
 
@@ -136,9 +137,45 @@ describe('a token', () => {
     expect(await stream.text()).toContain('event: cluster');
     await ends(login);
   });
+
+  it('does not outlive its revocation in a request that waits behind a stream', async () => {
+    const { authorization = '' } = await tokenAt(one, { name: 'patient', role: 'admin' });
+    const rest = `HTTP/1.1\r\nHost: a\r\nAuthorization: ${authorization}\r\n`;
+    const socket = connect(one.config.listen.httpPort, '127.0.0.1');
+    socket.write(`GET /v1/events ${rest}\r\nGET /api/dtmsvr/all ${rest}Connection: close\r\n\r\n`);
+    await once(socket, 'readable');
+    const answers = textOf(socket);
+    await one.v1('POST /v1/tokens/{name}/revoke', { name: 'patient' }, ADMIN);
+    expect((await answers).match(/(?<=HTTP\/1.1 )\d+/g)).toEqual(['200', '401']);
+  });
 });
 
 describe('a client without credentials', () => {
+  it('cannot take the places of others by logins whose bodies never come', async () => {
+    const own = await startCluster([1], { ...STRICT, 'api.inflightRequestsMax': '4' });
+    const [node] = own.nodes as [RealNode];
+    const sockets = Array.from({ length: 6 }, () =>
+      connect(node.config.listen.httpPort, '127.0.0.1'),
+    );
+    onTestFinished(async () => {
+      for (const socket of sockets) socket.destroy();
+      await own.close();
+    });
+    for (const socket of sockets)
+      socket.write('POST /v1/login/oidc HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n');
+    expect(String(await Promise.race(sockets.map((socket) => once(socket, 'data'))))).toContain(
+      'OVERLOADED',
+    );
+    expect((await send(node, 'GET /v1/whoami', ADMIN)).status).toBe(200);
+  });
+
+  it('can send only a short body', async () => {
+    const body = { code: 'x'.repeat(20_000), state: 'x' };
+    expect((await send(one, 'POST /v1/login/oidc/finish', {}, body)).headers['assent-code']).toBe(
+      'BODY_TOO_LARGE',
+    );
+  });
+
   it('is answered before it has sent its body', async () => {
     const socket = connect(one.config.listen.httpPort, '127.0.0.1');
     socket.write('POST /api/dtmsvr/submit HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\n');
@@ -259,6 +296,40 @@ describe('the live settings of security', () => {
       .toMatchObject({ status: 429, headers: { 'retry-after': '1' } });
     expect(await everywhere(ADMIN)).toEqual([200, 200, 200]);
   });
+});
+
+it('an email address in a JWT gives a role only if the provider has verified it', async () => {
+  const email = 'ada@example.com';
+  const { ask } = gateWith({
+    ...STRICT,
+    ...provider.flags,
+    'security.jwtRolesClaim': 'email',
+    'security.jwtRoles': `${email}=admin`,
+  });
+  const askWith = async (isVerified: boolean) =>
+    ask('GET /v1/tokens', bearer(await provider.sign({ email, email_verified: isVerified })));
+  expect([await askWith(true), await askWith(false)]).toEqual([email, 'FORBIDDEN']);
+});
+
+it('anonymous changes beyond an allowance are carried out, but do not fill the audit log', async () => {
+  const own = await startCluster([1], {
+    ...STRICT,
+    'security.profile': 'open',
+    'api.operationTimeoutMs': '30s',
+  });
+  onTestFinished(own.close);
+  const [node] = own.nodes as [RealNode];
+  const subscribe = async (topic: string, headers: Texts = {}) => {
+    const route = `GET /api/dtmsvr/subscribe?topic=${topic}&url=http://127.0.0.1:8081/in`;
+    expect((await send(node, route, headers)).status).toBe(200);
+  };
+  for (let round = 0; round < 10; round += 1)
+    await Promise.all(Array.from({ length: 25 }, (_, at) => subscribe(`t${round}-${at}`)));
+  await subscribe('named', ADMIN);
+  const records = await recordsAt(node, { action: 'topic' });
+  expect(records).toHaveLength(241);
+  expect(records.at(-1)?.subject).toBe('named');
+  await until(async () => (await recordsAt(node, { action: 'audit.omit' })).length > 0);
 });
 
 it('a client certificate gives its role over HTTPS and gRPC, but not to a step of a transaction', async () => {

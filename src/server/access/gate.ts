@@ -116,10 +116,19 @@ export class Gate {
     return lack === undefined ? undefined : forbidden(lack);
   }
 
-  /** The daily work of anonymous clients goes to the leader as it is. */
+  /** The daily work of anonymous clients goes to the leader as it is, and so do their changes that get no audit record. */
   engineFor({ rule, actor }: Permit, engine: Coordinator): Coordinator {
     if (actor.method === 'anonymous' && rule.needs === 'txn:write') return engine;
-    return actingAs(engine, this.#replica, { actor, reason: '' });
+    const acting = actingAs(engine, this.#replica, { actor, reason: '' });
+    if (actor.method !== 'anonymous' || !rule.isOpen || !rule.isChange) return acting;
+    return {
+      ...acting,
+      execute: (request, timeoutMs) =>
+        (this.witness.takeRecord(actor, request.kind) ? acting : engine).execute(
+          request,
+          timeoutMs,
+        ),
+    };
   }
 
   /** Audits the answer if it is a denial. Handlers and the leader deny, too. */

@@ -185,7 +185,8 @@ export class Jwts {
     return {
       method: 'jwt',
       name: wellFormed(name.slice(0, 256)),
-      roles: rolesOf(this.#grants, names),
+      // At many providers, people can enter any address as their own.
+      roles: path === 'email' && isVerified !== true ? [] : rolesOf(this.#grants, names),
     };
   }
 }

@@ -1,4 +1,4 @@
-// Audits what clients can cause at will: denials, logins, and looks at payloads.
+// Audits what clients can cause at will: denials, logins, looks at payloads, and changes without credentials.
 //
 // The audit log forgets its oldest records, so a flood of these could wipe out the record of a change. Therefore each kind has
 // its own allowance, of which one client can use only a part. What goes beyond it is counted in the next record of its kind.
@@ -9,7 +9,7 @@ import { networkOf } from './address-lists.ts';
 import { Buckets } from './buckets.ts';
 
 export interface Sighting {
-  readonly action: 'access.deny' | 'login.begin' | 'login.end' | 'payload.read';
+  readonly action: 'access.deny' | 'audit.omit' | 'login.begin' | 'login.end' | 'payload.read';
   readonly subject: string;
   /** Of a denial. */
   readonly code?: string;
@@ -42,7 +42,7 @@ export class Witness {
     const nowMs = this.#ports.nowMs();
     const { method, name, address } = actor;
     const isStranger = actor.roles.length === 0;
-    const kind = isStranger ? 'stranger' : action;
+    const kind = isStranger && action === 'access.deny' ? 'stranger' : action;
     const client = `${kind} ${isStranger ? networkOf(address) : `${method} ${name}`}`;
     const isNew = this.#repeats.take(`${client} ${address} ${code ?? ''} ${subject}`, nowMs) === 0;
     if (isNew && this.#lines.take(kind, nowMs) === 0) {
@@ -69,6 +69,13 @@ export class Witness {
   /** On /v1 no look at payloads goes without a record, so the looks themselves are limited. Returns 0, or how long to wait. */
   takeReveal(): number {
     return this.#reveals.take('', this.#ports.nowMs());
+  }
+
+  /** Whether a change without credentials gets its own record. If not, it is only counted, because dtm would not refuse it. */
+  takeRecord(actor: Actor, operation: string): boolean {
+    if (this.#ofKinds.take(operation, this.#ports.nowMs()) === 0) return true;
+    this.saw(actor, { action: 'audit.omit', subject: operation });
+    return false;
   }
 
   #omit(kind: string, count: number): void {

@@ -82,11 +82,15 @@ interface Arrived extends Pick<ApiRequest, 'hold' | 'isCrowded'> {
 
 /** Requests sent on one connection before the first is answered: nobody takes the places of all others. */
 const PIPELINED_MAX = 32;
+/** Enough for the end of a login. */
+const STRANGER_BODY_BYTES_MAX = 16 * 1_024;
 
 export class ApiServer {
   readonly #limits: ApiServerLimits;
   readonly #deps: ApiServerDeps;
   readonly #admission: Admission;
+  /** Anybody can begin a login and hold its body back. That must not take the places of those who have a role. */
+  readonly #ofStrangers: Admission;
   readonly #checkpoint: Checkpoint;
   readonly #app: FastifyInstance;
   readonly #connections: Connections<IncomingMessage>;
@@ -100,6 +104,7 @@ export class ApiServer {
     this.#limits = limits;
     this.#deps = deps;
     this.#admission = new Admission(limits);
+    this.#ofStrangers = new Admission(limits);
     this.#connections = new Connections(limits);
     this.#checkpoint = new Checkpoint({ ...deps, limits, send: this.#send.bind(this) });
     this.#app = this.#createApp();
@@ -189,7 +194,7 @@ export class ApiServer {
       endInTurn(socket, this.#endTurns);
       this.#connections.accept(socket);
     });
-    this.#checkpoint.guard(app);
+    this.#checkpoint.guard(app, this.#connections);
     this.#serveDirectly(app);
     for (const route of this.#deps.routes) this.#register(app, route);
     registerOperatorRoutes(app, this.#deps.operator);
@@ -220,10 +225,6 @@ export class ApiServer {
     }
   }
 
-  /**
-   * A client may ask for much with each request, and send the next ones without reading what comes. So those of
-   * one connection are served one after the other.
-   */
   #register(app: FastifyInstance, route: Route): void {
     app.route({
       method: route.method,
@@ -231,11 +232,8 @@ export class ApiServer {
       handler: (request, reply) => {
         const exchange = new RoutedExchange(request, reply);
         const permit = this.#checkpoint.permitOf(request);
-        this.#connections.inTurn(request.raw.socket, request.raw, () =>
-          route.isProbe === true
-            ? this.#probe(route, exchange, permit)
-            : this.#serve(route, exchange, permit),
-        );
+        if (route.isProbe === true) this.#probe(route, exchange, permit);
+        else this.#serve(route, exchange, permit);
       },
     });
   }
@@ -293,7 +291,9 @@ export class ApiServer {
 
   #serve(route: Route, exchange: Exchange, permit: Permit): void {
     const startedMs = performance.now();
-    if (!this.#admission.enter(route.lane)) {
+    const isStranger = !permit.rule.isOpen && permit.actor.roles.length === 0;
+    const admission = isStranger ? this.#ofStrangers : this.#admission;
+    if (!admission.enter(route.lane)) {
       this.#send(
         exchange,
         overloadedAnswer('this node serves too many requests at the moment'),
@@ -304,8 +304,8 @@ export class ApiServer {
     }
     let bytes = 0;
     const finish = (answer: Answer | undefined, closes = false): void => {
-      this.#admission.giveBytes(bytes);
-      this.#leave();
+      admission.giveBytes(bytes);
+      this.#leave(admission);
       if (answer === undefined) return;
       const sent = this.#holdUntilTaken(exchange.request, answer, route.lane);
       this.#send(exchange, sent, closes);
@@ -313,15 +313,15 @@ export class ApiServer {
       this.#count(route, startedMs, sent.status, sent.code);
     };
     const hold = (count: number): void => {
-      if (!this.#admission.takeBytes(count, route.lane, bytes)) throw new CrowdedError();
+      if (!admission.takeBytes(count, route.lane, bytes)) throw new CrowdedError();
       bytes += count;
     };
     if (route.method !== 'POST') {
       this.#carryOut(route, exchange, { body: undefined, hold, permit }, finish);
       return;
     }
-    const bodyLimits = { bytesMax: this.#limits.bodyBytesMax, lane: route.lane };
-    readRequestBody(exchange.request, bodyLimits, this.#admission, (outcome) => {
+    const bytesMax = isStranger ? STRANGER_BODY_BYTES_MAX : this.#limits.bodyBytesMax;
+    readRequestBody(exchange.request, { bytesMax, lane: route.lane }, admission, (outcome) => {
       switch (outcome.kind) {
         case 'body':
           bytes = outcome.bytes.length;
@@ -329,13 +329,7 @@ export class ApiServer {
           return;
         case 'tooLarge':
           discardBeforeClosing(exchange.request, this.#limits);
-          finish(
-            errorAnswer(
-              'BODY_TOO_LARGE',
-              `the body must be at most ${this.#limits.bodyBytesMax} bytes`,
-            ),
-            true,
-          );
+          finish(errorAnswer('BODY_TOO_LARGE', `the body must be at most ${bytesMax} bytes`), true);
           return;
         case 'overloaded':
           finish(
@@ -441,8 +435,8 @@ export class ApiServer {
     this.#deps.metrics.requestAnswered({ api: route.api, status, durationMs, code });
   }
 
-  #leave(): void {
-    this.#admission.leave();
+  #leave(admission: Admission): void {
+    admission.leave();
     if (this.#admission.requests === 0) this.#idle?.();
   }
 }

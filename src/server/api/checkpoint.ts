@@ -1,5 +1,6 @@
 // Where requests over HTTP pass the gate, and how those are answered that it refuses.
 
+import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import {
   type Gate,
@@ -10,6 +11,7 @@ import {
   ruleOf,
   type Verdict,
 } from '../access/index.ts';
+import type { Connections } from '../listening.ts';
 import type { Metrics } from '../metrics/index.ts';
 import { type Answer, errorAnswer } from './answer.ts';
 import { type Exchange, RoutedExchange } from './exchange.ts';
@@ -33,15 +35,23 @@ export class Checkpoint {
     this.#deps = deps;
   }
 
-  /** Every route of the framework is then behind the gate, whoever registers it. */
-  guard(app: FastifyInstance): void {
+  /**
+   * Every route of the framework is then behind the gate, whoever registers it.
+   *
+   * A client may ask for much with each request, and send the next ones without reading what comes. So those of one
+   * connection are served one after the other. Each is judged only in its turn, because its token may be revoked while it waits.
+   */
+  guard(app: FastifyInstance, connections: Connections<IncomingMessage>): void {
     app.addHook('onRequest', (request, reply, next) => {
       const { url } = request.routeOptions;
       const rule = url === undefined ? NO_ROUTE : ruleOf(request.method, url);
-      this.pass(rule, new RoutedExchange(request, reply), (permit) => {
-        this.#permits.set(request, permit);
-        next();
-      });
+      const judge = (): void =>
+        this.pass(rule, new RoutedExchange(request, reply), (permit) => {
+          this.#permits.set(request, permit);
+          next();
+        });
+      if (rule === NO_ROUTE || rule.needs === 'probe') judge();
+      else connections.inTurn(request.raw.socket, request.raw, judge);
     });
   }
 
