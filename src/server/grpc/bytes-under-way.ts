@@ -31,18 +31,20 @@ export interface TransferLimits {
 
 /** Shorter answers of all streams of a connection fit into what the library may hold for one. */
 const LONG_ANSWER_BYTES = 16 * 1024;
+/** Of a call that has no lane. Anybody may check the health, and could otherwise take the room of all others. */
+const LANELESS_BYTES_MAX = 8 * 1024;
 
 /** Resets a stream (`ENHANCE_YOUR_CALM`, `CANCEL`) rather than answering it: an answer would not stop its sender. */
 export function countBytesUnderWay(
   limits: TransferLimits,
   admission: Admission,
-  laneOf: (path: string) => Lane,
+  laneOf: (path: string) => Lane | undefined,
   began: (stream: ServerHttp2Stream) => (contentBytes: number) => void,
 ): ServerInterceptor {
   const unfinished = new UnfinishedCalls(systemClock);
   return ({ path, requestStream }, call) => {
     const stream = streamOf(call);
-    const lane = laneOf(path);
+    const lane = laneOf(path) ?? 'admission';
     const contentArrived = began(stream);
     let taken = 0;
     let answerBytes = 0;
@@ -65,7 +67,8 @@ export function countBytesUnderWay(
     stream.prependListener('data', (chunk: Buffer) => {
       contentArrived(chunk.length);
       if (ended) return;
-      if (admission.takeBytes(chunk.length, lane, taken)) taken += chunk.length;
+      const fits = requestStream || mayHold(taken + chunk.length, laneOf(path));
+      if (fits && admission.takeBytes(chunk.length, lane, taken)) taken += chunk.length;
       else end(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     });
     stream.once('close', () => {
@@ -136,6 +139,10 @@ function limitWaiting(
       if (stream.writableLength > 0) end(constants.NGHTTP2_CANCEL);
     }, timeoutMs);
   };
+}
+
+function mayHold(bytes: number, lane: Lane | undefined): boolean {
+  return lane !== undefined || bytes <= LANELESS_BYTES_MAX;
 }
 
 function streamOf(call: ServerInterceptingCallInterface): ServerHttp2Stream {

@@ -156,7 +156,7 @@ export class GrpcServer {
         countBytesUnderWay(
           limits,
           this.#admission,
-          (path) => laneOfPath.get(path) ?? 'admission',
+          (path) => laneOfPath.get(path),
           (stream) => this.#began(stream),
         ),
       ],

@@ -64,9 +64,9 @@ function open(
   more: OutgoingHttpHeaders = {},
 ): ClientHttp2Stream {
   const stream = session.request({
-    ...more,
     ':method': 'POST',
     ':path': `/dtmgimp.Dtm/${method}`,
+    ...more,
     'content-type': 'application/grpc',
     te: 'trailers',
   });
@@ -121,6 +121,15 @@ describe('gRPC messages that are still arriving', () => {
     await Promise.all(ends);
     await expect.poll(bytesInFlight).toBe(0);
     expect(await newGid(port)).toBeUndefined();
+  });
+
+  it('are reset early in a health check, which needs no credentials', async () => {
+    const { session } = await fixture({});
+    const stream = open(session, '', { ':path': '/grpc.health.v1.Health/Check' });
+    const part = Buffer.alloc(10_000);
+    part.writeUInt32BE(MIB, 1);
+    stream.write(part);
+    expect(await closed(stream)).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM);
   });
 
   it('end when they take longer than receiveTimeoutMs, whether begun or not', async () => {
