@@ -77,6 +77,7 @@ function add(
 }
 
 function addOptions(parser: Command, options: Parameters): void {
+  const names = [...Object.keys(options).map(optionName), '--help', '-h'];
   for (const [key, one] of Object.entries(options)) {
     const option = new Option(optionUsage(key, one), helpOf(one));
     // Here `--no-wait` is a flag like any other, and not the opposite of one.
@@ -84,9 +85,10 @@ function addOptions(parser: Command, options: Parameters): void {
     if (option.required)
       option.argParser((word, before: string[] | undefined) => {
         // If a script has `--reason $EMPTY --dry-run`, the change must not be made for the reason "--dry-run".
-        if (!Object.keys(options).map(optionName).includes(word)) return [...(before ?? []), word];
+        const [name = ''] = word.split('=');
+        if (!names.includes(name)) return [...(before ?? []), word];
         throw usageFailure(
-          `${optionName(key)} must have a value, got the option ${word}`,
+          `${optionName(key)} must have a value, got the option ${name}`,
           helpHint(parser),
         );
       });

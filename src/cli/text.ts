@@ -56,6 +56,10 @@ export function csvLine(cells: readonly (string | number | null | undefined)[]):
     .join();
 }
 
+export function sentenceOf(clause: string): string {
+  return `${clause.charAt(0).toUpperCase()}${clause.slice(1)}.`;
+}
+
 /** Without Intl, which takes long to load. */
 export function numberText(value: number): string {
   return String(value).replace(/^-?\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ','));

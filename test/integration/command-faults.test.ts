@@ -239,7 +239,9 @@ describe('several endpoints', () => {
     await second.node.stop();
     await Promise.all([
       expect.poll(() => assent('stuck --timeout 1s', endpoints)).toMatchObject({ code: 4 }),
-      expect.poll(() => assent('check', endpoints)).toMatchObject({ code: 5 }),
+      expect
+        .poll(() => assent('check', endpoints))
+        .toMatchObject({ code: 5, stdout: expect.stringContaining('has a majority. ') as unknown }),
       expect
         .poll(async () => (await assent('member list', endpoints)).stdout)
         .toContain('no majority'),
@@ -271,6 +273,14 @@ it('speaks mutual TLS, and says what is missing for it', async () => {
   expect(
     await assent(`${trusting} --cert ${folder}/ann.pem --key ${folder}/ann-key.pem`, secure),
   ).toMatchObject({ code: 0, stderr: '' });
+});
+
+it('does not report an earlier job of the same name as the work that it has previewed', async () => {
+  const line = 'txn retry --gid-prefix twice- --job-id twice --yes';
+  await stick('twice-1');
+  expect((await assent(line, at(url))).code).toBe(0);
+  await stick('twice-2');
+  expect(await assent(line, at(url))).toMatchObject({ code: 7, stdout: '' });
 });
 
 describe('on a terminal', () => {

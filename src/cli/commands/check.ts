@@ -5,7 +5,7 @@ import type { AnswerOf } from '../../contract/index.ts';
 import { type FromNode, problemAt } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { duration, orElse, text } from '../parameters.ts';
-import { counted, durationText, timeText } from '../text.ts';
+import { counted, durationText, sentenceOf, timeText } from '../text.ts';
 import { leaderText, toleranceText } from './members.ts';
 
 type Finding = OutputOf<'check'>['checks'][number];
@@ -49,7 +49,7 @@ function ofEndpoints(nodes: readonly Certified[]): Finding {
 
 function ofCluster({ cluster: { health, problems, leaderId, tolerance } }: Overview): Finding {
   const message = [
-    ...problems,
+    ...problems.map(sentenceOf),
     ...(leaderId === null ? [] : [leaderText(leaderId), toleranceText(tolerance)]),
   ].join(' ');
   return { name: 'cluster', state: health === 'well' ? 'ok' : 'problem', message };

@@ -14,7 +14,7 @@ import {
   type Values,
 } from '../parameters.ts';
 import type { Session } from '../session.ts';
-import { numberText, operand } from '../text.ts';
+import { numberText, operand, timeText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 import { contentOf } from '../wire.ts';
 import { FILTER_OPTIONS, filterOf, GID, hasFilter } from './filter.ts';
@@ -65,6 +65,19 @@ function showStarted({ summary, samples, count, job }: Started, view: View): Lin
   ];
 }
 
+/** A node answers a known id with the old job. That would look as if the preview had been carried out. */
+async function refuseTakenId(id: string, { cluster }: Session): Promise<void> {
+  const { jobs } = await cluster.call('GET /v1/jobs', {});
+  const job = jobs.find((one) => one.id === id);
+  if (job === undefined) return;
+  throw new Failure(
+    'notPossible',
+    'NOT_POSSIBLE',
+    `nothing was started, because ${job.by} started a job ${id} at ${timeText(job.startedMs)}`,
+    `"assent job watch ${id}" shows how that one ends. A new job needs another --job-id.`,
+  );
+}
+
 async function changeMany(
   action: Action,
   input: Values<typeof OPTIONS>,
@@ -72,6 +85,7 @@ async function changeMany(
 ): Promise<Started> {
   const { cluster } = session;
   const { all, rate: ratePerSecond, reason, jobId: id = crypto.randomUUID().slice(0, 8) } = input;
+  if (input.jobId !== undefined) await refuseTakenId(id, session);
   // What cannot be taken back is done to none that is newer than the preview, and to no more than this has counted.
   const isFinal = action !== 'retry';
   const filter = await filterOf(

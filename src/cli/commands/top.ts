@@ -5,7 +5,7 @@ import type { Cluster } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { Failure } from '../failure.ts';
 import { flag, orElse, period } from '../parameters.ts';
-import { durationText, numberText, timeText } from '../text.ts';
+import { durationText, numberText, sentenceOf, timeText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 import { jobTable } from './jobs.ts';
 import { leaderText, toleranceText } from './members.ts';
@@ -85,7 +85,7 @@ export const TOP_COMMAND = command({
       view.facts({
         time: `${timeText(nowMs)}, at node ${overview.nodeId}`,
         cluster: `${view.state(cluster.health)}. ${leaderText(cluster.leaderId)} ${toleranceText(cluster.tolerance)}`,
-        problems: cluster.problems.join(' '),
+        problems: cluster.problems.map(sentenceOf).join(' '),
         nodes: cluster.members.map(({ id, state }) => `${id} ${view.state(state)}`).join(', '),
         unfinished:
           oldestAgeMs === null

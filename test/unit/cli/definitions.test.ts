@@ -64,6 +64,8 @@ it.each([
     'txn abort --all --yes --reason --dry-run',
     '--reason must have a value, got the option --dry-run',
   ],
+  ['txn abort --stuck --yes --reason --gid-prefix=test-', 'got the option --gid-prefix'],
+  ['txn abort --stuck --yes --reason --help', 'got the option --help'],
   ['token create a', '--role must be given'],
   ['member remove 1e3', '<id> must be a whole number from 1, got "1e3"'],
   ['stuck --endpoints http://a/api/dtmsvr', 'without a path'],
