@@ -249,6 +249,27 @@ describe('a node', () => {
     });
   });
 
+  it('refuses a DELETE whose dry run is in the body, where it would not be read', async () => {
+    const [node] = await start(1);
+    await node.v1('POST /v1/topics/{name}/subscribe', { name: 't', url: target });
+    const { status } = await fetch(urlOf(node, '/v1/topics/t'), {
+      method: 'DELETE',
+      headers: { 'content-type': 'application/json' },
+      body: '{"dryRun":true}',
+    });
+    expect((await node.v1('GET /v1/topics')).topics).toHaveLength(1);
+    expect(status).toBe(400);
+  });
+
+  it('refuses a filter that would miss transactions without a word', async () => {
+    const [node] = await start(1);
+    for (const query of ['statuses=submitted&statuses=aborting', 'target=http://bank'])
+      expect.soft((await node.get(`/v1/transactions?${query}`)).status, query).toBe(400);
+    await expect(
+      node.v1('POST /v1/jobs', { action: 'retry', target: `${target}/` }),
+    ).rejects.toMatchObject({ status: 400 });
+  });
+
   it('audits the beginning and the end of backups and of changes of the cluster', async () => {
     const [node] = await start(1);
     await node.v1('POST /v1/members/{id}/promote', { id: 1, reason: 'why' });

@@ -142,6 +142,10 @@ export class Parameters {
     return Object.keys(this.#values);
   }
 
+  isRepeated(name: string): boolean {
+    return Array.isArray(this.#values[name]);
+  }
+
   text(name: string): string {
     const value: unknown = Object.hasOwn(this.#values, name) ? this.#values[name] : undefined;
     const first: unknown = Array.isArray(value) ? value[0] : value;

@@ -23,6 +23,7 @@ export function checkedInput(
       `a POST takes its input as JSON in the body, but the query has ${shownValue(stray)}`,
     );
   }
+  if (!takesQuery) refuseUnread(request, isPost);
   const texts = new Map(parameters.names().map((key) => [key, parameters.text(key)]));
   const body = isPost ? bodyOf(request) : {};
   for (const [key, value] of takesQuery ? Object.entries(body) : []) {
@@ -39,6 +40,20 @@ export function checkedInput(
   const issue = error?.issues[0];
   if (issue !== undefined) throw new ApiError('BAD_REQUEST', complaint(issue, input));
   return data;
+}
+
+/** What would be passed over may be a `dryRun`, or a part of a filter. The changes that 0.5 had take neither. */
+function refuseUnread({ parameters, arrival: { headers } }: ApiRequest, isPost: boolean): void {
+  const hasBody = Number(headers['content-length']) > 0 || 'transfer-encoding' in headers;
+  if (hasBody && !isPost) {
+    throw new ApiError('BAD_REQUEST', 'only a POST has a body; give these fields in the query');
+  }
+  const repeated = parameters.names().find((key) => parameters.isRepeated(key));
+  if (repeated === undefined) return;
+  throw new ApiError(
+    'BAD_REQUEST',
+    `the query must have ${shownValue(repeated)} only once; a list is separated by commas`,
+  );
 }
 
 function bodyOf(request: ApiRequest): object {

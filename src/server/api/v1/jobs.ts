@@ -16,6 +16,7 @@ import {
 import { Pacing } from '../pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 import { occasionOf } from './repairs.ts';
+import { checkTargetName } from './transactions.ts';
 
 const DONE_TO = { retry: 'retried', abort: 'rolled back', 'force-stop': 'stopped by force' };
 
@@ -80,6 +81,7 @@ export const jobHandlers = {
 } satisfies Partial<Handlers>;
 
 function checkFilter(filter: JobOrder['filter'], all: boolean): void {
+  checkTargetName(filter.target);
   if (!all && Object.keys(filter).length === 0) {
     throw new ApiError(
       'BAD_REQUEST',

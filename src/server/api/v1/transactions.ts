@@ -1,6 +1,11 @@
 // Lists transactions, shows one, and explains it.
 
-import { readTransaction, searchTransactions, type Transaction } from '../../../engine/index.ts';
+import {
+  readTransaction,
+  searchTransactions,
+  type Transaction,
+  targetNameOf,
+} from '../../../engine/index.ts';
 import { shownValue } from '../../requests/index.ts';
 import { FewAtATime, Pacing } from '../pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
@@ -15,6 +20,7 @@ export function transactionHandlers() {
   return {
     'GET /v1/transactions': ({ cursor, limit, ...filter }, call) =>
       inLine(lists, call, async () => {
+        checkTargetName(filter.target);
         const { store, insight } = call.replica;
         const index = store.appliedIndex;
         const circumstances = insight.circumstances();
@@ -74,6 +80,18 @@ export function transactionHandlers() {
         };
       }),
   } satisfies Partial<Handlers>;
+}
+
+/**
+ * Any other text would match nothing, as if all were well. A URL is not taken for its target, because a job would then also change
+ * the transactions that wait for other paths. @throws ApiError
+ */
+export function checkTargetName(target: string | undefined): void {
+  if (target === undefined || targetNameOf(target) === target) return;
+  throw new ApiError(
+    'BAD_REQUEST',
+    `target must be a name with a port and without a path, such as http://bank:80 or bank:9000, got ${shownValue(target)}`,
+  );
 }
 
 async function load({ replica }: Call, gid: string, withPayloads: boolean): Promise<Transaction> {
