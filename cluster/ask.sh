@@ -40,7 +40,7 @@ lost_majority_advice() {
 # Resolves "leader" or a number to a node number.
 resolve_node() {
   if [ "${1:-}" = leader ]; then
-    leader_id || die "no node leads at the moment"
+    leader_id || { require_plain_http; die "no node leads at the moment"; }
   else
     require_node "${1:-}"
     name_in "$(node_dir "$1")"

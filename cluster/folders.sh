@@ -68,6 +68,14 @@ http_port() { port_of "$1" HttpPort; }
 grpc_port() { port_of "$1" GrpcPort; }
 peer_port() { port_of "$1" peerPort; }
 
+# Whether the settings in a folder turn TLS on for the HTTP API.
+holds_tls() {
+  local section
+  [[ "$(<"$1/node.yaml")" = *certificatesFile* ]] || return 1
+  section="$(awk '{ sub(/(^| )#.*/, "") } /^[^ }]/ { inside = /^tls[:.]/ } inside' "$1/node.yaml" | tr --delete "\"' ")"
+  [[ "$section" =~ certificatesFile:[^,}[:space:]] && "$section" != *apis:grpc* ]]
+}
+
 # The ASSENT_BASE_PORT with which the cluster was made.
 first_port() {
   local place

@@ -32,8 +32,19 @@ usage() {
   [ $# -le "$max" ] || die "too many arguments; usage: $text"
 }
 
+# The scripts would take a node with TLS for dead, and a rolling restart would end halfway.
+require_plain_http() {
+  local dir
+  for dir in "$DATA_DIR"/node-*; do
+    if [ -f "$dir/node.yaml" ] && ! holds_removed "$dir" && holds_tls "$dir"; then
+      die "nothing was done, because $dir/node.yaml turns on TLS, and these scripts speak only plain HTTP; see docs/operations/certificates.md"
+    fi
+  done
+}
+
 require_cluster() {
   local ids id
+  require_plain_http
   ids="$(node_ids)"
   [ -n "$ids" ] || die "no cluster in $DATA_DIR; run cluster/up.sh first, or name another folder in ASSENT_CLUSTER_DATA"
   # Outside a subshell, an id that has two folders ends the whole script.

@@ -20,9 +20,17 @@ export function nodeOf(argument) {
 }
 
 /** The status and the body of the answer; undefined if there is none. */
-export async function ask({ pid, port }, path, { method, body, timeoutMs = TIMEOUT_MS } = {}) {
+export async function ask(node, path, options = {}) {
+  const answer = await send(node, path, options);
+  // Only a node that wants a token gets it, because the one in this shell may be that of another cluster.
+  const token = process.env.ASSENT_TOKEN?.trim();
+  return answer?.status === 401 && token ? send(node, path, { ...options, token }) : answer;
+}
+
+async function send({ pid, port }, path, { method, body, token, timeoutMs = TIMEOUT_MS }) {
   if (!pid || isPaused(pid) || !listensOn(pid, port)) return undefined;
   const headers = body ? { 'content-type': 'application/json' } : {};
+  if (token) headers.authorization = `Bearer ${token}`;
   const signal = AbortSignal.timeout(timeoutMs);
   try {
     const sent = request({ host: '127.0.0.1', port, path, method, headers, signal, agent: false });
@@ -41,7 +49,8 @@ export async function look(node) {
   const base = { id, pid: pid || null, ...addresses, folder };
   if (!pid) return { ...base, state: 'down' };
   if (isPaused(pid)) return { ...base, state: 'paused' };
-  const said = (await ask(node, '/v1/node'))?.body;
+  const { status, body: said } = (await ask(node, '/v1/node')) ?? {};
+  if (status === 401 || status === 403) return { ...base, state: 'needs ASSENT_TOKEN' };
   if (said === undefined) return { ...base, state: 'no answer' };
   return { ...base, state: said.phase === 'waiting' ? 'waiting' : 'up', ...said };
 }

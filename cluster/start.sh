@@ -5,6 +5,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 usage 1 "cluster/start.sh N" "$@"
 require_node "${1:-}"
+require_plain_http
 id="$1"
 refuse_if_removed() {
   if is_removed "$id"; then die "node $id was removed from the cluster, and cannot come back; cluster/add.sh adds a new one"; fi

@@ -59,6 +59,8 @@ function majorityProblem(seen, voters) {
   const size = voters.length;
   const needed = Math.floor(size / 2) + 1;
   if (working >= needed) return undefined;
+  if (seen.some(({ state }) => state === 'needs ASSENT_TOKEN'))
+    return 'Put the token of an admin into ASSENT_TOKEN to see how the nodes are.';
   const remedy = seen.some(({ state }) => state === 'paused')
     ? 'cluster/resume.sh leader wakes the paused ones, and cluster/up.sh starts those that are down'
     : 'cluster/up.sh starts those that are down';

@@ -7,6 +7,7 @@ set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 usage 0 "[NODES=1|3|5] [ASSENT_BASE_PORT=36789] [ASSENT_BUILD=checkout] cluster/up.sh" "$@"
+require_plain_http
 require_base_port
 build="$(build_name "${ASSENT_BUILD:-checkout}")"
 mapfile -t ids < <(member_ids)
