@@ -112,7 +112,7 @@ export class Cluster {
       for (const endpoint of this.#order) {
         try {
           const response = await send(endpoint, request, credentials, signal);
-          if (response.statusCode !== 200) throw await failureIn(endpoint, response);
+          if (response.statusCode !== 200) throw await failureIn(endpoint, response, credentials);
           const answer = await read(endpoint, response);
           this.#order = [...new Set([endpoint, ...this.#order])];
           return answer;
@@ -147,7 +147,7 @@ export function reportsOf<T>(all: readonly FromNode<T>[]) {
 
 /** Names the endpoint once. */
 export function problemAt(endpoint: string, { message }: Failure): string {
-  return message.startsWith(SILENCE) ? message.slice(SILENCE.length) : `${endpoint}: ${message}`;
+  return LEAD.test(message) ? message.replace(LEAD, '') : `${endpoint}: ${message}`;
 }
 
 function requestOf(name: string, input: object, silenceMs: number): WireRequest {
@@ -166,14 +166,18 @@ function requestOf(name: string, input: object, silenceMs: number): WireRequest 
   return { method, silenceMs, path: query.length === 0 ? path : `${path}?${query.join('&')}` };
 }
 
-async function failureIn(endpoint: string, response: IncomingMessage): Promise<Failure> {
+async function failureIn(
+  endpoint: string,
+  response: IncomingMessage,
+  { token }: Credentials,
+): Promise<Failure> {
   const { statusCode = 0 } = response;
   const { code, message } = (parsedOrUndefined(await bodyOf(endpoint, response)) ?? {}) as Record<
     string,
     unknown
   >;
   if (typeof code === 'string' && typeof message === 'string')
-    return refusalOf(statusCode, code, message);
+    return refusalOf(statusCode, code, message, token !== undefined);
   // A proxy also answers 503 if the node has died over the request.
   return new NoAnswer(
     endpoint,
@@ -195,14 +199,23 @@ function doubtAfter(failure: Failure): Failure | undefined {
 }
 
 const SILENCE = 'no node answers; ';
+const DISTRUST = 'a certificate is not accepted; ';
+const LEAD = new RegExp(`^(${SILENCE}|${DISTRUST})`);
 
 /** The word of a node says more than the silence of the others. */
 function summaryOf(failures: readonly Failure[]): Failure {
-  const causes = failures.map(({ message }) => message.replace(SILENCE, '')).join('; ');
-  const hint =
-    'Do the nodes run? Name them in --endpoints or ASSENT_ENDPOINTS, with https:// if they use TLS. Mutual TLS also needs --cert and --key.';
+  const causes = failures.map(({ message }) => message.replace(LEAD, '')).join('; ');
+  const [lead, hint] = causes.includes(' certificate')
+    ? [
+        DISTRUST,
+        'Name the authority of the nodes in --ca or ASSENT_CA, and call them by a name that their certificates have. Yours goes into --cert and --key.',
+      ]
+    : [
+        SILENCE,
+        'Do the nodes run? Name them in --endpoints or ASSENT_ENDPOINTS, with https:// if they use TLS. Mutual TLS also needs --cert and --key.',
+      ];
   return (
     failures.find(({ exit }) => exit !== 'unreachable') ??
-    new Failure('unreachable', 'UNREACHABLE', SILENCE + causes, hint)
+    new Failure('unreachable', 'UNREACHABLE', lead + causes, hint)
   );
 }

@@ -68,10 +68,34 @@ const BY_STATUS: Readonly<Record<number, readonly [exit: Exit, hint?: string]>> 
   504: ['outcomeUnknown', 'Look before you repeat it: "assent audit list" shows what was done.'],
 };
 
+const OPTIONS_BY_FIELD = new Map([
+  ['errorKind', '--error'],
+  ['statuses', '--status'],
+  ['gidPrefix', '--gid-prefix'],
+  ['attemptsMin', '--attempts'],
+  ['ratePerSecond', '--rate'],
+  ['payloadBase64', '--payload'],
+  ['forMs', '--for'],
+  ['cursor', '--cursor'],
+  ['reason', '--reason'],
+]);
+
+const WRONG_TOKEN =
+  'The token of --token-file or ASSENT_TOKEN was not accepted. Is it whole, of this cluster, and neither expired nor revoked?';
+
 /** What it means if a node answers with this error. */
-export function refusalOf(status: number, code: string, message: string): Failure {
+export function refusalOf(
+  status: number,
+  code: string,
+  message: string,
+  hasToken = false,
+): Failure {
   // The command has options in the place of these fields.
   const said = message
+    .replace(/^\w+(?= (must|of a job must) )/, (field) => OPTIONS_BY_FIELD.get(field) ?? field)
+    .replace('repeat this with force', 'repeat this with --force')
+    .replace('the branchId and op', 'the branch and op')
+    .replace('createdFromMs and createdToMs', '--newer-than and --older-than')
     .replace(/acceptNoTolerance(=true)?/, '--accept-no-tolerance')
     .replace(/acceptUnreachable(=true)?/, '--accept-unreachable');
   if (code === 'NOT_FOUND')
@@ -81,6 +105,7 @@ export function refusalOf(status: number, code: string, message: string): Failur
   if (code === 'CHANGE_UNSAFE') return new Failure('notConfirmed', code, said);
   if (code === 'CHANGE_UNFINISHED')
     return new Failure('outcomeUnknown', code, said, 'Run the same command again to go on.');
+  if (status === 401 && hasToken) return new Failure('forbidden', code, said, WRONG_TOKEN);
   const [exit, hint] = BY_STATUS[status] ?? ['failed'];
   return new Failure(exit, code, said, hint);
 }

@@ -104,8 +104,23 @@ function failingByThrow(parser: Command): Command {
       .replace(/^error: /, '')
       .replace(/(option '[^=']*)=.*'/, "$1'")
       .replace('\n', ' ');
-    throw usageFailure(message, helpHint(parser));
+    const advice = adviceOn(message, parser);
+    if (advice === undefined) throw usageFailure(message, helpHint(parser));
+    throw usageFailure(message.replace(/ \(Did you mean.*/, ''), `${advice} ${helpHint(parser)}`);
   });
+}
+
+/** For what people try first. The parser only suggests words that are spelled alike. */
+function adviceOn(message: string, parser: Command): string | undefined {
+  if (message.startsWith("unknown option '--token'"))
+    return 'Put the token into ASSENT_TOKEN, or use --token-file, because others can see a command line.';
+  const [, word] = /^unknown command '([^']*)'/.exec(message) ?? [];
+  if (word === undefined || parser.parent !== null) return undefined;
+  const meant = ['status', 'health'].includes(word)
+    ? ['check', 'top', 'member list']
+    : COMMANDS.map(({ name }) => name).filter((name) => name.endsWith(` ${word}`));
+  const named = meant.slice(0, 3).map((name) => `"assent ${name}"`);
+  return named.length === 0 ? undefined : `Did you mean ${named.join(' or ')}?`;
 }
 
 function helpHint(parser: Command): string {

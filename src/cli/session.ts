@@ -7,7 +7,7 @@ import type { Definition } from './definition.ts';
 import { type Exit, Failure, fileFailure, interruption } from './failure.ts';
 import type { Globals } from './parameters.ts';
 import type { Progress } from './progress.ts';
-import { asPicture, ENTER_SCREEN, LEAVE_SCREEN } from './screen.ts';
+import { asPicture, ENTER_SCREEN, LEAVE_SCREEN, watchKeys } from './screen.ts';
 import type { Output, Terminal } from './terminal.ts';
 import { harmless, jsonLine } from './text.ts';
 import { type Lines, textOf, View } from './view.ts';
@@ -28,6 +28,7 @@ export class Session {
   readonly globals: Globals;
   readonly #input: Consent;
   #hasScreen = false;
+  #keys: ReturnType<typeof watchKeys> | undefined;
 
   /** @throws Failure */
   constructor(terminal: Terminal, globals: Globals, input: object) {
@@ -65,6 +66,7 @@ export class Session {
         if (!isRead) break;
       }
     } finally {
+      this.#keys?.release();
       if (this.#hasScreen) this.terminal.stdout.write(LEAVE_SCREEN);
     }
     return exit;
@@ -99,11 +101,13 @@ export class Session {
     return send(false);
   }
 
-  /** On a terminal, each further result takes the place of the one before. */
-  takeScreen(): void {
-    const { stdout, environment } = this.terminal;
+  /** On a terminal, each further result takes the place of the one before. The signal says when the user has seen enough. */
+  takeScreen(): AbortSignal {
+    const { stdin, stdout, environment, signal } = this.terminal;
     this.#hasScreen = stdout.isTTY === true && environment['TERM'] !== 'dumb' && !this.globals.json;
     if (this.#hasScreen) stdout.write(ENTER_SCREEN);
+    if (this.#hasScreen && stdin().isTTY === true) this.#keys = watchKeys(this.terminal);
+    return this.#keys?.ended ?? signal;
   }
 
   /** Tells a person something that is no result. */

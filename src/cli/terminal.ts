@@ -8,7 +8,10 @@ export type Output = NodeJS.WritableStream & {
 
 export interface Terminal {
   /** A function, because opening the standard input takes time, and few commands need it. */
-  readonly stdin: () => NodeJS.ReadableStream & { readonly isTTY?: boolean };
+  readonly stdin: () => NodeJS.ReadableStream & {
+    readonly isTTY?: boolean;
+    readonly setRawMode?: (isRaw: boolean) => unknown;
+  };
   /** Gets results, and nothing else. */
   readonly stdout: Output;
   readonly stderr: Output;

@@ -150,6 +150,7 @@ export const TRANSACTION_ENDPOINTS = {
       type: transactionType,
       status: transactionStatus,
       obstacle,
+      url: z.string().nullable().describe('Of the call that is stuck, without its user and query.'),
       nowMs: time,
     }),
   },

@@ -166,6 +166,7 @@ export {
 } from './targets/index.ts';
 export {
   awaitsOperator,
+  INVALID_TARGET,
   isHttpUrl,
   isJsonPayload,
   isMetadataText,

@@ -263,10 +263,11 @@ describe('a node', () => {
 
   it('refuses a filter that would miss transactions without a word', async () => {
     const [node] = await start(1);
-    for (const query of ['statuses=submitted&statuses=aborting', 'target=http://bank'])
-      expect.soft((await node.get(`/v1/transactions?${query}`)).status, query).toBe(400);
+    const statusOf = async (query: string) => (await node.get(`/v1/transactions?${query}`)).status;
+    expect(await statusOf('statuses=submitted&statuses=aborting')).toBe(400);
+    expect(await statusOf('target=bank')).toBe(404);
     await expect(
-      node.v1('POST /v1/jobs', { action: 'retry', target: `${target}/` }),
+      node.v1('POST /v1/jobs', { action: 'abort', target: `${target}/debit` }),
     ).rejects.toMatchObject({ status: 400 });
   });
 

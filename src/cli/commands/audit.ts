@@ -38,7 +38,8 @@ const list = command({
     view.table(records, {
       seq: ({ seq }) => String(seq),
       time: ({ timeMs }) => timeText(timeMs),
-      actor: ({ actor }) => actor.name,
+      actor: ({ actor }) =>
+        actor.method === 'anonymous' ? `${actor.name} at ${actor.address}` : actor.name,
       action: ({ action, outcome }) =>
         outcome === 'done' ? action : `${action} (${view.state(outcome)})`,
       'subject and reason': ({ subject, reason }) =>

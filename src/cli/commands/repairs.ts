@@ -36,7 +36,7 @@ const OPTIONS = {
   ...CHANGE_OPTIONS,
 };
 
-/** The transaction may have moved on since a preview, so what was really done is said in full again. */
+/** The transaction may have moved on since a preview, so what was really done is said again. */
 function showRepaired({ gid, summary, warnings, index, changed }: Repaired, view: View): Lines {
   return [
     index === null && changed && view.colors.bold('This would happen:'),
@@ -44,6 +44,20 @@ function showRepaired({ gid, summary, warnings, index, changed }: Repaired, view
     warnings.map((warning) => view.wrapped(warning, view.colors.yellow('Warning: '))),
     view.next({ 'See how it goes on': index !== null && `txn show ${operand(gid)}` }),
   ];
+}
+
+/** A person who has just agreed to a warning is not shown it again. */
+async function confirmed(
+  session: Session,
+  send: (dryRun: boolean) => Promise<Repaired>,
+): Promise<Repaired> {
+  let agreed: readonly string[] = [];
+  const done = await session.previewed(send, (preview, view) => {
+    agreed = preview.warnings;
+    return showRepaired(preview, view);
+  });
+  if (session.globals.json) return done;
+  return { ...done, warnings: done.warnings.filter((one) => !agreed.includes(one)) };
 }
 
 function showStarted({ summary, samples, count, job }: Started, view: View): Lines {
@@ -146,7 +160,7 @@ function repairing(action: Action, summary: string, example: string) {
         throw usageFailure('--reason must be given, because this cannot be taken back');
       if (gid === undefined) return changeMany(action, input, session);
       const send = (dryRun: boolean) => session.cluster.call(endpoint, { gid, reason, dryRun });
-      return action === 'retry' ? send(input.dryRun) : session.previewed(send, showRepaired);
+      return action === 'retry' ? send(input.dryRun) : confirmed(session, send);
     },
     show: (result, view) =>
       'job' in result ? showStarted(result, view) : showRepaired(result, view),
@@ -163,6 +177,7 @@ const STEP = {
 const edit = command({
   name: 'txn edit',
   summary: 'Corrects the URL or the payload of a step that is still to be called.',
+  details: 'It needs the role admin, because a new URL gets the payload.',
   example: 'order-7 01 action --url http://bank:8081/v2/debit --reason "the path has moved"',
   args: STEP,
   options: {
@@ -184,18 +199,16 @@ const edit = command({
       payloadFile === undefined
         ? payload && Buffer.from(payload).toString('base64')
         : contentOf(payloadFile).toString('base64');
-    return session.previewed(
-      (dryRun) =>
-        session.cluster.call('POST /v1/transactions/{gid}/edit-branch', {
-          gid,
-          branchId,
-          op,
-          url,
-          payloadBase64,
-          reason,
-          dryRun,
-        }),
-      showRepaired,
+    return confirmed(session, (dryRun) =>
+      session.cluster.call('POST /v1/transactions/{gid}/edit-branch', {
+        gid,
+        branchId,
+        op,
+        url,
+        payloadBase64,
+        reason,
+        dryRun,
+      }),
     );
   },
   show: showRepaired,
@@ -209,16 +222,14 @@ const resolve = command({
   options: { ...CHANGE_OPTIONS, reason: REASON },
   prints: ['POST /v1/transactions/{gid}/resolve-branch'],
   run: ({ gid, branch: branchId, op, reason }, session) =>
-    session.previewed(
-      (dryRun) =>
-        session.cluster.call('POST /v1/transactions/{gid}/resolve-branch', {
-          gid,
-          branchId,
-          op,
-          reason,
-          dryRun,
-        }),
-      showRepaired,
+    confirmed(session, (dryRun) =>
+      session.cluster.call('POST /v1/transactions/{gid}/resolve-branch', {
+        gid,
+        branchId,
+        op,
+        reason,
+        dryRun,
+      }),
     ),
   show: showRepaired,
 });

@@ -5,7 +5,8 @@ import type { Cluster } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { Failure } from '../failure.ts';
 import { flag, orElse, period } from '../parameters.ts';
-import { durationText, numberText, sentenceOf, timeText } from '../text.ts';
+import { QUIT } from '../screen.ts';
+import { counted, durationText, numberText, sentenceOf, timeText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 import { jobTable } from './jobs.ts';
 import { leaderText, toleranceText } from './members.ts';
@@ -50,7 +51,7 @@ function flows({ history, perSecond }: Picture['overview'], { colors }: View): L
 
 export const TOP_COMMAND = command({
   name: 'top',
-  summary: 'Shows the cluster and its work live, until you press Ctrl-C.',
+  summary: 'Shows the cluster and its work live, until you press q or Ctrl-C.',
   details: 'With --json, each picture is one line.',
   example: '--once',
   options: {
@@ -59,19 +60,23 @@ export const TOP_COMMAND = command({
   },
   prints: ['top'],
   async *run({ interval, once }, session) {
-    const { cluster } = session;
-    let picture = await pictureOf(cluster);
-    if (!once) session.takeScreen();
-    yield picture;
-    while (!once) {
+    let picture = await pictureOf(session.cluster);
+    if (once) {
+      yield picture;
+      return;
+    }
+    const ended = session.takeScreen();
+    const cluster = session.cluster.until(ended);
+    for (;;) {
+      yield picture;
       await cluster.pause(interval);
       try {
         picture = await pictureOf(cluster);
       } catch (error) {
+        if (ended.reason === QUIT) return;
         if (!(error instanceof Failure && error.isPassing)) throw error;
         picture = { ...picture, problem: error.message };
       }
-      yield picture;
     }
   },
   show({ overview, targets, jobs, problem }, view) {
@@ -96,6 +101,7 @@ export const TOP_COMMAND = command({
       '',
       flows(overview, view),
       view.section(stuckTable(stuck.groups.slice(0, ROWS), nowMs, view)),
+      stuck.groupCount > ROWS && `and ${counted(stuck.groupCount - ROWS, 'more group')}`,
       view.section(jobTable(jobs, view)),
       view.section(targetTable(targets, view)),
       '',

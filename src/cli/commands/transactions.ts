@@ -96,13 +96,34 @@ function moreAfter(cursor: string): string {
   return `There may be more. Raise --limit, or add --cursor ${shellWord(cursor)}`;
 }
 
-function remedies({ gid, obstacle }: Pick<Summary, 'gid' | 'obstacle'>) {
+/** Errors that suggest that the call itself is wrong, so that waiting does not help. */
+const WRONG_CALL =
+  /^(http_(3..|40[045]|41[0345]|422)|grpc_(unimplemented|not_found|invalid_argument)|dns|egress_denied|invalid_call|refused)$/;
+
+type Stuck = Pick<Summary, 'gid' | 'type' | 'obstacle'>;
+
+function corrections({ gid, type, obstacle }: Stuck, url: string | null | undefined) {
+  if (obstacle === null || !WRONG_CALL.test(obstacle.errorKind)) return {};
+  const words = [gid, obstacle.branchId ?? '', obstacle.op ?? ''];
+  const step =
+    (words.some((word) => word.startsWith('-')) ? '-- ' : '') + words.map(shellWord).join(' ');
+  return {
+    'Ask the policy':
+      obstacle.errorKind === 'egress_denied' && `check egress ${operand(url ?? 'URL')}`,
+    'Correct the call': `txn edit --url URL --reason WHY ${step}`,
+    'If done by hand': type !== 'workflow' && `txn resolve --reason WHY ${step}`,
+  };
+}
+
+function remedies(stuck: Stuck, url: string | null | undefined) {
+  const { gid, obstacle } = stuck;
   const target = obstacle?.target ? operand(obstacle.target) : undefined;
   return {
     'See the target': target && `target show ${target}`,
     'End the pause': obstacle?.hold === 'paused' && target && `target resume ${target}`,
     'See the quarantine': obstacle?.hold === 'quarantine' && 'quarantine status',
     'Try it now': obstacle?.hold === null && `txn retry ${operand(gid)}`,
+    ...corrections(stuck, url),
   };
 }
 
@@ -199,7 +220,7 @@ const show = command({
         '',
         'What services and clients have said is hidden, because you may not read payloads.',
       ],
-      view.next(remedies(whole)),
+      view.next(remedies(whole, whole.rows[whole.obstacle?.row ?? -1]?.url)),
     ];
   },
 });
@@ -211,7 +232,11 @@ const explain = command({
   args: { gid: GID },
   prints: ['GET /v1/transactions/{gid}/explanation'],
   run: (input, { cluster }) => cluster.call('GET /v1/transactions/{gid}/explanation', input),
-  show: (explained, view) => [view.wrapped(explained.sentence), view.next(remedies(explained))],
+  show: (explained, view) => [
+    view.wrapped(explained.sentence),
+    WRONG_CALL.test(explained.obstacle?.errorKind ?? '') && `The URL is ${explained.url ?? ''}`,
+    view.next(remedies(explained, explained.url)),
+  ],
 });
 
 export const TRANSACTION_COMMANDS = [list, show, explain];

@@ -45,6 +45,9 @@ it.each(COMMANDS)(
 it.each([
   ['txn', 'Usage: assent txn'],
   ['txn lsit', 'Did you mean list?'],
+  ['status', 'Did you mean "assent check" or'],
+  ['explain a', 'Did you mean "assent txn explain"?'],
+  ['stuck --token a', 'Put the token into ASSENT_TOKEN'],
   ['txn show', "missing required argument 'gid'"],
   [
     'txn list --older-than 5',

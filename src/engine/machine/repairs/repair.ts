@@ -2,7 +2,8 @@
 
 import { retryNow } from '../../patterns/index.ts';
 import { isFinal, type Repair, type Transaction, truncateText } from '../../transaction/index.ts';
-import { awaitedRows } from '../obstacles.ts';
+import { TARGETS, targetAsOf } from '../directives/targets.ts';
+import { awaitedRows, targetOfRow } from '../obstacles.ts';
 import { originOf } from '../origin.ts';
 import { planAbort, planForceStop } from './giving-up.ts';
 import {
@@ -59,18 +60,40 @@ function planOf(stored: Transaction, request: RepairRequest, occasion: Occasion)
   }
 }
 
-function planRetry(stored: Transaction, { timeMs }: Occasion): Plan {
+/** Why a retry of these rows has no effect yet. It names only the first target that holds one back. */
+function holdText(
+  stored: Transaction,
+  rows: readonly number[],
+  { state, timeMs }: Occasion,
+): string | undefined {
+  for (const target of new Set(rows.map((row) => targetOfRow(stored, row)))) {
+    const record = TARGETS.get(state, target);
+    if (record === undefined) continue;
+    const { pause, downSinceMs } = targetAsOf(record, timeMs);
+    if (pause !== null)
+      return `${target} is paused, and is not called before the pause ends ("assent target resume")`;
+    if (downSinceMs !== null)
+      return `the circuit of ${target} is open, so calls wait until it answers a probe. The next probe usually comes within seconds`;
+  }
+  return undefined;
+}
+
+function planRetry(stored: Transaction, occasion: Occasion): Plan {
+  const { timeMs } = occasion;
   const { definition, state } = stored;
   if (isFinal(state.status)) return hasEnded(stored);
   const after = retryNow(stored, timeMs);
   // The rules of a parked transaction may throw, so they are not asked.
   if (state.parked !== undefined)
     return { kind: 'planned', after, summary: 'Its parking ends, and it is tried again now.' };
-  const branchIds = awaitedRows(after, timeMs).map(
-    (row) => definition.branches[row]?.branchId ?? '',
-  );
+  const rows = awaitedRows(after, timeMs);
+  const branchIds = rows.map((row) => definition.branches[row]?.branchId ?? '');
   if (branchIds.length === 0) return unchanged(stored, 'it does not wait for a call');
-  const summary = `It is tried again now, in ${branchesText(branchIds)}. A call that is running is not repeated, and a target that is paused or down still holds it back.`;
+  const hold = holdText(stored, rows, occasion);
+  const summary =
+    hold === undefined
+      ? `It is tried again now, in ${branchesText(branchIds)}. A call that is running is not repeated.`
+      : `It is due now, in ${branchesText(branchIds)}, but ${hold}.`;
   const isLimited =
     state.type === 'saga' && state.status === 'submitted' && definition.options.retryLimit > 0;
   const warnings = isLimited

@@ -20,6 +20,7 @@ import { recordResult } from '../branch-progress.ts';
 import { awaitedRows } from '../obstacles.ts';
 import { withPayloadAt } from './late-results.ts';
 import {
+  branchesText,
   type Correction,
   hasEnded,
   impossible,
@@ -189,6 +190,17 @@ function payloadRefusal(
 const CORRECTED_WARNING =
   'It counts as done with its corrected payload, and a compensation gets that one, even if a call with the old payload still succeeds.';
 
+/** A clause for somebody who has named the wrong row. */
+function awaitedText(stored: Transaction, nowMs: number): string {
+  const awaited = resolvableRows(stored, nowMs).flatMap(
+    (row) => stored.definition.branches[row] ?? [],
+  );
+  const [first] = awaited;
+  if (first === undefined) return '';
+  const branchIds = awaited.filter(({ op }) => op === first.op).map(({ branchId }) => branchId);
+  return `; what is awaited is the ${first.op} of ${branchesText(branchIds)}`;
+}
+
 export function planResolve(stored: Transaction, named: NamedRow, occasion: Occasion): Plan {
   const found = find(stored, named);
   if (found.kind === 'refused') return found;
@@ -196,7 +208,8 @@ export function planResolve(stored: Transaction, named: NamedRow, occasion: Occa
   const { definition, state } = stored;
   const { timeMs } = occasion;
   const progress = state.branches[row];
-  if (progress?.status === 'succeed') return unchanged(stored, `the ${name} has succeeded already`);
+  if (progress?.status === 'succeed')
+    return unchanged(stored, `the ${name} has succeeded already${awaitedText(stored, timeMs)}`);
   if (isFinal(state.status)) return hasEnded(stored);
   const result = {
     row,
@@ -214,7 +227,9 @@ export function planResolve(stored: Transaction, named: NamedRow, occasion: Occa
     progress &&
     recordResult(progress, result, { timeMs, rowCount: state.branches.length, ended: 'succeed' });
   if (done === undefined || !resolvableRows(stored, timeMs).includes(row)) {
-    return impossible(`the transaction does not wait for a success of the ${name} now`);
+    return impossible(
+      `the transaction does not wait for a success of the ${name} now${awaitedText(stored, timeMs)}`,
+    );
   }
   const after = retryNow(
     { definition, state: { ...state, branches: state.branches.with(row, done) } },

@@ -16,7 +16,7 @@ import {
 import { Pacing } from '../pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 import { occasionOf } from './repairs.ts';
-import { checkTargetName } from './transactions.ts';
+import { withTargetName } from './targets.ts';
 
 const DONE_TO = { retry: 'retried', abort: 'rolled back', 'force-stop': 'stopped by force' };
 
@@ -31,9 +31,17 @@ export const jobHandlers = {
       notUndoneMax,
       reason,
       dryRun,
-      ...filter
+      ...given
     } = input;
-    checkFilter(filter, all);
+    checkFilter(given, all);
+    const filter = await withTargetName(given, call);
+    // Whoever names a path may believe that those who wait for other paths are spared, and this cannot be taken back.
+    if (action !== 'retry' && /[^:/]\/.|[?#]/.test(given.target ?? '')) {
+      throw new ApiError(
+        'BAD_REQUEST',
+        `target must have no path, because the job would ${action} all that wait for ${filter.target ?? ''}`,
+      );
+    }
     const preview = await previewOf({ id, action, filter }, call);
     const { count, notUndoneCount, samples, newestMs } = preview;
     const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
@@ -81,7 +89,6 @@ export const jobHandlers = {
 } satisfies Partial<Handlers>;
 
 function checkFilter(filter: JobOrder['filter'], all: boolean): void {
-  checkTargetName(filter.target);
   if (!all && Object.keys(filter).length === 0) {
     throw new ApiError(
       'BAD_REQUEST',
@@ -117,18 +124,24 @@ async function previewOf(
   );
 }
 
+function grouped(count: number): string {
+  return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
+}
+
 function summaryOf(
   { action, ratePerSecond }: JobOrder,
   { count, changedCount, refusedCount, notUndoneCount }: JobPreview,
 ): string {
   if (count === 0) return 'No unfinished transaction matches.';
-  const matching = count === 1 ? '1 transaction matches' : `${count} transactions match`;
+  const matching = count === 1 ? '1 transaction matches' : `${grouped(count)} transactions match`;
   const sentences = [
-    `${matching}, and ${changedCount} will be ${DONE_TO[action]}, in about ${Math.ceil(count / ratePerSecond)} s.`,
+    `${matching}, and ${grouped(changedCount)} will be ${DONE_TO[action]}, in about ${Math.ceil(count / ratePerSecond)} s.`,
   ];
-  if (refusedCount > 0) sentences.push(`For ${refusedCount} that is not possible.`);
+  if (refusedCount > 0) sentences.push(`For ${grouped(refusedCount)} that is not possible.`);
   if (notUndoneCount > 0)
-    sentences.push(`In ${notUndoneCount}, something ran or may have run that will NOT be undone.`);
+    sentences.push(
+      `In ${grouped(notUndoneCount)}, something ran or may have run that will NOT be undone.`,
+    );
   return sentences.join(' ');
 }
 

@@ -8,6 +8,7 @@ import {
   type RepairRequest,
   readTransaction,
   repairReport,
+  shownUrl,
   type Transaction,
 } from '../../../engine/index.ts';
 import { inputLimits } from '../../config/input-defaults.ts';
@@ -41,7 +42,15 @@ export const repairHandlers = {
     const refusal =
       input.url === undefined ? undefined : call.parts.egress.refusalOfText(input.url);
     if (refusal !== undefined) throw new ApiError('BAD_REQUEST', `url ${refusal}`);
-    return repair({ ...input, action: 'edit-branch' }, call);
+    const answer = await repair({ ...input, action: 'edit-branch' }, call);
+    const old =
+      stored.definition.branches.find(
+        ({ branchId, op }) => branchId === input.branchId && op === input.op,
+      )?.url ?? '';
+    // The report of the directive has no URL. Whoever may correct one may also read it.
+    const [from, to] = [shownUrl(old), shownUrl(input.url ?? old)];
+    if (!answer.changed || from === to) return answer;
+    return { ...answer, summary: `${answer.summary} It calls ${to} in the place of ${from}.` };
   },
 } satisfies Partial<Handlers>;
 

@@ -6,6 +6,7 @@ import {
   changedTarget,
   findTarget,
   HEALTHS,
+  INVALID_TARGET,
   type LiveTarget,
   plainTarget,
   type TargetChange,
@@ -80,6 +81,23 @@ export const targetHandlers: Pick<Handlers, Served> = {
     return { alerts: alerts.slice(0, limit) };
   },
 };
+
+/** The filter with the exact name of its target, which a person may spell as for a pause. @throws ApiError */
+export async function withTargetName<F extends { readonly target?: string | undefined }>(
+  filter: F,
+  call: Call,
+): Promise<F> {
+  const { target: text } = filter;
+  if (text === undefined || text === INVALID_TARGET) return filter;
+  const { name } = findTarget(text, []);
+  if (name?.includes('://') === true) return { ...filter, target: name };
+  const { names } = await survey(call);
+  // A new leader does not know a target before the next try of what is stuck on it.
+  const { groups } = await call.replica.insight.count();
+  const known = new Set([...names, ...groups.map(({ target }) => target).filter(Boolean)]);
+  // A complete name need not be known, because finished transactions can have it.
+  return { ...filter, target: nameOf(text, [...known], name === undefined ? undefined : true) };
+}
 
 function survey(call: Call): Promise<Survey> {
   const { targets, alerts: desk } = call.replica;

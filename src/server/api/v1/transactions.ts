@@ -3,12 +3,13 @@
 import {
   readTransaction,
   searchTransactions,
+  shownUrl,
   type Transaction,
-  targetNameOf,
 } from '../../../engine/index.ts';
 import { shownValue } from '../../requests/index.ts';
 import { FewAtATime, Pacing } from '../pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
+import { withTargetName } from './targets.ts';
 import { detailView, explanationView, summaryView } from './transaction-views.ts';
 
 export function transactionHandlers() {
@@ -18,9 +19,9 @@ export function transactionHandlers() {
   const inLine = <T>(line: FewAtATime, call: Call, work: () => Promise<T>): Promise<T> =>
     call.read(() => line.serve(call.request, work));
   return {
-    'GET /v1/transactions': ({ cursor, limit, ...filter }, call) =>
-      inLine(lists, call, async () => {
-        checkTargetName(filter.target);
+    'GET /v1/transactions': async ({ cursor, limit, ...given }, call) => {
+      const filter = await withTargetName(given, call);
+      return inLine(lists, call, async () => {
         const { store, insight } = call.replica;
         const index = store.appliedIndex;
         const circumstances = insight.circumstances();
@@ -47,7 +48,8 @@ export function transactionHandlers() {
           transactions.push(summaryView(transaction, circumstances));
         }
         return { transactions, next: page.cursor ?? null, scanned: page.scanned, nowMs, index };
-      }),
+      });
+    },
 
     'GET /v1/transactions/{gid}': async ({ gid, payloads, fromRow, reason }, call) => {
       const { store, insight } = call.replica;
@@ -66,32 +68,25 @@ export function transactionHandlers() {
     },
 
     'GET /v1/transactions/{gid}/explanation': ({ gid }, call) =>
-      inLine(details, call, async () => {
-        const transaction = await load(call, gid, false);
-        const now = call.replica.insight.circumstances();
-        const { type, status, obstacle } = summaryView(transaction, now);
-        return {
-          gid,
-          type,
-          status,
-          ...explanationView(transaction, now),
-          obstacle,
-          nowMs: now.nowMs,
-        };
-      }),
+      inLine(details, call, () => explained(call, gid)),
   } satisfies Partial<Handlers>;
 }
 
-/**
- * Any other text would match nothing, as if all were well. A URL is not taken for its target, because a job would then also change
- * the transactions that wait for other paths. @throws ApiError
- */
-export function checkTargetName(target: string | undefined): void {
-  if (target === undefined || targetNameOf(target) === target) return;
-  throw new ApiError(
-    'BAD_REQUEST',
-    `target must be a name with a port and without a path, such as http://bank:80 or bank:9000, got ${shownValue(target)}`,
-  );
+async function explained(call: Call, gid: string) {
+  const transaction = await load(call, gid, false);
+  const now = call.replica.insight.circumstances();
+  const { type, status, obstacle } = summaryView(transaction, now);
+  const branch = transaction.definition.branches[obstacle?.row ?? -1];
+  const url = branch === undefined ? null : shownUrl(branch.url);
+  return {
+    gid,
+    type,
+    status,
+    ...explanationView(transaction, now),
+    obstacle,
+    url,
+    nowMs: now.nowMs,
+  };
 }
 
 async function load({ replica }: Call, gid: string, withPayloads: boolean): Promise<Transaction> {
