@@ -39,6 +39,7 @@ async function openRecorded(version: string): Promise<{
   readonly client: Client;
   readonly answers: ReadonlyMap<string, QueryView>;
   readonly members: object;
+  readonly documents: object;
 }> {
   const fixture = join(FIXTURES, `data-${version}`);
   cluster = await LocalCluster.create({ nodes: 1, extraConfig: CONFIG });
@@ -48,11 +49,21 @@ async function openRecorded(version: string): Promise<{
   await cluster.startAll();
   const expected = JSON.parse(
     gunzipSync(readFileSync(join(fixture, 'expected.json.gz'))).toString(),
-  ) as { readonly answers: Readonly<Record<string, QueryView>>; readonly members?: object };
+  ) as {
+    readonly answers: Readonly<Record<string, QueryView>>;
+    readonly members?: object;
+    readonly documents?: object;
+  };
   const answers = new Map(Object.entries(expected.answers));
   // Before 0.5 the members could not change.
   const { members = { clusterVersion: 1, members: [{ id: 1, role: 'voter' }] } } = expected;
-  return { node: cluster, client: new Client(cluster), answers, members };
+  return {
+    node: cluster,
+    client: new Client(cluster),
+    answers,
+    members,
+    documents: expected.documents ?? {},
+  };
 }
 
 function rows(branches: readonly BranchView[]): readonly unknown[] {
@@ -85,8 +96,12 @@ it('there are recorded versions', () => {
 });
 
 describe.each(VERSIONS)('the data directory of version %s', (version) => {
-  it('opens, and every member, transaction and branch is as it was', async () => {
-    const { node, client, answers, members } = await openRecorded(version);
+  it('opens, and every member, document, transaction and branch is as it was', async () => {
+    const { node, client, answers, members, documents } = await openRecorded(version);
+    for (const [path, said] of Object.entries(documents)) {
+      const now: unknown = await (await fetch(`${node.node(1).url}/v1/${path}`)).json();
+      expect(now, path).toMatchObject(said as object);
+    }
     expect(await (await fetch(`${node.node(1).url}/v1/members`)).json()).toMatchObject(members);
     expect(answers.size).toBeGreaterThanOrEqual(50);
     const statuses = new Set([...answers.values()].map(({ transaction }) => transaction?.status));
