@@ -2,12 +2,23 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { status as Status } from '@grpc/grpc-js';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { LocalCluster } from '../../bench/lib/local-cluster.ts';
+import { grpcCallOf, grpcMethods } from '../helpers/dtm-grpc.ts';
 import { v1At } from '../helpers/v1.ts';
+import { grpcAt } from '../unit/server/access/clients.ts';
+import { startCluster } from '../unit/server/real-nodes.ts';
 
 const IDS = [1, 2, 3];
 const PURGE = 'retention.purgeBatchMax';
+const SAGA = {
+  gid: 'g',
+  trans_type: 'saga',
+  steps: [{ action: '', compensate: '' }],
+  payloads: ['{}'],
+  wait_result: true,
+};
 
 let cluster: LocalCluster;
 const at = (id: number) => v1At(cluster.node(id).url);
@@ -21,17 +32,9 @@ async function settingAt(id: number, wanted: string) {
 
 /** The status with which a node answers the same saga again, which `compat.strictResubmit` decides. */
 async function resubmit(id: number): Promise<number> {
-  const steps = [{ action: '', compensate: '' }];
-  const body = JSON.stringify({
-    gid: 'g',
-    trans_type: 'saga',
-    steps,
-    payloads: ['{}'],
-    wait_result: true,
-  });
   const response = await fetch(`${cluster.node(id).url}/api/dtmsvr/submit`, {
     method: 'POST',
-    body,
+    body: JSON.stringify(SAGA),
   });
   await response.text();
   return response.status;
@@ -61,6 +64,19 @@ describe('a setting', () => {
       { version: 2, reason: 'back to version 0', changes: [{ before: true, after: null }, {}] },
       { version: 1, changes: [{ name: 'compat.strictResubmit', before: null, after: true }, {}] },
     ]);
+  });
+
+  it('counts for calls over gRPC too', async () => {
+    const alone = await startCluster([1], { 'api.operationTimeoutMs': '30s' });
+    onTestFinished(alone.close);
+    const node = await alone.leader();
+    const call = grpcAt(node);
+    const { path, requestSerialize } = grpcMethods('dtmgimp.proto', 'dtmgimp.Dtm')['Submit']!;
+    const submit = () => call(path, {}, requestSerialize(grpcCallOf('submit', SAGA).message));
+    await expect.poll(submit).toBeNull();
+    expect(await submit()).toBeNull();
+    await node.v1('POST /v1/settings', { values: { 'compat.strictResubmit': true } });
+    expect(await submit()).toMatchObject({ code: Status.ABORTED });
   });
 
   it('reaches the log of the process', async () => {

@@ -3,9 +3,10 @@
 import { expect } from 'vitest';
 import type { LocalReplica } from '../../../../src/engine/index.ts';
 import { definitionKey } from '../../../../src/engine/machine/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { drawReplicaOptions, type ReplicaOptions } from '../../../simulation/options.ts';
 import { Prng } from '../../../simulation/prng.ts';
-import { ReplicaHost, type ReplicaWorld } from '../../../simulation/replica-host.ts';
+import { addressOf, ReplicaHost, type ReplicaWorld } from '../../../simulation/replica-host.ts';
 import { SimProcess } from '../../../simulation/sim-clock.ts';
 import { SimNetwork } from '../../../simulation/sim-network.ts';
 import { Participants } from '../../../simulation/sim-participants.ts';
@@ -19,6 +20,7 @@ const ignore = (): void => undefined;
 export class Cluster {
   /** After `start`, the first leader is the first of them. */
   readonly hosts: ReplicaHost[] = [];
+  readonly network: SimNetwork;
   readonly #time = new VirtualTime();
   readonly #errors: Error[] = [];
 
@@ -33,14 +35,21 @@ export class Cluster {
       kvMeanMs: 0.1,
       comparison: { compareIntervalMs: 300, compareKeysMax: 30, scrubBytesMax: 1_000_000 },
     });
+    this.network = world.network;
     const voters = Array.from({ length: nodes }, (_, at) => ({
       nodeId: at + 1,
       birthId: `b${at}`,
+      address: addressOf(at + 1),
     }));
     for (const voter of voters) {
       const own = random.split(voter.birthId);
       const process = new SimProcess(voter.nodeId, this.#time, own, 0);
-      const host = new ReplicaHost(world, process, own, { clusterId: 'c', voters, ...voter });
+      const host = new ReplicaHost(world, process, own, {
+        clusterId: 'c',
+        version: CLUSTER_VERSION_MAX,
+        voters,
+        ...voter,
+      });
       this.hosts.push(host);
       world.network.attach(process, {
         unreachable: (peer) => host.transport?.receiver?.unreachable(peer),
