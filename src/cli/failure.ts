@@ -105,7 +105,8 @@ export function refusalOf(
   if (code === 'CHANGE_UNSAFE') return new Failure('notConfirmed', code, said);
   if (code === 'CHANGE_UNFINISHED')
     return new Failure('outcomeUnknown', code, said, 'Run the same command again to go on.');
-  if (status === 401 && hasToken) return new Failure('forbidden', code, said, WRONG_TOKEN);
+  if (status === 401 && hasToken && !message.startsWith('this client is rejected'))
+    return new Failure('forbidden', code, said, WRONG_TOKEN);
   const [exit, hint] = BY_STATUS[status] ?? ['failed'];
   return new Failure(exit, code, said, hint);
 }
