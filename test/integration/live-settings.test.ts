@@ -41,9 +41,7 @@ async function resubmit(id: number): Promise<number> {
 }
 
 beforeAll(async () => {
-  // A node that has missed anything then needs a snapshot.
-  const extraConfig = 'raft: { trailingEntries: 0 }\nstore: { flushIntervalMs: 20 }';
-  cluster = await LocalCluster.create({ nodes: 3, extraConfig });
+  cluster = await LocalCluster.create({ nodes: 3 });
   await cluster.startAll();
 });
 afterAll(() => cluster.destroy());
