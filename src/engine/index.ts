@@ -183,7 +183,6 @@ export {
   type TransactionOptions,
   type TransactionStatus,
   type TransactionType,
-  targetNameOf,
   transportOf,
   truncateText,
   type WorkflowEnd,

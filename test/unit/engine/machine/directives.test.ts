@@ -78,7 +78,7 @@ describe('a full collection', () => {
   it('loses its oldest record if it is a journal', () => {
     const state = new MemoryState();
     const journal = new Journal<number>('j', 2);
-    for (const _ of [1, 2, 3]) journal.append(state, (seq) => seq * 10);
+    for (let count = 0; count < 3; count += 1) journal.append(state, (seq) => seq * 10);
     expect(journal.bounds(state)).toEqual({ first: 2, last: 3 });
     expect([1, 2, 3].map((seq) => journal.get(state, seq))).toEqual([undefined, 20, 30]);
     expect([...state.values.keys(), stateKey('j')].map(collectionOfKey)).toEqual([
