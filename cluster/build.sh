@@ -45,4 +45,7 @@ elif [ ! -f dist/.built ] || [ -n "$(find src tsconfig.json tsconfig.build.json 
   echo "building…"
   npm run --silent build || die "the build failed: see above"
   touch dist/.built
+elif [ ! -f dist/console/index.html ] || [ -n "$(find console -name node_modules -prune -o -type f -newer dist/console/index.html -print -quit)" ]; then
+  echo "building the console…"
+  npm run --silent build:console || die "the build of the console failed: see above"
 fi

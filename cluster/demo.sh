@@ -22,7 +22,8 @@ echo
 "$CLUSTER_DIR/status.sh"
 cat <<EOM
 
-The cluster keeps running. Next things to try:
+The cluster keeps running. Its web console shows the transfers: http://127.0.0.1:$(http_port "${nodes%%:*}")/
+Next things to try:
   cluster/status.sh                         shows who leads, and who is behind
   cluster/kill.sh leader                    then submit a saga to a node that is left
   cluster/pause.sh leader; cluster/resume.sh N

@@ -101,6 +101,7 @@ You can send a request to any node. Try a saga (its URLs are empty, so it calls 
   curl -d '{"gid":"first-'\$RANDOM'","trans_type":"saga","steps":[{"action":"","compensate":""}],"payloads":["{}"],"wait_result":true}' \\
     http://127.0.0.1:$(http_port "${ids[0]}")/api/dtmsvr/submit
   curl http://127.0.0.1:$(http_port "${ids[-1]}")/api/dtmsvr/all
+The web console is on every node: http://127.0.0.1:$(http_port "${ids[0]}")/
 See what goes on: cluster/assent txn list · cluster/assent top · cluster/assent --help
 Then: cluster/kill.sh leader · cluster/status.sh · cluster/start.sh N · cluster/down.sh
 EOM

@@ -7,4 +7,4 @@ export { Buckets } from './buckets.ts';
 export { actorAt, Gate, lockOutBy, type Permit, type Verdict } from './gate.ts';
 export { NO_ROUTE, type RouteRule, ruleOf } from './route-rules.ts';
 export { cookieOf, derived, hashOf, newSecret, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
-export { RULES } from './table.ts';
+export { CONSOLE_PAGES, RULES } from './table.ts';

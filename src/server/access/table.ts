@@ -90,8 +90,30 @@ const V1: Readonly<Record<EndpointName, Rule> & Record<string, Rule>> = {
   'POST /v1/quarantine/release': closed('cluster:admin'),
 };
 
+/** The addresses of the web console. Its files hold no data, and a browser needs them in order to log in. */
+export const CONSOLE_PAGES = [
+  '/',
+  '/transactions',
+  '/transaction',
+  '/stuck',
+  '/jobs',
+  '/job',
+  '/targets',
+  '/target',
+  '/alerts',
+  '/topics',
+  '/cluster',
+  '/settings',
+  '/audit',
+  '/access',
+  '/login',
+] as const;
+
 export const RULES: Readonly<Record<string, Rule>> = {
   ...V1,
+
+  ...Object.fromEntries(CONSOLE_PAGES.map((path) => [`GET ${path}`, closed('nothing')])),
+  'GET /assets/{name}': closed('nothing'),
 
   'GET /api/dtmsvr/version': open('txn:query'),
   'GET /api/dtmsvr/newGid': open('txn:query'),

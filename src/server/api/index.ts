@@ -7,6 +7,7 @@ import type { Metrics } from '../metrics/index.ts';
 import { TopicRequests, TransactionRequests } from '../requests/index.ts';
 import { systemClock } from '../system-ports.ts';
 import { ApiServer } from './api-server.ts';
+import { CONSOLE_DIRECTORY, registerConsole } from './console.ts';
 import { jsonRpcRoute } from './json-rpc.ts';
 import { queryRoutes } from './routes-queries.ts';
 import { topicRoutes } from './routes-topics.ts';
@@ -56,7 +57,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
       requests,
     }),
   ];
-  return new ApiServer(api, {
+  const server = new ApiServer(api, {
     routes,
     gate: parts.gate,
     tls: parts.certificates.http,
@@ -66,4 +67,6 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
     metrics,
     logger: parts.logger,
   });
+  if (api.console) registerConsole(server.app, CONSOLE_DIRECTORY);
+  return server;
 }

@@ -90,7 +90,7 @@ export const DTM_KEYS: readonly DtmKey[] = [
     'Log.RotationEnable',
     'Log.RotationConfigJSON',
   ),
-  ...ignored('this version has no web console', 'AdminBasePath'),
+  ...ignored('the web console is always under /', 'AdminBasePath'),
   ...ignored(discovery, 'MicroService.Driver', 'MicroService.Target', 'MicroService.EndPoint'),
   ...ignored(
     unused,

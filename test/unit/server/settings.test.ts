@@ -365,6 +365,14 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
       expect(await reflectionStatus({ 'api.grpcReflection': 'false' })).toBe('12');
     },
   },
+  'api.console': {
+    shows: async (path) => {
+      expect((await testApi().get('/')).text).toMatch(/<html|npm run build/);
+      expect((await testApi({ flags: { [path]: 'false' } }).get('/')).text).toBe(
+        '404 page not found',
+      );
+    },
+  },
   'api.timeZoneOffset': {
     shows: async () => {
       const { get, coordinator } = testApi({ flags: { 'api.timeZoneOffset': '+5' } });

@@ -108,6 +108,7 @@ export const SERVING_SECTIONS = {
       'Age at which a gRPC client is asked to connect again, so that clients spread over the nodes. 0 means never.',
     ),
     grpcReflection: flag(true, 'Offers gRPC server reflection, as dtm does.'),
+    console: flag(true, 'Serves the web console under / on the HTTP port.'),
     timeZoneOffset: text(
       '',
       'Time zone of the times in answers, as hours from UTC such as +8 or -3.5. If it is empty, that of the machine is used.',

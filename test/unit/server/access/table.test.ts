@@ -6,7 +6,7 @@ import { Server } from '@grpc/grpc-js';
 import type { FastifyInstance } from 'fastify';
 import { describe, expect, it, vi } from 'vitest';
 import { may, PERMISSIONS } from '../../../../src/engine/index.ts';
-import { RULES, ruleOf } from '../../../../src/server/access/index.ts';
+import { CONSOLE_PAGES, RULES, ruleOf } from '../../../../src/server/access/index.ts';
 import { type JsonRpcOptions, procedures } from '../../../../src/server/api/json-rpc.ts';
 import { testApi } from '../fakes.ts';
 import { startCluster } from '../real-nodes.ts';
@@ -44,6 +44,7 @@ async function openToStrangers(
   return names.filter((_, at) => answers[at] !== 'UNAUTHENTICATED');
 }
 
+const CONSOLE = [...CONSOLE_PAGES, '/assets/{name}'].map((path) => `GET ${path}`);
 const LOGIN = ['GET /v1/login', 'POST /v1/login/oidc', 'POST /v1/login/oidc/finish'];
 
 describe('the table of access', () => {
@@ -59,10 +60,10 @@ describe('the table of access', () => {
     );
   });
 
-  it('leaves only probes and the login open under the strict profile, also to this machine', async () => {
+  it('leaves only probes, the login and the files of the console open under the strict profile, also to this machine', async () => {
     const probes = /^\w+ \/(livez|readyz|healthz|startupz|api\/ping|api\/health|grpc\.health\..*)$/;
     const open = await openToStrangers(STRICT, '127.0.0.1');
-    expect(open.filter((name) => !probes.test(name))).toEqual(LOGIN);
+    expect(open.filter((name) => !probes.test(name))).toEqual([...LOGIN, ...CONSOLE].sort());
     expect(open).toEqual(
       expect.arrayContaining(Object.keys(RULES).filter((name) => probes.test(name))),
     );
