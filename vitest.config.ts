@@ -55,6 +55,18 @@ export default defineConfig({
         },
       },
       {
+        // Needs a build and Chromium. Its one worker keeps one cluster and one browser for all files.
+        test: {
+          name: 'console',
+          include: ['test/console/**/*.test.ts'],
+          ...STEADY,
+          expect: { poll: { timeout: HANGS_AFTER_MS / 2, interval: 100 } },
+          testTimeout: 3 * HANGS_AFTER_MS,
+          isolate: false,
+          fileParallelism: false,
+        },
+      },
+      {
         test: {
           name: 'abuse',
           include: ['test/hostile/abuse/**/*.test.ts'],

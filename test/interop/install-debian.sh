@@ -29,6 +29,10 @@ needs maven mvn
 # A Python that is not Debian's brings its own.
 needs python3-venv '/usr/lib/python3*/ensurepip' '/usr/local/lib/python3*/ensurepip' pyenv
 needs golang-go go
+# `npm run test:console` fails without a browser, and measures texts in these fonts.
+needs chromium chromium
+needs fonts-dejavu-core /usr/share/fonts/truetype/dejavu/DejaVuSans.ttf
+needs fonts-inter /usr/share/fonts/opentype/inter
 
 if [ "${#wanted[@]}" -eq 0 ]; then
   echo "interop: nothing to install"

@@ -1,0 +1,34 @@
+// A shop on a bad day: something for every page to show.
+
+import { until } from '../../../bench/lib/local-cluster.ts';
+import type { Stage } from './stage.ts';
+
+export const CAUSE = 'the database is not reachable';
+
+/** `stuck` orders wait for the service of payments. All names begin with `prefix`. */
+export async function seedShop({ seed, v1, service }: Stage, prefix: string, stuck: number) {
+  const [stock, payments, shipping] = await Promise.all([service(), service(), service()]);
+  const steps = [
+    `${stock.url}/stock/reserve`,
+    `${payments.url}/payments/charge`,
+    `${shipping.url}/shipping/book`,
+  ];
+  const waiting = { fields: { wait_result: true } };
+  await Promise.all([
+    seed.sagas(`${prefix}renewal`, 8, steps, waiting),
+    seed.tcc(`${prefix}booking-1`, steps, waiting),
+    seed.tcc(`${prefix}booking-2`, steps, { ...waiting, end: 'abort' }),
+    seed.xa(`${prefix}ledger-1`, steps, waiting),
+    seed.msg(`${prefix}receipt-1`, steps, waiting),
+    seed.workflow(`${prefix}signup-1`, steps),
+    v1('POST /v1/topics/{name}/subscribe', { name: `${prefix}order-paid`, url: steps[2]! }),
+  ]);
+  payments.fail({ status: 503, body: CAUSE });
+  const gids = await seed.sagas(`${prefix}order`, stuck, steps);
+  await until('the orders are stuck', 60_000, async () =>
+    (await v1('GET /v1/stuck')).groups.find(
+      ({ target, count }) => target === payments.url && count === stuck,
+    ),
+  );
+  return { stock, payments, shipping, steps, gids };
+}
