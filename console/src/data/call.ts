@@ -1,0 +1,105 @@
+// One request to /v1. It is never repeated here.
+
+import type { AnswerOf, EndpointName, InputOf } from '../../../src/contract/index.ts';
+import { createStore } from '../store.ts';
+import { href, type Query } from './address.ts';
+import { now, setClock } from './clock.ts';
+
+/** A node answers this from memory, so its silence means that the node is gone or frozen. */
+const PROBE = 'GET /v1/node';
+const PROBE_TIMEOUT_MS = 6_000;
+const READ_TIMEOUT_MS = 20_000;
+const CHANGE_TIMEOUT_MS = 45_000;
+/** A new member has five minutes to catch up. */
+const MEMBERS_TIMEOUT_MS = 330_000;
+const UNCERTAIN = ['NO_ANSWER', 'OUTCOME_UNKNOWN', 'CHANGE_UNFINISHED', 'INTERNAL'];
+
+export class ApiError extends Error {
+  readonly code: string;
+  /** It is 0 if no answer came from a node. */
+  readonly status: number;
+  /** A change was sent, and may or may not have been made. */
+  readonly isOutcomeUnknown: boolean;
+
+  constructor(code: string, status: number, message: string, isChange = false) {
+    super(message);
+    this.code = code;
+    this.status = status;
+    this.isOutcomeUnknown = isChange && UNCERTAIN.includes(code);
+  }
+}
+
+/** While the node does not answer, this is when it last did. */
+export const lostSinceMs = createStore<number | null>(null);
+/** Who is logged in. Null means nobody, and undefined that it is not known yet. */
+export const identity = createStore<AnswerOf<'GET /v1/whoami'> | null | undefined>(undefined);
+
+let answeredMs = now();
+
+function requestFor(name: EndpointName, input: Query, token: string | undefined): Request {
+  const [method = '', pattern = ''] = name.split(' ');
+  const path = pattern.replace(/\{(\w+)\}/, (_, field: string) => {
+    const value = String(input[field] ?? '');
+    // A browser resolves such a part of a path, however it is encoded, and would ask for something else.
+    if (/^\.{0,2}$/.test(value)) {
+      throw new ApiError(
+        'INVALID_REQUEST',
+        400,
+        `A browser cannot ask for the ${field} "${value}".`,
+      );
+    }
+    return encodeURIComponent(value);
+  });
+  const fields = Object.fromEntries(
+    Object.entries(input).filter(([field]) => !pattern.includes(`{${field}}`)),
+  );
+  const headers = new Headers();
+  const csrf = identity.get()?.csrf;
+  if (csrf && method !== 'GET') headers.set('assent-csrf', csrf);
+  if (token !== undefined) headers.set('authorization', `Bearer ${token}`);
+  if (method !== 'POST') return new Request(href(path, fields), { method, headers });
+  headers.set('content-type', 'application/json');
+  return new Request(path, { method, headers, body: JSON.stringify(fields) });
+}
+
+function timeoutOf(name: EndpointName): number {
+  if (name === PROBE) return PROBE_TIMEOUT_MS;
+  if (name.startsWith('GET')) return READ_TIMEOUT_MS;
+  return name.startsWith('POST /v1/members') ? MEMBERS_TIMEOUT_MS : CHANGE_TIMEOUT_MS;
+}
+
+async function exchange(request: Request, signal: AbortSignal) {
+  const response = await fetch(request, { signal, cache: 'no-store' });
+  const body = (await response.json()) as { code?: string; message?: string; nowMs?: number };
+  if (!response.ok && typeof body.code !== 'string') throw new Error('a proxy has answered');
+  return { response, body };
+}
+
+export async function call<N extends EndpointName>(
+  name: N,
+  input: InputOf<N>,
+  signal?: AbortSignal,
+  token?: string,
+): Promise<AnswerOf<N>> {
+  const fields = input as Query;
+  const request = requestFor(name, fields, token);
+  const isChange = request.method !== 'GET' && fields['dryRun'] !== true;
+  const asker = identity.get();
+  const timeout = AbortSignal.timeout(timeoutOf(name));
+  const { response, body } = await exchange(
+    request,
+    signal ? AbortSignal.any([signal, timeout]) : timeout,
+  ).catch(() => {
+    signal?.throwIfAborted();
+    if (name === PROBE || !timeout.aborted) lostSinceMs.set(answeredMs);
+    throw new ApiError('NO_ANSWER', 0, '', isChange);
+  });
+  if (body.nowMs !== undefined) setClock(body.nowMs);
+  answeredMs = now();
+  lostSinceMs.set(null);
+  if (response.ok) return body as AnswerOf<N>;
+  // A late refusal of the login before, or a mistyped token, does not end the present login.
+  if (response.status === 401 && asker === identity.get() && !name.includes('/login'))
+    identity.set(null);
+  throw new ApiError(body.code ?? '', response.status, body.message ?? '', isChange);
+}

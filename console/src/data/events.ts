@@ -1,0 +1,112 @@
+// The stream of events. It only makes the pages faster: without it, they are still read every few seconds.
+
+import { useEffect, useEffectEvent } from 'react';
+import { createStore, useStore } from '../store.ts';
+import { href } from './address.ts';
+import { lostSinceMs } from './call.ts';
+import { type ClusterEvent, markReads, repeatDueReads } from './invalidation.ts';
+
+const TICK_MS = 200;
+/** Two heartbeats were missed. */
+const SILENCE_MAX_MS = 25_000;
+const PAUSE_MAX_MS = 8_000;
+const KINDS: readonly ClusterEvent['kind'][] = ['change', 'cluster', 'resync', 'heartbeat'];
+
+const streamState = createStore<'live' | 'connecting' | 'polling'>('connecting');
+const listeners = new Set<(event: ClusterEvent) => void>([markReads]);
+
+function tell(event: ClusterEvent): void {
+  for (const listener of listeners) listener(event);
+}
+
+class EventStream {
+  #source: EventSource | undefined;
+  #index: number | undefined;
+  #hasGap = false;
+  #failures = 0;
+  /** When an open stream is given up, or a closed one is opened. */
+  #dueMs = 0;
+
+  tick(): void {
+    if (document.hidden) {
+      // A browser has six connections to a node for all of its tabs. Afterwards, reading anew is cheaper than catching up.
+      this.close();
+      this.#index = undefined;
+      this.#hasGap = true;
+      return;
+    }
+    repeatDueReads();
+    if (performance.now() < this.#dueMs) return;
+    if (this.#source === undefined) this.#open();
+    else this.#fail();
+  }
+
+  /** The node answers again, so there is no reason to wait. */
+  hurry(): void {
+    if (this.#source === undefined) this.#dueMs = 0;
+  }
+
+  close(): void {
+    this.#source?.close();
+    this.#source = undefined;
+    this.#dueMs = 0;
+    streamState.set(this.#failures > 1 ? 'polling' : 'connecting');
+  }
+
+  #open(): void {
+    this.#source = new EventSource(href('/v1/events', { after: this.#index }));
+    this.#dueMs = performance.now() + SILENCE_MAX_MS;
+    this.#source.addEventListener('error', () => this.#fail());
+    for (const kind of KINDS) {
+      this.#source.addEventListener(kind, ({ data }: MessageEvent<string>) =>
+        this.#receive(JSON.parse(data) as ClusterEvent),
+      );
+    }
+  }
+
+  #receive(event: ClusterEvent): void {
+    this.#index = event.index;
+    this.#failures = 0;
+    this.#dueMs = performance.now() + SILENCE_MAX_MS;
+    streamState.set('live');
+    if (this.#hasGap) tell({ kind: 'resync', index: event.index });
+    this.#hasGap = false;
+    tell(event);
+  }
+
+  #fail(): void {
+    this.#failures += 1;
+    this.close();
+    this.#dueMs = performance.now() + Math.min(PAUSE_MAX_MS, 250 * 2 ** this.#failures);
+    // The reads find out whether the node is gone or the login has ended.
+    markReads({ kind: 'resync', index: this.#index ?? 0 });
+  }
+}
+
+/** Follows the events until the returned function is called. */
+export function followEvents(): () => void {
+  const stream = new EventStream();
+  const timer = setInterval(() => stream.tick(), TICK_MS);
+  const unsubscribe = lostSinceMs.subscribe(() => stream.hurry());
+  stream.tick();
+  return () => {
+    clearInterval(timer);
+    unsubscribe();
+    stream.close();
+  };
+}
+
+export function useEvents(listener: (event: ClusterEvent) => void): void {
+  const onEvent = useEffectEvent(listener);
+  useEffect(() => {
+    const own = (event: ClusterEvent): void => onEvent(event);
+    listeners.add(own);
+    return () => void listeners.delete(own);
+  }, []);
+}
+
+export function useConnection() {
+  const sinceMs = useStore(lostSinceMs);
+  const state = useStore(streamState);
+  return { state: sinceMs === null ? state : ('lost' as const), lostSinceMs: sinceMs };
+}

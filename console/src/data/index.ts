@@ -1,0 +1,7 @@
+export type { AnswerOf, EndpointName, InputOf } from '../../../src/contract/index.ts';
+export { href, useParams } from './address.ts';
+export { ApiError, call } from './call.ts';
+export { useNow } from './clock.ts';
+export { useConnection, useEvents } from './events.ts';
+export { type Permission, useDenial, useIdentity } from './identity.ts';
+export { refresh, useRead } from './reads.ts';

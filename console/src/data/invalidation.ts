@@ -1,0 +1,53 @@
+// Which reads an event makes old, and when they are made again.
+
+import type { QueryKey } from '@tanstack/react-query';
+import type { AnswerOf } from '../../../src/contract/index.ts';
+import { Pacer } from './pacer.ts';
+import { isRefusal, queryClient } from './reads.ts';
+
+export type ClusterEvent = AnswerOf<'GET /v1/events'>;
+
+const APART_FROM_TRANSACTIONS =
+  /^GET \/v1\/(node|members|settings|tokens|audit|topics|alerts|jobs|certificates|egress)/;
+
+const cache = queryClient.getQueryCache();
+const pacers = new WeakMap<object, Pacer>();
+
+cache.subscribe((event) => {
+  if (event.type === 'added') pacers.set(event.query, new Pacer());
+  if (event.type !== 'updated') return;
+  const { type } = event.action;
+  const pacer = pacers.get(event.query);
+  // The time that was spent on waiting for a leader says nothing about the cost of a read.
+  if (type === 'fetch' || type === 'failed') pacer?.started(performance.now());
+  if (type === 'success' || type === 'error') pacer?.ended(performance.now());
+});
+
+function liveQueries() {
+  return cache.findAll({
+    type: 'active',
+    predicate: (query) => query.meta?.['live'] === true && !isRefusal(query.state.error),
+  });
+}
+
+function concerns(event: ClusterEvent, [name, input]: QueryKey): boolean {
+  if (event.kind === 'heartbeat') return false;
+  if (event.kind !== 'change' || event.collections.length > 0) return true;
+  if (APART_FROM_TRANSACTIONS.test(String(name))) return false;
+  const gid = (input as { gid?: string } | undefined)?.gid;
+  return gid === undefined || event.transactions.some((one) => one.gid === gid);
+}
+
+export function markReads(event: ClusterEvent): void {
+  for (const query of liveQueries()) {
+    if (concerns(event, query.queryKey)) pacers.get(query)?.mark();
+  }
+}
+
+export function repeatDueReads(): void {
+  for (const query of liveQueries()) {
+    if (query.state.fetchStatus === 'idle' && pacers.get(query)?.isDue(performance.now())) {
+      void queryClient.refetchQueries({ queryKey: query.queryKey, exact: true });
+    }
+  }
+}

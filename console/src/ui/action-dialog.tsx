@@ -1,0 +1,270 @@
+// The dialog through which every change goes.
+//
+// A change can only be sent while the preview of exactly its input is shown. It is sent once for each confirmation.
+
+import { useMutation, useQuery } from '@tanstack/react-query';
+import { type ReactNode, useEffect, useId, useRef, useState } from 'react';
+import {
+  type AnswerOf,
+  ApiError,
+  call,
+  type EndpointName,
+  type InputOf,
+  refresh,
+  useConnection,
+} from '../data/index.ts';
+import { Button } from './button.tsx';
+import { CommandLine } from './copy.tsx';
+import { visible } from './escaping.ts';
+import { TextField } from './fields.tsx';
+import { Notice } from './layout.tsx';
+import { Modal } from './modal.tsx';
+import { ErrorNotice, QueryState } from './query-state.tsx';
+import { useWords } from './words.ts';
+
+const TYPING_PAUSE_MS = 250;
+const REASON_LENGTH_MAX = 500;
+
+interface ActionProps<N extends EndpointName> {
+  readonly title: ReactNode;
+  readonly endpoint: N;
+  /** It is undefined while the fields are incomplete. */
+  readonly input: Omit<InputOf<N>, 'reason' | 'dryRun'> | undefined;
+  readonly confirmLabel: string;
+  readonly command: (reason: string) => string;
+  /** Shows the answer of a dry run. Without it, none is made. */
+  readonly preview?: (answer: AnswerOf<N>) => ReactNode;
+  /** Fields by which the node refuses to do more than the preview has shown. */
+  readonly pin?: (answer: AnswerOf<N>) => Partial<InputOf<N>>;
+  /** Says why it makes no sense to go on after this preview. */
+  readonly blocked?: (answer: AnswerOf<N>) => string | undefined;
+  readonly reason?: 'optional' | 'required' | 'none';
+  readonly destructive?: boolean;
+  /** What must be typed before it is sent. */
+  readonly confirmText?: string;
+  readonly result?: (answer: AnswerOf<N>) => ReactNode;
+  readonly onDone?: (answer: AnswerOf<N>) => void;
+  readonly onClose: () => void;
+  readonly children?: ReactNode;
+}
+
+function useDryRun<N extends EndpointName>(
+  { endpoint, input, preview, reason }: ActionProps<N>,
+  round: number,
+) {
+  const text = JSON.stringify(input ?? null);
+  const [settled, setSettled] = useState(text);
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(text), TYPING_PAUSE_MS);
+    return () => clearTimeout(timer);
+  }, [text]);
+  // The reason changes nothing of what happens, and a dry run does not record it.
+  const dry = { ...input, dryRun: true, reason: reason === 'required' ? 'preview' : undefined };
+  return useQuery({
+    queryKey: [useId(), endpoint, text, round],
+    queryFn: async ({ signal }) => ({ answer: await call(endpoint, dry as InputOf<N>, signal) }),
+    enabled: preview !== undefined && input !== undefined && settled === text,
+  });
+}
+
+/** A name that cannot be typed, or only with pains, is replaced by a word. */
+function typable(text: string | undefined): string | undefined {
+  if (text === undefined) return undefined;
+  return visible(text) === text &&
+    text.trim().replace(/\s+/g, ' ') === text &&
+    text !== '' &&
+    text.length <= 128
+    ? text
+    : 'yes';
+}
+
+function useAction<N extends EndpointName>(
+  props: ActionProps<N>,
+  onDone: (answer: AnswerOf<N>) => void,
+) {
+  const [words, connection] = [useWords(), useConnection()];
+  const [reason, setReason] = useState('');
+  const [typed, setTyped] = useState('');
+  const [round, setRound] = useState(0);
+  const dryRun = useDryRun(props, round);
+  const expected = typable(props.confirmText);
+  const change = useMutation({
+    mutationFn: (input: object) => call(props.endpoint, input as InputOf<N>),
+    onSuccess: (answer) => onDone(answer),
+    onError: () => {
+      // What was agreed to may no longer be what would happen.
+      setTyped('');
+      setRound((before) => before + 1);
+    },
+    onSettled: refresh,
+  });
+  const isUnknown = change.error instanceof ApiError && change.error.isOutcomeUnknown;
+  const obstacle = [
+    change.isPending && words.sending,
+    isUnknown && words.unknown,
+    connection.state === 'lost' && words.noAnswer,
+    props.input === undefined && words.needsFields,
+    props.preview && !dryRun.isSuccess && words.needsPreview,
+    dryRun.data && props.blocked?.(dryRun.data.answer),
+    props.reason === 'required' && reason.trim() === '' && words.needsReason,
+    expected !== undefined && typed.trim() !== expected && words.needsConfirmation,
+  ].find((one) => typeof one === 'string');
+  const request = {
+    ...props.input,
+    ...(dryRun.data && props.pin?.(dryRun.data.answer)),
+    reason: reason.trim() || undefined,
+  };
+  const checkAgain = (): void => {
+    change.reset();
+    setRound(round + 1);
+  };
+  return {
+    reason,
+    setReason,
+    typed,
+    setTyped,
+    expected,
+    dryRun,
+    change,
+    isUnknown,
+    obstacle,
+    request,
+    checkAgain,
+  };
+}
+
+function ActionForm<N extends EndpointName>(
+  props: ActionProps<N> & {
+    onAnswer: (answer: AnswerOf<N>) => void;
+    isSending: { current: boolean };
+  },
+) {
+  const { input, preview, reason = 'optional', children, isSending } = props;
+  const words = useWords();
+  const action = useAction(props, props.onAnswer);
+  const { change, obstacle } = action;
+  const submit = (): void => {
+    if (obstacle !== undefined || isSending.current) return;
+    isSending.current = true;
+    change.mutate(action.request, {
+      onError: () => {
+        isSending.current = false;
+      },
+    });
+  };
+  return (
+    <form
+      className="stack"
+      onSubmit={(event) => {
+        event.preventDefault();
+        event.stopPropagation();
+        submit();
+      }}
+    >
+      {children && (
+        <fieldset className="stack" disabled={change.isPending}>
+          {children}
+        </fieldset>
+      )}
+      {preview && (
+        <section className="preview" aria-label={words.preview} aria-live="polite">
+          <h3>{words.preview}</h3>
+          {input === undefined ? (
+            <p className="muted">{words.needsFields}</p>
+          ) : (
+            <QueryState query={action.dryRun}>
+              {({ answer }) => <div className="preview-body">{preview(answer)}</div>}
+            </QueryState>
+          )}
+        </section>
+      )}
+      {reason !== 'none' && (
+        <TextField
+          label={words.reason}
+          description={words.reasonHint[reason]}
+          value={action.reason}
+          onChange={action.setReason}
+          maxLength={REASON_LENGTH_MAX}
+        />
+      )}
+      {action.expected !== undefined && (
+        <TextField
+          label={words.confirm(action.expected)}
+          mono
+          value={action.typed}
+          onChange={action.setTyped}
+        />
+      )}
+      {input !== undefined && (
+        <div className="field">
+          <span className="field-label">{words.command}</span>
+          <CommandLine line={props.command(action.reason.trim())} />
+        </div>
+      )}
+      {change.isError && (
+        <ErrorNotice
+          error={change.error}
+          action={
+            action.isUnknown && (
+              <Button small onPress={action.checkAgain}>
+                {words.previewAgain}
+              </Button>
+            )
+          }
+        />
+      )}
+      <div className="modal-buttons">
+        <span className="muted small" aria-live="polite">
+          {change.isPending && words.sending}
+        </span>
+        <Button
+          onPress={props.onClose}
+          disabledReason={change.isPending ? words.sending : undefined}
+        >
+          {action.isUnknown ? words.close : words.cancel}
+        </Button>
+        <Button
+          type="submit"
+          variant={props.destructive ? 'danger' : 'primary'}
+          disabledReason={obstacle}
+        >
+          {props.confirmLabel}
+        </Button>
+      </div>
+    </form>
+  );
+}
+
+export function ActionDialog<N extends EndpointName>(props: ActionProps<N>) {
+  const words = useWords();
+  const [done, setDone] = useState<{ answer: AnswerOf<N> }>();
+  // State would come too late to stop the second of two quick presses.
+  const isSending = useRef(false);
+  const close = (): void => {
+    // Nobody would learn what has become of the change.
+    if (done !== undefined || !isSending.current) props.onClose();
+  };
+  const finish = (answer: AnswerOf<N>): void => {
+    setDone({ answer });
+    props.onDone?.(answer);
+  };
+  return (
+    <Modal title={props.title} onClose={close} hasOwnButtons>
+      {done === undefined ? (
+        <ActionForm {...props} onAnswer={finish} isSending={isSending} />
+      ) : (
+        <>
+          <div role="alert">
+            <Notice tone="good" title={words.done} />
+          </div>
+          {props.result?.(done.answer)}
+          <div className="modal-buttons">
+            <Button variant="primary" autoFocus onPress={close}>
+              {words.close}
+            </Button>
+          </div>
+        </>
+      )}
+    </Modal>
+  );
+}

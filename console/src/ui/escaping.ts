@@ -1,0 +1,46 @@
+// Text that others have written, made safe for the eye and for a shell.
+
+/** Characters that have no shape, or that change the order of those around them. */
+const UNSEEN = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu;
+
+export function visible(text: string, keepsLines = false): string {
+  return text.replace(UNSEEN, (character) => {
+    if (keepsLines && '\n\t'.includes(character)) return character;
+    return `‹U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}›`;
+  });
+}
+
+function asBytes(text: string): string {
+  return Array.from(
+    new TextEncoder().encode(text),
+    (byte) => `\\${byte.toString(8).padStart(3, '0')}`,
+  ).join('');
+}
+
+/** One word for bash or zsh, which has no character that a terminal would act on. */
+export function quote(word: string): string {
+  if (/^[\w@%+:,./-][\w@%+:,./=-]*$/.test(word)) return word;
+  if (visible(word) === word) return `'${word.replaceAll("'", "'\\''")}'`;
+  return `$'${word.replace(/['\\!]/g, asBytes).replace(UNSEEN, asBytes)}'`;
+}
+
+type Options = Readonly<Record<string, string | number | boolean | null | undefined>>;
+
+/** Options that are empty or false are left out. No value can be taken for an option. */
+export function commandLine(
+  command: string,
+  operands: readonly (string | number)[] = [],
+  options: Options = {},
+): string {
+  const flags = Object.entries(options).flatMap(([name, value]) => {
+    if (value === true) return [`--${name}`];
+    const text = value === false ? '' : String(value ?? '');
+    return text === '' ? [] : [`--${name}${text.startsWith('-') ? '=' : ' '}${quote(text)}`];
+  });
+  const texts = operands.map(String);
+  const words = texts.map(quote);
+  const rest = texts.some((text) => text.startsWith('-'))
+    ? [...flags, '--', ...words]
+    : [...words, ...flags];
+  return ['assent', command, ...rest].join(' ');
+}

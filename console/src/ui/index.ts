@@ -1,0 +1,13 @@
+export { ActionDialog } from './action-dialog.tsx';
+export { Button, ButtonLink, Link } from './button.tsx';
+export { Chart } from './chart.tsx';
+export { CommandLine, CopyButton } from './copy.tsx';
+export { commandLine, quote, visible } from './escaping.ts';
+export { Checkbox, NumberField, Segments, Select, TextField } from './fields.tsx';
+export { Card, Empty, Facts, Notice, Page, Progress, Stat } from './layout.tsx';
+export { Modal } from './modal.tsx';
+export { ErrorNotice, Loading, QueryState } from './query-state.tsx';
+export { useShortcut } from './shortcuts.ts';
+export { Badge, ErrorKind, Status, type Tone } from './status.tsx';
+export { type Column, Table } from './table.tsx';
+export { Duration, Foreign, GidLink, ServerText, TargetLink, Time } from './text.tsx';

@@ -1,0 +1,48 @@
+import { type ReactNode, useEffect } from 'react';
+import { Modal as AriaModal, Dialog, Heading, ModalOverlay } from 'react-aria-components';
+import { Button } from './button.tsx';
+import { visible } from './escaping.ts';
+import { useWords } from './words.ts';
+
+interface ModalProps {
+  readonly title: ReactNode;
+  readonly onClose: () => void;
+  /** Such a dialog is not closed by a click beside it, which would lose what was typed. */
+  readonly hasOwnButtons?: boolean;
+  readonly children: ReactNode;
+}
+
+/** The button that opened a dialog may be gone when it closes. React Aria tries to go back to it in the next frame. */
+function rescueFocus(): void {
+  requestAnimationFrame(() =>
+    requestAnimationFrame(() => {
+      if (document.activeElement === document.body)
+        document.querySelector('h1')?.focus({ preventScroll: true });
+    }),
+  );
+}
+
+export function Modal({ title, onClose, hasOwnButtons, children }: ModalProps) {
+  const words = useWords();
+  useEffect(() => rescueFocus, []);
+  return (
+    <ModalOverlay
+      className="overlay"
+      isOpen
+      isDismissable={!hasOwnButtons}
+      onOpenChange={() => onClose()}
+    >
+      <AriaModal className="modal">
+        <Dialog className="stack">
+          <Heading slot="title">{typeof title === 'string' ? visible(title) : title}</Heading>
+          {children}
+          {!hasOwnButtons && (
+            <div className="modal-buttons">
+              <Button onPress={onClose}>{words.close}</Button>
+            </div>
+          )}
+        </Dialog>
+      </AriaModal>
+    </ModalOverlay>
+  );
+}

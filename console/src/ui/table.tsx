@@ -1,0 +1,83 @@
+import { type ReactNode, useState } from 'react';
+import { Empty } from './layout.tsx';
+import { useWords } from './words.ts';
+
+export interface Column<Row> {
+  /** No two columns of a table have the same. */
+  readonly header: string;
+  readonly cell: (row: Row) => ReactNode;
+  readonly align?: 'end';
+  readonly hideBelow?: 'sm' | 'md';
+}
+
+interface TableProps<Row> {
+  readonly label: string;
+  readonly rows: readonly Row[];
+  readonly rowKey: (row: Row) => string | number;
+  readonly columns: readonly Column<Row>[];
+  readonly empty?: ReactNode;
+}
+
+/** While the pointer is over a list, its rows keep their order, and new ones come last. */
+export function useSteadyOrder<Row>(rows: readonly Row[], keyOf: (row: Row) => string | number) {
+  const [places, setPlaces] = useState<ReadonlyMap<string | number, number>>();
+  const placeOf = (row: Row): number => places?.get(keyOf(row)) ?? Number.MAX_SAFE_INTEGER;
+  return {
+    ordered: places ? rows.toSorted((one, other) => placeOf(one) - placeOf(other)) : rows,
+    pointerProps: {
+      onPointerEnter: () => setPlaces(new Map(rows.map((row, place) => [keyOf(row), place]))),
+      onPointerLeave: () => setPlaces(undefined),
+    },
+  };
+}
+
+/** What can be scrolled must be within reach of the keyboard, and what cannot must not be in its way. */
+function focusableIfScrolling(box: HTMLDivElement): () => void {
+  const observer = new ResizeObserver(() => {
+    if (box.scrollWidth > box.clientWidth || box.scrollHeight > box.clientHeight) box.tabIndex = 0;
+    else box.removeAttribute('tabindex');
+  });
+  for (const element of [box, ...box.children]) observer.observe(element);
+  return () => observer.disconnect();
+}
+
+export function Table<Row>({ label, rows, rowKey, columns, empty }: TableProps<Row>) {
+  const words = useWords();
+  const { ordered, pointerProps } = useSteadyOrder(rows, rowKey);
+  if (rows.length === 0)
+    return typeof empty === 'string' ? (
+      <Empty title={empty} />
+    ) : (
+      (empty ?? <Empty title={words.empty} />)
+    );
+  const look = ({ align, hideBelow }: Column<Row>) => ({
+    'data-align': align,
+    className: hideBelow && `hide-${hideBelow}`,
+  });
+  return (
+    <div className="table-box" ref={focusableIfScrolling} {...pointerProps}>
+      <table className="table" aria-label={label}>
+        <thead>
+          <tr>
+            {columns.map((column) => (
+              <th key={column.header} scope="col" {...look(column)}>
+                {column.header}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {ordered.map((row) => (
+            <tr key={rowKey(row)}>
+              {columns.map((column) => (
+                <td key={column.header} {...look(column)}>
+                  {column.cell(row)}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}

@@ -1,0 +1,84 @@
+import { href, useNow } from '../data/index.ts';
+import { useFormat } from '../words/index.ts';
+import { Link } from './button.tsx';
+import { visible } from './escaping.ts';
+import { useWords } from './words.ts';
+
+const NOTHING = <span className="muted">–</span>;
+
+/** Text that a client, a service or another operator has written. */
+export function Foreign({
+  text,
+  mono,
+  block,
+  truncate,
+}: {
+  text: string;
+  mono?: boolean;
+  block?: boolean;
+  truncate?: boolean;
+}) {
+  const shown = visible(text, block);
+  if (block)
+    return (
+      <pre className="foreign-block" translate="no">
+        {shown}
+      </pre>
+    );
+  const className = `foreign${mono ? ' mono' : ''}${truncate ? ' truncate' : ''}`;
+  return (
+    <bdi className={className} dir="ltr" translate="no" title={truncate ? shown : undefined}>
+      {shown}
+    </bdi>
+  );
+}
+
+/** A sentence of a node. It is English, and can quote foreign text. */
+export function ServerText({ text }: { text: string }) {
+  return (
+    <span className="foreign" lang="en">
+      {visible(text)}
+    </span>
+  );
+}
+
+export function GidLink({ gid }: { gid: string }) {
+  return (
+    <Link href={href('/transaction', { gid })}>
+      <Foreign text={gid} mono />
+    </Link>
+  );
+}
+
+export function TargetLink({ target }: { target: string | null }) {
+  if (!target) return NOTHING;
+  return (
+    <Link href={href('/target', { name: target })}>
+      <Foreign text={target} mono />
+    </Link>
+  );
+}
+
+export function Duration({ ms }: { ms: number | null }) {
+  const format = useFormat();
+  return ms === null ? NOTHING : <span className="nowrap">{format.duration(ms)}</span>;
+}
+
+export function Time({ ms, absolute }: { ms: number | null; absolute?: boolean }) {
+  const [words, format, nowMs] = [useWords(), useFormat(), useNow()];
+  if (ms === null) return NOTHING;
+  const distanceMs = Math.abs(ms - nowMs);
+  const stepMs = distanceMs < 60_000 ? 1_000 : 60_000;
+  const distance = format.duration(distanceMs - (distanceMs % stepMs));
+  const relative =
+    distanceMs < 2_000 ? words.now : (ms < nowMs ? words.ago : words.within)(distance);
+  return (
+    <time
+      className="nowrap"
+      dateTime={new Date(ms).toJSON()}
+      title={absolute ? relative : format.time(ms)}
+    >
+      {absolute ? format.time(ms) : relative}
+    </time>
+  );
+}

@@ -1,0 +1,137 @@
+// The words of the API, for people. A word that only a newer node knows is shown as it is.
+
+import { defineWords } from './language.ts';
+
+type Pairs = Readonly<Record<string, readonly [english: string, chinese: string]>>;
+
+const STATUSES: Pairs = {
+  prepared: ['Prepared', '已准备'],
+  submitted: ['Submitted', '已提交'],
+  aborting: ['Aborting', '回滚中'],
+  succeed: ['Succeeded', '已成功'],
+  failed: ['Failed', '已失败'],
+  stuck: ['Stuck', '受阻'],
+  forced: ['Force-stopped', '已强制终止'],
+  parked: ['Parked', '已搁置'],
+  quarantine: ['Quarantine', '隔离中'],
+  paused: ['Paused', '已暂停'],
+  circuit_open: ['Circuit open', '已熔断'],
+  down: ['Down', '无法连接'],
+  failing: ['Failing', '持续出错'],
+  degraded: ['Degraded', '已降级'],
+  releasing: ['Releasing', '积压释放中'],
+  healthy: ['Healthy', '健康'],
+  idle: ['Idle', '空闲'],
+  unknown: ['Unknown', '未知'],
+  well: ['Well', '正常'],
+  unavailable: ['Unavailable', '不可用'],
+  behind: ['Behind', '落后'],
+  recovering: ['Recovering', '恢复中'],
+  unreachable: ['Unreachable', '不可达'],
+  older: ['Older version', '版本较旧'],
+  leader: ['Leader', '主节点'],
+  voter: ['Voter', '投票节点'],
+  learner: ['Learner', '学习节点'],
+  running: ['Running', '运行中'],
+  done: ['Done', '已完成'],
+  stopped: ['Stopped', '已停止'],
+  open: ['Open', '告警中'],
+  ended: ['Ended', '已结束'],
+  pending: ['Pending', '待发送'],
+  delivered: ['Delivered', '已送达'],
+  noWebHook: ['No web hook', '未配置 Webhook'],
+  success: ['Success', '成功'],
+  failure: ['Failure', '失败'],
+  ongoing: ['Ongoing', '处理中'],
+  denied: ['Denied', '已拒绝'],
+  begun: ['Begun', '已开始'],
+  passed: ['Passed', '已通过'],
+  audited: ['Audited', '仅记录'],
+};
+
+const ERROR_KINDS: Pairs = {
+  timeout: ['Timeout', '响应超时'],
+  connect_timeout: ['Connect timeout', '连接超时'],
+  connection_refused: ['Connection refused', '连接被拒绝'],
+  connection_lost: ['Connection lost', '连接中断'],
+  dns: ['Name not found', '域名解析失败'],
+  unreachable: ['Unreachable', '网络不可达'],
+  tls: ['TLS failed', 'TLS 握手失败'],
+  egress_denied: ['Call not allowed', '出站规则禁止'],
+  bad_answer: ['Bad answer', '响应无效'],
+  invalid_call: ['Invalid call', '调用无效'],
+  ongoing: ['Still ongoing', '仍在处理'],
+  refused: ['Refused', '服务拒绝执行'],
+  not_called: ['Not called', '尚未调用'],
+  parked: ['Parked', '已搁置'],
+  other: ['Other error', '其他错误'],
+};
+
+const ADVICE: readonly (readonly [english: string, chinese: string, kinds: RegExp])[] = [
+  [
+    'No connection can be made. Check that the service runs, and that the nodes can reach it.',
+    '无法建立连接。请确认服务正在运行，且节点能够访问它。',
+    /^(connect_timeout|connection_refused|unreachable|dns)$/,
+  ],
+  [
+    'The service does not finish its answer. Check its load and its log.',
+    '服务未能完成响应。请检查其负载和日志。',
+    /^(timeout|connection_lost)$/,
+  ],
+  [
+    'Check the certificate of the service, and the authorities that the nodes trust.',
+    '请检查服务的证书，以及节点信任的证书颁发机构。',
+    /^tls$/,
+  ],
+  [
+    'The egress settings forbid this call. Allow the address, or correct the URL.',
+    '出站设置禁止此调用。请放行该地址，或更正 URL。',
+    /^egress_denied$/,
+  ],
+  [
+    'The call is not accepted as it is. Check its URL, its headers and its payload.',
+    '该调用不被接受。请检查其 URL、请求头和载荷。',
+    /^(invalid_call|http_(3..|40[0-6]|41.|422)|grpc_(unimplemented|invalid_argument))$/,
+  ],
+  [
+    'The service answers, but not with success. Mend it, and then retry.',
+    '服务有响应，但未返回成功。请先修复服务，然后重试。',
+    /^(http_|grpc_|bad_answer)/,
+  ],
+  [
+    'The service says that it has not finished yet. It is asked again.',
+    '服务表示尚未处理完毕，稍后会再次询问。',
+    /^ongoing$/,
+  ],
+  [
+    'The service refuses a call that must succeed. Mend it, or resolve the branch by hand.',
+    '服务拒绝了必须成功的调用。请修复服务，或手动处理该分支。',
+    /^refused$/,
+  ],
+  [
+    'The calls are held back, or wait for their turn. Look at the target.',
+    '调用被暂缓或正在排队。请查看目标服务。',
+    /^not_called$/,
+  ],
+  [
+    'Nothing more is tried until an operator retries.',
+    '在运维人员重试之前，不会再自动尝试。',
+    /^parked$/,
+  ],
+  ['Open a transaction to see what its attempts say.', '请打开一个事务，查看各次尝试的详情。', /^/],
+];
+
+function terms(column: 0 | 1) {
+  return {
+    status: (word: string): string => STATUSES[word]?.[column] ?? word,
+    errorKind: (kind: string): string => {
+      if (kind.startsWith('http_')) return `HTTP ${kind.slice(5)}`;
+      if (kind.startsWith('grpc_')) return `gRPC ${kind.slice(5).toUpperCase()}`;
+      return ERROR_KINDS[kind]?.[column] ?? kind;
+    },
+    advice: (kind: string): string =>
+      ADVICE.find(([, , kinds]) => kinds.test(kind))?.[column] ?? '',
+  };
+}
+
+export const useTerms = defineWords(terms(0), terms(1));

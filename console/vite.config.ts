@@ -1,0 +1,21 @@
+import { defineConfig } from 'vite';
+
+const FOREIGN_WORDS = /\/intl\/(.+\/)?(?!en-US|zh-CN)[a-z]{2}-[A-Z]{2}\.m?js$/;
+
+export default defineConfig({
+  root: import.meta.dirname,
+  plugins: [
+    {
+      // React Aria brings its words in over thirty languages, of which the console speaks two.
+      name: 'two-languages',
+      load: { filter: { id: FOREIGN_WORDS }, handler: () => 'export default undefined' },
+    },
+  ],
+  build: {
+    outDir: '../dist/console',
+    emptyOutDir: true,
+    cssCodeSplit: false,
+    modulePreload: { polyfill: false },
+    reportCompressedSize: false,
+  },
+});
