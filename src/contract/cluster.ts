@@ -100,6 +100,15 @@ export const CLUSTER_ENDPOINTS = {
           state: memberState,
           clusterVersionMax: z.int().optional(),
           appliedIndex: z.int().optional(),
+          version: z.string().optional().describe('Its release. Nodes up to 0.6 do not tell it.'),
+          disk: z
+            .object({
+              freeBytes: z.number(),
+              logBytes: z.number().describe('What the entries of its Raft log take.'),
+              isLow: z.boolean().describe('Less than log.freeSpaceFloorBytes is free.'),
+            })
+            .optional()
+            .describe('Nodes up to 0.6 do not tell it.'),
         }),
       ),
     }),

@@ -79,6 +79,7 @@ export class Node {
       metrics,
       fatal,
       removed,
+      version,
     });
     const { status } = this.#replica;
     metrics.observeNode(status);

@@ -213,6 +213,10 @@ export class SegmentedLog implements LogStorage {
     return this.#parts.space.freeBytes - this.#parts.supply.missingBytes;
   }
 
+  get freeBytes(): number {
+    return this.#parts.space.freeBytes;
+  }
+
   get ballastBytes(): number {
     return this.#parts.config.ballastBytes;
   }

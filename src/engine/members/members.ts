@@ -20,6 +20,7 @@ import { refused } from './next-step.ts';
 import type {
   ClusterDescription,
   MemberDescription,
+  NodeFacts,
   SelfReport,
   Wish,
   WishOutcome,
@@ -32,6 +33,7 @@ export interface MembersDeps {
   readonly clock: Clock;
   readonly electionTimeoutMs: number;
   readonly clusterVersionMax: number;
+  readonly facts: () => NodeFacts;
   /** From the settings. They count until the configuration has addresses. */
   readonly addresses: ReadonlyMap<NodeId, string>;
   readonly handOver: (to: NodeId | undefined) => Promise<boolean>;
@@ -142,9 +144,9 @@ export class Members {
   }
 
   #report(): SelfReport {
-    const { raft, clusterVersionMax } = this.#deps;
+    const { raft, clusterVersionMax, facts } = this.#deps;
     const isRecovering = raft.leadership().recovering;
-    return { clusterVersionMax, appliedIndex: raft.appliedIndex, isRecovering };
+    return { clusterVersionMax, appliedIndex: raft.appliedIndex, isRecovering, ...facts() };
   }
 
   async #survey(ids: readonly NodeId[]): Promise<readonly MemberDescription[]> {
@@ -168,6 +170,8 @@ export class Members {
         state: isOlder ? 'older' : stateOf(report, ownIndex),
         clusterVersionMax: isOlder ? 1 : report?.clusterVersionMax,
         appliedIndex: report?.appliedIndex,
+        version: report?.version,
+        disk: report?.disk,
       };
     });
   }

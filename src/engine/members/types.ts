@@ -66,14 +66,26 @@ export interface Unfinished {
 
 export type WishOutcome = Done | Refused | Unfinished;
 
+interface DiskFigures {
+  readonly freeBytes: number;
+  readonly logBytes: number;
+  readonly isLow: boolean;
+}
+
+/** What only operators want to know of a node. Nodes of 0.6 and before do not tell it. */
+export interface NodeFacts {
+  readonly version?: string | undefined;
+  readonly disk?: DiskFigures | undefined;
+}
+
 /** What a node says of itself when another one asks. */
-export interface SelfReport {
+export interface SelfReport extends NodeFacts {
   readonly clusterVersionMax: number;
   readonly appliedIndex: LogIndex;
   readonly isRecovering: boolean;
 }
 
-export interface MemberDescription {
+export interface MemberDescription extends NodeFacts {
   readonly id: NodeId;
   readonly address: string | undefined;
   readonly role: 'voter' | 'learner';

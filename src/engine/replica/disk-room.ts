@@ -19,6 +19,13 @@ interface OnDisk {
   readonly store: Store;
 }
 
+/** Undefined: the free space could never be measured. */
+export function diskFigures(log: SegmentedLog) {
+  const { freeBytes } = log;
+  if (!Number.isFinite(freeBytes)) return undefined;
+  return { freeBytes, logBytes: log.stats().liveBytes, isLow: log.isSpaceLow() };
+}
+
 /** An estimate. If a flush meets a full disk after all, the process ends, and nothing is lost. */
 export function hasRoomToFlush(disk: OnDisk, config: StoreConfig): boolean {
   return bytesLackingToFlush(disk, config) <= 0;

@@ -60,7 +60,7 @@ import {
 } from '../scheduler/index.ts';
 import { isStateLost, type Store } from '../store/index.ts';
 import { Targets } from '../targets/index.ts';
-import { keepRoom } from './disk-room.ts';
+import { diskFigures, keepRoom } from './disk-room.ts';
 import { LeaderExecution } from './leader-execution.ts';
 import {
   openStorage,
@@ -111,6 +111,8 @@ export interface ReplicaConfig extends StorageConfig {
   readonly coordinator: CoordinatorConfig;
   /** Where the nodes are by the settings. A cluster of version 1 records them when its upgrade is finalized. */
   readonly addresses?: ReadonlyMap<NodeId, string>;
+  /** The release of the program, which the list of members shows. */
+  readonly version?: string;
 }
 
 export class LocalReplica {
@@ -391,6 +393,7 @@ export class LocalReplica {
       clock: this.#ports.clock,
       electionTimeoutMs,
       clusterVersionMax: CLUSTER_VERSION_MAX,
+      facts: () => ({ version: this.#config.version, disk: diskFigures(this.log) }),
       addresses: this.#config.addresses ?? new Map(),
       handOver: (to) => this.handOverLeadership(electionTimeoutMs / 2, to),
     });

@@ -19,6 +19,7 @@ export interface ReplicaPorts {
   /** Durations are observed here as they happen. */
   readonly metrics: Metrics;
   readonly egress: Egress;
+  readonly version: string;
   readonly fatal: Fatal;
   /** This node is no member any more, and should stop. */
   readonly removed: () => void;

@@ -102,8 +102,9 @@ class ProcessReplica implements Replica {
   }
 
   async open(): Promise<Coordinator> {
-    const { config, logger, fatal, metrics } = this.#ports;
-    const settings = { ...liveReplicaConfig(this.#ports.settings), addresses: addressesOf(config) };
+    const { config, logger, fatal, metrics, version } = this.#ports;
+    const addresses = addressesOf(config);
+    const settings = { ...liveReplicaConfig(this.#ports.settings), addresses, version };
     if (this.#joining !== undefined) {
       const { nodeId, clusterId } = await this.#joining.run();
       this.status.nodeId = nodeId;

@@ -22,6 +22,7 @@ class World {
   /** Nodes that take part in consensus, but whose answers to questions get lost. */
   readonly mute = new Set<number>();
   readonly recovering = new Set<number>();
+  readonly facts = new Map<number, object>();
   handOverCount = 0;
 
   constructor(size: number) {
@@ -52,6 +53,7 @@ class World {
         clock: this.cluster.clock,
         electionTimeoutMs: 1_000,
         clusterVersionMax: 2,
+        facts: () => this.facts.get(nodeId) ?? {},
         addresses: new Map(ids.map((id) => [id, `host${id}:1`])),
         handOver: (to) => {
           this.handOverCount += 1;
@@ -111,6 +113,14 @@ async function begin(size: number, version: 1 | 2 = 2): Promise<void> {
 }
 
 describe('an upgrade', () => {
+  it('shows the release and the disk of those members that tell them', async () => {
+    await begin(3);
+    const facts = { version: '1.2.3', disk: { freeBytes: 7, logBytes: 5, isLow: true } };
+    world.facts.set(3, facts);
+    const { members } = await world.end(world.members.get(1)!.describe());
+    expect(members.map(({ version, disk }) => ({ version, disk }))).toEqual([{}, {}, facts]);
+  });
+
   it('is finalized only when every member is new, and records the addresses', async () => {
     await begin(3, 1);
     for (const id of [1, 3]) {
