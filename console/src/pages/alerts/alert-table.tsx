@@ -1,0 +1,109 @@
+// Alerts, each with the way to the transactions behind it.
+
+import { BellOff, Check, Send, X } from 'lucide-react';
+import { type AnswerOf, href } from '../../data/index.ts';
+import {
+  Badge,
+  Empty,
+  ErrorKind,
+  GidLink,
+  Link,
+  ServerText,
+  Status,
+  Table,
+  TargetLink,
+  Time,
+} from '../../ui/index.ts';
+import { useFormat } from '../../words/index.ts';
+import { useWords } from './words.ts';
+
+type Alert = AnswerOf<'GET /v1/alerts'>['alerts'][number];
+
+const DELIVERIES = {
+  pending: { tone: 'info', icon: Send },
+  delivered: { tone: 'good', icon: Check },
+  failed: { tone: 'bad', icon: X },
+  noWebHook: { tone: 'neutral', icon: BellOff },
+} as const;
+
+const idOf = ({ id }: Alert) => id;
+
+export function AlertTable({ alerts }: { readonly alerts: readonly Alert[] }) {
+  const words = useWords();
+  const format = useFormat();
+  return (
+    <Table
+      label={words.title}
+      rows={alerts}
+      rowKey={idOf}
+      empty={
+        <Empty title={words.none} icon={BellOff}>
+          {words.noneHint}
+        </Empty>
+      }
+      columns={[
+        { header: words.state, cell: ({ state }) => <Status value={state} /> },
+        {
+          header: words.cause,
+          cell: ({ target, errorKind, summary }) =>
+            target === '' ? (
+              <ServerText text={summary} />
+            ) : (
+              <>
+                <TargetLink target={target} />
+                <div>
+                  <ErrorKind kind={errorKind} />
+                </div>
+              </>
+            ),
+        },
+        { header: words.stuck, align: 'end', cell: (alert) => <Count {...alert} /> },
+        {
+          header: words.samples,
+          hideBelow: 'md',
+          cell: ({ gids }) =>
+            gids.slice(0, 2).map((gid) => (
+              <div key={gid}>
+                <GidLink gid={gid} />
+              </div>
+            )),
+        },
+        {
+          header: words.opened,
+          hideBelow: 'sm',
+          cell: ({ openedMs, endedMs }) => (
+            <>
+              <Time ms={openedMs} />
+              {endedMs !== null && (
+                <div className="muted small">
+                  {words.lasted(format.duration(endedMs - openedMs))}
+                </div>
+              )}
+            </>
+          ),
+        },
+        {
+          header: words.delivery,
+          hideBelow: 'sm',
+          cell: ({ delivery }) => (
+            <Badge {...DELIVERIES[delivery]}>{words.deliveries[delivery]}</Badge>
+          ),
+        },
+      ]}
+    />
+  );
+}
+
+function Count({ state, target, errorKind, count, countMax }: Alert) {
+  const words = useWords();
+  const format = useFormat();
+  const filter = target === '' ? { stuck: true } : { target, errorKind, stuck: true };
+  return (
+    <>
+      {state === 'open' && <Link href={href('/transactions', filter)}>{format.number(count)}</Link>}
+      {(state === 'ended' || countMax > count) && (
+        <div className="muted small nowrap">{words.peak(format.number(countMax))}</div>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,96 @@
+// One record of the audit log, with how things were before and after.
+
+import { type AnswerOf, href } from '../../data/index.ts';
+import {
+  Card,
+  CopyButton,
+  Difference,
+  Facts,
+  Foreign,
+  GidLink,
+  Link,
+  Modal,
+  Status,
+  TargetLink,
+  Time,
+} from '../../ui/index.ts';
+import { useWords } from './words.ts';
+export type AuditRecord = AnswerOf<'GET /v1/audit'>['records'][number];
+
+/** The leaves of a value, by their paths. */
+function leavesOf(value: unknown, path = ''): (readonly [string, string])[] {
+  if (value === null || value === undefined) return path === '' ? [] : [[path, 'null']];
+  if (typeof value !== 'object' || Array.isArray(value)) return [[path, JSON.stringify(value)]];
+  return Object.entries(value).flatMap(([key, inner]) =>
+    leavesOf(inner, path === '' ? key : `${path}.${key}`),
+  );
+}
+
+export function Subject({ action, subject }: Pick<AuditRecord, 'action' | 'subject'>) {
+  if (action.startsWith('target.')) return <TargetLink target={subject} />;
+  const address = action.startsWith('job.')
+    ? href('/job', { id: subject })
+    : href('/audit', { subject });
+  // A retry through dtm's routes can be about many transactions, which its subject then lists or counts.
+  if (action.startsWith('txn.') && !subject.includes(' ')) return <GidLink gid={subject} />;
+  return (
+    subject !== '' && (
+      <Link href={address}>
+        <Foreign text={subject} mono />
+      </Link>
+    )
+  );
+}
+
+export function RecordDialog({
+  record,
+  onClose,
+}: {
+  readonly record: AuditRecord;
+  readonly onClose: () => void;
+}) {
+  const words = useWords();
+  const { actor } = record;
+  const before = new Map(leavesOf(record.before));
+  const after = new Map(leavesOf(record.after));
+  const changes = [...new Set([...before.keys(), ...after.keys()])].map((path) => ({
+    name: path || words.value,
+    before: before.get(path),
+    after: after.get(path),
+  }));
+  const text = (value: string, mono = false) => <Foreign text={value || '–'} mono={mono} />;
+  return (
+    <Modal title={words.record(record.seq)} onClose={onClose}>
+      <div className="stack">
+        <Facts
+          items={[
+            [words.action, text(record.action, true)],
+            [words.subject, text(record.subject, true)],
+            [words.outcome, <Status key="outcome" value={record.outcome} />],
+            [words.reason, text(record.reason)],
+            [words.when, <Time key="time" ms={record.timeMs} absolute />],
+            [words.actor, text(`${actor.name} (${actor.method})`)],
+            [words.roles, text(actor.roles.join(', '))],
+            [words.from, text(actor.address, true)],
+          ]}
+        />
+        {changes.length > 0 && (
+          <Card title={words.change}>
+            <Difference changes={changes} />
+          </Card>
+        )}
+        <Facts
+          items={[
+            [words.node, record.nodeId],
+            [words.index, record.index],
+            [words.hash, text(record.hash, true)],
+            [words.previousHash, text(record.previousHash, true)],
+          ]}
+        />
+        <div className="row muted">
+          JSON <CopyButton text={JSON.stringify(record)} label={words.copy} />
+        </div>
+      </div>
+    </Modal>
+  );
+}

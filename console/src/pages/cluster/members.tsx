@@ -1,0 +1,108 @@
+// A card for each member.
+
+import { Crown, TriangleAlert } from 'lucide-react';
+import { Badge, Button, Card, Facts, Foreign, Status } from '../../ui/index.ts';
+import { useFormat } from '../../words/index.ts';
+import type { Cluster, Member, MemberChange } from './dialogs.tsx';
+import { useWords } from './words.ts';
+
+interface Props {
+  readonly cluster: Cluster;
+  readonly selfId: number | undefined;
+  /** Why nothing can be changed at the moment. */
+  readonly obstacle: string | undefined;
+  readonly onChange: (change: MemberChange) => void;
+}
+
+export function Members(props: Props) {
+  const words = useWords();
+  return (
+    <ul className="members" aria-label={words.members}>
+      {props.cluster.members.map((member) => (
+        <li key={member.id}>
+          <MemberCard {...props} member={member} />
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function MemberCard({
+  cluster,
+  member,
+  selfId,
+  obstacle,
+  onChange,
+}: Props & { readonly member: Member }) {
+  const words = useWords();
+  const format = useFormat();
+  const { id, role, appliedIndex, version, disk } = member;
+  const leads = id === cluster.leaderId;
+  const newest = Math.max(...cluster.members.map((one) => one.appliedIndex ?? 0));
+  const untold = <span className="muted">{words.untold}</span>;
+  const button = (verb: MemberChange['verb']) => (
+    <Button
+      small
+      variant={verb === 'lead' ? undefined : 'quiet'}
+      permission={verb === 'lead' ? 'cluster:operate' : 'cluster:admin'}
+      disabledReason={obstacle}
+      onPress={() => onChange({ verb, member })}
+    >
+      {words.verbs[verb]}
+    </Button>
+  );
+  return (
+    <Card
+      title={
+        <>
+          {words.node(id)} {id === selfId && <span className="muted small">· {words.self}</span>}
+        </>
+      }
+      actions={
+        leads ? (
+          <Badge tone="info" icon={Crown}>
+            {words.leader}
+          </Badge>
+        ) : (
+          role === 'voter' && button('lead')
+        )
+      }
+    >
+      <div className="stack">
+        <Facts
+          items={[
+            [words.state, <Status key="state" value={member.state} />],
+            [words.role, words[role]],
+            [words.peer, <Foreign key="address" text={member.address ?? '–'} mono />],
+            [
+              words.version,
+              version === undefined ? untold : <Foreign key="version" text={version} />,
+            ],
+            [words.lag, appliedIndex === undefined ? untold : format.number(newest - appliedIndex)],
+            [
+              words.disk,
+              disk === undefined ? (
+                untold
+              ) : (
+                <>
+                  {words.free(format.bytes(disk.freeBytes))}{' '}
+                  {disk.isLow && (
+                    <Badge tone="bad" icon={TriangleAlert}>
+                      {words.low}
+                    </Badge>
+                  )}
+                </>
+              ),
+            ],
+            [words.log, disk === undefined ? untold : format.bytes(disk.logBytes)],
+          ]}
+        />
+        <div className="row member-actions">
+          {button(role === 'voter' ? 'demote' : 'promote')}
+          {button('replace')}
+          {button('remove')}
+        </div>
+      </div>
+    </Card>
+  );
+}

@@ -1,0 +1,209 @@
+// The quarantine after a restore: what its end would do to each transaction, and the ways to settle them.
+
+import { useQuery } from '@tanstack/react-query';
+import { Pause, Play, Undo2 } from 'lucide-react';
+import { useState } from 'react';
+import { type AnswerOf, call, useDenial, useRead } from '../../data/index.ts';
+import {
+  ActionDialog,
+  Badge,
+  Button,
+  Card,
+  commandLine,
+  Empty,
+  Facts,
+  Foreign,
+  GidLink,
+  Notice,
+  QueryState,
+  ServerText,
+  Status,
+  Table,
+  Time,
+} from '../../ui/index.ts';
+import { useFormat } from '../../words/index.ts';
+import { useWords } from './words.ts';
+
+type Unfinished = AnswerOf<'GET /v1/quarantine'>['unfinished'][number];
+
+interface Settling {
+  readonly verb: 'submit' | 'abort';
+  readonly gid: string;
+}
+
+const FATES = {
+  goOn: { tone: 'info', icon: Play },
+  wait: { tone: 'neutral', icon: Pause },
+  rollBack: { tone: 'warn', icon: Undo2 },
+} as const;
+
+/** It is also rendered while there is none, so that the dialog outlives the release. */
+export function Quarantine({ isOn }: { readonly isOn: boolean }) {
+  const words = useWords();
+  const denial = useDenial('cluster:admin');
+  const [change, setChange] = useState<Settling | 'release'>();
+  const close = () => setChange(undefined);
+  return (
+    <>
+      {isOn && (
+        <Notice
+          tone="warn"
+          title={words.quarantine}
+          action={
+            <Button permission="cluster:admin" onPress={() => setChange('release')}>
+              {words.release}
+            </Button>
+          }
+        >
+          {words.quarantineHint}
+        </Notice>
+      )}
+      {isOn && denial === undefined && <Report onSettle={setChange} />}
+      {change === 'release' && <ReleaseDialog onClose={close} />}
+      {typeof change === 'object' && (
+        <ActionDialog
+          title={words[change.verb]}
+          endpoint={`POST /v1/quarantine/${change.verb}`}
+          input={{ gid: change.gid }}
+          confirmLabel={words[change.verb]}
+          destructive
+          onClose={close}
+          command={(reason) => commandLine(`quarantine ${change.verb}`, [change.gid], { reason })}
+        >
+          <Foreign text={change.gid} mono />
+          <p>{words.settled[change.verb]}</p>
+        </ActionDialog>
+      )}
+    </>
+  );
+}
+
+function verbsFor({ status, type }: Unfinished): readonly Settling['verb'][] {
+  if (status !== 'prepared') return [];
+  if (type === 'tcc' || type === 'xa') return ['submit', 'abort'];
+  return type === 'msg' ? ['submit'] : [];
+}
+
+function Report({ onSettle }: { readonly onSettle: (settling: Settling) => void }) {
+  const words = useWords();
+  const [position, setPosition] = useState('');
+  const query = useRead('GET /v1/quarantine', { position, limit: 25 });
+  const actions = (one: Unfinished) => (
+    <div className="row">
+      {verbsFor(one).map((verb) => (
+        <Button key={verb} small onPress={() => onSettle({ verb, gid: one.gid })}>
+          {words[verb]}
+        </Button>
+      ))}
+    </div>
+  );
+  return (
+    <QueryState query={query}>
+      {({ origin, unfinished, nextPosition }) => (
+        <Card
+          title={words.unfinished}
+          flush
+          actions={
+            <>
+              {origin && (
+                <span className="muted small">
+                  {words.dataOf} <Time ms={Date.parse(origin.time)} absolute />
+                </span>
+              )}
+              {position !== '' && (
+                <Button small onPress={() => setPosition('')}>
+                  {words.first}
+                </Button>
+              )}
+              {nextPosition !== '' && (
+                <Button small onPress={() => setPosition(nextPosition)}>
+                  {words.next}
+                </Button>
+              )}
+            </>
+          }
+        >
+          <Table
+            label={words.unfinished}
+            rows={unfinished}
+            rowKey={({ gid }) => gid}
+            empty={<Empty title={words.noUnfinished} />}
+            columns={[
+              {
+                header: words.transaction,
+                cell: ({ gid, type }) => (
+                  <>
+                    <GidLink gid={gid} />
+                    <div className="muted small">{type}</div>
+                  </>
+                ),
+              },
+              {
+                header: words.state,
+                hideBelow: 'sm',
+                cell: ({ status }) => <Status value={status} />,
+              },
+              {
+                header: words.onRelease,
+                cell: ({ onRelease, detail }) => (
+                  <>
+                    <Badge {...FATES[onRelease]}>{words.fates[onRelease]}</Badge>
+                    <div className="muted small">
+                      <ServerText text={detail} />
+                    </div>
+                  </>
+                ),
+              },
+              { header: words.actions, cell: actions },
+            ]}
+          />
+        </Card>
+      )}
+    </QueryState>
+  );
+}
+
+async function countFates(signal: AbortSignal) {
+  const counts = { goOn: 0, wait: 0, rollBack: 0 };
+  let position = '';
+  do {
+    const page = await call('GET /v1/quarantine', { position }, signal);
+    for (const { onRelease } of page.unfinished) counts[onRelease] += 1;
+    position = page.quarantined ? page.nextPosition : '';
+  } while (position !== '');
+  return counts;
+}
+
+function ReleaseDialog({ onClose }: { readonly onClose: () => void }) {
+  const words = useWords();
+  const format = useFormat();
+  const query = useQuery({
+    queryKey: ['fates in quarantine'],
+    queryFn: ({ signal }) => countFates(signal),
+    gcTime: 0,
+  });
+  return (
+    <ActionDialog
+      title={words.release}
+      endpoint="POST /v1/quarantine/release"
+      input={query.isSuccess ? {} : undefined}
+      confirmLabel={words.release}
+      destructive
+      confirmText="release"
+      onClose={onClose}
+      command={(reason) => commandLine('quarantine release', [], { reason })}
+    >
+      <p>{words.releaseEffect}</p>
+      <QueryState query={query}>
+        {(counts) => (
+          <Facts
+            items={(['goOn', 'wait', 'rollBack'] as const).map((fate) => [
+              words.fates[fate],
+              format.number(counts[fate]),
+            ])}
+          />
+        )}
+      </QueryState>
+    </ActionDialog>
+  );
+}

@@ -1,0 +1,117 @@
+// The dialogs that change a topic.
+
+import { useState } from 'react';
+import type { AnswerOf } from '../../data/index.ts';
+import {
+  ActionDialog,
+  commandLine,
+  Difference,
+  Facts,
+  Foreign,
+  TextField,
+} from '../../ui/index.ts';
+import { useWords } from './words.ts';
+
+interface Props {
+  readonly name: string;
+  readonly onClose: () => void;
+}
+
+function Effect({
+  text,
+  answer,
+}: {
+  readonly text: string;
+  readonly answer: AnswerOf<'DELETE /v1/topics/{name}'>;
+}) {
+  const words = useWords();
+  const change = {
+    name: words.subscribers,
+    before: String(answer.subscribersBefore),
+    after: String(answer.subscribersAfter),
+  };
+  return (
+    <div className="stack">
+      <p>{text}</p>
+      <Difference changes={[change]} />
+    </div>
+  );
+}
+
+/** With an empty name, it asks for one. */
+export function SubscribeDialog({ name: given, onClose }: Props) {
+  const words = useWords();
+  const [name, setName] = useState(given);
+  const [url, setUrl] = useState('');
+  const [remark, setRemark] = useState('');
+  return (
+    <ActionDialog
+      title={words.subscribeTitle}
+      endpoint="POST /v1/topics/{name}/subscribe"
+      input={name === '' || url === '' ? undefined : { name, url, remark }}
+      confirmLabel={words.subscribe}
+      onClose={onClose}
+      command={(reason) =>
+        commandLine('topic subscribe', [name, url], { remark: remark || undefined, reason })
+      }
+      preview={(answer) => <Effect text={words.subscribeEffect} answer={answer} />}
+    >
+      {given === '' ? (
+        <TextField label={words.topic} value={name} onChange={setName} mono autoFocus />
+      ) : (
+        <Foreign text={name} mono />
+      )}
+      <TextField
+        label={words.url}
+        placeholder="http://bank:8081/orders"
+        value={url}
+        onChange={setUrl}
+        mono
+        autoFocus={given !== ''}
+      />
+      <TextField label={words.remark} value={remark} onChange={setRemark} />
+    </ActionDialog>
+  );
+}
+
+export function UnsubscribeDialog({ name, url, onClose }: Props & { readonly url: string }) {
+  const words = useWords();
+  return (
+    <ActionDialog
+      title={words.unsubscribeTitle}
+      endpoint="POST /v1/topics/{name}/unsubscribe"
+      input={{ name, url }}
+      confirmLabel={words.unsubscribe}
+      destructive
+      onClose={onClose}
+      command={(reason) => commandLine('topic unsubscribe', [name, url], { reason })}
+      preview={(answer) => <Effect text={words.unsubscribeEffect} answer={answer} />}
+    >
+      <Facts
+        items={[
+          [words.topic, <Foreign key="name" text={name} mono />],
+          ['URL', <Foreign key="url" text={url} mono />],
+        ]}
+      />
+    </ActionDialog>
+  );
+}
+
+export function DeleteDialog({ name, onClose }: Props) {
+  const words = useWords();
+  return (
+    <ActionDialog
+      title={words.removeTitle}
+      endpoint="DELETE /v1/topics/{name}"
+      input={{ name }}
+      confirmLabel={words.remove}
+      destructive
+      confirmText={name}
+      onClose={onClose}
+      command={(reason) => commandLine('topic delete', [name], { reason })}
+      preview={(answer) => <Effect text={words.removeEffect} answer={answer} />}
+    >
+      <Foreign text={name} mono />
+    </ActionDialog>
+  );
+}

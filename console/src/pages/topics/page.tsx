@@ -1,0 +1,149 @@
+// The topics of messages, with their subscribers.
+
+import { Plus, Radio, Trash2 } from 'lucide-react';
+import { useState } from 'react';
+import { type AnswerOf, href, useParams, useRead } from '../../data/index.ts';
+import {
+  Button,
+  Card,
+  Empty,
+  Foreign,
+  Link,
+  Page,
+  QueryState,
+  Time,
+  useSteadyOrder,
+} from '../../ui/index.ts';
+import { DeleteDialog, SubscribeDialog, UnsubscribeDialog } from './dialogs.tsx';
+import { useWords } from './words.ts';
+import './topics.css';
+
+type Topic = AnswerOf<'GET /v1/topics/{name}'>;
+type Change =
+  | { readonly kind: 'subscribe' | 'delete'; readonly name: string }
+  | { readonly kind: 'unsubscribe'; readonly name: string; readonly url: string };
+
+export default function TopicsPage() {
+  const words = useWords();
+  const [params, setParams] = useParams();
+  const cursor = params.get('cursor') ?? undefined;
+  const query = useRead('GET /v1/topics', { cursor, limit: 50 });
+  const [change, setChange] = useState<Change>();
+  const { ordered, pointerProps } = useSteadyOrder(query.data?.topics ?? [], ({ name }) => name);
+  const close = () => setChange(undefined);
+  return (
+    <Page
+      title={words.title}
+      description={words.description}
+      actions={
+        <Button
+          variant="primary"
+          icon={Plus}
+          permission="topic:write"
+          onPress={() => setChange({ kind: 'subscribe', name: '' })}
+        >
+          {words.create}
+        </Button>
+      }
+    >
+      <QueryState query={query}>
+        {({ topics, next }) => (
+          <>
+            {topics.length === 0 && (
+              <Card>
+                <Empty title={words.none} icon={Radio}>
+                  {words.noneHint}
+                </Empty>
+              </Card>
+            )}
+            <div className="stack" {...pointerProps}>
+              {ordered.map((topic) => (
+                <TopicCard key={topic.name} topic={topic} onChange={setChange} />
+              ))}
+            </div>
+            <div className="row">
+              {cursor !== undefined && (
+                <Button onPress={() => setParams({ cursor: undefined })}>{words.first}</Button>
+              )}
+              {next !== null && (
+                <Button onPress={() => setParams({ cursor: next })}>{words.next}</Button>
+              )}
+            </div>
+          </>
+        )}
+      </QueryState>
+      {change?.kind === 'subscribe' && <SubscribeDialog name={change.name} onClose={close} />}
+      {change?.kind === 'unsubscribe' && (
+        <UnsubscribeDialog name={change.name} url={change.url} onClose={close} />
+      )}
+      {change?.kind === 'delete' && <DeleteDialog name={change.name} onClose={close} />}
+    </Page>
+  );
+}
+
+function TopicCard({
+  topic,
+  onChange,
+}: {
+  readonly topic: Topic;
+  readonly onChange: (change: Change) => void;
+}) {
+  const words = useWords();
+  const { name, updatedMs } = topic;
+  // Without their queries, which not everybody may see, two URLs can look the same.
+  const subscribers = topic.subscribers.map((one, place) => ({ ...one, place }));
+  return (
+    <Card
+      flush
+      title={<Foreign text={name} />}
+      actions={
+        <>
+          <Button
+            small
+            icon={Plus}
+            permission="topic:write"
+            onPress={() => onChange({ kind: 'subscribe', name })}
+          >
+            {words.subscribe}
+          </Button>
+          <Button
+            small
+            icon={Trash2}
+            permission="topic:write"
+            onPress={() => onChange({ kind: 'delete', name })}
+          >
+            {words.remove}
+          </Button>
+        </>
+      }
+    >
+      <ul className="subscribers" aria-label={words.subscribers}>
+        {subscribers.length === 0 && <li className="muted">{words.nobody}</li>}
+        {subscribers.map(({ url, remark, place }) => (
+          <li key={`${place} ${url}`}>
+            <div>
+              <Foreign text={url} mono />
+              <div className="muted small">
+                <Foreign text={remark} />
+              </div>
+            </div>
+            <Button
+              small
+              variant="quiet"
+              permission="topic:write"
+              onPress={() => onChange({ kind: 'unsubscribe', name, url })}
+            >
+              {words.unsubscribe}
+            </Button>
+          </li>
+        ))}
+      </ul>
+      <div className="topic-foot row muted small">
+        <span>
+          {words.changed} <Time ms={updatedMs} />
+        </span>
+        <Link href={href('/audit', { action: 'topic.', subject: name })}>{words.audit}</Link>
+      </div>
+    </Card>
+  );
+}

@@ -1,0 +1,48 @@
+// Values before and after a change.
+
+import { defineWords } from '../words/index.ts';
+import { Foreign } from './text.tsx';
+import './difference.css';
+
+const useWords = defineWords(
+  { before: 'Before', after: 'After' },
+  { before: '变更前', after: '变更后' },
+);
+
+interface Change {
+  readonly name: string;
+  /** Undefined: there was no such value. */
+  readonly before: string | undefined;
+  readonly after: string | undefined;
+}
+
+export function Difference({ changes }: { readonly changes: readonly Change[] }) {
+  const words = useWords();
+  const side = (which: 'before' | 'after', text: string | undefined) =>
+    text !== undefined && (
+      <dd data-tone={which === 'before' ? 'bad' : 'good'}>
+        <span className="difference-side">{words[which]}</span> <Foreign text={text} mono />
+      </dd>
+    );
+  return (
+    <dl className="difference">
+      {changes.map(({ name, before, after }) => (
+        <div key={name}>
+          <dt>
+            <Foreign text={name} />
+          </dt>
+          {before === after ? (
+            <dd>
+              <Foreign text={after ?? ''} mono />
+            </dd>
+          ) : (
+            <>
+              {side('before', before)}
+              {side('after', after)}
+            </>
+          )}
+        </div>
+      ))}
+    </dl>
+  );
+}
