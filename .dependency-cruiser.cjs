@@ -110,6 +110,30 @@ module.exports = {
       to: { path: '^src/', pathNot: '^src/contract/' },
     },
     {
+      name: 'console-talks-over-the-wire',
+      severity: 'error',
+      from: { path: '^console/' },
+      to: { path: '^(src|test|bench)/', pathNot: '^src/contract/' },
+    },
+    {
+      name: 'console-takes-only-types',
+      severity: 'error',
+      from: { path: '^console/' },
+      to: { path: '^src/contract/', dependencyTypesNot: ['type-only'] },
+    },
+    {
+      name: 'shared-pieces-know-no-page',
+      severity: 'error',
+      from: { path: '^console/src/(data|ui|words)/' },
+      to: { path: '^console/src/(pages|shell)/' },
+    },
+    {
+      name: 'nobody-needs-the-console',
+      severity: 'error',
+      from: { path: '^src/' },
+      to: { path: '^console/' },
+    },
+    {
       name: 'src-not-test',
       severity: 'error',
       from: { path: '^src' },
