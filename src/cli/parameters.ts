@@ -71,6 +71,15 @@ export function period(help: string): Parameter<number> {
   });
 }
 
+/** In UTC, so that a line means the same on every machine. */
+export function moment(help: string): Parameter<number> {
+  return parsed('moment', help, 'a moment in UTC such as 2026-12-17T09:30:00Z', (word) => {
+    const ms = Date.parse(word);
+    const whole = word.replace(/(:\d\d)Z$/, '$1.000Z');
+    return ms >= 0 && new Date(ms).toISOString() === whole ? ms : undefined;
+  });
+}
+
 function millisecondsOf(word: string): number | undefined {
   const [, count, unit = ''] = /^(\d{1,8})(ms|[smhd])$/.exec(word) ?? [];
   const unitMs = UNITS_MS[unit];

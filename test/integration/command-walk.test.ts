@@ -113,6 +113,15 @@ it.each(['people', 'scripts'])(
       /b-2 +saga +submitted.*b-1.*--cursor/s,
     );
     await step('txn list --older-than 1h', /no such transactions/);
+    await step(
+      'txn list --older-than 0s --created-to 2020-01-01T00:00:00Z',
+      /no such transactions/,
+    );
+    await step(
+      'txn list --newer-than 1h --created-from 2999-01-01T00:00:00.000Z',
+      /no such transactions/,
+    );
+    await step('txn list --not-stuck --gid-prefix a-1', /no such transactions/);
     await step('txn show a-1 --payloads', /01 +action +awaited.*http_503.*closed.*"sum":30/s);
     await step('txn show nobody', /NO_SUCH_THING/, 6);
     await step('txn explain a-1', /503.*assent txn retry a-1/s);

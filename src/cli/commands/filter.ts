@@ -1,12 +1,14 @@
 // The options by which transactions are chosen, for lists and for changes of many.
 
 import type { InputOf } from '../../contract/index.ts';
+import { usageFailure } from '../failure.ts';
 import {
   choice,
   duration,
   flag,
   integer,
   list,
+  moment,
   optional,
   text,
   type Values,
@@ -17,6 +19,7 @@ export const GID = text('gid', 'The id of the transaction.');
 
 export const FILTER_OPTIONS = {
   stuck: flag('Only those that are stuck.'),
+  notStuck: flag('Only those that are not stuck.'),
   target: optional(
     text('name', 'Only those that wait for this target, or have finished with a call of it.'),
   ),
@@ -41,6 +44,10 @@ export const FILTER_OPTIONS = {
   attempts: optional(integer('Only those with a step that was called at least so often.')),
   olderThan: optional(duration('Only those that were created at least so long ago.')),
   newerThan: optional(duration('Only those that were created at most so long ago.')),
+  createdFrom: optional(
+    moment('Only those that were created then or later, such as 2026-12-17T09:30:00Z.'),
+  ),
+  createdTo: optional(moment('Only those that were created then or earlier.')),
 };
 
 type Given = Values<typeof FILTER_OPTIONS>;
@@ -51,11 +58,16 @@ export function hasFilter(given: Given): boolean {
   );
 }
 
+function narrower(pick: typeof Math.min, one?: number, other?: number): number | undefined {
+  return one === undefined || other === undefined ? (one ?? other) : pick(one, other);
+}
+
 export async function filterOf(
   given: Given,
   { cluster }: Session,
 ): Promise<Omit<InputOf<'GET /v1/transactions'>, 'cursor' | 'limit'>> {
   const { status, type, gidPrefix, target, error, stuck, attempts, olderThan, newerThan } = given;
+  if (stuck && given.notStuck) throw usageFailure('give --stuck or --not-stuck, but not both');
   // Ages count by the clock of the cluster, so that a wrong clock here cannot choose other transactions.
   const { nowMs } =
     (olderThan ?? newerThan) === undefined
@@ -69,9 +81,9 @@ export async function filterOf(
     gidPrefix,
     target,
     errorKind: error,
-    stuck: stuck || undefined,
+    stuck: given.notStuck ? false : stuck || undefined,
     attemptsMin: attempts,
-    createdFromMs: ago(newerThan),
-    createdToMs: ago(olderThan),
+    createdFromMs: narrower(Math.max, ago(newerThan), given.createdFrom),
+    createdToMs: narrower(Math.min, ago(olderThan), given.createdTo),
   };
 }

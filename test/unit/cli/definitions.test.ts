@@ -58,6 +58,8 @@ it.each([
     'must be one of prepared, submitted, aborting, succeed, failed, got "done"',
   ],
   ['txn list --target a --target b', '--target must be given only once'],
+  ['txn list --created-to 2026-02-30T00:00:00Z', '--created-to must be a moment in UTC'],
+  ['txn list --stuck --not-stuck', 'but not both'],
   ['txn retry --yes', 'give either a gid, or a filter'],
   ['txn retry a --stuck', 'give either a gid, or a filter'],
   ['txn retry a b', 'too many arguments'],
