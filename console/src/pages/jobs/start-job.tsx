@@ -1,0 +1,149 @@
+// The dialog that starts a job, and then follows it.
+//
+// A job is bound to its preview as by the command (src/cli/commands/repairs.ts). It has one id however often it is sent. What cannot
+// be taken back is done to none that is newer than the preview, and to no more than this has counted.
+
+import { useQuery } from '@tanstack/react-query';
+import { OctagonX, RotateCw, Undo2 } from 'lucide-react';
+import { useState } from 'react';
+import { type AnswerOf, call, href, useRead } from '../../data/index.ts';
+import {
+  ActionDialog,
+  commandLine,
+  ErrorNotice,
+  Foreign,
+  Link,
+  Notice,
+  NumberField,
+  QueryState,
+  ServerText,
+} from '../../ui/index.ts';
+import { useLanguage } from '../../words/index.ts';
+import { Chips } from '../transactions/chips.tsx';
+import { createdUntil, type Filter, fieldsOf, inputOf, optionsOf } from '../transactions/filter.ts';
+import { ONCE } from '../transactions/reading.ts';
+import { Failures, JobProgress } from './progress.tsx';
+import { useWords } from './words.ts';
+
+export const ACTIONS = ['retry', 'abort', 'force-stop'] as const;
+export const ICONS = { retry: RotateCw, abort: Undo2, 'force-stop': OctagonX };
+const USUAL_RATE = 500;
+
+export interface Order {
+  readonly action: (typeof ACTIONS)[number];
+  readonly filter: Filter;
+}
+
+/** `randomUUID` is missing where the console is served without TLS. */
+function newId(): string {
+  return Array.from(crypto.getRandomValues(new Uint8Array(6)), (byte) =>
+    byte.toString(16).padStart(2, '0'),
+  ).join('');
+}
+
+export function StartJob({ action, filter, onClose }: Order & { onClose: () => void }) {
+  const words = useWords();
+  const [id] = useState(newId);
+  const [rate, setRate] = useState<number | null>(USUAL_RATE);
+  const isFinal = action !== 'retry';
+  const clock = useQuery({
+    ...ONCE,
+    queryKey: ['time of a preview', id],
+    queryFn: ({ signal }) => call('GET /v1/transactions', { limit: 1 }, signal),
+    enabled: isFinal,
+  });
+  const bound = isFinal ? clock.data && createdUntil(filter, clock.data.nowMs) : filter;
+  const ratePerSecond = rate ?? undefined;
+  return (
+    <ActionDialog
+      title={words.titles[action]}
+      endpoint="POST /v1/jobs"
+      input={
+        bound === undefined || rate === null
+          ? undefined
+          : {
+              action,
+              ...inputOf(bound),
+              all: fieldsOf(filter).length === 0,
+              id,
+              ratePerSecond,
+            }
+      }
+      pin={({ count, notUndoneCount }) => ({
+        countMax: isFinal ? count : undefined,
+        notUndoneMax: notUndoneCount,
+      })}
+      blocked={({ count }) => (count === 0 ? words.nothingToDo : undefined)}
+      preview={(answer) => <Preview answer={answer} />}
+      command={(reason) =>
+        commandLine(`txn ${action}`, [], {
+          ...optionsOf(bound ?? filter),
+          rate: ratePerSecond === USUAL_RATE ? undefined : ratePerSecond,
+          'job-id': id,
+          reason,
+        })
+      }
+      reason={isFinal ? 'required' : 'optional'}
+      destructive={isFinal}
+      confirmText={isFinal ? action : undefined}
+      confirmLabel={words.start}
+      result={() => <Started id={id} />}
+      onClose={onClose}
+    >
+      <p>{words.effects[action]}</p>
+      <Chips filter={filter} />
+      {clock.error !== null && <ErrorNotice error={clock.error} />}
+      <NumberField label={words.rate} min={1} max={10_000} value={rate} onChange={setRate} />
+    </ActionDialog>
+  );
+}
+
+function Preview({ answer }: { answer: AnswerOf<'POST /v1/jobs'> }) {
+  const { count, notUndoneCount, summary, samples } = answer;
+  const words = useWords();
+  const isEnglish = useLanguage() === 'en';
+  return (
+    <div className="stack">
+      <strong>{isEnglish ? <ServerText text={summary} /> : words.matching(count)}</strong>
+      {!isEnglish && <ServerText text={summary} />}
+      {notUndoneCount > 0 && <Notice tone="bad">{words.notUndone(notUndoneCount)}</Notice>}
+      {[...new Set(samples.map((sample) => sample.summary))].map((fate) => (
+        <div key={fate} className="small">
+          <ul className="job-samples" aria-label={words.samples}>
+            {samples
+              .filter((sample) => sample.summary === fate)
+              .map(({ gid }) => (
+                <li key={gid}>
+                  <Foreign mono text={gid} />
+                </li>
+              ))}
+          </ul>
+          <span className="muted">
+            <ServerText text={fate} />
+          </span>
+        </div>
+      ))}
+      {count > samples.length && (
+        <span className="small muted">{words.andMore(count - samples.length)}</span>
+      )}
+    </div>
+  );
+}
+
+function Started({ id }: { id: string }) {
+  const words = useWords();
+  const query = useRead('GET /v1/jobs/{id}', { id }, { everyMs: 1_000 });
+  return (
+    <div className="stack">
+      <QueryState query={query}>
+        {(job) => (
+          <>
+            <JobProgress job={job} />
+            {job.failed > 0 && <Failures job={job} limit={5} />}
+          </>
+        )}
+      </QueryState>
+      <Link href={href('/job', { id })}>{words.openJob}</Link>
+    </div>
+  );
+}

@@ -1,0 +1,108 @@
+// The transactions that are stuck on one target with one kind of error, and what can be done about them.
+
+import { Pause, Play } from 'lucide-react';
+import { type AnswerOf, href } from '../../data/index.ts';
+import {
+  Button,
+  Duration,
+  ErrorKind,
+  GidLink,
+  Link,
+  Status,
+  TargetLink,
+  Time,
+} from '../../ui/index.ts';
+import { useFormat, useTerms } from '../../words/index.ts';
+import { ICONS, type Order } from '../jobs/start-job.tsx';
+import { useWords as useJobWords } from '../jobs/words.ts';
+import { useWords } from './words.ts';
+
+export type Group = AnswerOf<'GET /v1/stuck'>['groups'][number];
+export type Wish = Order | { readonly action: 'pause' | 'resume'; readonly target: string };
+
+interface Props {
+  readonly group: Group;
+  readonly isGone: boolean;
+  readonly onWish: (wish: Wish) => void;
+}
+
+export function GroupCard(props: Props) {
+  const { group, isGone } = props;
+  const { target, errorKind, hold } = group;
+  const words = useWords();
+  const terms = useTerms();
+  const format = useFormat();
+  return (
+    <article className="stuck-group" data-tone={isGone || hold === 'paused' ? 'neutral' : 'warn'}>
+      <div className="stuck-count">
+        <Link href={href('/transactions', { stuck: true, target: target ?? undefined, errorKind })}>
+          <strong>{isGone ? '–' : format.number(group.count)}</strong>{' '}
+          <span className="small">{isGone ? words.gone : words.unit(group.count)}</span>
+        </Link>
+      </div>
+      <div className="stuck-cause">
+        <h2 className="row">
+          {target === null ? words.noTarget : <TargetLink target={target} />}
+          <ErrorKind kind={errorKind} />
+          {hold !== null && <Status value={hold} />}
+        </h2>
+        <p>{hold === 'paused' ? words.pausedHint : terms.advice(errorKind)}</p>
+        <dl className="small">
+          <div>
+            <dt>{words.oldest}</dt>
+            <dd>
+              <Duration ms={group.oldestAgeMs} />
+            </dd>
+          </div>
+          <div>
+            <dt>{words.attempts}</dt>
+            <dd>{format.number(group.attemptsMax)}</dd>
+          </div>
+          <div>
+            <dt>{words.nextTry}</dt>
+            <dd>
+              <Time ms={group.nextTryMs} />
+            </dd>
+          </div>
+        </dl>
+        <ul className="job-samples small" aria-label={words.samples}>
+          {group.sampleGids.map((gid) => (
+            <li key={gid}>
+              <GidLink gid={gid} />
+            </li>
+          ))}
+        </ul>
+      </div>
+      <Actions {...props} />
+    </article>
+  );
+}
+
+function Actions({ group: { target, errorKind, hold }, onWish }: Props) {
+  const words = useWords();
+  const jobWords = useJobWords();
+  // No filter means "without a target", and the error alone would take in other groups.
+  if (target === null) return <p className="stuck-actions small muted">{words.noTargetHint}</p>;
+  const turn = hold === 'paused' ? 'resume' : 'pause';
+  return (
+    <div className="row stuck-actions">
+      <Button
+        icon={turn === 'pause' ? Pause : Play}
+        permission="txn:operate"
+        onPress={() => onWish({ action: turn, target })}
+      >
+        {words[turn]}
+      </Button>
+      {(['retry', 'abort'] as const).map((action) => (
+        <Button
+          key={action}
+          icon={ICONS[action]}
+          permission="txn:operate"
+          onPress={() => onWish({ action, filter: { target, errorKind } })}
+        >
+          {jobWords.all[action]}
+        </Button>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,85 @@
+// The page Stuck: what does not go on, grouped by target and error.
+
+import { CircleCheck } from 'lucide-react';
+import { useState } from 'react';
+import { type AnswerOf, useRead } from '../../data/index.ts';
+import { Card, Duration, Empty, Notice, Page, QueryState, Stat } from '../../ui/index.ts';
+import { useFormat } from '../../words/index.ts';
+import { StartJob } from '../jobs/start-job.tsx';
+import { PauseDialog, ResumeDialog } from '../targets/actions.tsx';
+import { type Group, GroupCard, type Wish } from './group.tsx';
+import { useWords } from './words.ts';
+import './stuck.css';
+
+export default function Stuck() {
+  const words = useWords();
+  const query = useRead('GET /v1/stuck', {});
+  const [wish, setWish] = useState<Wish>();
+  const close = () => setWish(undefined);
+  return (
+    <Page title={words.title} description={words.description}>
+      <QueryState query={query}>{(stuck) => <Groups stuck={stuck} onWish={setWish} />}</QueryState>
+      {wish?.action === 'pause' && <PauseDialog target={wish.target} onClose={close} />}
+      {wish?.action === 'resume' && <ResumeDialog target={wish.target} onClose={close} />}
+      {wish !== undefined && 'filter' in wish && <StartJob {...wish} onClose={close} />}
+    </Page>
+  );
+}
+
+const keyOf = ({ target, errorKind }: Group) => `${errorKind} ${target ?? ''}`;
+
+function Groups({
+  stuck,
+  onWish,
+}: {
+  stuck: AnswerOf<'GET /v1/stuck'>;
+  onWish: (wish: Wish) => void;
+}) {
+  const { count, groups, groupCount, complete, oldestAgeMs } = stuck;
+  const words = useWords();
+  const format = useFormat();
+  // Under the pointer every group keeps its place, or a click meant for one target could hit another.
+  const [frozen, setFrozen] = useState<readonly Group[]>([]);
+  const places = new Map([...frozen, ...groups].map((group) => [keyOf(group), group]));
+  if (count === 0 && complete) {
+    if (frozen.length > 0) setFrozen([]);
+    return (
+      <Card>
+        <Empty icon={CircleCheck} title={words.none}>
+          {words.noneHint}
+        </Empty>
+      </Card>
+    );
+  }
+  return (
+    <>
+      <div className="stats">
+        <Stat
+          label={words.count}
+          value={format.number(count)}
+          tone="warn"
+          href="/transactions?stuck=true"
+        />
+        <Stat label={words.causes} value={format.number(groupCount)} href="/targets" />
+        <Stat
+          label={words.oldest}
+          value={<Duration ms={oldestAgeMs} />}
+          href="/transactions?stuck=true"
+        />
+      </div>
+      {!complete && <Notice tone="warn">{words.incomplete}</Notice>}
+      <div
+        className="stack"
+        onPointerEnter={() => setFrozen(groups)}
+        onPointerLeave={() => setFrozen([])}
+      >
+        {[...places].map(([key, group]) => (
+          <GroupCard key={key} group={group} isGone={!groups.includes(group)} onWish={onWish} />
+        ))}
+      </div>
+      {groupCount > groups.length && (
+        <p className="muted">{words.moreGroups(groupCount - groups.length)}</p>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,48 @@
+import { defineWords } from '../../words/index.ts';
+
+export const useWords = defineWords(
+  {
+    title: 'Stuck',
+    description:
+      'Transactions that need a call which fails or is not made, grouped by target and error.',
+    none: 'Nothing is stuck',
+    noneHint: 'When a call fails or is held back, its transaction appears here.',
+    count: 'Stuck transactions',
+    causes: 'Causes',
+    oldest: 'Oldest',
+    attempts: 'Most attempts',
+    nextTry: 'Next try',
+    samples: 'The oldest of them',
+    unit: (count: number): string => (count === 1 ? 'transaction' : 'transactions'),
+    gone: 'no longer listed',
+    incomplete: 'There were too many to look at all, so the counts may be too low.',
+    moreGroups: (count: number) =>
+      `Smaller groups that are not shown: ${count.toLocaleString('en')}`,
+    noTarget: 'No target',
+    noTargetHint: 'Open their list to repair them.',
+    pausedHint: 'The target is paused. No call is made until it is resumed.',
+    pause: 'Pause',
+    resume: 'Resume',
+  },
+  {
+    title: '受阻事务',
+    description: '因调用失败或未发出而无法继续的事务，按目标服务和错误分组。',
+    none: '没有受阻的事务',
+    noneHint: '调用失败或被暂缓时，相应的事务会显示在这里。',
+    count: '受阻事务数',
+    causes: '原因数',
+    oldest: '最长等待',
+    attempts: '最多尝试次数',
+    nextTry: '下次尝试',
+    samples: '其中最早的事务',
+    unit: () => '个事务',
+    gone: '已不在列表中',
+    incomplete: '事务过多，未能全部统计，实际数量可能更多。',
+    moreGroups: (count: number) => `另有 ${count.toLocaleString('en')} 个较小的分组未显示。`,
+    noTarget: '无目标服务',
+    noTargetHint: '请打开事务列表进行修复。',
+    pausedHint: '目标服务已暂停，恢复之前不会发出调用。',
+    pause: '暂停',
+    resume: '恢复',
+  },
+);

@@ -1,0 +1,174 @@
+// The repairs of one transaction: their buttons, and their dialogs.
+
+import { CheckCheck, Pencil } from 'lucide-react';
+import { useState } from 'react';
+import type { AnswerOf } from '../../data/index.ts';
+import {
+  ActionDialog,
+  Button,
+  Checkbox,
+  commandLine,
+  Foreign,
+  Notice,
+  ServerText,
+  Status,
+  TextField,
+  visible,
+} from '../../ui/index.ts';
+import { useLanguage } from '../../words/index.ts';
+import { ICONS, type Order } from '../jobs/start-job.tsx';
+import { base64Of } from './curl.ts';
+import type { Repairs, Row } from './model.ts';
+import { useWords } from './words.ts';
+
+type Repaired = AnswerOf<'POST /v1/transactions/{gid}/retry'>;
+export type Wish =
+  | { readonly action: Order['action'] }
+  | { readonly action: 'edit-branch' | 'resolve-branch'; readonly row: Row };
+
+export interface Repairing {
+  readonly repairs: Repairs | undefined;
+  readonly onWish: (wish: Wish) => void;
+}
+
+const ALL_ICONS = { ...ICONS, 'edit-branch': Pencil, 'resolve-branch': CheckCheck };
+/** A node names so many of the branches that allow an action. For the others, the preview decides. */
+const NAMED_MAX = 100;
+
+export function RepairButton({ wish, repairs, onWish }: Repairing & { wish: Wish }) {
+  const words = useWords();
+  const { whyNot, branches } = repairs?.actions.find(({ action }) => action === wish.action) ?? {};
+  const isLeftOut =
+    'row' in wish &&
+    branches !== undefined &&
+    branches.length < NAMED_MAX &&
+    !branches.some(({ branchId, op }) => branchId === wish.row.branchId && op === wish.row.op);
+  const reason = whyNot ?? (isLeftOut ? words.notThisCall : undefined);
+  return (
+    <Button
+      small={'row' in wish}
+      icon={ALL_ICONS[wish.action]}
+      permission={wish.action === 'edit-branch' ? 'payload:read' : 'txn:operate'}
+      disabledReason={reason && visible(reason)}
+      onPress={() => onWish(wish)}
+    >
+      {words.actions[wish.action]}
+    </Button>
+  );
+}
+
+function Effect({ answer }: { answer: Repaired }) {
+  const { statusBefore, statusAfter, summary, warnings, notUndone } = answer;
+  const words = useWords();
+  const isEnglish = useLanguage() === 'en';
+  return (
+    <div className="stack">
+      {statusBefore !== statusAfter && (
+        <div className="row">
+          <Status value={statusBefore} /> → <Status value={statusAfter} />
+        </div>
+      )}
+      <ServerText text={summary} />
+      {!isEnglish && notUndone.count > 0 && (
+        <Notice tone="bad">{words.notUndoneCount(notUndone.count)}</Notice>
+      )}
+      {warnings.map((warning) => (
+        <Notice key={warning} tone="warn">
+          <ServerText text={warning} />
+        </Notice>
+      ))}
+    </div>
+  );
+}
+
+/** The transaction may have moved on since the preview, so what was really done is said again. */
+function useCommon(action: Wish['action'], onClose: () => void) {
+  const title = useWords().actions[action];
+  const effect = (answer: Repaired) => <Effect answer={answer} />;
+  const destructive = action !== 'retry';
+  const reason = destructive ? 'required' : 'optional';
+  return {
+    title,
+    confirmLabel: title,
+    preview: effect,
+    result: effect,
+    destructive,
+    reason,
+    onClose,
+  } as const;
+}
+
+interface Props {
+  readonly gid: string;
+  readonly onClose: () => void;
+}
+
+export function RepairDialog({ gid, wish, onClose }: Props & { wish: Wish }) {
+  const words = useWords();
+  const common = useCommon(wish.action, onClose);
+  if (!('row' in wish)) {
+    const { action } = wish;
+    return (
+      <ActionDialog
+        {...common}
+        endpoint={`POST /v1/transactions/{gid}/${action}`}
+        input={{ gid }}
+        confirmText={action === 'force-stop' ? gid : undefined}
+        command={(reason) => commandLine(`txn ${action}`, [gid], { reason })}
+      >
+        <Foreign mono text={gid} />
+        <p>{words.effects[action]}</p>
+      </ActionDialog>
+    );
+  }
+  if (wish.action === 'edit-branch') return <Edit gid={gid} row={wish.row} onClose={onClose} />;
+  const { branchId, op } = wish.row;
+  return (
+    <ActionDialog
+      {...common}
+      endpoint="POST /v1/transactions/{gid}/resolve-branch"
+      input={{ gid, branchId, op }}
+      command={(reason) => commandLine('txn resolve', [gid, branchId, op], { reason })}
+    >
+      <Foreign mono text={`${gid} ${branchId} ${op}`} />
+      <p>{words.effects['resolve-branch']}</p>
+    </ActionDialog>
+  );
+}
+
+function Edit({ gid, row, onClose }: Props & { row: Row }) {
+  const words = useWords();
+  const common = useCommon('edit-branch', onClose);
+  const [address, setAddress] = useState(row.url);
+  const [payload, setPayload] = useState<string>();
+  const { branchId, op } = row;
+  const url = address === row.url ? undefined : address;
+  const input = { gid, branchId, op, url, payloadBase64: payload && base64Of(payload) };
+  return (
+    <ActionDialog
+      {...common}
+      endpoint="POST /v1/transactions/{gid}/edit-branch"
+      input={url === '' || payload === '' || (url ?? payload) === undefined ? undefined : input}
+      command={(reason) => commandLine('txn edit', [gid, branchId, op], { url, payload, reason })}
+    >
+      <Foreign mono text={`${gid} ${branchId} ${op}`} />
+      <TextField
+        mono
+        autoFocus
+        label="URL"
+        description={words.effects['edit-branch']}
+        value={address}
+        onChange={setAddress}
+      />
+      <Checkbox
+        isSelected={payload !== undefined}
+        onChange={(replaces) => setPayload(replaces ? '' : undefined)}
+      >
+        {words.replacePayload}
+      </Checkbox>
+      {payload !== undefined && (
+        <TextField mono multiline label={words.newPayload} value={payload} onChange={setPayload} />
+      )}
+    </ActionDialog>
+  );
+}

@@ -1,0 +1,46 @@
+// A call of a branch as a line for curl, with the request that a node sends (docs/protocol.md §4.2).
+
+import { quote } from '../../ui/escaping.ts';
+import type { Detail, Row } from './model.ts';
+
+/** Those that a node does not pass on, and names that curl would read as a file. */
+const LEFT_OUT =
+  /^(@.*|accept-encoding|assent-park-after-retries|assent-step-timeouts|connection|content-length|expect|host|keep-alive|proxy-connection|te|trailer|transfer-encoding|upgrade)$/i;
+
+export function base64Of(text: string): string {
+  return btoa(
+    Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(''),
+  );
+}
+
+/** The steps of a workflow are called by its client, and other protocols wrap the payload. */
+export function isPlainHttp({ protocol, type }: Detail, { url }: Row): boolean {
+  return (
+    protocol !== 'json-rpc' && type !== 'workflow' && /^https?:/i.test(url) && URL.canParse(url)
+  );
+}
+
+/** It needs a detail that was read with its payloads. */
+export function curlOf({ gid, type, data }: Detail, { url, branchId, op, payload }: Row): string {
+  const address = new URL(url);
+  const query = new URLSearchParams({ branch_id: branchId, gid, op, trans_type: type });
+  address.search += `${address.search === '' ? '' : '&'}${query.toString()}`;
+  address.hash = '';
+  const headers = new Map([
+    ['content-type', 'application/json'],
+    ['accept', 'application/json'],
+  ]);
+  for (const [name, value] of Object.entries(data?.headers ?? {}))
+    if (!LEFT_OUT.test(name)) headers.set(name.toLowerCase(), value);
+  const line = [
+    `curl -i --globoff ${quote(address.href)}`,
+    ...[...headers].map(
+      ([name, value]) => `-H ${quote(value === '' ? `${name};` : `${name}: ${value}`)}`,
+    ),
+  ].join(' ');
+  if (payload === null || payload.data === '')
+    return type === 'xa' ? `${line} --data-raw ''` : line;
+  return payload.encoding === 'utf8'
+    ? `${line} --data-raw ${quote(payload.data)}`
+    : `printf %s ${quote(payload.data)} | base64 -d | ${line} --data-binary @-`;
+}

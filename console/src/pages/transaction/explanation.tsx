@@ -1,0 +1,139 @@
+// What a transaction waits for, in one sentence, and the facts about it.
+
+import { href } from '../../data/index.ts';
+import {
+  Duration,
+  ErrorKind,
+  Foreign,
+  Link,
+  ServerText,
+  Status,
+  TargetLink,
+  Time,
+} from '../../ui/index.ts';
+import { useFormat, useLanguage, useTerms } from '../../words/index.ts';
+import type { Detail } from './model.ts';
+import { useWords } from './words.ts';
+
+const CAUSES: Readonly<Record<Detail['explanation']['cause'], string>> = {
+  finished: '已结束，不再等待任何调用。',
+  running: '正常执行中，无需处理。',
+  client: '正在等待客户端的下一步操作。',
+  delay: '正在等待预定的时间，无需处理。',
+  failing: '因调用未成功而受阻。',
+  not_called: '的调用已到期，但尚未发出。',
+  parked: '已被搁置，重试后才会继续。',
+  paused: '因目标服务被暂停而等待，恢复该目标后即可继续。',
+  circuit_open: '因目标服务熔断而等待，服务恢复应答后即可继续。',
+  quarantine: '因集群处于隔离状态而等待，解除隔离后即可继续。',
+};
+
+/** The nodes explain only in English, so this is made of the same fields. */
+function Chinese({ detail }: { detail: Detail }) {
+  const { type, status, obstacle, explanation, forced, nowMs } = detail;
+  const { cause, untilMs } = explanation;
+  const terms = useTerms();
+  const format = useFormat();
+  const sentences = [
+    `该 ${type} 事务（${terms.status(status)}）${forced === null ? CAUSES[cause] : '已被强制终止，不会再调用或补偿任何分支。'}`,
+  ];
+  if (obstacle !== null && obstacle.row !== null) {
+    const { branchId, op, target, attemptCount, errorKind } = obstacle;
+    sentences.push(`它在等待分支 ${branchId ?? ''} 的 ${op ?? ''} 调用（${target ?? ''}）。`);
+    if (cause === 'failing')
+      sentences.push(
+        `第 ${attemptCount} 次尝试的结果：${terms.errorKind(errorKind)}。`,
+        terms.advice(errorKind),
+      );
+  }
+  if (untilMs !== null && untilMs > nowMs)
+    sentences.push(`系统将在 ${format.duration(untilMs - nowMs)}后再次处理。`);
+  return <Foreign text={sentences.join('')} />;
+}
+
+function toneOf({ status, obstacle, forced }: Detail) {
+  if (forced !== null) return 'forced';
+  if (obstacle !== null) return 'warn';
+  if (status === 'failed') return 'bad';
+  return status === 'succeed' ? 'good' : 'info';
+}
+
+export function Explanation({ detail }: { detail: Detail }) {
+  const { obstacle, explanation, forced, rollbackReason } = detail;
+  const words = useWords();
+  const isEnglish = useLanguage() === 'en';
+  return (
+    <section
+      className="one-explanation stack"
+      data-tone={toneOf(detail)}
+      aria-label={words.explanation}
+    >
+      <div className="row">
+        <Status value={detail.status} />
+        {obstacle !== null && (
+          <>
+            <Status value={obstacle.hold ?? 'stuck'} />
+            <ErrorKind kind={obstacle.errorKind} />
+            <TargetLink target={obstacle.target} />
+            <span className="one-others">
+              <Link
+                href={href('/transactions', {
+                  target: obstacle.target ?? undefined,
+                  errorKind: obstacle.errorKind,
+                })}
+              >
+                {words.others}
+              </Link>
+            </span>
+          </>
+        )}
+      </div>
+      <p className="one-sentence">
+        {isEnglish ? <ServerText text={explanation.sentence} /> : <Chinese detail={detail} />}
+      </p>
+      {!isEnglish && (
+        <p className="small muted">
+          <ServerText text={explanation.sentence} />
+        </p>
+      )}
+      {rollbackReason !== null && (
+        <p>
+          <span className="muted">{words.rollbackReason}</span> <Foreign text={rollbackReason} />
+        </p>
+      )}
+      {forced !== null && forced.notUndone.length > 0 && (
+        <p>
+          <strong>{words.notUndone}</strong> <Foreign mono text={forced.notUndone.join(', ')} />
+        </p>
+      )}
+      <Figures detail={detail} />
+    </section>
+  );
+}
+
+function Figures({ detail }: { detail: Detail }) {
+  const words = useWords();
+  const { createdMs, finishedMs } = detail;
+  const figures = {
+    [words.type]: `${detail.type} · ${detail.protocol}${detail.concurrent ? ` · ${words.concurrent}` : ''}`,
+    [words.created]: <Time ms={createdMs} absolute />,
+    [finishedMs === null ? words.updated : words.finished]: (
+      <Time ms={finishedMs ?? detail.updatedMs} />
+    ),
+    [words.duration]: <Duration ms={(finishedMs ?? detail.nowMs) - createdMs} />,
+    [words.timeout]: <Duration ms={detail.timeoutMs} />,
+    [words.requestTimeout]: <Duration ms={detail.requestTimeoutMs} />,
+    [words.retryInterval]: <Duration ms={detail.retryIntervalMs} />,
+    [words.retryLimit]: detail.retryLimit ?? '–',
+  };
+  return (
+    <dl className="one-figures">
+      {Object.entries(figures).map(([label, value]) => (
+        <div key={label}>
+          <dt className="small muted">{label}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}

@@ -1,0 +1,115 @@
+// The steps from left to right in the order in which they run, each with its compensation below it.
+
+import { Check, CircleDashed, CircleHelp, Clock, Play, RotateCw, X } from 'lucide-react';
+import { useEffect, useRef } from 'react';
+import { ToggleButton } from 'react-aria-components';
+import { Foreign, visible } from '../../ui/index.ts';
+import { type Detail, type Place, placesOf, type Row, type Step, stateOf } from './model.ts';
+import { useWords } from './words.ts';
+
+export const LOOKS = {
+  succeed: { tone: 'good', icon: Check },
+  failed: { tone: 'bad', icon: X },
+  retrying: { tone: 'warn', icon: RotateCw },
+  unknown: { tone: 'warn', icon: CircleHelp },
+  due: { tone: 'info', icon: Play },
+  waiting: { tone: 'neutral', icon: Clock },
+  idle: { tone: 'neutral', icon: CircleDashed },
+} as const;
+
+export interface Drawing {
+  readonly detail: Detail;
+  readonly steps: readonly Step[];
+  readonly selected: number;
+  readonly onSelect: (row: number) => void;
+}
+
+const WIDTH = 224;
+const GAP = 40;
+/** Of the name of a step and of each call, as in transaction.css. */
+const LINE = 32;
+
+export function Graph(drawing: Drawing) {
+  const { steps, selected } = drawing;
+  const words = useWords();
+  const scroller = useRef<HTMLDivElement>(null);
+  const places = placesOf(steps);
+  const laneHeight = LINE * (1.5 + Math.max(...steps.map(({ length }) => length)));
+  const at = ({ column, lane }: Place) => ({
+    left: column * (WIDTH + GAP),
+    top: lane * laneHeight,
+  });
+  const size = {
+    width: Math.max(...places.map((place) => at(place).left)) + WIDTH,
+    height: Math.max(...places.map((place) => at(place).top)) + laneHeight - 12,
+  };
+  const arrow = (from: Place, to: Place) => {
+    const [x, y] = [at(to).left - 2, at(to).top + 1.5 * LINE];
+    const [startX, startY] = [at(from).left + WIDTH, at(from).top + 1.5 * LINE];
+    // One that passes other columns runs between the lanes, or it would seem to come from a step in between.
+    const way =
+      to.column - from.column > 1
+        ? `h10V${at(from).top + laneHeight - 7}H${x - 14}V${y}`
+        : `C${x - 16} ${startY} ${startX + 12} ${y} ${x - 6} ${y}`;
+    return `M${startX} ${startY}${way}H${x}m-5 -4l5 4l-5 4`;
+  };
+  useEffect(() => {
+    const box = scroller.current;
+    const step = box?.querySelector(`[data-row="${selected}"]`)?.closest('li');
+    if (!box || !step || step.matches(':focus-within')) return;
+    box.scrollTo(step.offsetLeft - (box.clientWidth - WIDTH) / 2, step.offsetTop - LINE);
+  }, [selected]);
+  return (
+    <div className="one-graph" ref={scroller}>
+      <div style={size}>
+        <svg {...size} aria-hidden="true">
+          <path d={places.flatMap((to) => to.before.map((from) => arrow(from, to))).join('')} />
+        </svg>
+        <ol aria-label={words.steps}>
+          {places.map((place) => (
+            <li key={place.step[0].row} style={{ ...at(place), width: WIDTH }}>
+              <div className="one-step-name">
+                <strong>
+                  <Foreign mono truncate text={place.step[0].branchId} />
+                </strong>
+                <span className="muted">
+                  <Foreign truncate text={nameOf(place.step[0])} />
+                </span>
+              </div>
+              {place.step.map((row) => (
+                <Node key={row.row} row={row} {...drawing} />
+              ))}
+            </li>
+          ))}
+        </ol>
+      </div>
+    </div>
+  );
+}
+
+/** The path says best what a step does. */
+function nameOf({ url, target }: Row): string {
+  return /[^/:](\/[^?#]+)/.exec(url)?.[1] ?? target ?? '';
+}
+
+function Node({ row, detail, selected, onSelect }: Drawing & { row: Row }) {
+  const words = useWords();
+  const state = stateOf(row, detail);
+  const { tone, icon: Icon } = LOOKS[state];
+  return (
+    <ToggleButton
+      className="one-node"
+      data-tone={tone}
+      data-row={row.row}
+      isSelected={row.row === selected}
+      onChange={() => onSelect(row.row)}
+    >
+      <Icon size={14} aria-hidden />
+      <span className="sr-only">{visible(row.branchId)}</span> {row.op}{' '}
+      <span className="one-node-state">
+        {words.states[state]}
+        {row.attemptCount > 1 && ` ×${row.attemptCount}`}
+      </span>
+    </ToggleButton>
+  );
+}

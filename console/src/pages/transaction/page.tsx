@@ -1,0 +1,120 @@
+// The page of one transaction.
+
+import { useQuery } from '@tanstack/react-query';
+import { SearchX } from 'lucide-react';
+import { useState } from 'react';
+import { Redirect } from 'wouter';
+import { ApiError, call, href, useParams, useRead } from '../../data/index.ts';
+import {
+  ButtonLink,
+  Card,
+  CopyButton,
+  Empty,
+  Foreign,
+  Page,
+  QueryState,
+  visible,
+} from '../../ui/index.ts';
+import { ACTIONS } from '../jobs/start-job.tsx';
+import { LIVE } from '../transactions/reading.ts';
+import { RepairButton, RepairDialog, type Wish } from './actions.tsx';
+import { Explanation } from './explanation.tsx';
+import { AuditRecords, RepairList } from './history.tsx';
+import type { Detail } from './model.ts';
+import { Steps } from './steps.tsx';
+import { useWords } from './words.ts';
+import './transaction.css';
+
+/** Null: there is no such transaction. */
+async function readWhole(gid: string, signal: AbortSignal): Promise<Detail | null> {
+  try {
+    let whole = await call('GET /v1/transactions/{gid}', { gid }, signal);
+    while (whole.nextRow !== null) {
+      const { rows, nextRow } = await call(
+        'GET /v1/transactions/{gid}',
+        { gid, fromRow: whole.nextRow },
+        signal,
+      );
+      whole = { ...whole, rows: [...whole.rows, ...rows], nextRow };
+    }
+    return whole;
+  } catch (error) {
+    if (error instanceof ApiError && error.code === 'NO_SUCH_THING') return null;
+    throw error;
+  }
+}
+
+export default function TransactionPage() {
+  const gid = useParams()[0].get('gid') ?? '';
+  return gid === '' ? <Redirect to="/transactions" replace /> : <Transaction key={gid} gid={gid} />;
+}
+
+function Transaction({ gid }: { gid: string }) {
+  const words = useWords();
+  const [wish, onWish] = useState<Wish>();
+  const query = useQuery({
+    ...LIVE,
+    queryKey: ['GET /v1/transactions/{gid}', { gid }, 'whole'],
+    queryFn: ({ signal }) => readWhole(gid, signal),
+  });
+  const exists = Boolean(query.data);
+  const repairs = useRead('GET /v1/transactions/{gid}/repairs', { gid }, { enabled: exists });
+  const repairing = { repairs: repairs.data, onWish };
+  return (
+    <Page
+      title={visible(gid)}
+      heading={<Foreign mono text={gid} />}
+      back={{ href: '/transactions', label: words.back }}
+      actions={
+        exists && (
+          <>
+            <CopyButton text={gid} label={words.copy('GID')} />
+            {ACTIONS.map((action) => (
+              <RepairButton key={action} wish={{ action }} {...repairing} />
+            ))}
+          </>
+        )
+      }
+    >
+      <QueryState query={query}>
+        {(detail) =>
+          detail === null ? (
+            <Missing gid={gid} />
+          ) : (
+            <>
+              <Explanation detail={detail} />
+              <Steps detail={detail} repairing={repairing} />
+              <div className="grid">
+                <Card title={words.repairs}>
+                  <QueryState query={repairs}>
+                    {(answer) => <RepairList repairs={answer.repairs} />}
+                  </QueryState>
+                </Card>
+                <AuditRecords gid={gid} />
+              </div>
+            </>
+          )
+        }
+      </QueryState>
+      {wish !== undefined && (
+        <RepairDialog gid={gid} wish={wish} onClose={() => onWish(undefined)} />
+      )}
+    </Page>
+  );
+}
+
+function Missing({ gid }: { gid: string }) {
+  const words = useWords();
+  return (
+    <Card>
+      <Empty icon={SearchX} title={words.missing}>
+        <span className="stack">
+          {words.missingHint}
+          <ButtonLink href={href('/transactions', { gidPrefix: gid })}>
+            {words.searchPrefix}
+          </ButtonLink>
+        </span>
+      </Empty>
+    </Card>
+  );
+}

@@ -1,0 +1,81 @@
+// The graph, the timeline and the chosen call. Of a long transaction they show the steps around that call.
+
+import { ChevronLeft, ChevronRight } from 'lucide-react';
+import { useMemo, useState } from 'react';
+import { Button, Card, Empty, NumberField } from '../../ui/index.ts';
+import type { Repairing } from './actions.tsx';
+import { Call } from './call.tsx';
+import { Graph } from './graph.tsx';
+import { type Detail, needsAttention, stepsOf } from './model.ts';
+import { Timeline } from './timeline.tsx';
+import { useWords } from './words.ts';
+
+const AT_ONCE = 12;
+
+export function Steps({ detail, repairing }: { detail: Detail; repairing: Repairing }) {
+  const { rows, obstacle } = detail;
+  const words = useWords();
+  const all = useMemo(() => stepsOf(rows), [rows]);
+  const notable = rows.filter(needsAttention);
+  const [chosen, onSelect] = useState(obstacle?.row ?? notable[0]?.row);
+  const [typed, setTyped] = useState<number | null>(null);
+  const row = rows[chosen ?? -1] ?? all[0]?.[0];
+  if (row === undefined)
+    return (
+      <Card>
+        <Empty title={words.noSteps} />
+      </Card>
+    );
+  const position = Math.max(
+    0,
+    all.findIndex((step) => step.includes(row)),
+  );
+  const from = position - (position % AT_ONCE);
+  const steps = all.slice(from, from + AT_ONCE);
+  const drawing = { detail, steps, selected: row.row, onSelect };
+  const goTo = (step: number) => onSelect((all[step]?.[0] ?? row).row);
+  const next = notable.find((one) => one.row > row.row) ?? notable[0];
+  return (
+    <>
+      <Card flush title={words.steps}>
+        {all.length > AT_ONCE && (
+          <div className="row one-pager">
+            <Button
+              icon={ChevronLeft}
+              label={words.earlierSteps}
+              disabledReason={from === 0 ? words.noMoreSteps : undefined}
+              onPress={() => goTo(from - AT_ONCE)}
+            />
+            <Button
+              icon={ChevronRight}
+              label={words.laterSteps}
+              disabledReason={from + AT_ONCE >= all.length ? words.noMoreSteps : undefined}
+              onPress={() => goTo(from + AT_ONCE)}
+            />
+            <span role="status">{words.range(from + 1, from + steps.length, all.length)}</span>
+            <NumberField
+              label={words.goTo}
+              min={1}
+              max={all.length}
+              value={typed}
+              onChange={(step) => {
+                setTyped(step);
+                goTo((step ?? 0) - 1);
+              }}
+            />
+            {next !== undefined && (
+              <Button onPress={() => onSelect(next.row)}>
+                {words.nextNotable(notable.length)}
+              </Button>
+            )}
+          </div>
+        )}
+        <Graph {...drawing} />
+      </Card>
+      <Card title={words.timeline}>
+        <Timeline {...drawing} />
+      </Card>
+      <Call key={row.row} detail={detail} row={row} repairing={repairing} />
+    </>
+  );
+}

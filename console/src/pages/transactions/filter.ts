@@ -1,0 +1,91 @@
+// The filter of the list as it stands in the address. Pure.
+//
+// What cannot be read is reported and never passed over, because a filter with a part missing chooses more transactions.
+
+import type { AnswerOf } from '../../../../src/contract/index.ts';
+
+export type Filter = AnswerOf<'GET /v1/jobs/{id}'>['filter'];
+
+export const UNFINISHED = ['prepared', 'submitted', 'aborting'] as const;
+export const STATUSES = [...UNFINISHED, 'succeed', 'failed'] as const;
+export const TYPES = ['saga', 'tcc', 'xa', 'msg', 'workflow'] as const;
+
+const text = (word: string) => (word === '' ? undefined : word);
+const whole = (word: string) => (/^\d{1,14}$/.test(word) ? Number(word) : undefined);
+
+const READERS: { readonly [K in keyof Required<Filter>]: (word: string) => Filter[K] } = {
+  gidPrefix: text,
+  statuses(word) {
+    const named = new Set(word.split(','));
+    const known = STATUSES.filter((status) => named.has(status));
+    return known.length === named.size ? known : undefined;
+  },
+  type: (word) => TYPES.find((type) => type === word),
+  stuck: (word) => [true, false].find((flag) => String(flag) === word),
+  target: text,
+  errorKind: text,
+  attemptsMin: whole,
+  createdFromMs: whole,
+  createdToMs: whole,
+};
+
+const FIELDS = Object.keys(READERS) as (keyof Filter)[];
+
+export function readFilter(params: URLSearchParams): { filter: Filter; unreadable: string[] } {
+  const filter: Record<string, unknown> = {};
+  const unreadable: string[] = [];
+  for (const [name, word] of params) {
+    const field = FIELDS.find((one) => one === name);
+    const value = field === undefined || field in filter ? undefined : READERS[field](word);
+    if (value === undefined) unreadable.push(`${name}=${word}`);
+    else filter[name] = value;
+  }
+  return { filter, unreadable };
+}
+
+export function fieldsOf(filter: Filter): (keyof Filter)[] {
+  return FIELDS.filter((field) => filter[field] !== undefined);
+}
+
+export function isUnfinished(status: string): boolean {
+  return UNFINISHED.some((one) => one === status);
+}
+
+/** A job takes only unfinished transactions. Undefined: the filter has none of them. */
+export function jobFilterOf(filter: Filter): Filter | undefined {
+  const statuses = filter.statuses?.filter(isUnfinished);
+  return statuses?.length === 0 ? undefined : { ...filter, statuses };
+}
+
+/** Whether the nodes list these by gid, and not the newest first (docs/api.md). */
+export function isByGid({ gidPrefix, stuck, errorKind, statuses = STATUSES }: Filter): boolean {
+  const mayBeFinished = stuck !== true && errorKind === undefined && !statuses.every(isUnfinished);
+  return gidPrefix !== undefined && mayBeFinished;
+}
+
+export function inputOf(filter: Filter) {
+  return { ...filter, statuses: filter.statuses?.slice() };
+}
+
+export function createdUntil(filter: Filter, ms: number): Filter {
+  return { ...filter, createdToMs: Math.floor(Math.min(filter.createdToMs ?? ms, ms)) };
+}
+
+/** The same filter as options of the command `assent`. */
+export function optionsOf(filter: Filter) {
+  const moment = (ms: number | undefined) =>
+    ms === undefined ? undefined : new Date(ms).toISOString();
+  return {
+    all: fieldsOf(filter).length === 0,
+    stuck: filter.stuck === true,
+    'not-stuck': filter.stuck === false,
+    target: filter.target,
+    error: filter.errorKind,
+    status: filter.statuses?.join(','),
+    type: filter.type,
+    'gid-prefix': filter.gidPrefix,
+    attempts: filter.attemptsMin,
+    'created-from': moment(filter.createdFromMs),
+    'created-to': moment(filter.createdToMs),
+  };
+}

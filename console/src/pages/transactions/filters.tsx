@@ -1,0 +1,144 @@
+// The controls that change the filter.
+
+import { SlidersHorizontal } from 'lucide-react';
+import { useState } from 'react';
+import { useNow, useParams } from '../../data/index.ts';
+import { Button, Checkbox, Modal, NumberField, Select, TextField } from '../../ui/index.ts';
+import { useFormat, useTerms } from '../../words/index.ts';
+import { type Filter, STATUSES, TYPES, UNFINISHED } from './filter.ts';
+import { Views } from './views.tsx';
+import { useWords } from './words.ts';
+
+const ANY = 'any';
+const SPANS_MS = [300_000, 3_600_000, 86_400_000];
+
+export function Filters({ filter }: { filter: Filter }) {
+  const words = useWords();
+  const terms = useTerms();
+  const [, setParams] = useParams();
+  const [hasMore, setHasMore] = useState(false);
+  const status = filter.statuses?.join(',') ?? ANY;
+  const statuses = [
+    { value: ANY, label: words.anyStatus },
+    { value: UNFINISHED.join(','), label: words.unfinished },
+    ...STATUSES.map((value) => ({ value, label: terms.status(value) })),
+  ];
+  if (!statuses.some(({ value }) => value === status))
+    statuses.push({ value: status, label: words.several });
+  const choose = (field: keyof Filter) => (value: string) =>
+    setParams({ [field]: value === ANY ? undefined : value });
+  return (
+    <div className="txn-filters">
+      <TextField
+        hideLabel
+        type="search"
+        label={words.search}
+        placeholder={words.search}
+        value={filter.gidPrefix ?? ''}
+        onChange={(text) => setParams({ gidPrefix: text || undefined }, { replace: true })}
+      />
+      <Select
+        hideLabel
+        label={words.fields.statuses}
+        value={status}
+        options={statuses}
+        onChange={choose('statuses')}
+      />
+      <Select
+        hideLabel
+        label={words.fields.type}
+        value={filter.type ?? ANY}
+        options={[
+          { value: ANY, label: words.anyType },
+          ...TYPES.map((value) => ({ value, label: value })),
+        ]}
+        onChange={choose('type')}
+      />
+      <Checkbox
+        isSelected={filter.stuck === true}
+        onChange={(stuck) => setParams({ stuck: stuck || undefined })}
+      >
+        {words.onlyStuck}
+      </Checkbox>
+      <Button icon={SlidersHorizontal} onPress={() => setHasMore(true)}>
+        {words.more}
+      </Button>
+      <Views />
+      {hasMore && <MoreFilters filter={filter} onClose={() => setHasMore(false)} />}
+    </div>
+  );
+}
+
+function localText(ms: number | undefined): string {
+  if (ms === undefined) return '';
+  return new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+}
+
+function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void }) {
+  const words = useWords();
+  const format = useFormat();
+  const nowMs = useNow();
+  const [, setParams] = useParams();
+  const [draft, setDraft] = useState(filter);
+  const change = (patch: Filter) => setDraft((before) => ({ ...before, ...patch }));
+  return (
+    <Modal title={words.more} onClose={onClose}>
+      <form
+        className="stack"
+        onSubmit={(event) => {
+          event.preventDefault();
+          setParams(draft);
+          onClose();
+        }}
+      >
+        <TextField
+          autoFocus
+          mono
+          label={words.fields.target}
+          placeholder="http://bank:8081"
+          value={draft.target ?? ''}
+          onChange={(text) => change({ target: text || undefined })}
+        />
+        <TextField
+          mono
+          label={words.fields.errorKind}
+          placeholder="http_503, timeout, parked …"
+          value={draft.errorKind ?? ''}
+          onChange={(text) => change({ errorKind: text || undefined })}
+        />
+        <NumberField
+          label={words.fields.attemptsMin}
+          min={1}
+          value={draft.attemptsMin ?? null}
+          onChange={(count) => change({ attemptsMin: count ?? undefined })}
+        />
+        {(['createdFromMs', 'createdToMs'] as const).map((field) => (
+          <TextField
+            key={field}
+            type="datetime-local"
+            label={words.fields[field]}
+            description={words.localTime}
+            value={localText(draft[field])}
+            onChange={(text) => change({ [field]: Date.parse(text) || undefined })}
+          />
+        ))}
+        <div className="row">
+          {SPANS_MS.map((ms) => (
+            <Button
+              key={ms}
+              small
+              onPress={() =>
+                change({ createdFromMs: Math.floor(nowMs - ms), createdToMs: undefined })
+              }
+            >
+              {words.last(format.duration(ms))}
+            </Button>
+          ))}
+        </div>
+        <Button type="submit" variant="primary">
+          {words.apply}
+        </Button>
+      </form>
+    </Modal>
+  );
+}

@@ -1,0 +1,64 @@
+// The columns of the list.
+
+import { memo } from 'react';
+import { Badge, ErrorKind, GidLink, Status, TargetLink, Time } from '../../ui/index.ts';
+import type { Summary } from './stretch.ts';
+import { useWords } from './words.ts';
+
+export function Head() {
+  const words = useWords();
+  return (
+    <thead>
+      <tr aria-rowindex={1}>
+        <th className="txn-status">{words.fields.statuses}</th>
+        <th>GID</th>
+        <th className="txn-short hide-sm">{words.fields.type}</th>
+        <th className="txn-obstacle hide-sm">{words.obstacle}</th>
+        <th className="txn-short hide-md">{words.attempts}</th>
+        <th className="txn-time hide-md">{words.nextTry}</th>
+        <th className="txn-time hide-sm">{words.created}</th>
+      </tr>
+    </thead>
+  );
+}
+
+export const Line = memo((props: { row: Summary; isDeleted: boolean; position: number }) => {
+  const { row, isDeleted, position } = props;
+  const words = useWords();
+  const obstacle = isDeleted ? null : row.obstacle;
+  return (
+    <tr aria-rowindex={position + 2} data-gid={row.gid}>
+      <td>
+        {isDeleted ? (
+          <Badge tone="neutral">{words.deleted}</Badge>
+        ) : (
+          <Status value={obstacle === null ? row.status : 'stuck'} />
+        )}
+      </td>
+      <td>
+        <GidLink gid={row.gid} />
+      </td>
+      <td className="hide-sm muted">{row.type}</td>
+      <td className="hide-sm">
+        {obstacle !== null && (
+          <span className="txn-cause">
+            {obstacle.hold === 'paused' ? (
+              <Status value="paused" />
+            ) : (
+              <ErrorKind kind={obstacle.errorKind} />
+            )}
+            {row.status === 'aborting' && <Status value="aborting" />}
+            <span className="hide-md">
+              <TargetLink target={obstacle.target} />
+            </span>
+          </span>
+        )}
+      </td>
+      <td className="hide-md muted">{row.attemptCount}</td>
+      <td className="hide-md muted">{obstacle !== null && <Time ms={obstacle.nextTryMs} />}</td>
+      <td className="hide-sm muted">
+        <Time ms={row.createdMs} />
+      </td>
+    </tr>
+  );
+});

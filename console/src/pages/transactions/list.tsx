@@ -1,0 +1,156 @@
+// The endless list. Only the rows in view are in the document.
+
+import { useVirtualizer } from '@tanstack/react-virtual';
+import { SearchX } from 'lucide-react';
+import { type RefObject, useEffect, useLayoutEffect, useMemo, useRef } from 'react';
+import { Button, Empty, ErrorNotice, useShortcut } from '../../ui/index.ts';
+import { fieldsOf } from './filter.ts';
+import { Head, Line } from './line.tsx';
+import { useFresh, useStretch } from './reading.ts';
+import { rowsOf, type Stretch, type Summary } from './stretch.ts';
+import { useWords } from './words.ts';
+
+/** Of the head and of each row, as in transactions.css. */
+const ROW_PX = 40;
+const ROWS_AHEAD = 60;
+/** A search that finds nothing asks before it goes on, or a forgotten tab would have a node read all that it has. */
+const EMPTY_MAX = 25;
+
+type Scroller = RefObject<HTMLElement | null>;
+
+/** When rows come or go at the top, those in view stay where they are. */
+function useAnchor(scroller: Scroller, rows: readonly Summary[]): void {
+  const shown = useRef(rows);
+  useLayoutEffect(() => {
+    const before = shown.current;
+    shown.current = rows;
+    const added = rows.findIndex((row) => row.gid === before[0]?.gid);
+    const dropped = before.findIndex((row) => row.gid === rows[0]?.gid);
+    const shift = Math.max(0, added) - Math.max(0, dropped);
+    if (shift === 0) return;
+    scroller.current?.scrollBy(0, shift * ROW_PX);
+    // The browser would tell of it only after it has painted the wrong rows.
+    scroller.current?.dispatchEvent(new Event('scroll'));
+  }, [scroller, rows]);
+}
+
+/** The keys move the focus from link to link, so Enter needs no handler. */
+function useRowKeys(scroller: Scroller, rows: readonly Summary[]): void {
+  const words = useWords();
+  const focused = useRef<string>(undefined);
+  const move = (by: number) => {
+    const box = scroller.current;
+    if (box === null) return;
+    const gid =
+      box.querySelector<HTMLElement>('tr:focus-within')?.dataset['gid'] ?? focused.current;
+    const from = rows.findIndex((row) => row.gid === gid);
+    const top = Math.ceil(box.scrollTop / ROW_PX);
+    const isInView = from >= Math.max(0, top - 1) && from <= top + box.clientHeight / ROW_PX;
+    const row = rows[isInView ? from + by : top];
+    if (row === undefined) return;
+    focused.current = row.gid;
+    const line = [...box.querySelectorAll('tr')].find((one) => one.dataset['gid'] === row.gid);
+    line?.querySelector('a')?.focus({ preventScroll: true });
+    line?.scrollIntoView({ block: 'nearest' });
+    box.dispatchEvent(new Event('scroll'));
+  };
+  useShortcut('j', () => move(1), words.nextRow);
+  useShortcut('k', () => move(-1), words.previousRow);
+}
+
+export function List({ beginning }: { beginning: Stretch }) {
+  const words = useWords();
+  const scroller = useRef<HTMLDivElement>(null);
+  const { stretch, extend, isReading, error } = useStretch(beginning);
+  const { filter, next, earlier, emptyCount } = stretch;
+  const rows = useMemo(() => rowsOf(stretch), [stretch]);
+  const above = useMemo(() => earlier.reduce((sum, { count }) => sum + count, 0), [earlier]);
+  const items = useVirtualizer({
+    count: rows.length,
+    getScrollElement: () => scroller.current,
+    estimateSize: () => ROW_PX,
+    overscan: 8,
+    useFlushSync: false,
+  }).getVirtualItems();
+  const from = items[0]?.index ?? 0;
+  const inView = rows.slice(from, from + items.length);
+  const { fresh, error: freshError } = useFresh(inView, filter);
+  useAnchor(scroller, rows);
+  useRowKeys(scroller, rows);
+  const asks = emptyCount > 0 && emptyCount % EMPTY_MAX === 0;
+  const needsLater = next !== null && !asks && from + items.length + ROWS_AHEAD > rows.length;
+  const needsEarlier = earlier.length > 0 && from < ROWS_AHEAD;
+  useEffect(() => {
+    if (!isReading && (needsEarlier || needsLater)) extend(needsEarlier ? 'earlier' : 'later');
+  });
+
+  if (rows.length === 0 && next === null)
+    return <Nothing isFiltered={fieldsOf(filter).length > 0} />;
+  const problem = error ?? freshError;
+  return (
+    <>
+      {problem !== null && <ErrorNotice error={problem} />}
+      <div className="txn-scroller" ref={scroller}>
+        <div style={{ height: (rows.length + 1) * ROW_PX, paddingTop: from * ROW_PX }}>
+          <table
+            aria-label={words.title}
+            aria-rowcount={next === null ? above + rows.length + 1 : -1}
+          >
+            <Head />
+            <tbody>
+              {inView.map((row, at) => (
+                <Line
+                  key={row.gid}
+                  row={fresh.get(row.gid) ?? row}
+                  isDeleted={fresh.get(row.gid) === null}
+                  position={above + from + at}
+                />
+              ))}
+            </tbody>
+          </table>
+        </div>
+      </div>
+      <Foot
+        count={above + rows.length}
+        isComplete={next === null}
+        isReading={isReading}
+        onGoOn={asks ? () => extend('later') : undefined}
+      />
+    </>
+  );
+}
+
+function Nothing({ isFiltered }: { isFiltered: boolean }) {
+  const words = useWords();
+  return (
+    <Empty icon={SearchX} title={isFiltered ? words.noMatch : words.none}>
+      {isFiltered ? words.noMatchHint : words.noneHint}
+    </Empty>
+  );
+}
+
+function Foot(props: {
+  count: number;
+  isComplete: boolean;
+  isReading: boolean;
+  onGoOn: (() => void) | undefined;
+}) {
+  const { count, isComplete, isReading, onGoOn } = props;
+  const words = useWords();
+  return (
+    <div className="txn-bar small muted">
+      <span>
+        {isComplete ? words.inAll(count) : words.soFar(count)} {isReading && words.searching}
+      </span>
+      {onGoOn !== undefined && !isComplete ? (
+        <Button small onPress={onGoOn}>
+          {words.searchOn}
+        </Button>
+      ) : (
+        <span className="hide-sm">
+          <kbd>j</kbd> <kbd>k</kbd> {words.move} · <kbd>Enter</kbd> {words.open}
+        </span>
+      )}
+    </div>
+  );
+}

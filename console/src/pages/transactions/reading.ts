@@ -1,0 +1,109 @@
+// Reads the list: its beginning, more of it at either end, and what has become of the rows in view.
+
+import { keepPreviousData, useQuery } from '@tanstack/react-query';
+import { useEffect, useId, useState } from 'react';
+import { ApiError, call } from '../../data/index.ts';
+import { isRefusal } from '../../data/reads.ts';
+import { type Filter, inputOf, isUnfinished, UNFINISHED } from './filter.ts';
+import {
+  begun,
+  type Read,
+  ROWS_MAX,
+  type Stretch,
+  type Summary,
+  withEarlier,
+  withLater,
+} from './stretch.ts';
+
+export const ONCE = { staleTime: Number.POSITIVE_INFINITY } as const;
+export const LIVE = {
+  meta: { live: true },
+  refetchInterval: ({ state }: { state: { error: Error | null } }) =>
+    !isRefusal(state.error) && 5_000,
+};
+const SETTLING_MS = 120;
+/** From here on no transaction has rows, so only its summary comes. */
+const NO_ROWS = 2 ** 30;
+
+function reader(signal: AbortSignal): Read {
+  return (filter, cursor) => call('GET /v1/transactions', { ...inputOf(filter), cursor }, signal);
+}
+
+/** Follows the text once it has stopped changing. */
+export function useSettled(text: string): string {
+  const [settled, setSettled] = useState(text);
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(text), SETTLING_MS);
+    return () => clearTimeout(timer);
+  }, [text]);
+  return settled;
+}
+
+export function useBeginning(filter: Filter, round: number) {
+  return useQuery({
+    ...ONCE,
+    queryKey: ['list', filter, round],
+    queryFn: ({ signal }) => begun(filter, reader(signal)),
+    placeholderData: keepPreviousData,
+  });
+}
+
+export function useStretch(beginning: Stretch) {
+  const id = useId();
+  const [{ stretch, turn }, setHeld] = useState({ stretch: beginning, turn: 0 });
+  const [end, extend] = useState<'earlier' | 'later'>();
+  const { data, error } = useQuery({
+    ...LIVE,
+    queryKey: ['more', id, turn, end],
+    queryFn: ({ signal }) => (end === 'earlier' ? withEarlier : withLater)(stretch, reader(signal)),
+    enabled: end !== undefined,
+  });
+  if (data !== undefined) {
+    setHeld({ stretch: data, turn: turn + 1 });
+    extend(undefined);
+  }
+  return { stretch, extend, isReading: end !== undefined, error };
+}
+
+/** By gid. Null: it was deleted. */
+type Fresh = ReadonlyMap<string, Summary | null>;
+
+async function readAgain(rows: readonly Summary[], filter: Filter, signal: AbortSignal) {
+  const times = rows.map(({ createdMs }) => Math.floor(createdMs));
+  const span = { createdFromMs: Math.min(...times), createdToMs: Math.max(...times) };
+  const { transactions } = await reader(signal)({ ...filter, ...span, statuses: UNFINISHED }, '');
+  const alone = (gid: string) =>
+    call('GET /v1/transactions/{gid}', { gid, fromRow: NO_ROWS }, signal).catch(
+      (error: unknown) => {
+        if (error instanceof ApiError && error.code === 'NO_SUCH_THING') return null;
+        throw error;
+      },
+    );
+  const fresh = new Map<string, Summary | null>();
+  for (const { gid } of rows)
+    fresh.set(gid, transactions.find((one) => one.gid === gid) ?? (await alone(gid)));
+  return fresh;
+}
+
+/** Keeps the rows in view current, also those that no longer match. One that has finished cannot change. */
+export function useFresh(inView: readonly Summary[], filter: Filter) {
+  const [fresh, setFresh] = useState<Fresh>(new Map());
+  const open = inView.filter(
+    (row) => fresh.get(row.gid) !== null && isUnfinished((fresh.get(row.gid) ?? row).status),
+  );
+  const key = JSON.stringify(open.map(({ gid }) => gid));
+  const { data, error } = useQuery({
+    ...LIVE,
+    queryKey: ['in view', key],
+    queryFn: ({ signal }) => readAgain(open, filter, signal),
+    enabled: useSettled(key) === key && open.length > 0,
+  });
+  useEffect(() => {
+    if (data === undefined) return;
+    setFresh((before) => {
+      const others = [...before].filter(([gid]) => !data.has(gid));
+      return new Map([...others.slice(-ROWS_MAX), ...data]);
+    });
+  }, [data]);
+  return { fresh, error };
+}
