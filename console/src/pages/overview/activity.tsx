@@ -1,0 +1,177 @@
+// What has been reported, and what others are doing about it.
+
+import { Bell, ListChecks, Lock, ScrollText } from 'lucide-react';
+import type { ReactNode } from 'react';
+import { href, useDenial, useRead } from '../../data/index.ts';
+import {
+  Card,
+  Empty,
+  ErrorKind,
+  Foreign,
+  Link,
+  QueryState,
+  Status,
+  TargetLink,
+  Time,
+} from '../../ui/index.ts';
+import { useSteadyOrder } from '../../ui/table.tsx';
+import { useFormat } from '../../words/index.ts';
+import { JobBar } from '../jobs/progress.tsx';
+import { useWords } from './words.ts';
+
+const SHOWN_MAX = 4;
+/** Logins and denials would crowd out the changes. */
+const ROUTINE = /^(login|access)\./;
+
+function Few<Item>({
+  items,
+  keyOf,
+  empty,
+  children,
+}: {
+  items: readonly Item[];
+  keyOf: (item: Item) => string | number;
+  empty: ReactNode;
+  children: (item: Item) => ReactNode;
+}) {
+  const { ordered, pointerProps } = useSteadyOrder(items, keyOf);
+  if (items.length === 0) return empty;
+  return (
+    <ul className="overview-list" {...pointerProps}>
+      {ordered.slice(0, SHOWN_MAX).map((item) => (
+        <li key={keyOf(item)}>{children(item)}</li>
+      ))}
+    </ul>
+  );
+}
+
+function Alerts() {
+  const [words, format] = [useWords(), useFormat()];
+  return (
+    <QueryState query={useRead('GET /v1/alerts', { state: 'open', limit: 20 })}>
+      {({ alerts }) => (
+        <Few
+          items={alerts}
+          keyOf={({ id }) => id}
+          empty={<Empty icon={Bell} title={words.noAlerts} />}
+        >
+          {({ target, errorKind, count, openedMs }) => (
+            <>
+              <div className="overview-line">
+                <TargetLink target={target} />
+                <ErrorKind kind={errorKind} />
+              </div>
+              <div className="overview-line muted small">
+                <Link href={href('/transactions', { target, stuck: true })}>
+                  {words.groupCount(format.number(count))}
+                </Link>
+                <Time ms={openedMs} />
+              </div>
+            </>
+          )}
+        </Few>
+      )}
+    </QueryState>
+  );
+}
+
+function Jobs() {
+  const [words, format] = [useWords(), useFormat()];
+  return (
+    <QueryState query={useRead('GET /v1/jobs', {})}>
+      {({ jobs }) => (
+        <Few
+          items={jobs.filter(({ status }) => status === 'running')}
+          keyOf={({ id }) => id}
+          empty={<Empty icon={ListChecks} title={words.noJobs} />}
+        >
+          {(job) => (
+            <>
+              <div className="overview-line">
+                <Link href={href('/job', { id: job.id })}>
+                  {words.actions[job.action]} <Foreign text={job.id} mono />
+                </Link>
+                <span className="muted small nowrap">
+                  {format.number(job.done + job.skipped + job.failed)} / {format.number(job.total)}
+                </span>
+              </div>
+              <JobBar job={job} />
+            </>
+          )}
+        </Few>
+      )}
+    </QueryState>
+  );
+}
+
+function Deeds() {
+  const words = useWords();
+  return (
+    <QueryState query={useRead('GET /v1/audit', {}, { everyMs: 15_000 })}>
+      {({ records }) => (
+        <Few
+          items={records.filter(({ action }) => !ROUTINE.test(action))}
+          keyOf={({ seq }) => seq}
+          empty={<Empty icon={ScrollText} title={words.noDeeds} />}
+        >
+          {({ action, subject, outcome, actor, reason, timeMs }) => (
+            <>
+              <div className="overview-line">
+                <Link href={href('/audit', { action, subject })}>
+                  <Foreign text={`${action} ${subject}`} mono truncate />
+                </Link>
+                {outcome !== 'done' && <Status value={outcome} />}
+              </div>
+              <div className="overview-line muted small">
+                <Foreign text={reason ? `${actor.name}: ${reason}` : actor.name} truncate />
+                <Time ms={timeMs} />
+              </div>
+            </>
+          )}
+        </Few>
+      )}
+    </QueryState>
+  );
+}
+
+export function Activity() {
+  const words = useWords();
+  const denial = useDenial('audit:read');
+  return (
+    <div className="grid">
+      <Card
+        flush
+        title={words.alerts}
+        actions={
+          <Link className="small" href="/alerts">
+            {words.allAlerts}
+          </Link>
+        }
+      >
+        <Alerts />
+      </Card>
+      <Card
+        flush
+        title={words.jobs}
+        actions={
+          <Link className="small" href="/jobs">
+            {words.allJobs}
+          </Link>
+        }
+      >
+        <Jobs />
+      </Card>
+      <Card
+        flush
+        title={words.deeds}
+        actions={
+          <Link className="small" href="/audit">
+            {words.allDeeds}
+          </Link>
+        }
+      >
+        {denial === undefined ? <Deeds /> : <Empty icon={Lock} title={denial} />}
+      </Card>
+    </div>
+  );
+}

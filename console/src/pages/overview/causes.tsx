@@ -1,0 +1,96 @@
+// The largest groups of stuck transactions, each with what to do about it.
+
+import { Pause, Play, RotateCw } from 'lucide-react';
+import type { ReactNode } from 'react';
+import { type AnswerOf, href } from '../../data/index.ts';
+import { Button, Card, ErrorKind, Link, Status, TargetLink, Time } from '../../ui/index.ts';
+import { useSteadyOrder } from '../../ui/table.tsx';
+import { useFormat, useTerms } from '../../words/index.ts';
+import { StartJob } from '../jobs/start-job.tsx';
+import { PauseDialog, ResumeDialog } from '../targets/actions.tsx';
+import { useWords } from './words.ts';
+
+type Group = AnswerOf<'GET /v1/stuck'>['groups'][number];
+type Show = (dialog: ReactNode) => void;
+
+const SHOWN_MAX = 5;
+
+function keyOf({ target, errorKind }: Group): string {
+  return `${errorKind} ${target ?? ''}`;
+}
+
+function Cause({ group, show }: { group: Group; show: Show }) {
+  const [words, format, terms] = [useWords(), useFormat(), useTerms()];
+  const { target, errorKind, hold } = group;
+  const filter = { target: target ?? undefined, errorKind };
+  const close = (): void => show(undefined);
+  const [Toggle, icon, label] =
+    hold === 'paused' ? [ResumeDialog, Play, words.resume] : [PauseDialog, Pause, words.pause];
+  return (
+    <li className="overview-cause">
+      <Link className="overview-count" href={href('/transactions', { ...filter, stuck: true })}>
+        {words.groupCount(format.number(group.count))}
+      </Link>
+      <div className="overview-why">
+        <div className="row">
+          {target !== null && <TargetLink target={target} />}
+          <ErrorKind kind={errorKind} />
+          {hold && <Status value={hold} />}
+        </div>
+        <p className="muted">
+          {hold === 'paused' || hold === 'quarantine' ? words.held[hold] : terms.advice(errorKind)}
+        </p>
+      </div>
+      <div className="overview-when small">
+        <Link href={href('/transaction', { gid: group.sampleGids[0] })}>
+          {words.oldestOf(format.duration(group.oldestAgeMs))}
+        </Link>
+        <span className="muted">
+          {words.nextTry} <Time ms={group.nextTryMs} />
+        </span>
+      </div>
+      <div className="row">
+        {target !== null && (
+          <Button
+            small
+            icon={icon}
+            permission="txn:operate"
+            onPress={() => show(<Toggle target={target} onClose={close} />)}
+          >
+            {label}
+          </Button>
+        )}
+        <Button
+          small
+          icon={RotateCw}
+          permission="txn:operate"
+          onPress={() => show(<StartJob action="retry" filter={filter} onClose={close} />)}
+        >
+          {words.retry}
+        </Button>
+      </div>
+    </li>
+  );
+}
+
+export function Causes({ groups, show }: { groups: readonly Group[]; show: Show }) {
+  const words = useWords();
+  const { ordered, pointerProps } = useSteadyOrder(groups, keyOf);
+  return (
+    <Card
+      flush
+      title={words.why}
+      actions={
+        <Link className="small" href="/stuck">
+          {words.allCauses}
+        </Link>
+      }
+    >
+      <ul className="overview-list" {...pointerProps}>
+        {ordered.slice(0, SHOWN_MAX).map((group) => (
+          <Cause key={keyOf(group)} group={group} show={show} />
+        ))}
+      </ul>
+    </Card>
+  );
+}

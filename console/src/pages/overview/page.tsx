@@ -1,0 +1,173 @@
+// The first page. It goes from what needs a person now to what is only good to know.
+
+import { type ReactNode, useState } from 'react';
+import { type AnswerOf, href, useConnection, useRead } from '../../data/index.ts';
+import {
+  Card,
+  Chart,
+  Duration,
+  Link,
+  Notice,
+  Page,
+  QueryState,
+  ServerText,
+  Stat,
+  Status,
+} from '../../ui/index.ts';
+import { useFormat } from '../../words/index.ts';
+import { Activity } from './activity.tsx';
+import { Causes } from './causes.tsx';
+import { useWords } from './words.ts';
+import './overview.css';
+
+type Overview = AnswerOf<'GET /v1/overview'>;
+
+const UNFINISHED = ['prepared', 'submitted', 'aborting'];
+const FLOWS = [
+  { name: 'begun', tone: 'info', statuses: [] },
+  { name: 'succeeded', tone: 'good', statuses: ['succeed'] },
+  { name: 'failed', tone: 'bad', statuses: ['failed'] },
+] as const;
+
+function Verdict({ cluster, stuck, complete, isOld }: Overview & { isOld: boolean }) {
+  const [words, format] = [useWords(), useFormat()];
+  if (isOld) return <Notice tone="neutral" title={words.isOld} />;
+  const isCalm = stuck.count === 0 && complete;
+  const tone = ({ well: isCalm ? 'good' : 'warn', degraded: 'warn', unavailable: 'bad' } as const)[
+    cluster.health
+  ];
+  const title = (
+    <>
+      {words.health[cluster.health]} {isCalm && words.noneStuck}
+      {stuck.count > 0 && words.stuckCount(format.number(stuck.count))}
+    </>
+  );
+  return (
+    <Notice tone={tone} title={title}>
+      {!complete && words.incomplete}
+    </Notice>
+  );
+}
+
+function Figures({ perSecond, history, unfinished, stuck, complete, nowMs }: Overview) {
+  const [words, format] = [useWords(), useFormat()];
+  const counted = (count: number): string => `${complete ? '' : '≥ '}${format.number(count)}`;
+  // A list has the newest first, so it must begin at the time of the oldest. The age is rounded.
+  const createdToMs =
+    unfinished.oldestAgeMs === null ? null : Math.ceil(nowMs - unfinished.oldestAgeMs) + 1;
+  return (
+    <div className="overview-figures">
+      {FLOWS.map(({ name, statuses }) => (
+        <Stat
+          key={name}
+          label={words[name]}
+          href={href('/transactions', { statuses })}
+          tone={name === 'failed' && perSecond.failed > 0 ? 'bad' : undefined}
+          value={
+            <>
+              {format.number(perSecond[name])}{' '}
+              <span className="muted small">{words.perSecond}</span>
+            </>
+          }
+          hint={words.lately(
+            format.number(history.reduce((sum, second) => sum + second[name], 0)),
+            format.duration(history.length * 1_000),
+          )}
+        />
+      ))}
+      <Stat
+        label={words.unfinished}
+        value={counted(unfinished.count)}
+        hint={words.aborting(counted(unfinished.aborting))}
+        href={href('/transactions', { statuses: UNFINISHED })}
+      />
+      <Stat
+        label={words.stuck}
+        value={counted(stuck.count)}
+        hint={words.causes(stuck.groupCount)}
+        href="/stuck"
+        tone={stuck.count > 0 ? 'warn' : undefined}
+      />
+      <Stat
+        label={words.oldest}
+        value={<Duration ms={unfinished.oldestAgeMs} />}
+        hint={words.sinceCreation}
+        href={href('/transactions', { statuses: UNFINISHED, createdToMs })}
+      />
+    </div>
+  );
+}
+
+function Members({ cluster, nodeId }: Overview) {
+  const words = useWords();
+  return (
+    <Card
+      flush
+      title={words.cluster}
+      actions={
+        <Link className="small" href="/cluster">
+          {words.details}
+        </Link>
+      }
+    >
+      <ul className="overview-list">
+        {cluster.members.map(({ id, role, state }) => (
+          <li key={id} className="overview-line">
+            <span>
+              <strong>{words.node(id)}</strong>{' '}
+              {id === nodeId && <span className="muted small">{words.thisNode}</span>}
+            </span>
+            {id === cluster.leaderId && <Status value="leader" />}
+            {role === 'learner' && <Status value={role} />}
+            <Status value={state} />
+          </li>
+        ))}
+        <li className="muted">
+          {cluster.tolerance < 0 ? words.noMajority : words.tolerance(cluster.tolerance)}
+          {cluster.problems.map((problem) => (
+            <p key={problem} className="overview-problem">
+              <ServerText text={`${problem}.`} />
+            </p>
+          ))}
+        </li>
+      </ul>
+    </Card>
+  );
+}
+
+export default function OverviewPage() {
+  const words = useWords();
+  const query = useRead('GET /v1/overview', {}, { everyMs: 2_000 });
+  const isOld = useConnection().state === 'lost' || query.isError;
+  // A dialog outlives the cause that it has put right.
+  const [dialog, setDialog] = useState<ReactNode>();
+  return (
+    <Page title={words.title}>
+      <QueryState query={query}>
+        {(overview) => (
+          <>
+            <Verdict {...overview} isOld={isOld || overview.stale} />
+            <Figures {...overview} />
+            {overview.stuck.count > 0 && <Causes groups={overview.stuck.groups} show={setDialog} />}
+            <div className="overview-middle">
+              <Card title={words.flow}>
+                <Chart
+                  label={words.flow}
+                  timesMs={overview.history.map(({ timeMs }) => timeMs)}
+                  series={FLOWS.map(({ name, tone }) => ({
+                    label: words[name],
+                    tone,
+                    values: overview.history.map((second) => second[name]),
+                  }))}
+                />
+              </Card>
+              <Members {...overview} />
+            </div>
+            <Activity />
+          </>
+        )}
+      </QueryState>
+      {dialog}
+    </Page>
+  );
+}
