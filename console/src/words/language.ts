@@ -16,6 +16,7 @@ export function useLanguage(): Language {
 
 /** Returns a hook for the words in the chosen language. The compiler checks that both have the same. */
 export function defineWords<Words>(en: Words, zh: NoInfer<Words>): () => Words {
+  // biome-ignore lint/correctness/noComponentHookFactories: It is called once for each file of words, never in a component.
   return function useWords() {
     return useLanguage() === 'zh' ? zh : en;
   };
