@@ -30,7 +30,7 @@ needs maven mvn
 needs python3-venv '/usr/lib/python3*/ensurepip' '/usr/local/lib/python3*/ensurepip' pyenv
 needs golang-go go
 # `npm run test:console` fails without a browser, and measures texts in these fonts.
-needs chromium chromium
+needs chromium-headless-shell chromium-headless-shell
 needs fonts-dejavu-core /usr/share/fonts/truetype/dejavu/DejaVuSans.ttf
 needs fonts-inter /usr/share/fonts/opentype/inter
 
