@@ -63,7 +63,7 @@ export function Failures({ job, limit }: { job: Job; limit: number }) {
             rowKey={({ gid }) => gid}
             empty={<Empty title={words.noFailures} />}
             columns={[
-              { header: 'GID', cell: ({ gid }) => <GidLink gid={gid} /> },
+              { header: 'Gid', cell: ({ gid }) => <GidLink gid={gid} /> },
               { header: words.why, cell: ({ message }) => <ServerText text={message} /> },
             ]}
           />

@@ -1,11 +1,12 @@
 // The transactions that are stuck on one target with one kind of error, and what can be done about them.
 
 import { Pause, Play } from 'lucide-react';
-import { type AnswerOf, href } from '../../data/index.ts';
+import { type AnswerOf, href, useDenial, useRead } from '../../data/index.ts';
 import {
   Button,
   Duration,
   ErrorKind,
+  Foreign,
   GidLink,
   Link,
   Status,
@@ -22,6 +23,7 @@ export type Wish = Order | { readonly action: 'pause' | 'resume'; readonly targe
 
 interface Props {
   readonly group: Group;
+  readonly quotes: boolean;
   readonly isGone: boolean;
   readonly onWish: (wish: Wish) => void;
 }
@@ -47,6 +49,7 @@ export function GroupCard(props: Props) {
           {hold !== null && <Status value={hold} />}
         </h2>
         <p>{hold === 'paused' ? words.pausedHint : terms.advice(errorKind)}</p>
+        {props.quotes && <Quote group={group} />}
         <dl className="small">
           <div>
             <dt>{words.oldest}</dt>
@@ -75,6 +78,24 @@ export function GroupCard(props: Props) {
       </div>
       <Actions {...props} />
     </article>
+  );
+}
+
+/** What the service has last said to the oldest of them. Its line is there from the start, so that nothing moves when it comes. */
+function Quote({ group: { target, errorKind, sampleGids } }: { group: Group }) {
+  const [gid = ''] = sampleGids;
+  const enabled = useDenial('payload:read') === undefined && errorKind !== 'not_called';
+  const { data } = useRead('GET /v1/transactions/{gid}', { gid }, { enabled, everyMs: 60_000 });
+  const last = data?.rows
+    .filter((row) => row.awaited && row.target === target)
+    .map(({ attempts }) => attempts.at(-1))
+    .find((attempt) => attempt?.errorKind === errorKind);
+  return (
+    enabled && (
+      <div className="stuck-quote small">
+        <Foreign mono truncate text={last?.answer ?? '–'} />
+      </div>
+    )
   );
 }
 

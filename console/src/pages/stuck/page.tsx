@@ -26,6 +26,9 @@ export default function Stuck() {
   );
 }
 
+/** Each quotation costs a request. */
+const QUOTED_MAX = 8;
+
 const keyOf = ({ target, errorKind }: Group) => `${errorKind} ${target ?? ''}`;
 
 function Groups({
@@ -73,8 +76,14 @@ function Groups({
         onPointerEnter={() => setFrozen(groups)}
         onPointerLeave={() => setFrozen([])}
       >
-        {[...places].map(([key, group]) => (
-          <GroupCard key={key} group={group} isGone={!groups.includes(group)} onWish={onWish} />
+        {[...places].map(([key, group], at) => (
+          <GroupCard
+            key={key}
+            group={group}
+            quotes={at < QUOTED_MAX}
+            isGone={!groups.includes(group)}
+            onWish={onWish}
+          />
         ))}
       </div>
       {groupCount > groups.length && (

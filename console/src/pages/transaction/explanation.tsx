@@ -61,6 +61,7 @@ function toneOf({ status, obstacle, forced }: Detail) {
 export function Explanation({ detail }: { detail: Detail }) {
   const { obstacle, explanation, forced, rollbackReason } = detail;
   const words = useWords();
+  const answer = detail.rows[obstacle?.row ?? -1]?.attempts.at(-1)?.answer;
   const isEnglish = useLanguage() === 'en';
   return (
     <section
@@ -94,6 +95,11 @@ export function Explanation({ detail }: { detail: Detail }) {
       {!isEnglish && (
         <p className="small muted">
           <ServerText text={explanation.sentence} />
+        </p>
+      )}
+      {answer && (
+        <p>
+          <span className="muted">{words.lastAnswer}</span> <Foreign mono text={answer} />
         </p>
       )}
       {rollbackReason !== null && (

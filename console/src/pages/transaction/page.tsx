@@ -68,7 +68,7 @@ function Transaction({ gid }: { gid: string }) {
       actions={
         exists && (
           <>
-            <CopyButton text={gid} label={words.copy('GID')} />
+            <CopyButton text={gid} label={words.copy('gid')} />
             {ACTIONS.map((action) => (
               <RepairButton key={action} wish={{ action }} {...repairing} />
             ))}

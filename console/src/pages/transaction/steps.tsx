@@ -72,10 +72,12 @@ export function Steps({ detail, repairing }: { detail: Detail; repairing: Repair
         )}
         <Graph {...drawing} />
       </Card>
-      <Card title={words.timeline}>
-        <Timeline {...drawing} />
-      </Card>
-      <Call key={row.row} detail={detail} row={row} repairing={repairing} />
+      <div className="one-pair">
+        <Call key={row.row} detail={detail} row={row} repairing={repairing} />
+        <Card title={words.timeline}>
+          <Timeline {...drawing} />
+        </Card>
+      </div>
     </>
   );
 }

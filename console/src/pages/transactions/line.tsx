@@ -1,7 +1,8 @@
 // The columns of the list.
 
 import { memo } from 'react';
-import { Badge, ErrorKind, GidLink, Status, TargetLink, Time } from '../../ui/index.ts';
+import { Badge, GidLink, Status, TargetLink, Time } from '../../ui/index.ts';
+import { useTerms } from '../../words/index.ts';
 import type { Summary } from './stretch.ts';
 import { useWords } from './words.ts';
 
@@ -11,11 +12,11 @@ export function Head() {
     <thead>
       <tr aria-rowindex={1}>
         <th className="txn-status">{words.fields.statuses}</th>
-        <th>GID</th>
-        <th className="txn-short hide-sm">{words.fields.type}</th>
+        <th>Gid</th>
+        <th className="txn-short hide-md">{words.fields.type}</th>
         <th className="txn-obstacle hide-sm">{words.obstacle}</th>
-        <th className="txn-short hide-md">{words.attempts}</th>
-        <th className="txn-time hide-md">{words.nextTry}</th>
+        <th className="txn-short txn-wide">{words.attempts}</th>
+        <th className="txn-time txn-wide">{words.nextTry}</th>
         <th className="txn-time hide-sm">{words.created}</th>
       </tr>
     </thead>
@@ -25,6 +26,7 @@ export function Head() {
 export const Line = memo((props: { row: Summary; isDeleted: boolean; position: number }) => {
   const { row, isDeleted, position } = props;
   const words = useWords();
+  const terms = useTerms();
   const obstacle = isDeleted ? null : row.obstacle;
   return (
     <tr aria-rowindex={position + 2} data-gid={row.gid}>
@@ -38,14 +40,14 @@ export const Line = memo((props: { row: Summary; isDeleted: boolean; position: n
       <td>
         <GidLink gid={row.gid} />
       </td>
-      <td className="hide-sm muted">{row.type}</td>
+      <td className="hide-md muted">{row.type}</td>
       <td className="hide-sm">
         {obstacle !== null && (
           <span className="txn-cause">
             {obstacle.hold === 'paused' ? (
               <Status value="paused" />
             ) : (
-              <ErrorKind kind={obstacle.errorKind} />
+              terms.errorKind(obstacle.errorKind)
             )}
             {row.status === 'aborting' && <Status value="aborting" />}
             <span className="hide-md">
@@ -54,8 +56,8 @@ export const Line = memo((props: { row: Summary; isDeleted: boolean; position: n
           </span>
         )}
       </td>
-      <td className="hide-md muted">{row.attemptCount}</td>
-      <td className="hide-md muted">{obstacle !== null && <Time ms={obstacle.nextTryMs} />}</td>
+      <td className="txn-wide muted">{row.attemptCount}</td>
+      <td className="txn-wide muted">{obstacle !== null && <Time ms={obstacle.nextTryMs} />}</td>
       <td className="hide-sm muted">
         <Time ms={row.createdMs} />
       </td>

@@ -12,26 +12,28 @@ import { useWords } from './words.ts';
 
 /** Of the head and of each row, as in transactions.css. */
 const ROW_PX = 40;
-const ROWS_AHEAD = 60;
+const ROWS_AHEAD = 70;
 /** A search that finds nothing asks before it goes on, or a forgotten tab would have a node read all that it has. */
 const EMPTY_MAX = 25;
 
 type Scroller = RefObject<HTMLElement | null>;
 
-/** When rows come or go at the top, those in view stay where they are. */
-function useAnchor(scroller: Scroller, rows: readonly Summary[]): void {
+/** When rows come or go at the top, those in view stay where they are. Returns by how many rows it is about to scroll for that. */
+function useAnchor(scroller: Scroller, rows: readonly Summary[]): number {
   const shown = useRef(rows);
+  const added = rows.findIndex(({ gid }) => gid === shown.current[0]?.gid);
+  const dropped = shown.current.findIndex(({ gid }) => gid === rows[0]?.gid);
+  const shift = Math.max(0, added) - Math.max(0, dropped);
+  // Later the list may be shorter, and the browser has then moved it.
+  const topPx = shift === 0 ? undefined : scroller.current?.scrollTop;
   useLayoutEffect(() => {
-    const before = shown.current;
     shown.current = rows;
-    const added = rows.findIndex((row) => row.gid === before[0]?.gid);
-    const dropped = before.findIndex((row) => row.gid === rows[0]?.gid);
-    const shift = Math.max(0, added) - Math.max(0, dropped);
-    if (shift === 0) return;
-    scroller.current?.scrollBy(0, shift * ROW_PX);
-    // The browser would tell of it only after it has painted the wrong rows.
+    if (topPx === undefined) return;
+    scroller.current?.scrollTo(0, topPx + shift * ROW_PX);
+    // The browser would tell of it only with its next frame.
     scroller.current?.dispatchEvent(new Event('scroll'));
-  }, [scroller, rows]);
+  });
+  return shift;
 }
 
 /** The keys move the focus from link to link, so Enter needs no handler. */
@@ -72,10 +74,9 @@ export function List({ beginning }: { beginning: Stretch }) {
     overscan: 8,
     useFlushSync: false,
   }).getVirtualItems();
-  const from = items[0]?.index ?? 0;
+  const from = Math.max(0, (items[0]?.index ?? 0) + useAnchor(scroller, rows));
   const inView = rows.slice(from, from + items.length);
   const { fresh, error: freshError } = useFresh(inView, filter);
-  useAnchor(scroller, rows);
   useRowKeys(scroller, rows);
   const asks = emptyCount > 0 && emptyCount % EMPTY_MAX === 0;
   const needsLater = next !== null && !asks && from + items.length + ROWS_AHEAD > rows.length;

@@ -4,7 +4,7 @@ export const useWords = defineWords(
   {
     title: 'Transactions',
     fields: {
-      gidPrefix: 'GID begins with',
+      gidPrefix: 'Gid begins with',
       statuses: 'Status',
       type: 'Type',
       stuck: 'Stuck',
@@ -19,7 +19,7 @@ export const useWords = defineWords(
     no: 'no',
     allUnfinished: 'All unfinished transactions',
     remove: (name: string) => `Remove: ${name}`,
-    search: 'Search by the beginning of a GID',
+    search: 'Search by the beginning of a gid',
     anyStatus: 'Any status',
     anyType: 'Any type',
     unfinished: 'Unfinished',
@@ -38,7 +38,7 @@ export const useWords = defineWords(
     unreadable: 'A part of the filter in the address cannot be read.',
     without: 'Go on without it',
     onlyFinished: 'This filter has only finished transactions, which cannot be changed.',
-    byGid: 'In the order of the GIDs',
+    byGid: 'In the order of the gids',
     newestFirst: 'Newest first',
     notCurrent: '(not current, because reading has failed)',
     showNew: (count: string) => `Show ${count} new`,
@@ -64,7 +64,7 @@ export const useWords = defineWords(
   {
     title: '事务',
     fields: {
-      gidPrefix: 'GID 前缀',
+      gidPrefix: 'gid 前缀',
       statuses: '状态',
       type: '类型',
       stuck: '受阻',
@@ -79,7 +79,7 @@ export const useWords = defineWords(
     no: '否',
     allUnfinished: '所有未完成的事务',
     remove: (name: string) => `移除：${name}`,
-    search: '按 GID 前缀搜索',
+    search: '按 gid 前缀搜索',
     anyStatus: '全部状态',
     anyType: '全部类型',
     unfinished: '未完成',
@@ -98,7 +98,7 @@ export const useWords = defineWords(
     unreadable: '网址中有无法识别的筛选条件。',
     without: '去掉该条件并继续',
     onlyFinished: '筛选结果均为已结束的事务，无法更改。',
-    byGid: '按 GID 排序',
+    byGid: '按 gid 排序',
     newestFirst: '最新的在前',
     notCurrent: '（读取失败，数据可能已过时）',
     showNew: (count: string) => `显示 ${count} 条新事务`,
