@@ -34,7 +34,27 @@ export const lostSinceMs = createStore<number | null>(null);
 /** Who is logged in. Null means nobody, and undefined that it is not known yet. */
 export const identity = createStore<AnswerOf<'GET /v1/whoami'> | null | undefined>(undefined);
 
+/** A token that could not be exchanged for a cookie. It goes with each request, until the page is left. */
+export const heldToken = createStore<string | undefined>(undefined);
+
+identity.subscribe(() => {
+  if (identity.get() !== null) return;
+  heldToken.set(undefined);
+  lostSinceMs.set(null);
+});
+
 let answeredMs = now();
+let isProbing = false;
+
+/** One request can fail for reasons of its own, so only the probe says whether the node is lost. */
+function probe(): void {
+  if (isProbing || !identity.get()?.permissions.includes('status:read')) return;
+  isProbing = true;
+  const end = (): void => {
+    isProbing = false;
+  };
+  call(PROBE, {}).then(end, end);
+}
 
 function requestFor(name: EndpointName, input: Query, token: string | undefined): Request {
   const [method = '', pattern = ''] = name.split(' ');
@@ -79,7 +99,7 @@ export async function call<N extends EndpointName>(
   name: N,
   input: InputOf<N>,
   signal?: AbortSignal,
-  token?: string,
+  token = heldToken.get(),
 ): Promise<AnswerOf<N>> {
   const fields = input as Query;
   const request = requestFor(name, fields, token);
@@ -91,12 +111,13 @@ export async function call<N extends EndpointName>(
     signal ? AbortSignal.any([signal, timeout]) : timeout,
   ).catch(() => {
     signal?.throwIfAborted();
-    if (name === PROBE || !timeout.aborted) lostSinceMs.set(answeredMs);
+    if (name === PROBE) lostSinceMs.set(answeredMs);
+    else probe();
     throw new ApiError('NO_ANSWER', 0, '', isChange);
   });
   if (body.nowMs !== undefined) setClock(body.nowMs);
   answeredMs = now();
-  lostSinceMs.set(null);
+  if (name === PROBE) lostSinceMs.set(null);
   if (response.ok) return body as AnswerOf<N>;
   // A late refusal of the login before, or a mistyped token, does not end the present login.
   if (response.status === 401 && asker === identity.get() && !name.includes('/login'))

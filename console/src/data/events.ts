@@ -3,7 +3,7 @@
 import { useEffect, useEffectEvent } from 'react';
 import { createStore, useStore } from '../store.ts';
 import { href } from './address.ts';
-import { lostSinceMs } from './call.ts';
+import { heldToken, lostSinceMs } from './call.ts';
 import { type ClusterEvent, markReads, repeatDueReads } from './invalidation.ts';
 
 const TICK_MS = 200;
@@ -85,6 +85,11 @@ class EventStream {
 
 /** Follows the events until the returned function is called. */
 export function followEvents(): () => void {
+  if (heldToken.get() !== undefined) {
+    // An EventSource cannot send a token.
+    streamState.set('polling');
+    return () => streamState.set('connecting');
+  }
   const stream = new EventStream();
   const timer = setInterval(() => stream.tick(), TICK_MS);
   const unsubscribe = lostSinceMs.subscribe(() => stream.hurry());

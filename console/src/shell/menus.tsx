@@ -3,7 +3,7 @@ import { CircleUser, Languages } from 'lucide-react';
 import { useState } from 'react';
 import { Header, Menu, MenuItem, MenuSection, MenuTrigger, Popover } from 'react-aria-components';
 import { navigate } from 'wouter/use-browser-location';
-import { identity } from '../data/call.ts';
+import { heldToken, identity } from '../data/call.ts';
 import { call, useIdentity } from '../data/index.ts';
 import { type Store, useStore } from '../store.ts';
 import { theme } from '../theme.ts';
@@ -121,7 +121,7 @@ export function AccountMenu() {
                 <Foreign text={actor.name} /> · {words.role(actor.roles.join(', '))}
               </Header>
               <MenuItem onAction={() => setHelping(true)}>{words.shortcuts}</MenuItem>
-              {csrf === null ? (
+              {csrf === null && heldToken.get() === undefined ? (
                 <MenuItem onAction={() => navigate('/login')}>{words.logIn}</MenuItem>
               ) : (
                 <MenuItem onAction={() => logout.mutate()}>{words.logOut}</MenuItem>

@@ -59,7 +59,17 @@ export function CommandLine({ line }: { line: string }) {
   const words = useWords();
   return (
     <div className="command-line">
-      <code lang="en">{line}</code>
+      <code lang="en">
+        {Array.from(line.matchAll(/(--[a-z-]{1,24})|[^-]+|-/g), ({ 0: text, 1: option, index }) =>
+          option ? (
+            <span key={index} className="command-option">
+              {text}
+            </span>
+          ) : (
+            text
+          ),
+        )}
+      </code>
       <CopyButton text={line} label={words.copyCommand} />
     </div>
   );

@@ -1,10 +1,10 @@
-// The login. A token is exchanged for a cookie that scripts cannot read, and is kept nowhere.
+// The login. A token is exchanged for a cookie that scripts cannot read, and is never stored.
 
 import { useMutation } from '@tanstack/react-query';
 import { Building2, Laptop } from 'lucide-react';
 import { useEffect, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
-import { identity } from '../../data/call.ts';
+import { heldToken, identity } from '../../data/call.ts';
 import type { Identity } from '../../data/identity.ts';
 import { ApiError, call, href, useRead } from '../../data/index.ts';
 import logo from '../../logo.svg';
@@ -28,9 +28,20 @@ function nextPage(): string {
   return ownPage(new URLSearchParams(location.search).get('next'));
 }
 
-function enter(who: Identity): void {
+function enter(who: Identity, token?: string): void {
+  heldToken.set(token);
   identity.set(who);
   navigate(nextPage(), { replace: true });
+}
+
+async function enterByToken(token: string): Promise<void> {
+  try {
+    enter(await call('POST /v1/login', {}, undefined, token));
+  } catch (error) {
+    if (!(error instanceof ApiError) || [0, 401, 403, 429].includes(error.status)) throw error;
+    // A cookie needs a majority and a finalized upgrade. The console is needed most when these are missing.
+    enter(await call('GET /v1/whoami', {}, undefined, token), token);
+  }
 }
 
 async function goToProvider(): Promise<void> {
@@ -142,7 +153,7 @@ export function Login() {
                     {words.oidc}
                   </Button>
                 )}
-                {ways.includes('local') && !identity.get()?.csrf && (
+                {ways.includes('local') && !identity.get()?.csrf && !heldToken.get() && (
                   <Button
                     icon={Laptop}
                     disabledReason={busy}
@@ -155,9 +166,7 @@ export function Login() {
                 <TokenForm
                   busy={busy}
                   isMain={!ways.includes('oidc')}
-                  onToken={(token) =>
-                    attempt(() => call('POST /v1/login', {}, undefined, token).then(enter))
-                  }
+                  onToken={(token) => attempt(() => enterByToken(token))}
                 />
               </>
             )}

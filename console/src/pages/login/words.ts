@@ -3,7 +3,7 @@ import { defineWords } from '../../words/index.ts';
 export const useWords = defineWords(
   {
     title: 'Log in',
-    description: 'See what your transactions do, and put them right.',
+    description: 'Watch and repair your transactions.',
     token: 'Token',
     tokenHint: 'An admin makes one on the page Access, or with "assent token create".',
     needsToken: 'Enter a token first.',

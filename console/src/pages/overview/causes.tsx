@@ -73,6 +73,7 @@ function Cause({ group, show }: { group: Group; show: Show }) {
   );
 }
 
+/** It keeps its place while it is empty, or every single failed call would make the page jump. */
 export function Causes({ groups, show }: { groups: readonly Group[]; show: Show }) {
   const words = useWords();
   const { ordered, pointerProps } = useSteadyOrder(groups, keyOf);
@@ -87,6 +88,7 @@ export function Causes({ groups, show }: { groups: readonly Group[]; show: Show 
       }
     >
       <ul className="overview-list" {...pointerProps}>
+        {groups.length === 0 && <li className="overview-cause muted">{words.noCause}</li>}
         {ordered.slice(0, SHOWN_MAX).map((group) => (
           <Cause key={keyOf(group)} group={group} show={show} />
         ))}

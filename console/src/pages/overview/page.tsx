@@ -148,7 +148,7 @@ export default function OverviewPage() {
           <>
             <Verdict {...overview} isOld={isOld || overview.stale} />
             <Figures {...overview} />
-            {overview.stuck.count > 0 && <Causes groups={overview.stuck.groups} show={setDialog} />}
+            <Causes groups={overview.stuck.groups} show={setDialog} />
             <div className="overview-middle">
               <Card title={words.flow}>
                 <Chart

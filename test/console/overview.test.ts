@@ -1,0 +1,116 @@
+// The overview counts everything, so these tests have a node to themselves.
+
+import { readdirSync } from 'node:fs';
+import { expect, it, onTestFinished } from 'vitest';
+import { startCluster } from '../unit/server/real-nodes.ts';
+import { open, stage } from './lib/harness.ts';
+import { seedsAt } from './lib/seed.ts';
+
+const MARKUP = '<img src=x onerror=alert(1)>';
+
+async function startAlone() {
+  const cluster = await startCluster([1], { 'alerts.retryLimit': '1' });
+  onTestFinished(cluster.close);
+  const node = cluster.nodes[0]!;
+  const base = `http://127.0.0.1:${node.config.listen.httpPort}`;
+  const service = await stage.service();
+  service.fail({ status: 503, body: MARKUP });
+  const jam = (count: number) => seedsAt(base).sagas(MARKUP, count, [`${service.url}/pay`]);
+  return { cluster, node, base, service, jam };
+}
+
+it('an incident appears by itself with its cause, and is ended by keyboard', async () => {
+  const { node, base, service, jam } = await startAlone();
+  const page = await open('/', { base });
+  await page.getByText('The cluster is well. Nothing is stuck.').waitFor();
+
+  const [gid] = await jam(3);
+  await page.getByText('3 transactions are stuck.').waitFor();
+  const cause = page.getByRole('region', { name: 'What is stuck' });
+  await cause.getByText('HTTP 503').waitFor();
+  const list = new URL(
+    (await cause.getByRole('link', { name: '3 stuck' }).getAttribute('href'))!,
+    base,
+  );
+  expect(Object.fromEntries(list.searchParams)).toEqual({
+    target: service.url,
+    errorKind: 'http_503',
+    stuck: 'true',
+  });
+  await page.getByRole('region', { name: 'Open alerts' }).getByText(service.url).waitFor();
+
+  service.heal();
+  await node.v1('POST /v1/transactions/{gid}/retry', { gid: gid!, reason: `${MARKUP}\u202e` });
+  const deeds = page.getByRole('region', { name: 'Last actions' });
+  await deeds.getByText(`${MARKUP}‹U+202E›`).waitFor();
+  await deeds.getByRole('link', { name: gid! }).waitFor();
+
+  await page.getByRole('button', { name: 'Show as table' }).press('Enter');
+  await page.getByRole('columnheader', { name: 'Succeeded' }).waitFor();
+  await cause.getByRole('button', { name: 'Retry all' }).press('Enter');
+  await page.getByRole('button', { name: 'Start the job', disabled: false }).press('Enter');
+  await page.getByText('Nothing is stuck.').waitFor();
+  await page.getByRole('button', { name: 'Close' }).press('Enter');
+  await page.locator('h1:focus').waitFor();
+});
+
+it('a viewer learns why a button is disabled, and a page outlives its node', async () => {
+  const { cluster, node, base, jam } = await startAlone();
+  await jam(1);
+  const { secret } = await node.v1('POST /v1/tokens', { name: 'eve', role: 'viewer' });
+  const page = await open('/login', { base });
+  await page.getByLabel('Token').fill(secret!);
+  await page.keyboard.press('Enter');
+  await page.getByRole('button', { name: 'Pause', disabled: true }).press('Enter');
+  await page
+    .getByRole('tooltip')
+    .getByText('Your role (viewer) lacks the permission txn:operate.')
+    .waitFor();
+  expect(await page.getByRole('dialog').count()).toBe(0);
+  await page.locator('.connection[data-state=live]').waitFor();
+
+  const scripts = readdirSync(new URL('../../dist/console/assets', import.meta.url)).filter(
+    (name) => name.endsWith('.js'),
+  );
+  const loaded = () =>
+    page.evaluate(() =>
+      performance.getEntriesByType('resource').map(({ name }) => name.split('/').at(-1)),
+    );
+  await expect.poll(loaded).toEqual(expect.arrayContaining(scripts));
+  await node.node.stop();
+  await page.getByText('This node does not answer.').waitFor();
+  await page.locator('main[data-old]').getByText('This is the last state that is known.').waitFor();
+
+  await page.getByRole('link', { name: 'Topics' }).click();
+  await page.getByRole('heading', { name: 'Topics', level: 1 }).waitFor();
+  await page.goBack();
+
+  const resumed = page.waitForResponse(/\/v1\/events\?after=\d+$/);
+  await cluster.startAnother({}, node);
+  await resumed;
+  await jam(2);
+  await page.getByText('2 transactions are stuck.').waitFor();
+  await page.locator('.connection[data-state=live]').waitFor();
+});
+
+it('a change whose answer is lost says so, and is not sent again', async () => {
+  const { base, jam } = await startAlone();
+  await jam(1);
+  const page = await open('/', { base });
+  let sent = 0;
+  await page.route('**/pause', async (route) => {
+    if (route.request().postData()?.includes('dryRun')) return route.continue();
+    sent += 1;
+    await route.fetch();
+    return route.abort();
+  });
+  await page.getByRole('button', { name: 'Pause' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByRole('button', { name: 'Pause', exact: true }).click();
+  await dialog.getByRole('alert').getByText('It is not known whether this was done.').waitFor();
+  await page.getByText('An operator has paused this target.').waitFor();
+  await dialog.getByLabel('Reason').press('Enter');
+  await dialog.getByRole('button', { name: 'Close' }).click();
+  await page.getByRole('button', { name: 'Resume' }).waitFor();
+  expect(sent).toBe(1);
+});
