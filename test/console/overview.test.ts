@@ -48,7 +48,18 @@ it('an incident appears by itself with its cause, and is ended by keyboard', asy
   await page.getByRole('button', { name: 'Show as table' }).press('Enter');
   await page.getByRole('columnheader', { name: 'Succeeded' }).waitFor();
   await cause.getByRole('button', { name: 'Retry all' }).press('Enter');
-  await page.getByRole('button', { name: 'Start the job', disabled: false }).press('Enter');
+  const start = (disabled: boolean) =>
+    page.getByRole('button', { name: 'Start the job', disabled });
+  await start(false).waitFor();
+  // The preview of other fields does not count.
+  await page.route('**/v1/jobs', (route) =>
+    route.request().postData()?.includes('"ratePerSecond":77') ? undefined : route.continue(),
+  );
+  const rate = page.getByRole('dialog').getByLabel('per second');
+  await rate.fill('77');
+  expect(await start(true).count()).toBe(1);
+  await rate.fill('88');
+  await start(false).press('Enter');
   await page.getByText('Nothing is stuck.').waitFor();
   await page.getByRole('button', { name: 'Close' }).press('Enter');
   await page.locator('h1:focus').waitFor();

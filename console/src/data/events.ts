@@ -1,6 +1,5 @@
 // The stream of events. It only makes the pages faster: without it, they are still read every few seconds.
 
-import { useEffect, useEffectEvent } from 'react';
 import { createStore, useStore } from '../store.ts';
 import { href } from './address.ts';
 import { heldToken, lostSinceMs } from './call.ts';
@@ -13,16 +12,10 @@ const PAUSE_MAX_MS = 8_000;
 const KINDS: readonly ClusterEvent['kind'][] = ['change', 'cluster', 'resync', 'heartbeat'];
 
 const streamState = createStore<'live' | 'connecting' | 'polling'>('connecting');
-const listeners = new Set<(event: ClusterEvent) => void>([markReads]);
-
-function tell(event: ClusterEvent): void {
-  for (const listener of listeners) listener(event);
-}
 
 class EventStream {
   #source: EventSource | undefined;
   #index: number | undefined;
-  #hasGap = false;
   #failures = 0;
   /** When an open stream is given up, or a closed one is opened. */
   #dueMs = 0;
@@ -32,7 +25,6 @@ class EventStream {
       // A browser has six connections to a node for all of its tabs. Afterwards, reading anew is cheaper than catching up.
       this.close();
       this.#index = undefined;
-      this.#hasGap = true;
       return;
     }
     repeatDueReads();
@@ -69,9 +61,8 @@ class EventStream {
     this.#failures = 0;
     this.#dueMs = performance.now() + SILENCE_MAX_MS;
     streamState.set('live');
-    if (this.#hasGap) tell({ kind: 'resync', index: event.index });
-    this.#hasGap = false;
-    tell(event);
+    // A stream begins with a `cluster` event, which marks every read. So nothing is missed while there is none.
+    markReads(event);
   }
 
   #fail(): void {
@@ -99,15 +90,6 @@ export function followEvents(): () => void {
     unsubscribe();
     stream.close();
   };
-}
-
-export function useEvents(listener: (event: ClusterEvent) => void): void {
-  const onEvent = useEffectEvent(listener);
-  useEffect(() => {
-    const own = (event: ClusterEvent): void => onEvent(event);
-    listeners.add(own);
-    return () => void listeners.delete(own);
-  }, []);
 }
 
 export function useConnection() {

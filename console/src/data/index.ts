@@ -2,6 +2,6 @@ export type { AnswerOf, EndpointName, InputOf } from '../../../src/contract/inde
 export { href, useParams } from './address.ts';
 export { ApiError, call } from './call.ts';
 export { useNow } from './clock.ts';
-export { useConnection, useEvents } from './events.ts';
+export { useConnection } from './events.ts';
 export { type Permission, useDenial, useIdentity } from './identity.ts';
 export { refresh, useRead } from './reads.ts';

@@ -47,9 +47,9 @@ export function useRead<N extends Extract<EndpointName, `GET ${string}`>>(
   input: InputOf<N>,
   { enabled = true, live = true, everyMs = POLL_MS, keepPrevious = false }: ReadOptions = {},
 ): UseQueryResult<AnswerOf<N>> {
-  return useQuery<unknown>({
+  return useQuery({
     queryKey: [name, input],
-    queryFn: ({ signal }) => call(name, input, signal),
+    queryFn: ({ signal }): Promise<unknown> => call(name, input, signal),
     enabled,
     meta: { live },
     staleTime: live ? 0 : Number.POSITIVE_INFINITY,

@@ -133,51 +133,14 @@ function useAction<N extends EndpointName>(
   };
 }
 
-function ActionForm<N extends EndpointName>(
-  props: ActionProps<N> & {
-    onAnswer: (answer: AnswerOf<N>) => void;
-    isSending: { current: boolean };
-  },
+function Confirmation<N extends EndpointName>(
+  props: ActionProps<N> & { action: ReturnType<typeof useAction<N>> },
 ) {
-  const { input, preview, reason = 'optional', children, isSending } = props;
-  const words = useWords();
-  const action = useAction(props, props.onAnswer);
+  const { input, reason = 'optional', action } = props;
   const { change, obstacle } = action;
-  const submit = (): void => {
-    if (obstacle !== undefined || isSending.current) return;
-    isSending.current = true;
-    change.mutate(action.request, {
-      onError: () => {
-        isSending.current = false;
-      },
-    });
-  };
+  const words = useWords();
   return (
-    <form
-      className="stack"
-      onSubmit={(event) => {
-        event.preventDefault();
-        event.stopPropagation();
-        submit();
-      }}
-    >
-      {children && (
-        <fieldset className="stack" disabled={change.isPending}>
-          {children}
-        </fieldset>
-      )}
-      {preview && (
-        <section className="preview" aria-label={words.preview} aria-live="polite">
-          <h3>{words.preview}</h3>
-          {input === undefined ? (
-            <p className="muted">{words.needsFields}</p>
-          ) : (
-            <QueryState query={action.dryRun}>
-              {({ answer }) => <div className="preview-body">{preview(answer)}</div>}
-            </QueryState>
-          )}
-        </section>
-      )}
+    <>
       {reason !== 'none' && (
         <TextField
           label={words.reason}
@@ -231,6 +194,56 @@ function ActionForm<N extends EndpointName>(
           {props.confirmLabel}
         </Button>
       </div>
+    </>
+  );
+}
+
+function ActionForm<N extends EndpointName>(
+  props: ActionProps<N> & {
+    onAnswer: (answer: AnswerOf<N>) => void;
+    isSending: { current: boolean };
+  },
+) {
+  const { input, preview, children, isSending } = props;
+  const words = useWords();
+  const action = useAction(props, props.onAnswer);
+  const { change, obstacle } = action;
+  const submit = (): void => {
+    if (obstacle !== undefined || isSending.current) return;
+    isSending.current = true;
+    change.mutate(action.request, {
+      onError: () => {
+        isSending.current = false;
+      },
+    });
+  };
+  return (
+    <form
+      className="stack"
+      onSubmit={(event) => {
+        event.preventDefault();
+        event.stopPropagation();
+        submit();
+      }}
+    >
+      {children && (
+        <fieldset className="stack" disabled={change.isPending}>
+          {children}
+        </fieldset>
+      )}
+      {preview && (
+        <section className="preview" aria-label={words.preview} aria-live="polite">
+          <h3>{words.preview}</h3>
+          {input === undefined ? (
+            <p className="muted">{words.needsFields}</p>
+          ) : (
+            <QueryState query={action.dryRun}>
+              {({ answer }) => <div className="preview-body">{preview(answer)}</div>}
+            </QueryState>
+          )}
+        </section>
+      )}
+      <Confirmation {...props} action={action} />
     </form>
   );
 }

@@ -3,7 +3,7 @@ export { Button, ButtonLink, Link } from './button.tsx';
 export { Chart } from './chart.tsx';
 export { CommandLine, CopyButton } from './copy.tsx';
 export { Difference } from './difference.tsx';
-export { commandLine, quote, visible } from './escaping.ts';
+export { commandLine, visible } from './escaping.ts';
 export { Checkbox, NumberField, Segments, Select, TextField } from './fields.tsx';
 export { Card, Empty, Facts, Notice, Page, Progress, Stat } from './layout.tsx';
 export { Modal } from './modal.tsx';

@@ -2,6 +2,7 @@
 
 import { Download } from 'lucide-react';
 import { useState } from 'react';
+import { heldToken } from '../../data/call.ts';
 import { href } from '../../data/index.ts';
 import {
   Button,
@@ -30,7 +31,12 @@ export function Backup({ obstacle }: { readonly obstacle: string | undefined }) 
       <div className="stack">
         <p className="muted">{words.backupHint}</p>
         <div className="row">
-          <Button icon={Download} permission="backup:read" disabledReason={obstacle} onPress={open}>
+          <Button
+            icon={Download}
+            permission="backup:read"
+            disabledReason={obstacle ?? (heldToken.get() && words.backupNeedsCookie)}
+            onPress={open}
+          >
             {words.backupTitle}
           </Button>
         </div>

@@ -78,6 +78,8 @@ export const useWords = defineWords(
       'The file has all payloads and headers, and is not encrypted. Keep it secret. The download is audited.',
     backupBegun:
       'Your browser shows whether the download works. It does not check the file, so do that before you rely on it:',
+    backupNeedsCookie:
+      'This login has no cookie, which a download needs. Log in again, or use "assent backup save".',
     backups: 'Earlier backups',
     download: 'Download',
     reason: 'Reason',
@@ -199,6 +201,7 @@ export const useWords = defineWords(
     backupTitle: '下载备份',
     backupSecret: '文件包含全部载荷和请求头，且未加密，请妥善保管。下载会记入审计日志。',
     backupBegun: '下载是否成功请查看浏览器的下载列表。浏览器不会校验文件，请在依赖它之前执行：',
+    backupNeedsCookie: '本次登录没有下载所需的 Cookie。请重新登录，或使用 assent backup save。',
     backups: '历史备份记录',
     download: '下载',
     reason: '原因',

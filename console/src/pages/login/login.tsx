@@ -108,12 +108,8 @@ export function Login() {
   const words = useWords();
   const offer = useRead('GET /v1/login', {});
   const [arrival] = useState(() => new URLSearchParams(location.search));
-  const {
-    mutate: attempt,
-    error,
-    isPending,
-    isIdle,
-  } = useMutation({ mutationFn: (way: () => Promise<void>) => way() });
+  const login = useMutation({ mutationFn: (way: () => Promise<void>) => way() });
+  const { mutate: attempt, error, isPending, isIdle } = login;
   useEffect(() => {
     if (!isProviderReturn(arrival)) return;
     // The code must not stay in the history of the browser.
