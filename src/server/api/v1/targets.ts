@@ -45,7 +45,8 @@ export const targetHandlers: Pick<Handlers, Served> = {
   },
   'GET /v1/targets/{target}': async ({ target }, call) => {
     const { names, figures, alerts } = await survey(call);
-    const name = nameOf(target, names);
+    const isKnown = findTarget(target, names).found.length > 0;
+    const name = nameOf(target, isKnown ? names : await withStuckTargets(names, call));
     const { directives, raft } = call.replica;
     return {
       ...viewOfTarget(recordOf(call, name), figures, alerts),
@@ -92,11 +93,15 @@ export async function withTargetName<F extends { readonly target?: string | unde
   const { name } = findTarget(text, []);
   if (name?.includes('://') === true) return { ...filter, target: name };
   const { names } = await survey(call);
-  // A new leader does not know a target before the next try of what is stuck on it.
-  const { groups } = await call.replica.insight.count();
-  const known = new Set([...names, ...groups.map(({ target }) => target).filter(Boolean)]);
+  const known = await withStuckTargets(names, call);
   // A complete name need not be known, because finished transactions can have it.
-  return { ...filter, target: nameOf(text, [...known], name === undefined ? undefined : true) };
+  return { ...filter, target: nameOf(text, known, name === undefined ? undefined : true) };
+}
+
+/** A new leader does not know a target before the next try of what is stuck on it. */
+async function withStuckTargets(names: readonly string[], call: Call): Promise<string[]> {
+  const { groups } = await call.replica.insight.count();
+  return [...new Set([...names, ...groups.map(({ target }) => target).filter(Boolean)])];
 }
 
 function survey(call: Call): Promise<Survey> {
