@@ -33,7 +33,7 @@ function TokenFacts({ token }: { readonly token: Token }) {
     <Facts
       items={[
         [words.name, <Foreign key="name" text={token.name} mono />],
-        [words.role, words.roles[token.role]],
+        [words.role, token.role],
         [
           words.expires,
           token.expiresAtMs === null ? (
@@ -100,6 +100,7 @@ export function CreateDialog({ onClose }: Pick<Props, 'onClose'>) {
         onChange={setRole}
         options={ROLES.map((value) => ({ value, label: value }))}
       />
+      <p className="muted small">{words.roles[role]}</p>
       {role === 'service' && (
         <TextField
           label={words.prefix}

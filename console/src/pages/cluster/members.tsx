@@ -43,7 +43,6 @@ function MemberCard({
   const button = (verb: MemberChange['verb']) => (
     <Button
       small
-      variant={verb === 'lead' ? undefined : 'quiet'}
       permission={verb === 'lead' ? 'cluster:operate' : 'cluster:admin'}
       disabledReason={obstacle}
       onPress={() => onChange({ verb, member })}
@@ -79,22 +78,7 @@ function MemberCard({
               version === undefined ? untold : <Foreign key="version" text={version} />,
             ],
             [words.lag, appliedIndex === undefined ? untold : format.number(newest - appliedIndex)],
-            [
-              words.disk,
-              disk === undefined ? (
-                untold
-              ) : (
-                <>
-                  {words.free(format.bytes(disk.freeBytes))}{' '}
-                  {disk.isLow && (
-                    <Badge tone="bad" icon={TriangleAlert}>
-                      {words.low}
-                    </Badge>
-                  )}
-                </>
-              ),
-            ],
-            [words.log, disk === undefined ? untold : format.bytes(disk.logBytes)],
+            [words.disk, disk === undefined ? untold : <Disk key="disk" {...disk} />],
           ]}
         />
         <div className="row member-actions">
@@ -104,5 +88,23 @@ function MemberCard({
         </div>
       </div>
     </Card>
+  );
+}
+
+function Disk({ freeBytes, logBytes, isLow }: NonNullable<Member['disk']>) {
+  const words = useWords();
+  const format = useFormat();
+  return (
+    <>
+      {words.free(format.bytes(freeBytes))}
+      <div className="muted small">
+        {words.log} {format.bytes(logBytes)}
+      </div>
+      {isLow && (
+        <Badge tone="bad" icon={TriangleAlert}>
+          {words.low}
+        </Badge>
+      )}
+    </>
   );
 }

@@ -89,9 +89,9 @@ export function EditDialog({
           : commandLine('config set', [`${name}=${text}`], { reason })
       }
     >
+      <strong className="mono">{name}</strong>
       <Facts
         items={[
-          [words.setting, <Foreign key="name" text={name} mono />],
           [words.present, <Value key="value" name={name} value={setting.value} />],
           [words.default, <Value key="default" name={name} value={setting.default} />],
         ]}

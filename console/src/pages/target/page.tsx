@@ -1,8 +1,8 @@
 // One target: how it is, what holds it back, and what has happened to it.
 
-import { Gauge, List, Pause, Play } from 'lucide-react';
+import { Gauge, List, Pause, Play, RotateCw } from 'lucide-react';
 import { useState } from 'react';
-import { href, useParams, useRead } from '../../data/index.ts';
+import { type AnswerOf, href, useParams, useRead } from '../../data/index.ts';
 import {
   Button,
   ButtonLink,
@@ -14,6 +14,7 @@ import {
   visible,
 } from '../../ui/index.ts';
 import { AlertTable } from '../alerts/alert-table.tsx';
+import { StartJob } from '../jobs/start-job.tsx';
 import { LimitsDialog, PauseDialog, ResumeDialog } from '../targets/actions.tsx';
 import { EgressVerdict } from '../targets/egress.tsx';
 import { useWords as useTargetWords } from '../targets/words.ts';
@@ -38,7 +39,7 @@ function NamedTarget({ name }: { readonly name: string }) {
   const words = useWords();
   const shared = useTargetWords();
   const query = useRead('GET /v1/targets/{target}', { target: name }, { everyMs: 2_000 });
-  const [dialog, setDialog] = useState<'pause' | 'resume' | 'limits'>();
+  const [dialog, setDialog] = useState<'pause' | 'resume' | 'limits' | 'retry'>();
   const { data } = query;
   const target = data?.target ?? name;
   const toggle = data?.pause ? 'resume' : 'pause';
@@ -53,6 +54,9 @@ function NamedTarget({ name }: { readonly name: string }) {
           <ButtonLink href={href('/transactions', { target })} icon={List}>
             {words.transactions}
           </ButtonLink>
+          <Button icon={RotateCw} permission="txn:operate" onPress={() => setDialog('retry')}>
+            {words.retry}
+          </Button>
           {data && (
             <Button icon={Gauge} permission="txn:operate" onPress={() => setDialog('limits')}>
               {shared.limits}
@@ -71,34 +75,41 @@ function NamedTarget({ name }: { readonly name: string }) {
         </>
       }
     >
-      <QueryState query={query}>
-        {(shown) => (
-          <>
-            <Verdict {...shown} />
-            <Figures {...shown} />
-            {shown.alerts.length > 0 && (
-              <Card title={words.alerts} flush>
-                <AlertTable alerts={shown.alerts} />
-              </Card>
-            )}
-            <div className="target-cards">
-              <Errors {...shown} />
-              <Connection {...shown} />
-              <Limits {...shown} />
-              <Card title={shared.egress}>
-                <EgressVerdict url={urlOf(target)} />
-              </Card>
-            </div>
-            <PastEvents {...shown} />
-          </>
-        )}
-      </QueryState>
+      <QueryState query={query}>{(shown) => <Sections {...shown} />}</QueryState>
+      {dialog === 'retry' && (
+        <StartJob action="retry" filter={{ target, stuck: true }} onClose={close} />
+      )}
       {dialog === 'pause' && <PauseDialog target={target} onClose={close} />}
       {dialog === 'resume' && <ResumeDialog target={target} onClose={close} />}
       {dialog === 'limits' && data && (
         <LimitsDialog target={target} limits={data.limits} onClose={close} />
       )}
     </Page>
+  );
+}
+
+function Sections(shown: AnswerOf<'GET /v1/targets/{target}'>) {
+  const words = useWords();
+  const shared = useTargetWords();
+  return (
+    <>
+      <Verdict {...shown} />
+      <Figures {...shown} />
+      {shown.alerts.length > 0 && (
+        <Card title={words.alerts} flush>
+          <AlertTable alerts={shown.alerts} />
+        </Card>
+      )}
+      <div className="target-cards">
+        <Errors {...shown} />
+        <Connection {...shown} />
+        <Limits {...shown} />
+        <Card title={shared.egress}>
+          <EgressVerdict url={urlOf(shown.target)} />
+        </Card>
+      </div>
+      <PastEvents {...shown} />
+    </>
   );
 }
 

@@ -19,6 +19,7 @@ import {
 } from '../../ui/index.ts';
 import { useFormat, useTerms } from '../../words/index.ts';
 import { LIMITS, useLimitText } from '../targets/actions.tsx';
+import { useStuckCounts } from '../targets/stuck-counts.ts';
 import { useWords as useTargetWords } from '../targets/words.ts';
 import { useWords } from './words.ts';
 
@@ -56,16 +57,9 @@ export function Verdict({ health, pause }: Target) {
               [words.pausedBy, <Foreign key="by" text={pause.by} />],
               [words.reason, <Foreign key="reason" text={pause.reason || '–'} />],
               [words.since, <Time key="since" ms={pause.sinceMs} />],
-              [
-                shared.pauseFor,
-                pause.untilMs === null ? (
-                  shared.untilResumed
-                ) : (
-                  <>
-                    {words.until} <Time ms={pause.untilMs} />
-                  </>
-                ),
-              ],
+              pause.untilMs === null
+                ? [shared.pauseFor, shared.untilResumed]
+                : [words.until, <Time key="until" ms={pause.untilMs} />],
             ]}
           />
         )}
@@ -78,11 +72,19 @@ export function Figures({ target, live }: Target) {
   const words = useWords();
   const shared = useTargetWords();
   const format = useFormat();
+  const counts = useStuckCounts();
   if (live === null) return null;
   const { calls, errors, waiting, latencyMs } = live;
   const stuck = href('/transactions', { target, stuck: true });
   return (
     <div className="stats">
+      <Stat
+        label={shared.stuck}
+        value={counts ? format.number(counts.get(target) ?? 0) : '–'}
+        hint={words.waitForIt}
+        tone={counts?.has(target) ? 'warn' : undefined}
+        href={stuck}
+      />
       <Stat
         label={shared.calls}
         value={format.number(calls)}
@@ -159,7 +161,7 @@ export function Connection({ live, downSinceMs }: Target) {
           [shared.inflight, live.inflight],
           [words.lastAnswer, <Time key="answer" ms={live.lastAnswerMs} />],
           [words.lastError, <Time key="error" ms={live.lastErrorMs} />],
-          [words.downSince, <Time key="down" ms={downSinceMs} />],
+          downSinceMs !== null && [words.downSince, <Time key="down" ms={downSinceMs} />],
         ]}
       />
     </Card>

@@ -5,7 +5,9 @@ export const useWords = defineWords(
     noName: 'The address names no target',
     transactions: 'Transactions',
     lastMinute: 'in the last minute',
-    due: 'transactions that are due',
+    retry: 'Retry all',
+    waitForIt: 'wait for it',
+    due: 'are due',
     spread: (median: string, max: string) => `median ${median}, slowest ${max}`,
     says: {
       paused: 'No calls of this target start. Timeouts of transactions go on.',
@@ -36,7 +38,7 @@ export const useWords = defineWords(
     alerts: 'Open alerts',
     history: 'History',
     audit: 'Audit log',
-    noHistory: 'Nothing has happened to it yet',
+    noHistory: 'No pause, limit or outage is recorded',
     when: 'When',
     event: 'Event',
     by: 'By',
@@ -55,6 +57,8 @@ export const useWords = defineWords(
     noName: '地址中未指定目标服务',
     transactions: '事务',
     lastMinute: '最近一分钟',
+    retry: '全部重试',
+    waitForIt: '正在等待它的事务',
     due: '已到执行时间的事务',
     spread: (median: string, max: string) => `中位数 ${median}，最慢 ${max}`,
     says: {

@@ -2,7 +2,7 @@
 
 import { Gauge, Pause, Play, Plug, ShieldCheck } from 'lucide-react';
 import { useState } from 'react';
-import { href, useParams, useRead } from '../../data/index.ts';
+import { type AnswerOf, href, useParams, useRead } from '../../data/index.ts';
 import {
   Badge,
   Button,
@@ -22,21 +22,50 @@ import {
 import { useFormat } from '../../words/index.ts';
 import { LIMITS, PauseDialog, ResumeDialog, type Target } from './actions.tsx';
 import { EgressDialog } from './egress.tsx';
+import { useStuckCounts } from './stuck-counts.ts';
 import { useWords } from './words.ts';
 
+type Row = Target & { readonly stuck: number | undefined };
+
+const NOT_CALLED = {
+  health: 'idle',
+  summary: '',
+  pause: null,
+  limits: { callsPerSecond: null, concurrency: null, releasePerSecond: null },
+  downSinceMs: null,
+  live: null,
+} as const;
+
 const nameOf = ({ target }: Target) => target;
+const isInTrouble = ({ health, stuck = 0 }: Row) =>
+  stuck > 0 || (health !== 'healthy' && health !== 'idle');
+
+/** A new leader does not list a target before the next try of what is stuck on it. */
+function rowsOf(
+  { targets, total }: AnswerOf<'GET /v1/targets'>,
+  counts: ReadonlyMap<string, number> | undefined,
+): Row[] {
+  const listed = new Set(targets.map(nameOf));
+  const unlisted =
+    total > targets.length ? [] : [...(counts?.keys() ?? [])].filter((name) => !listed.has(name));
+  return [...targets, ...unlisted.map((target) => ({ ...NOT_CALLED, target }))]
+    .map((one) => ({ ...one, stuck: counts && (counts.get(one.target) ?? 0) }))
+    .sort((one, other) => Number(isInTrouble(other)) - Number(isInTrouble(one)));
+}
 
 export default function TargetsPage() {
   const words = useWords();
-  const [params, setParams] = useParams();
+  const [params] = useParams();
   const query = useRead('GET /v1/targets', { limit: 1_000 }, { everyMs: 2_000 });
   const [chosen, setChosen] = useState<Target>();
   const [isChecking, setChecking] = useState(false);
   const search = params.get('q') ?? '';
   const show = params.get('show') === 'trouble' ? 'trouble' : 'all';
-  const matches = ({ target, health }: Target) =>
-    target.toLowerCase().includes(search.trim().toLowerCase()) &&
-    (show === 'all' || (health !== 'healthy' && health !== 'idle'));
+  const counts = useStuckCounts();
+  const rows = query.data ? rowsOf(query.data, counts) : [];
+  const matches = (row: Row) =>
+    row.target.toLowerCase().includes(search.trim().toLowerCase()) &&
+    (show === 'all' || isInTrouble(row));
   const Toggle = chosen?.pause ? ResumeDialog : PauseDialog;
   return (
     <Page
@@ -48,36 +77,17 @@ export default function TargetsPage() {
         </Button>
       }
     >
-      <div className="toolbar">
-        <TextField
-          label={words.search}
-          placeholder={words.search}
-          hideLabel
-          type="search"
-          value={search}
-          onChange={(q) => setParams({ q }, { replace: true })}
-        />
-        <Segments
-          label={words.show}
-          hideLabel
-          value={show}
-          onChange={(value) => setParams({ show: value === 'all' ? undefined : value })}
-          options={[
-            { value: 'all', label: words.all },
-            { value: 'trouble', label: words.trouble },
-          ]}
-        />
-      </div>
+      <Filters search={search} show={show} />
       <QueryState query={query}>
         {({ targets, total }) => (
           <>
             <Card flush>
-              {total === 0 ? (
+              {rows.length === 0 ? (
                 <Empty title={words.none} icon={Plug}>
                   {words.noneHint}
                 </Empty>
               ) : (
-                <TargetTable rows={targets.filter(matches)} onToggle={setChosen} />
+                <TargetTable rows={rows.filter(matches)} onToggle={setChosen} />
               )}
             </Card>
             {total > targets.length && <p className="muted">{words.cut(targets.length, total)}</p>}
@@ -90,27 +100,54 @@ export default function TargetsPage() {
   );
 }
 
+function Filters({ search, show }: { readonly search: string; readonly show: string }) {
+  const words = useWords();
+  const [, setParams] = useParams();
+  return (
+    <div className="toolbar">
+      <TextField
+        label={words.search}
+        placeholder={words.search}
+        hideLabel
+        type="search"
+        value={search}
+        onChange={(q) => setParams({ q }, { replace: true })}
+      />
+      <Segments
+        label={words.show}
+        hideLabel
+        value={show}
+        onChange={(value) => setParams({ show: value === 'all' ? undefined : value })}
+        options={[
+          { value: 'all', label: words.all },
+          { value: 'trouble', label: words.trouble },
+        ]}
+      />
+    </div>
+  );
+}
+
 function TargetTable({
   rows,
   onToggle,
 }: {
-  readonly rows: readonly Target[];
+  readonly rows: readonly Row[];
   readonly onToggle: (target: Target) => void;
 }) {
   const words = useWords();
   const format = useFormat();
-  const figure = (name: 'calls' | 'errors' | 'waiting', stuck?: true) =>
-    ({
-      header: words[name],
-      align: 'end',
-      hideBelow: 'sm',
-      cell: ({ target, live }: Target) =>
-        live?.[name] ? (
-          <Link href={href('/transactions', { target, stuck })}>{format.number(live[name])}</Link>
-        ) : (
-          <span className="muted">{live ? 0 : '–'}</span>
-        ),
-    }) as const;
+  const figure = (header: string, countOf: (row: Row) => number | undefined, stuck?: true) => {
+    const cell = (row: Row) => {
+      const count = countOf(row);
+      if (!count) return <span className="muted">{count ?? '–'}</span>;
+      return (
+        <Link href={href('/transactions', { target: row.target, stuck })}>
+          {format.number(count)}
+        </Link>
+      );
+    };
+    return { header, cell, align: 'end', hideBelow: 'sm' } as const;
+  };
   return (
     <Table
       label={words.title}
@@ -120,9 +157,10 @@ function TargetTable({
       columns={[
         { header: words.target, cell: ({ target }) => <TargetLink target={target} /> },
         { header: words.health, cell: (target) => <Health target={target} /> },
-        figure('calls'),
-        figure('errors', true),
-        figure('waiting', true),
+        figure(words.stuck, ({ stuck }) => stuck, true),
+        figure(words.calls, ({ live }) => live?.calls),
+        figure(words.errors, ({ live }) => live?.errors, true),
+        { ...figure(words.waiting, ({ live }) => live?.waiting), hideBelow: 'md' },
         {
           header: words.latency,
           align: 'end',

@@ -2,14 +2,7 @@
 
 import { useState } from 'react';
 import type { AnswerOf } from '../../data/index.ts';
-import {
-  ActionDialog,
-  commandLine,
-  Difference,
-  Facts,
-  Foreign,
-  TextField,
-} from '../../ui/index.ts';
+import { ActionDialog, commandLine, Difference, Foreign, TextField } from '../../ui/index.ts';
 import { useWords } from './words.ts';
 
 interface Props {
@@ -87,12 +80,8 @@ export function UnsubscribeDialog({ name, url, onClose }: Props & { readonly url
       command={(reason) => commandLine('topic unsubscribe', [name, url], { reason })}
       preview={(answer) => <Effect text={words.unsubscribeEffect} answer={answer} />}
     >
-      <Facts
-        items={[
-          [words.topic, <Foreign key="name" text={name} mono />],
-          ['URL', <Foreign key="url" text={url} mono />],
-        ]}
-      />
+      <Foreign text={name} />
+      <Foreign text={url} mono />
     </ActionDialog>
   );
 }

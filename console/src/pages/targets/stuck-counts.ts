@@ -1,0 +1,14 @@
+// How many transactions are stuck on each target. The figures of its last minute miss those whose next try is far away.
+
+import { useRead } from '../../data/index.ts';
+
+/** Undefined while it is not known. A transaction with several kinds of error at one target counts for each. */
+export function useStuckCounts(): ReadonlyMap<string, number> | undefined {
+  const query = useRead('GET /v1/stuck', { limit: 1_000 });
+  if (!query.isSuccess) return undefined;
+  const counts = new Map<string, number>();
+  for (const { target, count } of query.data.groups) {
+    if (target !== null) counts.set(target, (counts.get(target) ?? 0) + count);
+  }
+  return counts;
+}
