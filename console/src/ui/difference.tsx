@@ -20,7 +20,7 @@ export function Difference({ changes }: { readonly changes: readonly Change[] })
   const words = useWords();
   const side = (which: 'before' | 'after', text: string | undefined) =>
     text !== undefined && (
-      <dd data-tone={which === 'before' ? 'bad' : 'good'}>
+      <dd data-tone={which === 'before' ? 'neutral' : 'info'}>
         <span className="difference-side">{words[which]}</span> <Foreign text={text} mono />
       </dd>
     );

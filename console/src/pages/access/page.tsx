@@ -1,7 +1,7 @@
 // Who the user is to the cluster, and the tokens.
 
 import { Check, KeyRound, Lock, Plus, X } from 'lucide-react';
-import { useState } from 'react';
+import { type ReactNode, useState } from 'react';
 import { href, useDenial, useIdentity, useNow, useRead } from '../../data/index.ts';
 import {
   Badge,
@@ -70,41 +70,34 @@ function Identity() {
   const words = useWords();
   const { actor, permissions, expiresAtMs } = useIdentity();
   return (
-    <div className="grid">
-      <Card title={words.you}>
-        <Facts
-          items={[
-            [words.name, <Foreign key="name" text={actor.name} />],
-            [words.role, actor.roles.join(', ')],
-            [words.method, actor.method],
-            [words.address, <Foreign key="address" text={actor.address} mono />],
-            [
-              words.expires,
-              expiresAtMs === null ? words.never : <Time key="end" ms={expiresAtMs} />,
-            ],
-          ]}
-        />
-      </Card>
-      <Card title={words.may}>
-        <ul className="permissions">
-          {Object.entries(words.permissions).map(([permission, text]) => {
-            const has = permissions.includes(permission);
-            const Icon = has ? Check : Lock;
-            return (
-              <li
-                key={permission}
-                data-tone={has ? 'good' : 'neutral'}
-                className={has ? undefined : 'muted'}
-              >
-                <Icon size={14} aria-hidden />
-                <span className="sr-only">{has ? words.yes : words.no}</span>
-                {text}
-              </li>
-            );
-          })}
-        </ul>
-      </Card>
-    </div>
+    <Card title={words.you}>
+      <Facts
+        items={[
+          [words.name, <Foreign key="name" text={actor.name} />],
+          [words.role, actor.roles.join(', ')],
+          [words.method, actor.method],
+          [words.address, <Foreign key="address" text={actor.address} mono />],
+          [words.expires, expiresAtMs === null ? words.never : <Time key="end" ms={expiresAtMs} />],
+        ]}
+      />
+      <ul aria-label={words.may} className="permissions">
+        {Object.entries(words.permissions).map(([permission, text]) => {
+          const has = permissions.includes(permission);
+          const Icon = has ? Check : Lock;
+          return (
+            <li
+              key={permission}
+              data-tone={has ? 'good' : 'neutral'}
+              className={has ? undefined : 'muted'}
+            >
+              <Icon size={14} aria-hidden />
+              <span className="sr-only">{has ? words.yes : words.no}</span>
+              {text}
+            </li>
+          );
+        })}
+      </ul>
+    </Card>
   );
 }
 
@@ -130,58 +123,75 @@ function Tokens({ onChange }: { readonly onChange: (change: Change) => void }) {
     <QueryState query={query}>
       {({ tokens }) => (
         <Card title={words.tokens} flush>
-          <Table
-            label={words.tokens}
-            rows={tokens}
-            rowKey={({ name }) => name}
-            empty={
-              <Empty title={words.none} icon={KeyRound}>
-                {words.noneHint}
-              </Empty>
-            }
-            columns={[
-              {
-                header: words.name,
-                cell: ({ name }) => (
-                  <Link href={href('/audit', { actor: name })}>
-                    <Foreign text={name} mono />
-                  </Link>
-                ),
-              },
-              {
-                header: words.role,
-                cell: ({ role, gidPrefix }) => (
-                  <>
-                    {role}
-                    {gidPrefix !== null && (
-                      <div className="muted small">
-                        {words.prefix} <Foreign text={gidPrefix} mono />
-                      </div>
-                    )}
-                  </>
-                ),
-              },
-              {
-                header: words.created,
-                hideBelow: 'md',
-                cell: ({ createdAtMs, createdBy }) => (
-                  <>
-                    <Time ms={createdAtMs} /> · <Foreign text={createdBy} />
-                  </>
-                ),
-              },
-              {
-                header: words.rotated,
-                hideBelow: 'md',
-                cell: ({ rotatedAtMs }) => <Time ms={rotatedAtMs} />,
-              },
-              { header: words.expires, cell: (token) => <Expiry token={token} /> },
-              { header: words.actions, align: 'end', cell: actions },
-            ]}
-          />
+          <TokenTable tokens={tokens} actions={actions} />
         </Card>
       )}
     </QueryState>
+  );
+}
+
+function TokenTable({
+  tokens,
+  actions,
+}: {
+  readonly tokens: readonly Token[];
+  readonly actions: (token: Token) => ReactNode;
+}) {
+  const words = useWords();
+  return (
+    <Table
+      label={words.tokens}
+      rows={tokens}
+      rowKey={({ name }) => name}
+      empty={
+        <Empty title={words.none} icon={KeyRound}>
+          {words.noneHint}
+        </Empty>
+      }
+      columns={[
+        {
+          header: words.name,
+          cell: ({ name, role }) => (
+            <>
+              <Link href={href('/audit', { actor: name })}>
+                <Foreign text={name} mono />
+              </Link>
+              <div className="only-sm muted small">{role}</div>
+            </>
+          ),
+        },
+        {
+          header: words.role,
+          hideBelow: 'sm',
+          cell: ({ role, gidPrefix }) => (
+            <>
+              {role}
+              {gidPrefix !== null && (
+                <div className="muted small">
+                  {words.prefix} <Foreign text={gidPrefix} mono />
+                </div>
+              )}
+            </>
+          ),
+        },
+        {
+          header: words.created,
+          hideBelow: 'md',
+          cell: ({ createdAtMs, createdBy }) => (
+            <>
+              <Time ms={createdAtMs} /> · <Foreign text={createdBy} />
+            </>
+          ),
+        },
+        {
+          header: words.rotated,
+          hideBelow: 'md',
+          cell: ({ rotatedAtMs }) => <Time ms={rotatedAtMs} />,
+        },
+        { header: words.expires, cell: (token) => <Expiry token={token} /> },
+        { header: words.actions, align: 'end', cell: actions },
+      ]}
+    />
   );
 }
 

@@ -3,7 +3,15 @@
 import { useQuery } from '@tanstack/react-query';
 import { ArrowUp, Lock, ScrollText, X } from 'lucide-react';
 import { useState } from 'react';
-import { call, href, type InputOf, useDenial, useParams, useRead } from '../../data/index.ts';
+import {
+  type AnswerOf,
+  call,
+  href,
+  type InputOf,
+  useDenial,
+  useParams,
+  useRead,
+} from '../../data/index.ts';
 import {
   Button,
   ButtonLink,
@@ -101,27 +109,42 @@ function Records() {
         </span>
       </div>
       <QueryState query={query}>
-        {({ records, next, first, last }) => (
+        {(page) => (
           <>
             <Card flush>
-              <RecordTable records={records} hasMore={next !== null} onOpen={setChosen} />
+              <RecordTable records={page.records} hasMore={page.next !== null} onOpen={setChosen} />
             </Card>
-            <div className="row">
-              {from !== undefined && (
-                <Button onPress={() => setParams({ from: undefined })}>{words.newest}</Button>
-              )}
-              {next !== null && (
-                <Button onPress={() => setParams({ from: String(next) })}>{words.older}</Button>
-              )}
-              <span className="muted small">
-                {last > 0 && words.kept(first, last)} {words.verify}
-              </span>
-            </div>
-            <CommandLine line={commandLine('audit verify', [])} />
+            <Foot from={from} {...page} />
           </>
         )}
       </QueryState>
       {chosen && <RecordDialog record={chosen} onClose={() => setChosen(undefined)} />}
+    </>
+  );
+}
+
+function Foot({
+  from,
+  next,
+  first,
+  last,
+}: AnswerOf<'GET /v1/audit'> & { readonly from: number | undefined }) {
+  const words = useWords();
+  const [, setParams] = useParams();
+  return (
+    <>
+      <div className="row">
+        {from !== undefined && (
+          <Button onPress={() => setParams({ from: undefined })}>{words.newest}</Button>
+        )}
+        {next !== null && (
+          <Button onPress={() => setParams({ from: String(next) })}>{words.older}</Button>
+        )}
+        <span className="muted small">
+          {last > 0 && words.kept(first, last)} {words.verify}
+        </span>
+      </div>
+      <CommandLine line={commandLine('audit verify', [])} />
     </>
   );
 }
@@ -170,19 +193,30 @@ function RecordTable({ records, hasMore, onOpen }: TableProps) {
         },
         {
           header: words.action,
-          cell: ({ action, outcome }) => (
-            <div className="row">
-              <span className="mono nowrap">{visible(action)}</span>
-              {outcome !== 'done' && <Status value={outcome} />}
-            </div>
-          ),
+          cell: (record) => <Deed {...record} />,
         },
         {
           header: words.subject,
+          hideBelow: 'sm',
           cell: ({ action, subject }) => <Subject action={action} subject={subject} />,
         },
         { header: words.reason, hideBelow: 'md', cell: ({ reason }) => <Foreign text={reason} /> },
       ]}
     />
+  );
+}
+
+function Deed({ action, outcome, subject, actor, timeMs }: AuditRecord) {
+  return (
+    <>
+      <span className="mono nowrap">{visible(action)}</span>{' '}
+      {outcome !== 'done' && <Status value={outcome} />}
+      <div className="only-sm">
+        <Subject action={action} subject={subject} />
+        <div className="muted small">
+          <Foreign text={actor.name} /> · <Time ms={timeMs} />
+        </div>
+      </div>
+    </>
   );
 }

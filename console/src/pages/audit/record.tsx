@@ -72,6 +72,8 @@ export function RecordDialog({
             [words.actor, text(`${actor.name} (${actor.method})`)],
             [words.roles, text(actor.roles.join(', '))],
             [words.from, text(actor.address, true)],
+            [words.node, record.nodeId],
+            [words.index, record.index],
           ]}
         />
         {changes.length > 0 && (
@@ -81,14 +83,12 @@ export function RecordDialog({
         )}
         <Facts
           items={[
-            [words.node, record.nodeId],
-            [words.index, record.index],
             [words.hash, text(record.hash, true)],
             [words.previousHash, text(record.previousHash, true)],
           ]}
         />
-        <div className="row muted">
-          JSON <CopyButton text={JSON.stringify(record)} label={words.copy} />
+        <div className="row">
+          <CopyButton text={JSON.stringify(record)}>{words.copy}</CopyButton>
         </div>
       </div>
     </Modal>

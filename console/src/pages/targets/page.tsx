@@ -155,8 +155,19 @@ function TargetTable({
       rowKey={nameOf}
       empty={<Empty title={words.noMatch} />}
       columns={[
-        { header: words.target, cell: ({ target }) => <TargetLink target={target} /> },
-        { header: words.health, cell: (target) => <Health target={target} /> },
+        {
+          header: words.target,
+          cell: (row) => (
+            <>
+              <TargetLink target={row.target} />
+              <div className="only-sm">
+                <Health target={row} />
+                {Boolean(row.stuck) && `${words.stuck} ${format.number(row.stuck ?? 0)}`}
+              </div>
+            </>
+          ),
+        },
+        { header: words.health, hideBelow: 'sm', cell: (target) => <Health target={target} /> },
         figure(words.stuck, ({ stuck }) => stuck, true),
         figure(words.calls, ({ live }) => live?.calls),
         figure(words.errors, ({ live }) => live?.errors, true),
