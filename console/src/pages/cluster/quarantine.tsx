@@ -81,14 +81,30 @@ export function Quarantine({ isOn }: { readonly isOn: boolean }) {
 function verbsFor({ status, type }: Unfinished): readonly Settling['verb'][] {
   if (status !== 'prepared') return [];
   if (type === 'tcc' || type === 'xa') return ['submit', 'abort'];
-  return type === 'msg' ? ['submit'] : [];
+  return type === 'workflow' ? [] : ['submit'];
 }
 
-function Report({ onSettle }: { readonly onSettle: (settling: Settling) => void }) {
+function Fate({ onRelease, detail }: Unfinished) {
   const words = useWords();
-  const [position, setPosition] = useState('');
-  const query = useRead('GET /v1/quarantine', { position, limit: 25 });
-  const actions = (one: Unfinished) => (
+  return (
+    <>
+      <Badge {...FATES[onRelease]}>{words.fates[onRelease]}</Badge>
+      <div className="muted small">
+        <ServerText text={detail} />
+      </div>
+    </>
+  );
+}
+
+function Verbs({
+  one,
+  onSettle,
+}: {
+  readonly one: Unfinished;
+  readonly onSettle: (settling: Settling) => void;
+}) {
+  const words = useWords();
+  return (
     <div className="row">
       {verbsFor(one).map((verb) => (
         <Button key={verb} small onPress={() => onSettle({ verb, gid: one.gid })}>
@@ -97,6 +113,13 @@ function Report({ onSettle }: { readonly onSettle: (settling: Settling) => void 
       ))}
     </div>
   );
+}
+
+function Report({ onSettle }: { readonly onSettle: (settling: Settling) => void }) {
+  const words = useWords();
+  const [position, setPosition] = useState('');
+  const query = useRead('GET /v1/quarantine', { position, limit: 25 });
+
   return (
     <QueryState query={query}>
       {({ origin, unfinished, nextPosition }) => (
@@ -145,16 +168,9 @@ function Report({ onSettle }: { readonly onSettle: (settling: Settling) => void 
               },
               {
                 header: words.onRelease,
-                cell: ({ onRelease, detail }) => (
-                  <>
-                    <Badge {...FATES[onRelease]}>{words.fates[onRelease]}</Badge>
-                    <div className="muted small">
-                      <ServerText text={detail} />
-                    </div>
-                  </>
-                ),
+                cell: (one) => <Fate {...one} />,
               },
-              { header: words.actions, cell: actions },
+              { header: words.actions, cell: (one) => <Verbs one={one} onSettle={onSettle} /> },
             ]}
           />
         </Card>
