@@ -1,0 +1,281 @@
+// The pages Transactions, One transaction, Stuck and Jobs.
+
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import type { Locator, Page } from 'playwright-core';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { open, stage } from './lib/harness.ts';
+
+const { seed, v1 } = stage;
+const MARKUP = '<img src=x onerror=alert(1)>';
+
+const button = (within: Page | Locator, name: string) =>
+  within.getByRole('button', { name, exact: true });
+const sees = (within: Page | Locator, text: string | RegExp) =>
+  within.getByText(text).first().waitFor();
+const detailOf = (gid: string) => v1('GET /v1/transactions/{gid}', { gid });
+const gidsOn = (page: Page) => page.locator('tbody td:nth-child(2)').allTextContents();
+const hasNoMarkup = async (page: Page) => expect(await page.locator('img[src=x]').count()).toBe(0);
+
+async function run(line: string): Promise<string> {
+  const assent = `assent() { "${process.execPath}" dist/cli/main.js "$@" --endpoints ${stage.url}; }`;
+  return (await promisify(execFile)('bash', ['-c', `${assent}; ${line}`])).stdout;
+}
+
+/** A service whose path /pay fails. What still waits for it after the test is stopped. */
+async function failing() {
+  const service = await stage.service();
+  const target = service.url;
+  service.fail({ status: 503, body: `answer ${MARKUP}` }, '/pay');
+  onTestFinished(async () => {
+    await v1('POST /v1/jobs', { action: 'force-stop', target, reason: 'the test is over' });
+  });
+  const stuck = async () =>
+    (await v1('GET /v1/transactions', { target, stuck: true })).transactions;
+  return {
+    service,
+    target,
+    urls: [`${target}/reserve`, `${target}/pay`],
+    untilStuck: (count: number) => expect.poll(stuck).toHaveLength(count),
+  };
+}
+
+async function agree(page: Page, label: string, typed?: string): Promise<void> {
+  const dialog = page.getByRole('dialog');
+  await dialog.getByLabel('Reason').fill(`reason ${MARKUP}`);
+  if (typed !== undefined) await dialog.getByLabel(/to confirm/).fill(typed);
+  await button(dialog, label).click();
+}
+
+async function carryOut(page: Page, label: string, typed?: string): Promise<void> {
+  await agree(page, label, typed);
+  await page.getByText('Done.', { exact: true }).waitFor();
+  await hasNoMarkup(page);
+  await button(page, 'Close').click();
+}
+
+describe('the list of transactions', () => {
+  it('follows the search, holds new rows back, keeps old ones current, and leads to a retry by keyboard alone', async () => {
+    const { service, urls, untilStuck } = await failing();
+    for (const gid of ['keys-1', 'keys-2']) await seed.saga(gid, urls);
+    await untilStuck(2);
+    const page = await open('/transactions?stuck=true');
+    await page.getByLabel('Search by the beginning of a gid').pressSequentially('keys-');
+    await page.locator('.txn-results[aria-busy=false]').waitFor();
+    await expect.poll(() => gidsOn(page)).toEqual(['keys-2', 'keys-1']);
+    expect(page.url()).toContain('?stuck=true&gidPrefix=keys-');
+
+    await seed.saga('keys-3', urls);
+    await v1('POST /v1/transactions/{gid}/force-stop', { gid: 'keys-1', reason: 'test' });
+    await sees(page.locator('[data-gid=keys-1]'), 'Failed');
+    await button(page, 'Show 1 new').waitFor();
+    expect(await gidsOn(page)).toEqual(['keys-2', 'keys-1']);
+    await button(page, 'Show 1 new').press('Enter');
+    await expect.poll(() => gidsOn(page)).toEqual(['keys-3', 'keys-2']);
+
+    service.heal();
+    for (const key of ['j', 'j', 'k', 'j', 'Enter']) await page.keyboard.press(key);
+    await sees(page, 'which answered 503');
+    for (const within of [page, page.getByRole('dialog')]) {
+      const retry = button(within, 'Retry');
+      await expect.poll(() => retry.isEnabled()).toBe(true);
+      while (!(await retry.evaluate((one) => one.matches(':focus'))))
+        await page.keyboard.press('Tab');
+      await page.keyboard.press('Enter');
+    }
+    await sees(page, 'The saga succeeded');
+    expect((await detailOf('keys-2')).status).toBe('succeed');
+  });
+
+  it('scrolls over several pages with few rows in the document, and keeps a saved view', async () => {
+    await seed.sagas('scroll', 230, [], { fields: { steps: [{}], payloads: [''] } });
+    const page = await open('/transactions?gidPrefix=scroll-');
+    await button(page, 'Views').click();
+    await page.getByLabel('Name for the current filter').fill(MARKUP);
+    await button(page, 'Save the view').click();
+    await page.goto('/transactions?gidPrefix=scroll-none');
+    await sees(page, 'No transaction matches');
+    await button(page, 'Views').click();
+    await button(page, MARKUP).click();
+    await expect
+      .poll(async () => {
+        await page.locator('.txn-scroller').evaluate((box) => box.scrollBy(0, 9_000));
+        return gidsOn(page);
+      })
+      .toContain('scroll-99');
+    await sees(page, '230 in all');
+    expect((await gidsOn(page)).length).toBeLessThan(50);
+  });
+
+  it('starts no job for a filter that it cannot read, and none for more than its preview has shown', async () => {
+    const { urls, untilStuck } = await failing();
+    await seed.msg('bound-late', urls, { end: 'open' });
+    await seed.saga('bound-1', urls);
+    await untilStuck(1);
+    const page = await open(
+      `/transactions?gidPrefix=bound-&statuses=submitted,failed&taget=${MARKUP}`,
+    );
+    await sees(page, `taget=${MARKUP}`);
+    expect(await button(page, 'Force-stop all').isDisabled()).toBe(true);
+    await page.getByRole('link', { name: 'Go on without it' }).click();
+    await button(page, 'Force-stop all').click();
+    await sees(page, '1 transaction matches');
+
+    await seed.saga('bound-new', urls);
+    const line = await page.getByText(/^assent txn/).textContent();
+    expect(await run(`${line!} --dry-run`)).toContain('1 transaction matches');
+    await seed.msg('bound-late', urls);
+    await agree(page, 'Start the job', 'force-stop');
+    await sees(page, '2 transactions match, and');
+    expect((await detailOf('bound-1')).status).toBe('submitted');
+    await agree(page, 'Start the job', 'force-stop');
+    await sees(page, 'The job has ended.');
+    const ends = await Promise.all(['bound-1', 'bound-late', 'bound-new'].map(detailOf));
+    expect(ends.map(({ status }) => status)).toEqual(['failed', 'failed', 'submitted']);
+  });
+});
+
+describe('one transaction', () => {
+  it('shows foreign text as text, gives a curl that repeats the call, and is edited, aborted and resolved', async () => {
+    const { service, target, urls, untilStuck } = await failing();
+    const gid = `one'$(id)%41${MARKUP}`;
+    const payload = `@'$(id)\n${MARKUP}\u202e`;
+    const fields = { branch_headers: { note: MARKUP }, custom_data: JSON.stringify({ MARKUP }) };
+    await seed.saga(gid, urls, { payload, fields });
+    await untilStuck(1);
+    const page = await open(`/transactions?gidPrefix=${encodeURIComponent(gid)}`);
+    await sees(page.getByRole('list', { name: 'Filter' }), MARKUP);
+    await page.getByRole('link', { name: MARKUP }).click();
+    await sees(page.locator('h1'), gid);
+    for (const name of ['Explanation', 'Attempts'])
+      await sees(page.getByLabel(name), `answer ${MARKUP}`);
+    await page.getByRole('img', { name: /Attempt 1: .*503/ }).waitFor();
+    expect((await v1('GET /v1/audit', { subject: gid })).records).toEqual([]);
+
+    await button(page, 'Show payload and curl').click();
+    for (const name of ['Payload', 'Headers', 'Custom data', 'curl'])
+      await sees(page.getByRole('figure', { name }), MARKUP);
+    await sees(page, `${MARKUP}‹U+202E›`);
+    await button(page, 'Copy curl').click();
+    const copied = () => page.evaluate(() => navigator.clipboard.readText());
+    await expect.poll(copied).toMatch(/^curl/);
+    expect(await run(`${await copied()} --noproxy '*'`)).toContain('503');
+    expect(service.calls.at(-1)).toMatchObject({ path: '/pay', gid, body: payload });
+
+    await button(page, 'Edit the call').click();
+    await page.getByLabel('URL', { exact: true }).fill(`${target}/pay?<b>`);
+    await page.getByText('Replace the payload').click();
+    await page.getByLabel('New payload').fill('三十');
+    await carryOut(page, 'Edit the call');
+    await sees(page, '/pay?<b>');
+    await expect.poll(() => service.calls.at(-1)?.body).toBe('三十');
+
+    service.fail({ status: 500 }, '/pay-undo');
+    await button(page, 'Abort').click();
+    await carryOut(page, 'Abort');
+    await page.getByRole('button', { name: '02 compensate Stuck' }).click();
+    await button(page, 'Mark as done').click();
+    await carryOut(page, 'Mark as done');
+    await sees(page, 'The saga failed');
+    for (const name of ['Explanation', 'Repairs', 'Audit records'])
+      await sees(page.getByLabel(name), `reason ${MARKUP}`);
+  });
+
+  it('opens 2,000 rows at the call that is stuck, and explains it in Chinese', async () => {
+    const { urls, untilStuck } = await failing();
+    const steps = Array.from({ length: 1_000 }, (_, at) => ({ action: at < 30 ? '' : urls[1] }));
+    await seed.saga('long-1', [], { fields: { steps, payloads: steps.map(() => '{}') } });
+    await untilStuck(1);
+    const page = await open('/transaction?gid=long-1', { locale: 'zh-CN' });
+    await sees(page, /等待分支 31 的 action 调用.*503/);
+    await sees(page, '第 25 至 36 步，共 1,000 步');
+    await page.getByLabel('跳转到步骤').fill('1000');
+    await sees(page, '分支 1000：action');
+    expect(await page.locator('.one-node').count()).toBe(8);
+  });
+});
+
+describe('a group that is stuck', () => {
+  it('is paused and resumed in two clicks each, and its job lists what it could not abort', async () => {
+    const { target, urls, untilStuck } = await failing();
+    const gid = `group-${MARKUP}`;
+    const named = { gid, trans_type: 'tcc' };
+    await seed.saga('group-1', urls);
+    await seed.tcc(gid, [], { end: 'open' });
+    await seed.dtm('registerBranch', {
+      ...named,
+      branch_id: MARKUP,
+      confirm: urls[1],
+      cancel: urls[0],
+    });
+    await seed.dtm('submit', named);
+    await untilStuck(2);
+    const page = await open('/stuck');
+    const group = page.getByRole('article').filter({ hasText: target });
+    await sees(group, gid);
+    await sees(group, `answer ${MARKUP}`);
+    for (const name of ['Pause', 'Resume']) {
+      await button(group, name).click();
+      await button(page.getByRole('dialog'), name).click();
+      await button(page, 'Close').click();
+    }
+    await button(group, 'Abort all').click();
+    await sees(page.getByRole('dialog'), gid);
+    await agree(page, 'Start the job', 'abort');
+    await sees(page, 'The job has ended.');
+    await sees(page.getByRole('table'), gid);
+    await page.getByRole('link', { name: 'Open the job' }).click();
+    await sees(page, `reason ${MARKUP}`);
+    expect(await page.locator('.job-counts dd').allTextContents()).toEqual(['2', '1', '0', '1']);
+
+    await page.getByRole('link', { name: gid }).click();
+    for (const name of ['Explanation', 'Steps', 'Timeline'])
+      await sees(page.getByLabel(name), MARKUP);
+    await button(page, 'Force-stop').click();
+    await carryOut(page, 'Force-stop', gid);
+    await sees(page, 'was stopped by force');
+    await hasNoMarkup(page);
+  });
+
+  it('can only be looked at by a viewer, while an operator can stop its job', async () => {
+    const { target, urls, untilStuck } = await failing();
+    const gidPrefix = `viewed-${MARKUP}`;
+    await seed.sagas(gidPrefix, 100, urls.slice(1));
+    await untilStuck(100);
+    const page = await open('/stuck', { as: 'viewer' });
+    const isDenied = async (within: Page | Locator, ...names: string[]) => {
+      for (const name of names) expect(await button(within, name).isDisabled(), name).toBe(true);
+    };
+    const group = page
+      .getByRole('article')
+      .filter({ hasText: target })
+      .filter({ hasText: 'HTTP 503' });
+    await isDenied(group, 'Pause', 'Retry all', 'Abort all');
+    await group.getByRole('link', { name: /\d transaction/ }).click();
+    await sees(page, 'Newest first');
+    await isDenied(page, 'Retry all', 'Abort all', 'Force-stop all');
+    await page.getByRole('link', { name: gidPrefix }).first().click();
+    await isDenied(
+      page,
+      'Retry',
+      'Abort',
+      'Force-stop',
+      'Edit the call',
+      'Mark as done',
+      'Show payload and curl',
+    );
+    expect(await page.locator('main').textContent()).not.toContain(`answer ${MARKUP}`);
+
+    await v1('POST /v1/jobs', { id: 'viewed', action: 'retry', gidPrefix, ratePerSecond: 1 });
+    await page.getByRole('link', { name: 'Jobs' }).click();
+    await sees(page.getByRole('table', { name: 'Jobs' }), gidPrefix);
+    await page.getByRole('link', { name: 'viewed', exact: true }).click();
+    await sees(page, 'The job is running.');
+    await isDenied(page, 'Stop the job');
+    const operator = await open('/job?id=viewed', { as: 'operator' });
+    await button(operator, 'Stop the job').click();
+    await carryOut(operator, 'Stop the job');
+    await sees(page, 'The job was stopped.');
+    await sees(page, `reason ${MARKUP}`);
+  });
+});
