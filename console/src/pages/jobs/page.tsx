@@ -76,6 +76,12 @@ function JobTable({ jobs }: { jobs: readonly Job[] }) {
         { header: words.filter, hideBelow: 'md', cell: ({ filter }) => <Chips filter={filter} /> },
         { header: words.progress, hideBelow: 'sm', cell: (job) => <JobBar job={job} /> },
         {
+          header: words.counts.done,
+          align: 'end',
+          hideBelow: 'sm',
+          cell: ({ done, total }) => `${format.number(done)} / ${format.number(total)}`,
+        },
+        {
           header: words.counts.failed,
           align: 'end',
           cell: ({ id, failed }) =>

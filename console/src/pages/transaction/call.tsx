@@ -20,7 +20,7 @@ import { useFormat } from '../../words/index.ts';
 import { RepairButton, type Repairing } from './actions.tsx';
 import { curlOf, isPlainHttp } from './curl.ts';
 import { LOOKS } from './graph.tsx';
-import { type Detail, type Row, stateOf } from './model.ts';
+import { type Detail, isTelling, type Row, stateOf } from './model.ts';
 import { useWords } from './words.ts';
 
 const NAMED_MAX = 20;
@@ -84,20 +84,20 @@ function Attempts({ row }: { row: Row }) {
         <li key={attempt}>
           <div className="row">
             <strong>#{attempt}</strong>
-            {outcome === 'unknown' && errorKind !== null ? (
+            {outcome === 'unknown' && isTelling(errorKind) ? (
               <ErrorKind kind={errorKind} />
             ) : (
               <Status value={outcome} />
             )}
             <Time ms={atMs} absolute />
-            <span className="muted">
+            <span className="muted small">
               {words.took} <Duration ms={durationMs} />
             </span>
             {nextTryMs !== null && (
-              <span className="muted one-others">{words.planned(format.clock(nextTryMs))}</span>
+              <span className="muted small">{words.planned(format.clock(nextTryMs))}</span>
             )}
           </div>
-          {answer !== null && (
+          {answer && (
             <div className="muted">
               <Foreign mono text={answer} />
             </div>

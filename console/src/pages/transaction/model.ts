@@ -28,6 +28,11 @@ export function needsAttention({ awaited, status, attemptCount }: Row): boolean 
   return awaited || status === 'failed' || (status === 'prepared' && attemptCount > 0);
 }
 
+/** A long transaction drops the answers of older attempts. Their kind is then "other", although the error may have been the same. */
+export function isTelling(errorKind: string | null): errorKind is string {
+  return errorKind !== null && errorKind !== 'other';
+}
+
 export interface Place {
   readonly step: Step;
   readonly column: number;

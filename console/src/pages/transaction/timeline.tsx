@@ -4,7 +4,7 @@ import { ToggleButton } from 'react-aria-components';
 import { Empty, Foreign } from '../../ui/index.ts';
 import { useFormat, useTerms } from '../../words/index.ts';
 import type { Drawing } from './graph.tsx';
-import type { Row } from './model.ts';
+import { isTelling, type Row } from './model.ts';
 import { useWords } from './words.ts';
 
 const OUTCOMES = {
@@ -71,7 +71,7 @@ function Track({ row, share }: { row: Row; share: (ms: number) => number }) {
       {row.attempts.map(({ attempt, atMs, durationMs, outcome, errorKind }) => {
         const label = words.mark(
           attempt,
-          errorKind === null ? terms.status(outcome) : terms.errorKind(errorKind),
+          isTelling(errorKind) ? terms.errorKind(errorKind) : terms.status(outcome),
           format.duration(durationMs),
         );
         return (

@@ -52,8 +52,7 @@ export const useWords = defineWords(
     took: 'took',
     nextTry: 'Next try',
     planned: (time: string) => `next try set for ${time}`,
-    notKept: (count: number) =>
-      `Attempts in between that are not kept: ${count.toLocaleString('en')}`,
+    notKept: (count: number) => `Earlier attempts that are not kept: ${count.toLocaleString('en')}`,
     redacted:
       'Answers and the queries of URLs are hidden, because they need the permission payload:read.',
     reveal: 'Show payload and curl',
@@ -144,7 +143,7 @@ export const useWords = defineWords(
     took: '耗时',
     nextTry: '下次尝试',
     planned: (time: string) => `下次尝试定于 ${time}`,
-    notKept: (count: number) => `中间的 ${count.toLocaleString('en')} 次尝试未保留。`,
+    notKept: (count: number) => `较早的 ${count.toLocaleString('en')} 次尝试未保留。`,
     redacted: '应答内容和 URL 查询参数已隐藏，查看需要 payload:read 权限。',
     reveal: '显示请求体和 curl',
     hide: '隐藏请求体和 curl',

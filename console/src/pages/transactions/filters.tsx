@@ -74,15 +74,32 @@ function localText(ms: number | undefined): string {
   return new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 }
 
-function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void }) {
+function Spans({ change }: { change: (patch: Filter) => void }) {
   const words = useWords();
   const format = useFormat();
   const nowMs = useNow();
+  return (
+    <div className="row">
+      {SPANS_MS.map((ms) => (
+        <Button
+          key={ms}
+          small
+          onPress={() => change({ createdFromMs: Math.floor(nowMs - ms), createdToMs: undefined })}
+        >
+          {words.last(format.duration(ms))}
+        </Button>
+      ))}
+    </div>
+  );
+}
+
+function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void }) {
+  const words = useWords();
   const [, setParams] = useParams();
   const [draft, setDraft] = useState(filter);
   const change = (patch: Filter) => setDraft((before) => ({ ...before, ...patch }));
   return (
-    <Modal title={words.more} onClose={onClose}>
+    <Modal hasOwnButtons title={words.more} onClose={onClose}>
       <form
         className="stack"
         onSubmit={(event) => {
@@ -122,22 +139,13 @@ function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void 
             onChange={(text) => change({ [field]: Date.parse(text) || undefined })}
           />
         ))}
-        <div className="row">
-          {SPANS_MS.map((ms) => (
-            <Button
-              key={ms}
-              small
-              onPress={() =>
-                change({ createdFromMs: Math.floor(nowMs - ms), createdToMs: undefined })
-              }
-            >
-              {words.last(format.duration(ms))}
-            </Button>
-          ))}
+        <Spans change={change} />
+        <div className="modal-buttons">
+          <Button onPress={onClose}>{words.cancel}</Button>
+          <Button type="submit" variant="primary">
+            {words.apply}
+          </Button>
         </div>
-        <Button type="submit" variant="primary">
-          {words.apply}
-        </Button>
       </form>
     </Modal>
   );
