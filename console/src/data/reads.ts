@@ -47,7 +47,7 @@ export function useRead<N extends Extract<EndpointName, `GET ${string}`>>(
   input: InputOf<N>,
   { enabled = true, live = true, everyMs = POLL_MS, keepPrevious = false }: ReadOptions = {},
 ): UseQueryResult<AnswerOf<N>> {
-  return useQuery({
+  const read: UseQueryResult = useQuery({
     queryKey: [name, input],
     queryFn: ({ signal }): Promise<unknown> => call(name, input, signal),
     enabled,
@@ -55,7 +55,8 @@ export function useRead<N extends Extract<EndpointName, `GET ${string}`>>(
     staleTime: live ? 0 : Number.POSITIVE_INFINITY,
     refetchInterval: ({ state }) => live && !isRefusal(state.error) && everyMs,
     placeholderData: keepPrevious ? keepPreviousData : undefined,
-  }) as UseQueryResult<AnswerOf<N>>;
+  });
+  return read as UseQueryResult<AnswerOf<N>>;
 }
 
 /** Asking again would get the same answer, and a denial would fill the audit log. */
