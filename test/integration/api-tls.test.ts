@@ -53,6 +53,14 @@ describe('HTTPS', () => {
     expect(await ask(other.client)).toMatch(/^HTTP\/1.1 401/);
   });
 
+  it('tells a browser that opens the console to stay with it, unless the host is localhost', async () => {
+    const { httpPort } = await started();
+    const pageOf = (name: string) =>
+      heardUntilClosed(connect(httpPort, host, own.client), LAST_REQUEST.replace('/livez', '/').replace('localhost', name));
+    expect(await pageOf('assent.example')).toContain('strict-transport-security: max-age=');
+    expect(await pageOf('localhost:36789')).not.toContain('strict-transport-security');
+  });
+
   it('takes TLS 1.2 only with modern ciphers, and resumes no session', async () => {
     const { ask, httpPort } = await started();
     const older = { ...own.client, maxVersion: 'TLSv1.2' } as const;

@@ -111,6 +111,10 @@ describe('the packages', () => {
         server,
       );
       expect(listed).toMatch(/saga +succeed/);
+      const page = await (await fetch(cluster.node(1).url)).text();
+      const script = await fetch(cluster.node(1).url + /\/assets\/[^"]+\.js/.exec(page)![0]);
+      expect([script.status, script.headers.has('content-encoding')]).toEqual([200, true]);
+      expect(await script.text()).not.toBe('');
     } finally {
       await cluster.destroy();
     }

@@ -30,5 +30,15 @@ export async function seedShop({ seed, v1, service }: Stage, prefix: string, stu
       ({ target, count }) => target === payments.url && count === stuck,
     ),
   );
-  return { stock, payments, shipping, steps, gids };
+  /** Lets the last order fail until there is an alert. */
+  async function raiseAlert(): Promise<void> {
+    const gid = gids.at(-1)!;
+    await until('there is an alert', 60_000, async () => {
+      if (payments.calls.filter((call) => call.gid === gid).length < 4) {
+        await v1('POST /v1/transactions/{gid}/retry', { gid });
+      }
+      return (await v1('GET /v1/alerts')).alerts.find(({ target }) => target === payments.url);
+    });
+  }
+  return { stock, payments, shipping, steps, gids, raiseAlert };
 }
