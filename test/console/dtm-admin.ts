@@ -20,7 +20,9 @@ const PAGE_ROWS = 10;
 
 const [folder = '', orders = '20'] = process.argv.slice(2);
 // dtm's server completes the page in the same way.
-const index = readFileSync(join(folder, 'index.html'), 'utf8').replaceAll('PUBLIC-PATH-VARIABLE', '').replaceAll('"assets/', '"/assets/');
+const index = readFileSync(join(folder, 'index.html'), 'utf8')
+  .replaceAll('PUBLIC-PATH-VARIABLE', '')
+  .replaceAll('"assets/', '"/assets/');
 const assets = readdirSync(join(folder, 'assets')).map((name) => `/assets/${name}`);
 const answered = new Set<string>();
 
@@ -29,12 +31,16 @@ const server = createServer((request, response) => {
   const { url = '', method = '', headers } = request;
   if (url.startsWith('/api/')) {
     const passed = forward(stage.url + url, { method, headers }, (answer) => {
-      answered.add(`${answer.statusCode!} ${method} ${url.replace(/(gid|position)=[^&]+/, '$1=…')}`);
+      answered.add(
+        `${answer.statusCode!} ${method} ${url.replace(/(gid|position)=[^&]+/, '$1=…')}`,
+      );
       answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
     });
     request.pipe(passed).on('error', () => response.destroy());
   } else if (assets.includes(url)) {
-    response.setHeader('content-type', url.endsWith('.css') ? 'text/css' : 'text/javascript').end(readFileSync(join(folder, url)));
+    response
+      .setHeader('content-type', url.endsWith('.css') ? 'text/css' : 'text/javascript')
+      .end(readFileSync(join(folder, url)));
   } else response.setHeader('content-type', 'text/html').end(index);
 }).listen(0, '127.0.0.1');
 await once(server, 'listening');
@@ -42,10 +48,13 @@ await once(server, 'listening');
 try {
   const { payments, steps } = await seedShop(stage, '', STUCK_ORDERS);
   const operator = new Operator();
-  const { page, problems } = await stage.visit('/', { base: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
+  const { page, problems } = await stage.visit('/', {
+    base: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+  });
   const button = (name: string) => page.getByRole('button', { name, exact: true }).last();
   const text = (words: string) => page.getByText(words, { exact: true }).filter({ visible: true });
-  const listed = (name: string) => Promise.all([page.waitForResponse(/\/all\?/), operator.click(button(name))]);
+  const listed = (name: string) =>
+    Promise.all([page.waitForResponse(/\/all\?/), operator.click(button(name))]);
 
   // The stuck orders are the newest transactions here, so the page is spared the three clicks of its filter.
   for (let at = 0; at < Number(orders); at += 1) {
@@ -63,14 +72,19 @@ try {
     await operator.click(button('Close'));
   }
   await until('the orders have ended', 60_000, async () =>
-    (await stage.v1('GET /v1/overview')).unfinished.count === STUCK_ORDERS - Number(orders) ? true : undefined,
+    (await stage.v1('GET /v1/overview')).unfinished.count === STUCK_ORDERS - Number(orders)
+      ? true
+      : undefined,
   );
   operator.has(`${orders} orders repaired`);
   console.table(operator.reached);
 
   await stage.seed.tcc('forgotten', steps, { end: 'open' });
   await page.getByPlaceholder('gid').fill('forgotten');
-  await operator.click(text('-- Status --'), page.locator('.ant-select-item', { hasText: 'prepared' }));
+  await operator.click(
+    text('-- Status --'),
+    page.locator('.ant-select-item', { hasText: 'prepared' }),
+  );
   await listed('Search');
   await text('forgotten').waitFor();
   await page.goto('/admin/global-transactions/detail/forgotten');
@@ -83,7 +97,10 @@ try {
   await page.getByPlaceholder('your url').fill(steps[0]!);
   await operator.click(button('OK'));
   await text('2').first().waitFor();
-  await Promise.all([page.waitForEvent('load'), operator.click(text('Detail'), text('Unsubscribe').first(), button('Yes'))]);
+  await Promise.all([
+    page.waitForEvent('load'),
+    operator.click(text('Detail'), text('Unsubscribe').first(), button('Yes')),
+  ]);
   await operator.click(text('Delete'), button('Yes'));
   await text('Delete topic succeed').waitFor();
   assert.deepEqual((await stage.v1('GET /v1/topics')).topics, []);

@@ -9,7 +9,9 @@ import { open, stage } from './lib/harness.ts';
 import { barriers, goTo, overflows, settled, unreachable } from './lib/inspection.ts';
 import { seedShop } from './lib/shop.ts';
 
-const LOOKS = (['light', 'dark'] as const).flatMap((colorScheme) => [360, 768, 1_440].map((width) => ({ width, colorScheme })));
+const LOOKS = (['light', 'dark'] as const).flatMap((colorScheme) =>
+  [360, 768, 1_440].map((width) => ({ width, colorScheme })),
+);
 const IS_THOROUGH = process.env['ALL_LOOKS'] !== undefined;
 /** It has no place at which a line could break by itself. */
 const PREFIX = `looks${'0123456789'.repeat(5)}`;
@@ -22,8 +24,14 @@ interface Plan {
 
 const PLANS: Readonly<Record<(typeof CONSOLE_PAGES)[number], Plan>> = {
   '/': { dialogs: ['Language and theme'] },
-  '/transactions': { query: `gidPrefix=${PREFIX}`, dialogs: ['More filters', 'Views', 'Force-stop all'] },
-  '/transaction': { query: `gid=${PREFIX}order-1`, dialogs: ['Abort', 'Edit the call', 'Mark as done'] },
+  '/transactions': {
+    query: `gidPrefix=${PREFIX}`,
+    dialogs: ['More filters', 'Views', 'Force-stop all'],
+  },
+  '/transaction': {
+    query: `gid=${PREFIX}order-1`,
+    dialogs: ['Abort', 'Edit the call', 'Mark as done'],
+  },
   '/stuck': { dialogs: ['Retry all'] },
   '/jobs': {},
   '/job': { query: `id=${PREFIX}` },

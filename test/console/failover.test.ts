@@ -32,12 +32,18 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
   return {
     '/': {
       selector: `${stat('Unfinished')}, ${stat('Stuck')}`,
-      truth: () => v1('GET /v1/overview').then(({ unfinished, stuck }) => [unfinished.count, stuck.count].map(figure)),
+      truth: () =>
+        v1('GET /v1/overview').then(({ unfinished, stuck }) =>
+          [unfinished.count, stuck.count].map(figure),
+        ),
     },
     '/transactions': {
       query: `gidPrefix=${gidPrefix}`,
       selector: 'tr[data-gid] td:first-child',
-      truth: async () => (await v1('GET /v1/transactions', { gidPrefix })).transactions.map(({ obstacle, status }) => word(obstacle === null ? status : 'stuck')),
+      truth: async () =>
+        (await v1('GET /v1/transactions', { gidPrefix })).transactions.map(({ obstacle, status }) =>
+          word(obstacle === null ? status : 'stuck'),
+        ),
     },
     '/transaction': {
       query: `gid=${gid}`,
@@ -48,11 +54,17 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
       selector: '.stuck-count strong',
       truth: async () => (await v1('GET /v1/stuck')).groups.map(({ count }) => figure(count)),
     },
-    '/jobs': { selector: `tr:has(:text-is("${name}")) td:nth-child(2)`, truth: async () => [word((await job()).status)] },
+    '/jobs': {
+      selector: `tr:has(:text-is("${name}")) td:nth-child(2)`,
+      truth: async () => [word((await job()).status)],
+    },
     '/job': {
       query: `id=${name}`,
       selector: '.job-counts dd',
-      truth: () => job().then(({ total, done, skipped, failed }) => [total, done, skipped, failed].map(figure)),
+      truth: () =>
+        job().then(({ total, done, skipped, failed }) =>
+          [total, done, skipped, failed].map(figure),
+        ),
     },
     '/targets': {
       query: `q=${target}`,
@@ -62,7 +74,10 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
     '/target': {
       query: `name=${target}`,
       selector: 'table[aria-label="History"] tbody tr',
-      truth: async () => (await v1('GET /v1/targets/{target}', { target })).history.map(({ event, by }) => having(event === 'paused' ? by : '')),
+      truth: async () =>
+        (await v1('GET /v1/targets/{target}', { target })).history.map(({ event, by }) =>
+          having(event === 'paused' ? by : ''),
+        ),
     },
     '/alerts': {
       selector: 'tbody td:nth-child(2)',
@@ -70,7 +85,10 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
     },
     '/topics': {
       selector: `.card:has(h2 :text-is("${name}order-paid")) li .mono`,
-      truth: async () => (await v1('GET /v1/topics/{name}', { name: `${name}order-paid` })).subscribers.map(({ url }) => url),
+      truth: async () =>
+        (await v1('GET /v1/topics/{name}', { name: `${name}order-paid` })).subscribers.map(
+          ({ url }) => url,
+        ),
     },
     '/cluster': {
       selector: `${stat('Voters that work')}, ${stat('Leader')}`,
@@ -84,11 +102,15 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
     '/audit': {
       query: `subject=${name}`,
       selector: 'tbody tr',
-      truth: async () => (await v1('GET /v1/audit', { subject: name })).records.map(({ action }) => having(action)),
+      truth: async () =>
+        (await v1('GET /v1/audit', { subject: name })).records.map(({ action }) => having(action)),
     },
     '/access': {
       selector: 'table[aria-label="Tokens"] tbody td:first-child >> text=/^failover/',
-      truth: async () => (await v1('GET /v1/tokens')).tokens.map((token) => token.name).filter((one) => one.startsWith('failover')),
+      truth: async () =>
+        (await v1('GET /v1/tokens')).tokens
+          .map((token) => token.name)
+          .filter((one) => one.startsWith('failover')),
     },
   };
 }
@@ -98,7 +120,8 @@ async function change(name: string, shop: Awaited<ReturnType<typeof seedShop>>):
   await v1('POST /v1/transactions/{gid}/force-stop', { gid: `${name}order-1`, reason: name });
   await v1('POST /v1/topics/{name}/subscribe', { name: `${name}order-paid`, url: shop.steps[0]! });
   await v1('POST /v1/tokens', { name, role: 'viewer' });
-  for (const value of [123_000, null]) await v1('POST /v1/settings', { values: { [SETTING]: value } });
+  for (const value of [123_000, null])
+    await v1('POST /v1/settings', { values: { [SETTING]: value } });
   await shop.raiseAlert();
   await v1('POST /v1/jobs/{id}/stop', { id: name });
   await v1('POST /v1/targets/{target}/pause', { target: shop.payments.url });
@@ -112,7 +135,9 @@ async function expectTruth(page: Page, { selector, truth }: View): Promise<void>
     const shown = await page.locator('main').locator(selector).allTextContents();
     expect(shown, page.url()).toEqual(await truth());
     expect(shown).not.toEqual([]);
-    expect(await page.locator('.banners .notice, main [role="alert"]').allTextContents()).toEqual([]);
+    expect(await page.locator('.banners .notice, main [role="alert"]').allTextContents()).toEqual(
+      [],
+    );
     return true;
   };
   await expect.poll(compare, { interval: 300 }).toBe(true);
@@ -133,7 +158,12 @@ it('every page goes on when the leader dies, whether that is another node or its
     // At one transaction a second, the job runs for as long as a round may last.
     const shop = await seedShop(stage, name, 9);
     await stage.seed.sagas(`${name}slow`, 300, [shop.steps[1]!]);
-    await v1('POST /v1/jobs', { id: name, action: 'retry', gidPrefix: `${name}slow`, ratePerSecond: 1 });
+    await v1('POST /v1/jobs', {
+      id: name,
+      action: 'retry',
+      gidPrefix: `${name}slow`,
+      ratePerSecond: 1,
+    });
     const views = viewsOf(name, shop.payments.url);
     for (const path of PATHS) {
       const address = `${path}?${views[path].query ?? ''}`;
@@ -156,11 +186,18 @@ it('every page goes on when the leader dies, whether that is another node or its
     await change(name, shop);
 
     for (const [path, page] of pages) {
-      await page.locator('.connection[data-state="live"]', { hasNotText: `Node ${victim.id}` }).waitFor();
+      await page
+        .locator('.connection[data-state="live"]', { hasNotText: `Node ${victim.id}` })
+        .waitFor();
       await expectTruth(page, views[path]);
     }
     // The overview has room for only a few groups, which other tests need.
-    await v1('POST /v1/jobs', { action: 'force-stop', gidPrefix: name, reason: name, ratePerSecond: 10_000 });
+    await v1('POST /v1/jobs', {
+      action: 'force-stop',
+      gidPrefix: name,
+      reason: name,
+      ratePerSecond: 10_000,
+    });
   }
 
   await login.getByLabel('Token').fill(await stage.token('viewer'));

@@ -15,7 +15,10 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
   const dialog = page.getByRole('dialog');
   const menu = (name: string) => page.getByRole('navigation').getByRole('link', { name });
   const act = (name: string, confirmation = name) =>
-    operator.click(group.getByRole('button', { name }), dialog.getByRole('button', { name: confirmation, exact: true }));
+    operator.click(
+      group.getByRole('button', { name }),
+      dialog.getByRole('button', { name: confirmation, exact: true }),
+    );
   const close = () => operator.click(dialog.getByRole('button', { name: 'Close' }));
 
   await group.filter({ hasText: 'HTTP 503' }).getByText(`${STUCK_ORDERS} stuck`).waitFor();
@@ -28,7 +31,9 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
   await operator.click(menu('Overview'));
   await act('Pause');
   await close();
-  expect(await stage.v1('GET /v1/targets/{target}', { target: payments.url })).toMatchObject({ health: 'paused' });
+  expect(await stage.v1('GET /v1/targets/{target}', { target: payments.url })).toMatchObject({
+    health: 'paused',
+  });
   operator.has('the service is left in peace');
 
   payments.heal();
@@ -36,7 +41,11 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
   await close();
   await act('Retry all', 'Start the job');
   await dialog.getByText('The job has ended.').waitFor();
-  await expect.poll(() => [...new Set(shipping.calls.map(({ gid }) => gid))].filter((gid) => gids.includes(gid))).toHaveLength(STUCK_ORDERS);
+  await expect
+    .poll(() =>
+      [...new Set(shipping.calls.map(({ gid }) => gid))].filter((gid) => gids.includes(gid)),
+    )
+    .toHaveLength(STUCK_ORDERS);
   operator.has('all 412 are repaired');
 
   await close();
@@ -48,5 +57,6 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
 
   console.table(operator.reached);
   const documented = readFileSync(new URL('../../docs/console.md', import.meta.url), 'utf8');
-  for (const [goal, { clicks }] of Object.entries(operator.reached)) expect(documented).toContain(`| ${goal} | ${clicks} click`);
+  for (const [goal, { clicks }] of Object.entries(operator.reached))
+    expect(documented).toContain(`| ${goal} | ${clicks} click`);
 });

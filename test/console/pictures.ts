@@ -13,8 +13,16 @@ const FOLDER = new URL('../../docs/pictures/', import.meta.url);
 const GOOD_SECONDS = 80;
 
 const stage = await startStage();
-const [stock, payments, shipping] = await Promise.all([stage.service(), stage.service(), stage.service()]);
-const steps = [`${stock.url}/stock/reserve`, `${payments.url}/payments/charge`, `${shipping.url}/shipping/book`];
+const [stock, payments, shipping] = await Promise.all([
+  stage.service(),
+  stage.service(),
+  stage.service(),
+]);
+const steps = [
+  `${stock.url}/stock/reserve`,
+  `${payments.url}/payments/charge`,
+  `${shipping.url}/shipping/book`,
+];
 const counts = { seconds: 0, orders: 0 };
 
 async function tradeForASecond(ordersMax: number): Promise<void> {
@@ -22,9 +30,15 @@ async function tradeForASecond(ordersMax: number): Promise<void> {
   const orders = Math.min(ordersMax, Math.round(11 + 2 * Math.sin(counts.seconds / 9)));
   const begun = Array.from({ length: orders }, () => {
     counts.orders += 1;
-    return stage.seed.saga(`order-${70_000 + counts.orders}`, steps, { fields: { retry_interval: 3 } });
+    return stage.seed.saga(`order-${70_000 + counts.orders}`, steps, {
+      fields: { retry_interval: 3 },
+    });
   });
-  await Promise.all([...begun, stage.seed.sagas(`restock-${counts.seconds}`, 4, [steps[0]!]), sleep(1_000 - (Date.now() % 1_000))]);
+  await Promise.all([
+    ...begun,
+    stage.seed.sagas(`restock-${counts.seconds}`, 4, [steps[0]!]),
+    sleep(1_000 - (Date.now() % 1_000)),
+  ]);
 }
 
 async function visit(address: string, options: Visit = {}): Promise<Page> {
@@ -48,11 +62,15 @@ try {
   while (shipping.calls.length < good) await sleep(20);
   payments.fail({ status: 503, body: CAUSE });
   const opening = visit('/');
-  while (counts.orders < good + STUCK_ORDERS) await tradeForASecond(good + STUCK_ORDERS - counts.orders);
+  while (counts.orders < good + STUCK_ORDERS)
+    await tradeForASecond(good + STUCK_ORDERS - counts.orders);
   const overview = await opening;
   await overview.getByText(String(STUCK_ORDERS), { exact: true }).first().waitFor();
   await take('overview', overview);
-  await take('transaction', await visit(`/transaction?gid=order-${70_001 + good}`, { colorScheme: 'dark', height: 1_000 }));
+  await take(
+    'transaction',
+    await visit(`/transaction?gid=order-${70_001 + good}`, { colorScheme: 'dark', height: 1_000 }),
+  );
   const stuck = await visit('/stuck');
   await stuck.getByRole('button', { name: 'Retry all' }).first().click();
   await stuck.getByRole('list', { name: 'Samples' }).first().waitFor();

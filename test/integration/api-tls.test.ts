@@ -56,7 +56,10 @@ describe('HTTPS', () => {
   it('tells a browser that opens the console to stay with it, unless the host is localhost', async () => {
     const { httpPort } = await started();
     const pageOf = (name: string) =>
-      heardUntilClosed(connect(httpPort, host, own.client), LAST_REQUEST.replace('/livez', '/').replace('localhost', name));
+      heardUntilClosed(
+        connect(httpPort, host, own.client),
+        LAST_REQUEST.replace('/livez', '/').replace('localhost', name),
+      );
     expect(await pageOf('assent.example')).toContain('strict-transport-security: max-age=');
     expect(await pageOf('localhost:36789')).not.toContain('strict-transport-security');
   });

@@ -8,7 +8,9 @@ const TABS_MAX = 2_000;
 /** Waits until the page has its data, and has drawn it. */
 export async function settled(page: Page): Promise<void> {
   await page.locator('body:has(h1):not(:has([aria-busy="true"]))').waitFor();
-  await page.evaluate('new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))');
+  await page.evaluate(
+    'new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))',
+  );
 }
 
 /** Goes there as a link of the console does, which is much quicker than a load. */
@@ -23,8 +25,14 @@ export async function goTo(page: Page, address: string): Promise<void> {
 export async function barriers(page: Page): Promise<string[]> {
   if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe.source);
   return page.evaluate(async () => {
-    const { violations } = await (window as unknown as { axe: typeof axe }).axe.run(document.querySelector('[role$="dialog"]') ?? document, { resultTypes: ['violations'], preload: false });
-    return violations.map(({ id, nodes: [first] }) => `${id}: ${first!.html.slice(0, 160)} ${first!.failureSummary ?? ''}`);
+    const { violations } = await (window as unknown as { axe: typeof axe }).axe.run(
+      document.querySelector('[role$="dialog"]') ?? document,
+      { resultTypes: ['violations'], preload: false },
+    );
+    return violations.map(
+      ({ id, nodes: [first] }) =>
+        `${id}: ${first!.html.slice(0, 160)} ${first!.failureSummary ?? ''}`,
+    );
   });
 }
 
@@ -32,8 +40,15 @@ export async function barriers(page: Page): Promise<string[]> {
 export function overflows(page: Page): Promise<string[]> {
   return page.evaluate(() =>
     [...document.querySelectorAll('html, main, .card, [role$="dialog"]')]
-      .filter((box) => box.scrollWidth > box.clientWidth + 1 || box.getBoundingClientRect().right > innerWidth + 1)
-      .map((box) => `overflow: ${box.scrollWidth} pixels in ${box.clientWidth} of ${box.outerHTML.slice(0, 160)}`),
+      .filter(
+        (box) =>
+          box.scrollWidth > box.clientWidth + 1 ||
+          box.getBoundingClientRect().right > innerWidth + 1,
+      )
+      .map(
+        (box) =>
+          `overflow: ${box.scrollWidth} pixels in ${box.clientWidth} of ${box.outerHTML.slice(0, 160)}`,
+      ),
   );
 }
 
@@ -47,8 +62,11 @@ export async function unreachable(page: Page): Promise<string[]> {
     const root = document.querySelector('[role$="dialog"]') ?? document.body;
     const controls = [...root.querySelectorAll('*')].filter(
       (one) =>
-        (one.matches('a[href], button, input, select, textarea, summary, [role="button"], [role="link"], [role="tab"]') ||
-          (getComputedStyle(one).cursor === 'pointer' && getComputedStyle(one.parentElement!).cursor !== 'pointer')) &&
+        (one.matches(
+          'a[href], button, input, select, textarea, summary, [role="button"], [role="link"], [role="tab"]',
+        ) ||
+          (getComputedStyle(one).cursor === 'pointer' &&
+            getComputedStyle(one.parentElement!).cursor !== 'pointer')) &&
         one.checkVisibility({ visibilityProperty: true }) &&
         one.closest(':disabled, [data-disabled], [aria-hidden="true"], [inert]') === null &&
         // React Aria adds it for screen readers on phones, which have no Escape.
@@ -59,7 +77,8 @@ export async function unreachable(page: Page): Promise<string[]> {
       if (state.reached.has(target as Element)) state.repeats += 1;
       state.reached.add(target as Element);
     });
-    if (document.activeElement?.matches('button, [role^="menuitem"]')) state.reached.add(document.activeElement);
+    if (document.activeElement?.matches('button, [role^="menuitem"]'))
+      state.reached.add(document.activeElement);
     return state;
   });
   const left = () =>
@@ -67,7 +86,9 @@ export async function unreachable(page: Page): Promise<string[]> {
       isRound: repeats > reached.size,
       missed: controls
         .filter((one) => {
-          const group = one.closest('[role="tablist"], [role="radiogroup"], [role="grid"], [role="toolbar"]') ?? one;
+          const group =
+            one.closest('[role="tablist"], [role="radiogroup"], [role="grid"], [role="toolbar"]') ??
+            one;
           return one.isConnected && ![...reached].some((focused) => group.contains(focused));
         })
         .map((one) => `not reached by keyboard: ${one.outerHTML.slice(0, 200)}`),
