@@ -91,7 +91,14 @@ try {
   await operator.click(button('ForceStop'), button('Yes, stop it'));
   await text('failed').waitFor();
 
-  await page.goto('/admin/kv/topics');
+  // The confirmations of the topics need code that dtm's build loads only with the list of transactions.
+  const openTopics = async (): Promise<void> => {
+    await page.goto('/');
+    await text('forgotten').waitFor();
+    if (!(await text('Topics').isVisible())) await text('Key-Value Pairs').click();
+    await text('Topics').click();
+  };
+  await openTopics();
   await operator.click(button('Subscribe'));
   await page.getByPlaceholder('your topic').fill('order-paid');
   await page.getByPlaceholder('your url').fill(steps[0]!);
@@ -101,6 +108,7 @@ try {
     page.waitForEvent('load'),
     operator.click(text('Detail'), text('Unsubscribe').first(), button('Yes')),
   ]);
+  await openTopics();
   await operator.click(text('Delete'), button('Yes'));
   await text('Delete topic succeed').waitFor();
   assert.deepEqual((await stage.v1('GET /v1/topics')).topics, []);

@@ -78,7 +78,14 @@ async function inspect(page: Page, name: string, turn: number): Promise<string[]
     await settled(page);
     const flaws = await lasting(page, overflows);
     if (IS_THOROUGH || look === own) flaws.push(...(await lasting(page, barriers)));
-    if (look === own) flaws.push(...(await lasting(page, unreachable)));
+    if (look === own) {
+      flaws.push(...(await lasting(page, unreachable)));
+      // This closes the tooltip of the last control. React Aria puts it outside of the landmarks, which axe would report.
+      await page.locator('h1, [role$="dialog"]').last().evaluate((start: HTMLElement) => {
+        start.tabIndex = -1;
+        start.focus();
+      });
+    }
     found.push(...flaws.map((flaw) => `${name}, ${width}, ${colorScheme}: ${flaw}`));
   }
   return found;
