@@ -81,10 +81,13 @@ async function inspect(page: Page, name: string, turn: number): Promise<string[]
     if (look === own) {
       flaws.push(...(await lasting(page, unreachable)));
       // This closes the tooltip of the last control. React Aria puts it outside of the landmarks, which axe would report.
-      await page.locator('h1, [role$="dialog"]').last().evaluate((start: HTMLElement) => {
-        start.tabIndex = -1;
-        start.focus();
-      });
+      await page
+        .locator('h1, [role$="dialog"]')
+        .last()
+        .evaluate((start: HTMLElement) => {
+          start.tabIndex = -1;
+          start.focus();
+        });
     }
     found.push(...flaws.map((flaw) => `${name}, ${width}, ${colorScheme}: ${flaw}`));
   }

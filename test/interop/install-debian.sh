@@ -29,10 +29,9 @@ needs maven mvn
 # A Python that is not Debian's brings its own.
 needs python3-venv '/usr/lib/python3*/ensurepip' '/usr/local/lib/python3*/ensurepip' pyenv
 needs golang-go go
-# `npm run test:console` fails without a browser, and measures texts in these fonts.
+# `npm run test:console` fails without a browser, and measures texts in this font.
 needs chromium-headless-shell chromium-headless-shell
 needs fonts-dejavu-core /usr/share/fonts/truetype/dejavu/DejaVuSans.ttf
-needs fonts-inter /usr/share/fonts/opentype/inter
 
 if [ "${#wanted[@]}" -eq 0 ]; then
   echo "interop: nothing to install"
