@@ -44,12 +44,13 @@ function quantiles(times: readonly number[]): string[] {
 async function timeRequests(url: string, count: number): Promise<void> {
   const anyGid = () => gidOf(Math.floor(Math.random() * count));
   const paths = {
-    'first page': () => 'transactions',
+    'first page, right after the start': () => 'transactions',
     'search by the beginning of a gid': () => `transactions?gidPrefix=${anyGid().slice(0, -3)}`,
     'search by target and error': () => 'transactions?target=http://s0:80&errorKind=http_503',
     'one page of a filter that finds nothing': () => 'transactions?attemptsMin=9',
     detail: () => `transactions/${anyGid()}`,
     'stuck groups': () => 'stuck',
+    'first page': () => 'transactions',
   };
   head('request, in ms', 'first', 'median', 'p95', 'slowest', 'bytes');
   for (const [name, pathOf] of Object.entries(paths)) {
@@ -134,6 +135,8 @@ try {
   settings['node.dataDir'] = directory;
   await cluster.startAll();
   const v1 = v1At(url);
+  const { clusterId } = await v1('GET /v1/members');
+  assert.equal(clusterId, 'bench', 'this program has not filled the node that answers');
   await v1('POST /v1/quarantine/release');
   const [newest] = (await v1('GET /v1/transactions', { limit: 1 })).transactions;
   // The last hundred were created at the same time, and the first of them leads the list.
