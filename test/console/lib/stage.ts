@@ -101,7 +101,7 @@ export async function startStage() {
     visit,
     close,
     /** A new target. It lives as long as the stage, so that no later one gets its port and its history. */
-    async service(): Promise<Service> {
+    service: async (): Promise<Service> => {
       const service = await startService();
       services.push(service);
       return service;
