@@ -78,6 +78,7 @@ it('without a majority, a token still opens the console, which says what is wron
   await enterToken(page, adminToken);
   await page.getByText('This node reaches no majority.').waitFor();
   await page.getByText('This is the last state that is known.').waitFor();
+  await page.route('**/v1/logout', (route) => route.abort());
   await page.getByRole('button', { name: 'Account' }).click();
   await page.getByRole('menuitem', { name: 'Log out' }).click();
   await page.getByRole('heading', { name: 'Log in' }).waitFor();

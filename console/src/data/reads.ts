@@ -7,7 +7,7 @@ import {
   useQuery,
 } from '@tanstack/react-query';
 import type { AnswerOf, EndpointName, InputOf } from '../../../src/contract/index.ts';
-import { ApiError, call, lostSinceMs } from './call.ts';
+import { ApiError, call, identity, lostSinceMs } from './call.ts';
 
 const RETRIES = 4;
 const POLL_MS = 5_000;
@@ -73,4 +73,13 @@ export function refresh(): void {
 
 lostSinceMs.subscribe(() => {
   if (lostSinceMs.get() === null) refresh();
+});
+
+// When another tab logs in, the new pages replace the old ones at once, and would inherit what these have read.
+let readFor = identity.get()?.csrf;
+identity.subscribe(() => {
+  const before = readFor;
+  readFor = identity.get()?.csrf;
+  if (before !== undefined && before !== readFor)
+    queryClient.removeQueries({ predicate: ({ queryKey }) => queryKey[0] !== 'identity' });
 });

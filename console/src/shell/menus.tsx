@@ -103,7 +103,12 @@ export function AccountMenu() {
   const [isHelping, setHelping] = useState(false);
   useShortcut('?', () => setHelping(true), words.shortcuts);
   const logout = useMutation({
-    mutationFn: () => call('POST /v1/logout', {}),
+    mutationFn: async () => {
+      const told = call('POST /v1/logout', {});
+      // A token that only this page holds is forgotten whether or not the node answers.
+      if (heldToken.get() === undefined) await told;
+      else told.catch(() => undefined);
+    },
     onSuccess: () => identity.set(null),
   });
   return (

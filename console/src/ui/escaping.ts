@@ -20,7 +20,8 @@ function asBytes(text: string): string {
 /** One word for bash or zsh, which has no character that a terminal would act on. */
 export function quote(word: string): string {
   if (/^[\w@%+:,./-][\w@%+:,./=-]*$/.test(word)) return word;
-  if (visible(word) === word) return `'${word.replaceAll("'", "'\\''")}'`;
+  // In fish, a backslash counts inside single quotes too, and could end them early.
+  if (visible(word) === word) return `'${word.replace(/'|\\(?=['\\]|$)/g, "'\\$&'")}'`;
   return `$'${word.replace(/['\\!]/g, asBytes).replace(UNSEEN, asBytes)}'`;
 }
 

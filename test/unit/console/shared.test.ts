@@ -15,6 +15,7 @@ describe('foreign text in the console', () => {
       '',
       'a b',
       "it's",
+      "\\'; echo x; \\\\ #\\",
       '$(echo x)',
       '`echo x`',
       '~',
@@ -30,6 +31,10 @@ describe('foreign text in the console', () => {
     expect(
       execFileSync('bash', ['-c', `printf '%s\\0' ${line}`], { encoding: 'utf8' }).split('\0'),
     ).toEqual([...words, '']);
+  });
+
+  it('has no backslash before a closing quote, which fish would take for an escape', () => {
+    expect(quote(String.raw`a\'; id #`)).toBe(String.raw`'a'\\''\''; id #'`);
   });
 
   it('cannot become an option of the command', () => {

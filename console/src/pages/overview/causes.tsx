@@ -7,6 +7,7 @@ import { Button, Card, ErrorKind, Link, Status, TargetLink, Time } from '../../u
 import { useSteadyOrder } from '../../ui/table.tsx';
 import { useFormat, useTerms } from '../../words/index.ts';
 import { StartJob } from '../jobs/start-job.tsx';
+import { useWords as useStuckWords } from '../stuck/words.ts';
 import { PauseDialog, ResumeDialog } from '../targets/actions.tsx';
 import { useWords } from './words.ts';
 
@@ -21,6 +22,7 @@ function keyOf({ target, errorKind }: Group): string {
 
 function Cause({ group, show }: { group: Group; show: Show }) {
   const [words, format, terms] = [useWords(), useFormat(), useTerms()];
+  const { noTargetHint } = useStuckWords();
   const { target, errorKind, hold } = group;
   const filter = { target: target ?? undefined, errorKind };
   const close = (): void => show(undefined);
@@ -63,6 +65,8 @@ function Cause({ group, show }: { group: Group; show: Show }) {
         <Button
           small
           icon={RotateCw}
+          // No filter means "without a target", and the error alone would take in other groups.
+          disabledReason={target === null ? noTargetHint : undefined}
           permission="txn:operate"
           onPress={() => show(<StartJob action="retry" filter={filter} onClose={close} />)}
         >

@@ -2,7 +2,7 @@
 
 import { useMutation } from '@tanstack/react-query';
 import { Eye, EyeOff } from 'lucide-react';
-import { call } from '../../data/index.ts';
+import { call, useRead } from '../../data/index.ts';
 import {
   Badge,
   Button,
@@ -12,6 +12,7 @@ import {
   ErrorKind,
   ErrorNotice,
   Foreign,
+  QueryState,
   Status,
   Time,
   visible,
@@ -140,7 +141,6 @@ function Payload({ gid, row }: { gid: string; row: Row }) {
 function Revealed({ detail, row }: { detail: Detail; row: Row }) {
   const words = useWords();
   const { headers = {}, customData = '', result = '' } = detail.data ?? {};
-  const hasCurl = isPlainHttp(detail, row);
   return (
     <>
       <Text
@@ -155,9 +155,29 @@ function Revealed({ detail, row }: { detail: Detail; row: Row }) {
       />
       <Text label={words.customData} text={customData} />
       <Text label={words.result} text={result} />
-      {hasCurl && <Text label="curl" text={curlOf(detail, row)} />}
-      <p className="small muted">{hasCurl ? words.curlHint : words.noCurl}</p>
+      {isPlainHttp(detail, row) ? (
+        <Curl detail={detail} row={row} />
+      ) : (
+        <p className="small muted">{words.noCurl}</p>
+      )}
     </>
+  );
+}
+
+/** A client has chosen the URL and the payload. It must not get from an operator the call that the nodes deny it. */
+function Curl({ detail, row }: { detail: Detail; row: Row }) {
+  const words = useWords();
+  const { origin, pathname } = new URL(row.url);
+  const query = useRead('GET /v1/egress', { url: origin + pathname }, { live: false });
+  return (
+    <QueryState query={query}>
+      {({ allowed }) => (
+        <>
+          {allowed && <Text label="curl" text={curlOf(detail, row)} />}
+          <p className="small muted">{allowed ? words.curlHint : words.curlDenied}</p>
+        </>
+      )}
+    </QueryState>
   );
 }
 

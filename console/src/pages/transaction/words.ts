@@ -65,6 +65,7 @@ export const useWords = defineWords(
     copy: (what: string) => `Copy ${what}`,
     cut: 'Only the beginning is shown. The copy is complete.',
     curlHint: 'This line really calls the service, and Assent does not learn of it.',
+    curlDenied: 'There is no line for curl, because the nodes may not call this URL.',
     noCurl: 'There is a line for curl only for plain HTTP calls outside of workflows.',
     actions: {
       retry: 'Retry',
@@ -155,6 +156,7 @@ export const useWords = defineWords(
     copy: (what: string) => `复制 ${what}`,
     cut: '仅显示开头部分，复制的内容是完整的。',
     curlHint: '这条命令会真正调用该服务，而 Assent 不会得知其结果。',
+    curlDenied: '节点不得调用此 URL，因此不提供 curl 命令。',
     noCurl: '只有工作流以外的普通 HTTP 调用才提供 curl 命令。',
     actions: {
       retry: '重试',

@@ -68,20 +68,27 @@ export function useStretch(beginning: Stretch) {
 /** By gid. Null: it was deleted. */
 type Fresh = ReadonlyMap<string, Summary | null>;
 
+async function readAlone(gid: string, signal: AbortSignal): Promise<Summary | null> {
+  if (gid === '.' || gid === '..') {
+    // A browser cannot have these in a path. Of all gids that begin so, this one is listed first.
+    const found = await call('GET /v1/transactions', { gidPrefix: gid, limit: 1 }, signal);
+    return found.transactions.find((one) => one.gid === gid) ?? null;
+  }
+  try {
+    return await call('GET /v1/transactions/{gid}', { gid, fromRow: NO_ROWS }, signal);
+  } catch (error) {
+    if (error instanceof ApiError && error.code === 'NO_SUCH_THING') return null;
+    throw error;
+  }
+}
+
 async function readAgain(rows: readonly Summary[], filter: Filter, signal: AbortSignal) {
   const times = rows.map(({ createdMs }) => Math.floor(createdMs));
   const span = { createdFromMs: Math.min(...times), createdToMs: Math.max(...times) };
   const { transactions } = await reader(signal)({ ...filter, ...span, statuses: UNFINISHED }, '');
-  const alone = (gid: string) =>
-    call('GET /v1/transactions/{gid}', { gid, fromRow: NO_ROWS }, signal).catch(
-      (error: unknown) => {
-        if (error instanceof ApiError && error.code === 'NO_SUCH_THING') return null;
-        throw error;
-      },
-    );
   const fresh = new Map<string, Summary | null>();
   for (const { gid } of rows)
-    fresh.set(gid, transactions.find((one) => one.gid === gid) ?? (await alone(gid)));
+    fresh.set(gid, transactions.find((one) => one.gid === gid) ?? (await readAlone(gid, signal)));
   return fresh;
 }
 
