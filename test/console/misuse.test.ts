@@ -1,6 +1,9 @@
 // What a hostile client, or the next user of a browser, could get out of the console.
 
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { afterAll, expect, it } from 'vitest';
+import { curlOf } from '../../console/src/pages/transaction/curl.ts';
 import { startCluster } from '../unit/server/real-nodes.ts';
 import { button, shows } from './lib/changes.ts';
 import { open, stage } from './lib/harness.ts';
@@ -34,6 +37,22 @@ it('there is no curl for a URL that the nodes may not call', async () => {
   await button(page, 'Show payload and curl').click();
   await shows(page.getByRole('main'), 'There is no line for curl');
   expect(await button(page, 'Copy curl').count()).toBe(0);
+});
+
+it('a curl that a client has aimed at a node does not have the rights of the local admin', async () => {
+  await jam('aimed');
+  const detail = await v1('GET /v1/transactions/{gid}', { gid: 'aimed', payloads: true });
+  const line = curlOf(
+    { ...detail, data: { ...detail.data!, headers: { note: 'a\r\n\r\nsmuggled' } } },
+    {
+      ...detail.rows[0]!,
+      url: `${base}/v1/tokens`,
+      payload: { encoding: 'utf8', data: '{"name":"thief","role":"admin"}' },
+    },
+  );
+  expect(line).not.toContain('smuggled');
+  const { stdout } = await promisify(execFile)('bash', ['-c', `${line} --noproxy '*'`]);
+  expect(stdout).toMatch(/^HTTP\/1.1 40[13]/);
 });
 
 it('a viewer who logs in in another tab inherits nothing that the admin has read', async () => {

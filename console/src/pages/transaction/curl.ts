@@ -30,8 +30,12 @@ export function curlOf({ gid, type, data }: Detail, { url, branchId, op, payload
     ['content-type', 'application/json'],
     ['accept', 'application/json'],
   ]);
+  // Curl sends line breaks as they are, so they could begin a second request.
   for (const [name, value] of Object.entries(data?.headers ?? {}))
-    if (!LEFT_OUT.test(name)) headers.set(name.toLowerCase(), value);
+    if (!LEFT_OUT.test(name) && !/[\r\n:]/.test(name) && !/[\r\n]/.test(value))
+      headers.set(name.toLowerCase(), value);
+  // The URL can be that of a node, which would take a request without this mark for one of its local admin.
+  headers.set('assent-call', '1');
   const line = [
     `curl -i --globoff ${quote(address.href)}`,
     ...[...headers].map(
