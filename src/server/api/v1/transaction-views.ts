@@ -177,7 +177,8 @@ function progressView(progress: Progress, awaited: boolean, shown: Shown) {
       atMs: one.atMs,
       durationMs: one.durationMs,
       outcome: one.outcome,
-      errorKind: errorKindOf(one) ?? null,
+      // A wide transaction keeps only the text of its last attempt, and the kind is read from the text.
+      errorKind: one.outcome === 'unknown' && one.detail === '' ? null : (errorKindOf(one) ?? null),
       answer: shown.texts ? one.detail : null,
       nextTryMs: one.retryAtMs ?? null,
     })),
