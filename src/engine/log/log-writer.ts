@@ -77,7 +77,7 @@ export class LogWriter {
     return this.#segments.find((segment) => segment.sequence === sequence);
   }
 
-  useSupply(supply: SegmentSupply): void {
+  takeSupply(supply: SegmentSupply): void {
     this.#supply = supply;
   }
 

@@ -231,7 +231,7 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   await files.syncDirectory(directory);
   const next = Math.max(active, found.highestSequence) + 1;
   const supply = new SegmentSupply(opening.supply, blanks, next);
-  writer.useSupply(supply);
+  writer.takeSupply(supply);
   space.onCheck(() => void supply.refill());
   void supply.refill();
   const log = new SegmentedLog({
