@@ -142,7 +142,7 @@ function Edit({ gid, row, onClose }: Props & { row: Row }) {
   const [address, setAddress] = useState(row.url);
   const [payload, setPayload] = useState<string>();
   const { branchId, op } = row;
-  const url = address === row.url ? undefined : address;
+  const url = [address, address.trim()].includes(row.url) ? undefined : address.trim();
   const input = { gid, branchId, op, url, payloadBase64: payload && base64Of(payload) };
   return (
     <ActionDialog

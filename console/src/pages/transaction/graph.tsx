@@ -108,7 +108,8 @@ function Node({ row, detail, selected, onSelect }: Drawing & { row: Row }) {
       <span className="sr-only">{visible(row.branchId)}</span> {row.op}{' '}
       <span className="one-node-state">
         {words.states[state]}
-        {row.attemptCount > 1 && ` ×${row.attemptCount}`}
+        {/* The number of the attempt, as in their list. "Succeeded ×7" would read as seven payments. */}
+        {row.attemptCount > 1 && ` #${row.attemptCount}`}
       </span>
     </ToggleButton>
   );
