@@ -1,6 +1,7 @@
 // The overview counts everything, so these tests have a node to themselves.
 
 import { readdirSync } from 'node:fs';
+import type { Route } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
 import { startCluster } from '../unit/server/real-nodes.ts';
 import { open, stage } from './lib/harness.ts';
@@ -104,24 +105,35 @@ it('a viewer learns why a button is disabled, and a page outlives its node', asy
   await page.locator('.connection[data-state=live]').waitFor();
 });
 
-it('a change whose answer is lost says so, and is not sent again', async () => {
-  const { base, jam } = await startAlone();
-  await jam(1);
-  const page = await open('/', { base });
-  let sent = 0;
-  await page.route('**/pause', async (route) => {
-    if (route.request().postData()?.includes('dryRun')) return route.continue();
-    sent += 1;
-    await route.fetch();
-    return route.abort();
-  });
-  await page.getByRole('button', { name: 'Pause' }).click();
-  const dialog = page.getByRole('dialog');
-  await dialog.getByRole('button', { name: 'Pause', exact: true }).click();
-  await dialog.getByRole('alert').getByText('It is not known whether this was done.').waitFor();
-  await page.getByText('An operator has paused this target.').waitFor();
-  await dialog.getByLabel('Reason').press('Enter');
-  await dialog.getByRole('button', { name: 'Close' }).click();
-  await page.getByRole('button', { name: 'Resume' }).waitFor();
-  expect(sent).toBe(1);
-});
+const DOUBTS = {
+  lost: (route: Route) => route.abort(),
+  uncertain: (route: Route) =>
+    route.fulfill({ status: 503, json: { code: 'OUTCOME_UNKNOWN', message: '' } }),
+};
+
+it.each(Object.entries(DOUBTS))(
+  'a change whose answer is %s says so, and is not sent again',
+  async (_, answer) => {
+    const { base, jam } = await startAlone();
+    await jam(1);
+    const page = await open('/', { base });
+    let sent = 0;
+    await page.route('**/pause', async (route) => {
+      if (route.request().postData()?.includes('dryRun')) return route.continue();
+      sent += 1;
+      await route.fetch();
+      // The dialog has to stay, or nobody would learn of the doubt.
+      await page.getByRole('dialog').press('Escape');
+      return answer(route);
+    });
+    await page.getByRole('button', { name: 'Pause' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByRole('button', { name: 'Pause', exact: true }).click();
+    await dialog.getByRole('alert').getByText('It is not known whether this was done.').waitFor();
+    await page.getByText('An operator has paused this target.').waitFor();
+    await dialog.getByLabel('Reason').press('Enter');
+    await dialog.getByRole('button', { name: 'Close' }).click();
+    await page.getByRole('button', { name: 'Resume' }).waitFor();
+    expect(sent).toBe(1);
+  },
+);

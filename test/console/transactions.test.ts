@@ -43,7 +43,14 @@ async function failing() {
 async function agree(page: Page, label: string, typed?: string): Promise<void> {
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel('Reason').fill(`reason ${MARKUP}`);
-  if (typed !== undefined) await dialog.getByLabel(/to confirm/).fill(typed);
+  if (typed !== undefined) {
+    const field = dialog.getByLabel(/to confirm/);
+    await field.fill(typed);
+    await expect.poll(() => button(dialog, label).isEnabled()).toBe(true);
+    await field.fill(typed.slice(0, -1));
+    expect(await button(dialog, label).isDisabled(), 'half a confirmation').toBe(true);
+    await field.fill(typed);
+  }
   await button(dialog, label).click();
 }
 
@@ -125,7 +132,11 @@ describe('the list of transactions', () => {
     const line = await page.getByText(/^assent txn/).textContent();
     expect(await run(`${line!} --dry-run`)).toContain('1 transaction matches');
     await seed.msg('bound-late', urls);
+    const sent = page.waitForRequest(
+      (request) => request.postData()?.includes('countMax') === true,
+    );
     await agree(page, 'Start the job', 'force-stop');
+    expect((await sent).postDataJSON()).toMatchObject({ countMax: 1, notUndoneMax: 1 });
     await sees(page, '2 transactions match, and');
     expect((await detailOf('bound-1')).status).toBe('submitted');
     await agree(page, 'Start the job', 'force-stop');
@@ -163,7 +174,7 @@ describe('one transaction', () => {
     expect(service.calls.at(-1)).toMatchObject({ path: '/pay', gid, body: payload });
 
     await button(page, 'Edit the call').click();
-    await page.getByLabel('URL', { exact: true }).fill(`${target}/pay?<b>`);
+    await page.getByLabel('URL', { exact: true }).fill(` ${target}/pay?<b> `);
     await page.getByText('Replace the payload').click();
     await page.getByLabel('New payload').fill('三十');
     await carryOut(page, 'Edit the call');
@@ -221,6 +232,7 @@ describe('a group that is stuck', () => {
     }
     await button(group, 'Abort all').click();
     await sees(page.getByRole('dialog'), gid);
+    expect(await page.getByText(/^assent txn/).textContent()).toContain('--error http_503');
     await agree(page, 'Start the job', 'abort');
     await sees(page, 'The job has ended.');
     await sees(page.getByRole('table'), gid);

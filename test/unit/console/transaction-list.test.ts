@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import {
   createdUntil,
   jobFilterOf,
+  optionsOf,
   readFilter,
 } from '../../../console/src/pages/transactions/filter.ts';
 import {
@@ -14,6 +15,7 @@ import {
   withEarlier,
   withLater,
 } from '../../../console/src/pages/transactions/stretch.ts';
+import { commandLine } from '../../../console/src/ui/escaping.ts';
 
 describe('the filter in the address', () => {
   it.each([
@@ -36,6 +38,18 @@ describe('the filter in the address', () => {
       filter: { stuck: false, createdToMs: 0 },
       unreadable: [],
     });
+  });
+
+  it('loses no part on its way to the command line', () => {
+    const { filter } = readFilter(
+      new URLSearchParams(
+        'stuck=false&target=t&errorKind=e&statuses=prepared,aborting&type=xa&gidPrefix=g&attemptsMin=2&createdFromMs=0&createdToMs=1',
+      ),
+    );
+    expect(commandLine('txn abort', [], optionsOf(filter))).toBe(
+      'assent txn abort --not-stuck --target t --error e --status prepared,aborting --type xa --gid-prefix g --attempts 2 ' +
+        '--created-from 1970-01-01T00:00:00.000Z --created-to 1970-01-01T00:00:00.001Z',
+    );
   });
 
   it('only becomes narrower for a job', () => {

@@ -51,6 +51,15 @@ describe('the files of the console', () => {
       expect(headers['content-security-policy']).toMatch(
         /^default-src 'none'; .*trusted-types 'none'$/,
       );
+      expect(String(headers['content-security-policy']).split('; ')).toEqual(
+        expect.arrayContaining([
+          "script-src 'self'",
+          "connect-src 'self'",
+          "form-action 'self'",
+          "frame-ancestors 'none'",
+          "base-uri 'none'",
+        ]),
+      );
       expect(headers['content-security-policy']).not.toContain('unsafe');
       expect(headers).not.toHaveProperty('strict-transport-security');
     }
