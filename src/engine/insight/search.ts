@@ -44,7 +44,8 @@ export interface SearchPage {
 }
 
 const KEYS_MAX = 10_000;
-const SCANNED_MAX = 1_000;
+/** Unless more are asked for. So many take about 200 ms, and somebody may be waiting who types. */
+const SCANNED_MAX = 500;
 const BYTES_MAX = 8 * 1024 * 1024;
 const PLACES_AT_ONCE = 500;
 const READS_AT_ONCE = 16;
@@ -72,7 +73,7 @@ export async function searchTransactions(
     if (last === undefined) return { transactions, cursor: undefined, scanned };
     const wanted = places.filter(({ gid }) => gid.startsWith(filter.gidPrefix ?? ''));
     while (wanted.length > 0) {
-      const room = Math.min(limit - transactions.length, SCANNED_MAX - scanned);
+      const room = Math.min(limit - transactions.length, Math.max(SCANNED_MAX, limit) - scanned);
       if (room <= 0 || bytes >= BYTES_MAX) return { transactions, cursor, scanned };
       await breathe?.();
       const slice = wanted.splice(0, Math.min(room, READS_AT_ONCE));

@@ -105,8 +105,9 @@ describe('a search', () => {
     const stored = many();
     stored.advance('g9', 'submitted', [result(1, 'ongoing')]);
     const first = await stored.page({ stuck: true });
-    expect(first).toMatchObject({ transactions: [], scanned: 1_000 });
-    expect(await stored.page({ stuck: true }, first?.cursor)).toMatchObject({
+    expect(first).toMatchObject({ transactions: [], scanned: 500 });
+    const second = await stored.page({ stuck: true }, first?.cursor);
+    expect(await stored.page({ stuck: true }, second?.cursor)).toMatchObject({
       transactions: [{ state: { gid: 'g9' } }],
       scanned: 1,
     });
