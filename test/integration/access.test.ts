@@ -370,10 +370,12 @@ it('a client certificate gives its role over HTTPS and gRPC, but not to a step o
 it('a node that starts without a majority takes the token of its settings, and those in its state', async () => {
   const viewer = await tokenAt(one, { name: 'late', role: 'viewer' });
   // Without a majority a node cannot know what of its log is committed, so only the state on its disk counts.
-  const applied = await one.metric('assent_store_applied_index');
-  await expect
-    .poll(() => one.metric('assent_store_flushed_index'))
-    .toBeGreaterThanOrEqual(applied!);
+  const indexOf = async (kind: string) => {
+    const { text } = await send(one, 'GET /metrics', viewer);
+    return Number(new RegExp(`^assent_store_${kind}_index (.*)`, 'm').exec(text)?.[1]);
+  };
+  const applied = await indexOf('applied');
+  await expect.poll(() => indexOf('flushed')).toBeGreaterThanOrEqual(applied);
   await Promise.all(cluster.nodes.map(({ node }) => node.stop()));
   const alone = await cluster.startAnother({}, one);
   expect((await alone.v1('GET /v1/whoami', {}, ADMIN)).permissions).toContain('cluster:admin');

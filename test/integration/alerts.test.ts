@@ -31,7 +31,11 @@ it("many failing calls make one alert with dtm's fields, which one leader opens 
   const gids = ['pay-1', 'pay-2', 'pay-3'];
   const steps = [{ action, compensate: '' }];
   const submitAll = () =>
-    Promise.all(gids.map((gid) => other.submit(saga(gid, steps, { retry_interval: 600 }))));
+    Promise.all(
+      gids.map((gid) =>
+        other.submit(saga(gid, steps, { retry_interval: 600, request_timeout: 60 })),
+      ),
+    );
   const isDelivered = async (state: 'open' | 'ended') => {
     const answer = await other.v1('GET /v1/alerts', { state }).catch(() => undefined);
     return answer?.alerts[0]?.delivery === 'delivered';

@@ -32,7 +32,7 @@ let url: string;
 let bank: Participant;
 
 beforeAll(async () => {
-  cluster = await startCluster([1]);
+  cluster = await startCluster([1], { 'transactions.requestTimeoutMs': '30s' });
   bank = await Participant.start();
   node = cluster.nodes[0]!;
   url = urlOf(node);

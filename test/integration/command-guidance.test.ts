@@ -40,7 +40,10 @@ async function submit(gid: string, urls: string[]): Promise<void> {
 beforeAll(async () => {
   await once(service.listen(0, '127.0.0.1'), 'listening');
   host = `127.0.0.1:${(service.address() as AddressInfo).port}`;
-  cluster = await startCluster([1], { 'security.adminToken': ADMIN_TOKEN });
+  cluster = await startCluster([1], {
+    'security.adminToken': ADMIN_TOKEN,
+    'transactions.requestTimeoutMs': '30s',
+  });
   node = await cluster.leader();
   environment = {
     ASSENT_ENDPOINTS: `127.0.0.1:${node.config.listen.httpPort}`,

@@ -43,7 +43,10 @@ it.each(['people', 'scripts'])(
   'every command works, and prints what %s need',
   async (reader) => {
     const folder = temporaryFolder();
-    const cluster = await startCluster([1], { 'alerts.retryLimit': '1' });
+    const cluster = await startCluster([1], {
+      'alerts.retryLimit': '1',
+      'transactions.requestTimeoutMs': '30s',
+    });
     const bank = await Participant.start();
     onTestFinished(async () => {
       await cluster.close();

@@ -153,9 +153,12 @@ it(
         request_timeout: 60,
       }),
     }));
-    await expect
-      .poll(() => v1At(url)('GET /v1/stuck'), PATIENTLY)
-      .toMatchObject({ groups: [{ errorKind: 'http_503', count: COUNT }] });
+    // Each node counts for itself, and the command may ask any of them.
+    for (const node of cluster.nodes) {
+      await expect
+        .poll(() => v1At(node.url)('GET /v1/stuck'), PATIENTLY)
+        .toMatchObject({ groups: [{ errorKind: 'http_503', count: COUNT }] });
+    }
 
     await terminal.type('stuck');
     await terminal.type('txn explain');
