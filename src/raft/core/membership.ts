@@ -16,9 +16,10 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *
  *   1  releases 0.3 and 0.4
  *   2  release 0.5: addresses in the configuration, changes of members, the quarantine
- *   3  release 0.6: directives, and what they keep: the audit log, settings, tokens, targets, alerts and jobs
+ *   3  releases 0.6 and 0.7: directives, and what they keep: the audit log, settings, tokens, targets, alerts and jobs
+ *   4  release 0.8: the trace of a transaction, and what is kept for web hooks, archives and scheduled backups
  */
-export const CLUSTER_VERSION_MAX = 3;
+export const CLUSTER_VERSION_MAX = 4;
 
 export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
   return version;
