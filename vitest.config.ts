@@ -67,6 +67,17 @@ export default defineConfig({
         },
       },
       {
+        // Needs a build, and the programs of test/platform/install-tools.sh.
+        test: {
+          name: 'platform',
+          include: ['test/platform/**/*.test.ts'],
+          ...STEADY,
+          testTimeout: 3 * HANGS_AFTER_MS,
+          hookTimeout: 3 * HANGS_AFTER_MS,
+          fileParallelism: false,
+        },
+      },
+      {
         test: {
           name: 'abuse',
           include: ['test/hostile/abuse/**/*.test.ts'],

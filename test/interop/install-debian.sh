@@ -32,6 +32,13 @@ needs golang-go go
 # `npm run test:console` fails without a browser, and measures texts in this font.
 needs chromium-headless-shell chromium-headless-shell
 needs fonts-dejavu-core /usr/share/fonts/truetype/dejavu/DejaVuSans.ttf
+# `npm run test:platform` fails without these.
+needs prometheus promtool
+needs haproxy /usr/sbin/haproxy
+needs nginx /usr/sbin/nginx
+needs etcd-server etcd
+needs etcd-client etcdctl
+needs systemd systemd-analyze
 
 if [ "${#wanted[@]}" -eq 0 ]; then
   echo "interop: nothing to install"
