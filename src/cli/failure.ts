@@ -76,6 +76,7 @@ const OPTIONS_BY_FIELD = new Map([
   ['ratePerSecond', '--rate'],
   ['payloadBase64', '--payload'],
   ['forMs', '--for'],
+  ['profileMs', '--profile, in ms,'],
   ['cursor', '--cursor'],
   ['reason', '--reason'],
 ]);

@@ -23,6 +23,16 @@ export const OUTPUTS = {
   plan: z.object({ plan: z.string() }),
   script: z.object({ lines: z.array(z.string()) }),
   backup: z.object({ file: z.string(), endpoint: z.string(), index: z.int(), bytes: z.int() }),
+  bundle: z.object({
+    file: z.string(),
+    bytes: z.int(),
+    nodeIds: z.array(z.int()),
+    missing: z.array(z.object({ part: z.string(), problem: z.string() })),
+  }),
+  logLines: z.object({
+    lines: z.array(z.record(z.string(), z.unknown())),
+    nodes: z.array(z.object({ nodeId: z.int(), problem: z.string().nullable() })),
+  }),
   nodes: ofEachNode(ENDPOINTS['GET /v1/node'].answer),
   certificates: ofEachNode(ENDPOINTS['GET /v1/certificates'].answer),
   transaction: ENDPOINTS['GET /v1/transactions/{gid}'].answer.extend(

@@ -7,6 +7,7 @@ import { ACCESS_ENDPOINTS } from './access.ts';
 import { AUDIT_ENDPOINTS } from './audit.ts';
 import { CERTIFICATES_ENDPOINTS } from './certificates.ts';
 import { CLUSTER_ENDPOINTS } from './cluster.ts';
+import { DEBUGGING_ENDPOINTS } from './debugging.ts';
 import { EGRESS_ENDPOINTS } from './egress.ts';
 import { JOB_ENDPOINTS } from './jobs.ts';
 import { OVERVIEW_ENDPOINTS } from './overview.ts';
@@ -17,6 +18,7 @@ import { TARGET_ENDPOINTS } from './targets.ts';
 import { TOPIC_ENDPOINTS } from './topics.ts';
 import { TRANSACTION_ENDPOINTS } from './transactions.ts';
 
+export type { LogLevel, LogModule } from './debugging.ts';
 export type { Endpoint } from './endpoint.ts';
 
 export const ENDPOINTS = {
@@ -29,6 +31,7 @@ export const ENDPOINTS = {
   ...RESCUE_ENDPOINTS,
   ...EGRESS_ENDPOINTS,
   ...CERTIFICATES_ENDPOINTS,
+  ...DEBUGGING_ENDPOINTS,
   ...JOB_ENDPOINTS,
   ...REPAIR_ENDPOINTS,
   ...SETTINGS_ENDPOINTS,

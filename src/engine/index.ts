@@ -58,6 +58,7 @@ export {
   describeTransaction,
   ENDED_JOBS,
   errorKindOf,
+  gidsOf,
   isOwnGid,
   JOB_FAILURES,
   type Job,

@@ -5,10 +5,11 @@
 // are constant sentences; values are JSON, so that no gid can forge a line.
 
 import { type DestinationStream, pino } from 'pino';
+import type { LogLevel, LogModule } from '../contract/index.ts';
 import type { Logger } from '../raft/index.ts';
 import { type Config, ConfigError } from './config/index.ts';
-
-export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
+import { LogLevels } from './log-levels.ts';
+import { RecentLines } from './recent-lines.ts';
 
 /** Field names that may be logged. */
 export const LOG_FIELDS: ReadonlySet<string> = new Set([
@@ -31,6 +32,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'delayMs',
   'digest',
   'done',
+  'dueAt',
   'durationMs',
   'entries',
   'err',
@@ -66,6 +68,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'phase',
   'port',
   'reason',
+  'repair',
   'role',
   'segment',
   'signal',
@@ -85,12 +88,18 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
 ]);
 const TEXT_LENGTH_MAX = 2_048;
 
-function bounded(value: unknown): unknown {
+/** Takes user, password, query and fragment out of the URLs in a text. Errors of libraries quote them whole. */
+export function withBareUrls(text: string): string {
+  return text.replace(/:\/\/\S+/g, (url) =>
+    url.replace(/[?#].*/, '').replace(/^:\/\/[^/]*@/, '://'),
+  );
+}
+
+function bounded(value: unknown, isGid = false): unknown {
   if (typeof value === 'bigint') return String(value);
-  if (typeof value === 'string' && value.length > TEXT_LENGTH_MAX) {
-    return `${value.slice(0, TEXT_LENGTH_MAX)}…`;
-  }
-  return value;
+  if (typeof value !== 'string') return value;
+  const text = isGid ? value : withBareUrls(value);
+  return text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}…` : text;
 }
 
 /** JSON leaves these as they are, but a terminal acts on them. */
@@ -119,7 +128,7 @@ function allowed(fields: Readonly<Record<string, unknown>>): Record<string, unkn
   const dropped: string[] = [];
   for (const [name, value] of Object.entries(fields)) {
     if (value instanceof Error) kept[name === 'error' ? 'err' : name] = errorFields(value);
-    else if (LOG_FIELDS.has(name)) kept[name] = bounded(value);
+    else if (LOG_FIELDS.has(name)) kept[name] = bounded(value, name === 'gid');
     else dropped.push(name);
   }
   if (dropped.length > 0) kept['droppedFields'] = dropped.join(',');
@@ -148,40 +157,71 @@ function openOutput(name: string): DestinationStream {
   }
 }
 
-export interface NodeLog extends Logger {
-  setLevel(level: LogLevel): void;
+type Fields = Readonly<Record<string, unknown>>;
+
+function gidOf({ gid }: Fields): string | undefined {
+  return typeof gid === 'string' ? gid : undefined;
 }
 
-export function createLog(
-  options: { readonly level: LogLevel; readonly nodeId: () => number },
-  destination: DestinationStream = pino.destination({ dest: 2, sync: true }),
-): NodeLog {
-  const logger = pino(
-    {
-      level: options.level,
-      base: null,
-      // A node that joins a cluster gets its id while it runs.
-      mixin: () => ({ nodeId: options.nodeId() }),
-      messageKey: 'msg',
-      hooks: { streamWrite: harmlessLine },
-      // Errors arrive here as plain fields already.
-      serializers: { err: (fields: unknown) => fields },
-      timestamp: () => `,"ts":"${new Date().toISOString()}"`,
-      formatters: { level: (label) => ({ level: label }) },
-    },
-    destination,
-  );
-  return {
-    setLevel: (level) => {
-      logger.level = level;
-    },
-    debug: (fields, message) => {
-      if (logger.isLevelEnabled('debug')) logger.debug(allowed(fields), message);
-    },
-    info: (fields, message) => logger.info(allowed(fields), message),
-    warn: (fields, message) => logger.warn(allowed(fields), message),
-    error: (fields, message) => logger.error(allowed(fields), message),
-  };
+/** As a logger, it is that of the module `node`. */
+export class NodeLog implements Logger {
+  readonly levels: LogLevels;
+  readonly recent = new RecentLines();
+  readonly debug = this.#method('node', 'debug');
+  readonly info = this.#method('node', 'info');
+  readonly warn = this.#method('node', 'warn');
+  readonly error = this.#method('node', 'error');
+  readonly #output: Pick<Logger, LogLevel>;
+  #lastLine = '';
+
+  constructor(
+    options: { readonly level: LogLevel; readonly nodeId: () => number },
+    destination: DestinationStream = pino.destination({ dest: 2, sync: true }),
+  ) {
+    this.levels = new LogLevels(options.level, () => performance.now());
+    const streamWrite = (json: string): string => {
+      this.#lastLine = harmlessLine(json);
+      return this.#lastLine;
+    };
+    this.#output = pino(
+      {
+        level: 'debug',
+        base: null,
+        // A node that joins a cluster gets its id while it runs.
+        mixin: () => ({ nodeId: options.nodeId() }),
+        messageKey: 'msg',
+        hooks: { streamWrite },
+        // Errors arrive here as plain fields already.
+        serializers: { err: (fields: unknown) => fields },
+        timestamp: () => `,"ts":"${new Date().toISOString()}"`,
+        formatters: { level: (label) => ({ level: label }) },
+      },
+      destination,
+    );
+  }
+
+  of(module: LogModule): Required<Logger> {
+    return {
+      isDebugging: () => this.levels.allows(module, 'debug'),
+      debug: this.#method(module, 'debug'),
+      info: this.#method(module, 'info'),
+      warn: this.#method(module, 'warn'),
+      error: this.#method(module, 'error'),
+    };
+  }
+
+  /** Writes a line whatever the levels say. */
+  write(module: LogModule, level: LogLevel, fields: Fields, message: string): void {
+    this.#output[level]({ module, ...allowed(fields) }, message);
+    this.recent.add({ level, module, gid: gidOf(fields), text: this.#lastLine.trimEnd() });
+  }
+
+  #method(module: LogModule, level: LogLevel) {
+    return (fields: Fields, message: string): void => {
+      if (this.levels.allows(module, level, gidOf(fields)))
+        this.write(module, level, fields, message);
+    };
+  }
 }
 
 /**
@@ -190,5 +230,5 @@ export function createLog(
  * @throws ConfigError for a file that cannot be opened
  */
 export function nodeLog({ logging, node }: Config, nodeId = () => node.id): NodeLog {
-  return createLog({ level: logging.level, nodeId }, logDestination(logging.outputs));
+  return new NodeLog({ level: logging.level, nodeId }, logDestination(logging.outputs));
 }

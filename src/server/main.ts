@@ -6,7 +6,7 @@ import { type CommandLine, parseCommandLine, USAGE, VERSION } from './command-li
 import { ConfigError, type LoadedConfig, loadConfig } from './config/index.ts';
 import { printConfig } from './config/text.ts';
 import { EXIT, exitCodeOf } from './exit.ts';
-import { createLog } from './logger.ts';
+import { NodeLog } from './logger.ts';
 
 const THREADS_MIN = 16;
 
@@ -65,7 +65,7 @@ async function run(loaded: LoadedConfig): Promise<void> {
 
 async function format(line: CommandLine & { kind: 'format' }): Promise<void> {
   const { config } = readConfig(line);
-  const logger = createLog({ level: config.logging.level, nodeId: () => config.node.id });
+  const logger = new NodeLog({ level: config.logging.level, nodeId: () => config.node.id });
   const replica = await import('./replica/format.ts');
   await replica.format(config, line.identity);
   const { clusterId } = line.identity;

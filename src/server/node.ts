@@ -5,15 +5,16 @@
 // over, requests in flight ended, then everything closed.
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Coordinator, NameLookups } from '../engine/index.ts';
-import type { Fatal, Logger } from '../raft/index.ts';
+import { type Coordinator, type LocalReplica, NameLookups } from '../engine/index.ts';
+import type { Fatal } from '../raft/index.ts';
 import { Gate } from './access/index.ts';
-import { type ApiServer, createApiServer } from './api/index.ts';
-import { type Config, LiveSettings } from './config/index.ts';
+import { type ApiServer, answerDebugging, createApiServer } from './api/index.ts';
+import { type Config, LiveSettings, type LoadedConfig } from './config/index.ts';
 import { Egress, guardedFetch } from './egress/index.ts';
 import { createGrpcServer, type GrpcServer } from './grpc/index.ts';
 import { Health } from './health.ts';
 import { listening } from './listening.ts';
+import type { NodeLog } from './logger.ts';
 import { Metrics } from './metrics/index.ts';
 import { isDocker } from './replica/config.ts';
 import type { Replica, ReplicaFactory } from './replica/index.ts';
@@ -27,7 +28,9 @@ const API_KEYS = {
 
 export interface NodeParts {
   readonly config: Config;
-  readonly logger: Logger;
+  readonly logger: NodeLog;
+  /** Where the settings come from, for a debug bundle. */
+  readonly origins?: LoadedConfig['origins'];
   readonly fatal: Fatal;
   /** This node was removed from the cluster. Its owner stops it. */
   readonly removed: () => void;
@@ -41,6 +44,7 @@ export class Node {
   readonly #parts: NodeParts;
   readonly #replica: Replica;
   readonly #health: Health;
+  readonly #metrics: Metrics;
   readonly #gate: Gate;
   readonly #api: ApiServer;
   readonly #grpc: GrpcServer;
@@ -56,7 +60,12 @@ export class Node {
       parts.removed();
     };
     const metrics = new Metrics(version);
-    const certificates = new Certificates(config, { clock: systemClock, logger, metrics });
+    this.#metrics = metrics;
+    const certificates = new Certificates(config, {
+      clock: systemClock,
+      logger: logger.of('tls'),
+      metrics,
+    });
     this.certificates = certificates;
     const settings = new LiveSettings(config);
     this.settings = settings;
@@ -68,7 +77,7 @@ export class Node {
       dockerHost,
       clock: systemClock,
       metrics,
-      logger,
+      logger: logger.of('egress'),
     });
     this.#replica = parts.replicas.create({
       egress,
@@ -84,14 +93,18 @@ export class Node {
     const { status } = this.#replica;
     metrics.observeNode(status);
     this.#health = new Health(status, config.raft.electionTimeoutMs);
-    this.#gate = new Gate(settings, { fetch: guardedFetch(egress), clock: systemClock, logger });
+    this.#gate = new Gate(settings, {
+      fetch: guardedFetch(egress),
+      clock: systemClock,
+      logger: logger.of('access'),
+    });
     const shared = {
       gate: this.#gate,
       coordinator: () => this.#coordinator,
       egress,
       health: this.#health,
       metrics,
-      logger,
+      logger: logger.of('api'),
       settings,
     };
     this.#api = createApiServer(config, {
@@ -113,8 +126,13 @@ export class Node {
   async start(): Promise<void> {
     const { config, logger, version } = this.#parts;
     const { host, httpPort, grpcPort } = config.listen;
+    this.#metrics.logLines.observe(logger.recent.counts);
+    this.settings.follow(({ logging }) => {
+      logger.levels.usual = logging.level;
+    });
     this.certificates.start();
     await this.#replica.claim();
+    logger.debug({ directory: config.node.dataDir }, 'this node has claimed its data directory');
     const http = { host, port: httpPort, keys: API_KEYS.http };
     const bound = await listening(http, (address) => this.#api.listen(address), logger);
     logger.info({ address: bound.address, port: bound.port, version }, 'the HTTP API listens');
@@ -122,8 +140,22 @@ export class Node {
     const grpcBound = await listening(grpc, (address) => this.#grpc.listen(address), logger);
     logger.info({ address: grpcBound.address, port: grpcBound.port }, 'the gRPC API listens');
     this.#coordinator = await this.#replica.open();
-    if (this.#replica.engine !== undefined) this.#gate.opened(this.#replica.engine);
+    if (this.#replica.engine !== undefined) this.#opened(this.#replica.engine);
     logger.info({}, 'the replica is open');
+  }
+
+  #opened(engine: LocalReplica): void {
+    const { logger, origins, version } = this.#parts;
+    this.#gate.opened(engine);
+    answerDebugging(engine, {
+      logger,
+      origins,
+      version,
+      settings: this.settings,
+      status: this.#replica.status,
+      health: this.#health,
+      metrics: this.#metrics,
+    });
   }
 
   /** Repeated calls join the first. */
@@ -141,6 +173,7 @@ export class Node {
     // A removed node gets the log only for a short while, and could not answer what it would accept later.
     if (drainDelayMs > 0 && !this.#isRemoved) await delay(drainDelayMs);
     await this.#replica.handOverLeadership(handOverTimeoutMs);
+    logger.debug({}, 'this node takes no more requests, and waits for those that it serves');
     // New requests are refused from here on. Otherwise a node under load would never come to an end of them.
     this.#coordinator = undefined;
     const apis = [this.#api, this.#grpc];
@@ -149,6 +182,7 @@ export class Node {
     if (count > 0)
       logger.warn({ count }, 'the time to stop was over while requests were still being served');
     await Promise.all(apis.map((api) => api.close()));
+    logger.debug({}, 'the APIs are closed, and the replica stops');
     await this.#replica.stop(drainTimeoutMs);
     logger.info({}, 'stopped');
   }

@@ -70,11 +70,11 @@ export async function runNode(loaded: LoadedConfig): Promise<void> {
     logger,
     fatal,
     removed,
+    origins: loaded.origins,
     replicas: localReplicas,
     version: VERSION,
   });
   nodeId = () => node.nodeId;
-  node.settings.follow(({ logging }) => logger.setLevel(logging.level));
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     process.on(signal, () => {
       logger.info({ signal }, 'asked to stop');

@@ -218,7 +218,7 @@ export class SchedulerNode {
     const desk = {
       ...shared,
       sender,
-      logger: { warn: () => undefined },
+      logger: { debug: () => undefined, warn: () => undefined },
       scheduler: () => this.scheduler,
     };
     this.alerts =

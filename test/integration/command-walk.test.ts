@@ -190,6 +190,11 @@ it.each(['people', 'scripts'])(
     await step('whoami', /roles +admin/);
     await step('cert show', /uses no certificates/);
     await step('cert reload', /uses no certificates/);
+    await step('log level raft=debug --gid a-1 --for 1h', /raft +debug.*gid a-1 +debug/s);
+    await step('log show', /logging.level +info.*raft +debug/s);
+    await step('log reset', /logging.level +info/);
+    await step('log tail --module node', /node 1 +info +node +an operator has reset the log level/);
+    await step(`debug bundle ${folder}/debug.tar.gz`, /from 1 node.*Nothing is missing/s);
     await step('audit list', /local.*a-4 +"refunded"/);
     await step(`audit export ${folder}/audit`, /The chain is whole/);
     await step('audit verify', /\n\d+:[0-9a-f]{64}\n$/);
@@ -246,7 +251,7 @@ describe('the example in the help of every command', () => {
     '$name ends with 9 if it is not allowed, and with 3 if the cluster is down',
     async (definition) => {
       const folder = temporaryFolder();
-      const line = exampleOf(definition).replace(/\w+\.(backup|jsonl)/, `${folder}/$&`);
+      const line = exampleOf(definition).replace(/\w+\.(backup|jsonl|tar)/, `${folder}/$&`);
       // A service may do these.
       const isOpen = /^(whoami|topic (\w*subscribe|delete))$/.test(definition.name);
       const refused = await assent(`${line} --json`, {

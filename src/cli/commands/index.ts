@@ -7,6 +7,7 @@ import { AUDIT_COMMANDS } from './audit.ts';
 import { CERTIFICATE_COMMANDS } from './certificates.ts';
 import { CHECK_COMMANDS } from './check.ts';
 import { CONFIG_COMMANDS } from './config.ts';
+import { DEBUGGING_COMMANDS } from './debugging.ts';
 import { EVENTS_COMMAND } from './events.ts';
 import { JOB_COMMANDS } from './jobs.ts';
 import { MEMBER_COMMANDS } from './members.ts';
@@ -34,6 +35,8 @@ export const GROUPS: Readonly<Record<string, string>> = {
   audit: 'Shows, exports and verifies the audit log.',
   token: 'Makes, rotates and revokes tokens.',
   cert: 'Shows and reloads the certificates of the nodes.',
+  log: 'Shows what the nodes log, and changes how much.',
+  debug: 'Collects what is needed to find a fault.',
 };
 
 const completion = command({
@@ -68,5 +71,6 @@ export const COMMANDS: readonly Definition[] = [
   ...AUDIT_COMMANDS,
   ...ACCESS_COMMANDS,
   ...CERTIFICATE_COMMANDS,
+  ...DEBUGGING_COMMANDS,
   completion,
 ];

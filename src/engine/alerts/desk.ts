@@ -28,7 +28,7 @@ const DOWN_MS_MAX = 60_000;
 interface AlertDeskPorts {
   readonly clock: Clock;
   readonly nowMs: () => number;
-  readonly logger: Pick<Logger, 'warn'>;
+  readonly logger: Pick<Logger, 'debug' | 'warn'>;
   /** Undefined: there is no web hook. */
   readonly sender: AlertSender | undefined;
   readonly directives: Pick<Directives, 'areKnown' | 'state' | 'give' | 'watch'>;
@@ -159,6 +159,10 @@ export class AlertDesk {
     const delivery = isInVain ? 'noWebHook' : alert.delivery;
     this.#alerts.set(alert.id, { ...alert, revision: alert.revision + 1, delivery });
     this.#unrecorded.add(alert.id);
+    this.#ports.logger.debug(
+      { alert: alert.id, target: alert.target, count: alert.count, state: delivery },
+      'an alert or its delivery has changed',
+    );
     if (this.#alerts.size <= ALERTS.countMax) return;
     const ended = [...this.#alerts.values()].filter(({ endedMs }) => endedMs !== null);
     const spare =

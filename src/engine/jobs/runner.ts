@@ -114,6 +114,10 @@ export class JobRunner {
         { id, index, from: cursor, gids, to: page.cursor ?? null },
         { actor },
       ));
+    this.#deps.logger.debug(
+      { id, count: gids.length, outcome: given?.kind },
+      'a job has made a step',
+    );
     if (given?.kind === 'done') {
       const nextMs = beganMs + (1000 * given.answer) / ratePerSecond;
       this.#plan(work, Math.max(0, nextMs - clock.monotonicMs()));

@@ -107,6 +107,7 @@ export {
   overdueAtMs,
   targetOfRow,
 } from './obstacles.ts';
+export { gidsOf } from './operations.ts';
 export { decodeOrigin, encodeOrigin, type Origin, originOf } from './origin.ts';
 export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.ts';
 export { isParked, parkedUntilMs } from './parking.ts';

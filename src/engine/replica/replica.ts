@@ -15,6 +15,7 @@
 import {
   CLUSTER_VERSION_MAX,
   type Fatal,
+  type Logger,
   type LogIndex,
   type NodeId,
   RaftNode,
@@ -82,6 +83,8 @@ export interface ReplicaSelf {
   readonly bootId: number;
 }
 
+type LoggingPart = 'raft' | 'txn' | 'jobs' | 'alerts';
+
 export interface ReplicaPorts extends StoragePorts {
   readonly random: Random;
   /** Called once, when the log is open and before consensus starts. */
@@ -94,6 +97,10 @@ export interface ReplicaPorts extends StoragePorts {
   readonly alerts?: AlertSender;
   /** Told of every call that was sent. */
   readonly callEnded?: (ended: EndedCall) => void;
+  /** Told when the gate of a target does not let a call start. Must not throw. */
+  readonly heldBack?: ((gid: string, target: string) => void) | undefined;
+  /** For the lines that are not about storage. Absent: `logger` takes them, too. */
+  readonly loggerOf?: (module: LoggingPart) => Logger;
   readonly raftObserver?: RaftObserver;
   /** Every applied entry, after the parts of this replica have heard of it. */
   readonly onApplied?: (entry: AppliedEntry) => void;
@@ -188,7 +195,7 @@ export class LocalReplica {
       clock,
       random,
       fatal,
-      logger,
+      logger: this.#loggerOf('raft'),
       config: config.raft,
       ...(raftObserver === undefined ? {} : { observer: raftObserver }),
     });
@@ -258,6 +265,7 @@ export class LocalReplica {
     const target = flushedIndex - trailingEntries;
     if (target - this.#compactedTo < Math.max(1, trailingEntries / 8)) return;
     this.#compactedTo = target;
+    this.#ports.logger.debug({ index: target }, 'old log entries are being deleted');
     this.raft.compact(target).catch((error: unknown) => {
       this.#ports.logger.warn(
         { error: String(error), target },
@@ -272,6 +280,10 @@ export class LocalReplica {
     else this.#ports.fatal(error, context);
   }
 
+  #loggerOf(module: LoggingPart): Logger {
+    return this.#ports.loggerOf?.(module) ?? this.#ports.logger;
+  }
+
   #machine(fatal: Fatal): ReplicatedMachine {
     return new ReplicatedMachine({
       store: this.store,
@@ -281,7 +293,10 @@ export class LocalReplica {
       fatal,
       onApplied: (entry) => {
         for (const { gid, fault } of entry.faults) {
-          this.#ports.logger.error({ gid, error: fault }, 'a command failed; nothing else stops');
+          this.#loggerOf('txn').error(
+            { gid, error: fault },
+            'a command failed; nothing else stops',
+          );
         }
         if (this.#leadingTerm !== undefined) this.#remoteWaits.applied(entry);
         this.scheduler.onApplied(entry);
@@ -349,7 +364,8 @@ export class LocalReplica {
   }
 
   #makeJobRunner(fatal: Fatal): JobRunner {
-    const { clock, logger } = this.#ports;
+    const { clock } = this.#ports;
+    const logger = this.#loggerOf('jobs');
     const reader = () => this.store.reader;
     const nowMs = () => this.raft.logTimeNowMs();
     return new JobRunner({ directives: this.directives, reader, clock, nowMs, fatal, logger });
@@ -420,13 +436,13 @@ export class LocalReplica {
   }
 
   #makeAlertDesk(): AlertDesk | undefined {
-    const { clock, logger, alerts: sender } = this.#ports;
+    const { clock, alerts: sender } = this.#ports;
     const { directives, questions } = this;
     const nowMs = (): number => this.raft.logTimeNowMs();
     const ports = {
       clock,
       nowMs,
-      logger,
+      logger: this.#loggerOf('alerts'),
       sender,
       directives,
       questions,
@@ -437,7 +453,8 @@ export class LocalReplica {
   }
 
   #makeScheduler(source: TransactionSource, forward: ForwardTransport): Scheduler {
-    const { clock, random, caller, callEnded, logger } = this.#ports;
+    const { clock, random, caller, callEnded, heldBack } = this.#ports;
+    const logger = this.#loggerOf('txn');
     return new Scheduler(
       {
         clock,
@@ -456,6 +473,7 @@ export class LocalReplica {
         targets: this.targets,
         alerts: this.alerts,
         ...(callEnded === undefined ? {} : { callEnded }),
+        heldBack,
         drivingFailed: ({ definition: { gid } }, error) => {
           logger.error(
             { gid, error },

@@ -171,6 +171,7 @@ export class Calls {
     const verdict = this.#gate.admit(target, run.gid, run.stalledSinceMs, nowMs);
     if (verdict === 'heldBack') run.heldBackAt = (run.heldBackAt ?? new Set<string>()).add(target);
     if (verdict === 'noPlace') this.#defer(run, target, NO_PLACE_DELAY_MS);
+    if (verdict !== 'start') this.#ports.heldBack?.(run.gid, target);
     return verdict === 'start';
   }
 

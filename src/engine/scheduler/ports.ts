@@ -75,5 +75,7 @@ export interface SchedulerPorts {
   readonly callEnded?: (ended: EndedCall) => void;
   /** Called when the work on a transaction has caused an error, and it is parked. Must not throw. */
   readonly drivingFailed?: (transaction: Transaction, error: Error) => void;
+  /** Told when the gate of a target does not let a call start. Must not throw. */
+  readonly heldBack?: ((gid: string, target: string) => void) | undefined;
   readonly fatal: Fatal;
 }

@@ -133,6 +133,8 @@ export interface TransportReceiver {
 export type Fatal = (error: Error, context: Readonly<Record<string, unknown>>) => void;
 
 export interface Logger {
+  /** Code that runs often asks this before it builds the fields of a debug line. Absent: no. */
+  isDebugging?(): boolean;
   debug(fields: Readonly<Record<string, unknown>>, message: string): void;
   info(fields: Readonly<Record<string, unknown>>, message: string): void;
   warn(fields: Readonly<Record<string, unknown>>, message: string): void;

@@ -54,6 +54,7 @@ import {
   type RoleChange,
 } from './status.ts';
 import { DeadlineTimer } from './timers.ts';
+import { tellMessage } from './told-messages.ts';
 import { AppliedWaiters, Transfers } from './waiters.ts';
 
 export interface RaftNodeDeps<Command> {
@@ -152,6 +153,7 @@ export class RaftNode<Command = Uint8Array> {
     this.#deps.transport.start({
       message: (message) => {
         if (message.kind === 'heartbeat') this.#selfCheck.lookAtRoom();
+        if (this.#deps.logger.isDebugging?.()) tellMessage(this.#deps.logger, message);
         this.#dispatch({ kind: 'receive', message });
       },
       unreachable: (peer) => this.#dispatch({ kind: 'unreachable', peer }),

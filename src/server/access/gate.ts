@@ -187,6 +187,12 @@ export class Gate {
           this.refusalByRole(rule, actor) ??
           this.#refusalOfForgery(rule, arrival, actor));
     if (refusal !== undefined) this.answered({ rule, actor }, refusal.code);
+    const { logger } = this.#ports;
+    if (logger.isDebugging?.())
+      logger.debug(
+        { subject: rule.name, actor: actor.name, type: actor.method, address, code: refusal?.code },
+        refusal === undefined ? 'a request was let in' : 'a request was refused',
+      );
     return refusal ?? actor;
   }
 

@@ -39,6 +39,13 @@ const V1: Readonly<Record<EndpointName, Rule> & Record<string, Rule>> = {
   'GET /v1/certificates': closed('status:read'),
   'POST /v1/certificates/reload': closed('cluster:operate'),
 
+  'GET /v1/log/levels': closed('txn:read'),
+  'POST /v1/log/levels': closed('settings:write'),
+  'POST /v1/log/levels/reset': closed('settings:write'),
+  // Like the audit log, the lines say who has asked from where.
+  'GET /v1/log/lines': closed('audit:read'),
+  'POST /v1/debug/reports': closed('cluster:operate'),
+
   'GET /v1/audit': closed('audit:read'),
   'GET /v1/egress': closed('status:read'),
   'GET /v1/settings': closed('status:read'),

@@ -432,6 +432,12 @@ export class ApiServer {
 
   #count(route: Route, startedMs: number, status: number, code: string | undefined): void {
     const durationMs = performance.now() - startedMs;
+    const { logger } = this.#deps;
+    if (logger.isDebugging?.())
+      logger.debug(
+        { op: route.method, path: route.path, status, code, durationMs: Math.round(durationMs) },
+        'a request was answered',
+      );
     this.#deps.metrics.requestAnswered({ api: route.api, status, durationMs, code });
   }
 

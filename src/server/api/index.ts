@@ -22,6 +22,7 @@ export { jsonText } from './answer.ts';
 export { ApiServer } from './api-server.ts';
 export { RequestTurns } from './request-turns.ts';
 export type { Cluster } from './v1/call.ts';
+export { answerDebugging } from './v1/debugging-answers.ts';
 
 export interface ApiParts extends V1Parts {
   readonly coordinator: () => Coordinator | undefined;

@@ -225,6 +225,10 @@ export class Egress implements EgressPolicy {
       const steps = stepsFor(this.#policy, placeOf(url, address));
       objection = steps.find(({ result }) => result !== 'passed') ?? null;
       remember(this.#byPlace, key, objection);
+      this.#parts.logger.debug(
+        { target: url.host, address, outcome: objection?.result ?? 'passed' },
+        'the egress policy has judged a new place',
+      );
     }
     return objection;
   }
@@ -235,6 +239,8 @@ export class Egress implements EgressPolicy {
     const { clock, logger, metrics } = this.#parts;
     const { check, result, message } = objection;
     metrics.egressRefused(stage, check, result);
+    if (logger.isDebugging?.())
+      logger.debug({ phase: stage, outcome: result, reason: message }, 'the egress policy objects');
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#warnedAtMs >= WARN_EVERY_MS) {
       this.#warnedAtMs = nowMs;

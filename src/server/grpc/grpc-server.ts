@@ -403,6 +403,11 @@ export class GrpcServer {
   }
 
   #count(name: string, startedMs: number, status: Status, code: string | undefined): void {
+    const { logger } = this.#deps;
+    if (logger.isDebugging?.()) {
+      const durationMs = Math.round(performance.now() - startedMs);
+      logger.debug({ op: name, status, code, durationMs }, 'a gRPC call was answered');
+    }
     this.#deps.metrics.callAnswered({
       api: name.toLowerCase(),
       status: Status[status],

@@ -17,6 +17,7 @@ import {
   Tally,
   Timing,
 } from './hot-path.ts';
+import { LogFigures } from './log-figures.ts';
 import { registerNodeMetrics } from './node-figures.ts';
 import { TlsFigures } from './tls-figures.ts';
 
@@ -55,6 +56,7 @@ const EVENT_LOOP_SAMPLE_MS = 100;
 
 export class Metrics {
   readonly registry = new Registry();
+  readonly logLines = new LogFigures(this.registry);
   readonly tls = new TlsFigures(this.registry);
   readonly #branchIds = new Set<string>();
   readonly #processed: Tally<'type' | 'api' | 'status'>;

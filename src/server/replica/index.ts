@@ -2,10 +2,11 @@
 // (node.ts) and that of the engine.
 
 import type { Coordinator, LocalReplica, Rescue } from '../../engine/index.ts';
-import type { Fatal, Logger } from '../../raft/index.ts';
+import type { Fatal } from '../../raft/index.ts';
 import type { Cluster } from '../api/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
 import type { Egress } from '../egress/index.ts';
+import type { NodeLog } from '../logger.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { Certificates } from '../tls/index.ts';
 import type { NodeStatusSource } from './status-source.ts';
@@ -15,7 +16,7 @@ export interface ReplicaPorts {
   readonly config: Config;
   /** The replica tells them what the cluster has changed. */
   readonly settings: LiveSettings;
-  readonly logger: Logger;
+  readonly logger: NodeLog;
   /** Durations are observed here as they happen. */
   readonly metrics: Metrics;
   readonly egress: Egress;

@@ -62,7 +62,9 @@ import {
   requireNotRemoved,
 } from './joining.ts';
 import { ReplicaStatus } from './status.ts';
+import { Story } from './story.ts';
 import { StuckTransactions } from './stuck-transactions.ts';
+import { toldPeers, toldRaft } from './told-observers.ts';
 
 class ProcessReplica implements Replica {
   readonly status: ReplicaStatus;
@@ -111,7 +113,8 @@ class ProcessReplica implements Replica {
       logger.info({ clusterId }, 'this node has become a member of a cluster');
     }
     this.status.phase('auditingLog');
-    const stuck = new StuckTransactions(systemClock, logger);
+    const stuck = new StuckTransactions(systemClock, logger.of('txn'));
+    const story = new Story(systemClock, logger.of('txn'), logger.levels);
     const replica = await LocalReplica.open(
       {
         files: withFlushDelay(new NodeFiles(), config.log.injectedFlushDelayMs),
@@ -119,16 +122,22 @@ class ProcessReplica implements Replica {
         clock: systemClock,
         random: systemRandom,
         fatal,
-        logger,
+        logger: logger.of('storage'),
+        loggerOf: (module) => logger.of(module),
         connect: (self) => {
           const network = this.#connect(self);
           return { transport: network, forward: network };
         },
-        caller: this.#caller,
+        caller: story.ofCalls(this.#caller),
+        heldBack: (gid, target) => story.heldBack(gid, target),
         ...(this.#webHook === undefined ? {} : { alerts: this.#webHook }),
-        callEnded: (ended) => stuck.callEnded(ended),
-        raftObserver: observer(metrics),
+        callEnded: (ended) => {
+          story.callEnded(ended);
+          stuck.callEnded(ended);
+        },
+        raftObserver: toldRaft(observer(metrics), logger),
         onApplied: (entry) => {
+          story.applied(entry);
           // Every node applies; the one that leads has processed.
           const isLeader = this.#replica?.raft.leadership().isLeader === true;
           for (const { after } of entry.changes) {
@@ -145,6 +154,7 @@ class ProcessReplica implements Replica {
       settings,
     );
     this.#replica = replica;
+    story.opened(replica);
     const network = this.#network;
     if (network === undefined) throw new Error('the replica opened without a network');
     this.#followMembers(replica, network);
@@ -157,7 +167,7 @@ class ProcessReplica implements Replica {
     this.engine = replica;
     this.rescue = new Rescue(replica);
     this.status.phase('running');
-    return replica.coordinator;
+    return story.ofRequests(replica.coordinator);
   }
 
   async handOverLeadership(timeoutMs: number): Promise<void> {
@@ -271,8 +281,8 @@ class ProcessReplica implements Replica {
       listen: { host: config.listen.peerHost, port: config.listen.peerPort },
       clock: systemClock,
       random: systemRandom,
-      logger,
-      observer: peerObserver(metrics),
+      logger: logger.of('peer'),
+      observer: toldPeers(peerObserver(metrics), logger.of('peer')),
       sockets: this.#dialing.sockets,
     });
     this.#network = network;

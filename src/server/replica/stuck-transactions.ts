@@ -155,7 +155,7 @@ function branchOf({ call }: EndedCall): string {
 }
 
 /** What is called of a workflow bears the workflow's name, which its client chose. */
-function opOf({ type, op }: EndedCall['call']): string {
+export function opOf({ type, op }: EndedCall['call']): string {
   return type === 'workflow' ? 'callback' : op;
 }
 

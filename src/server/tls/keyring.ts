@@ -109,6 +109,12 @@ export class Keyring {
     const nowMs = this.#parts.clock.wallMs();
     const othersMs = [...aboveMs, ...material.certificates.map(expiryMsOf)];
     const expiryMs = Math.min(leafMs, ...othersMs.filter((atMs) => atMs > nowMs));
+    const { logger } = this.#parts;
+    if (logger.isDebugging?.())
+      logger.debug(
+        { type: this.use, address: socket.remoteAddress, version: socket.getProtocol() },
+        'a handshake has succeeded',
+      );
     this.#connections.set(socket, { material, expiryMs, retire });
     socket.once('close', () => this.#connections.delete(socket));
   }

@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
-import { createLog } from '../../../src/server/logger.ts';
+import { NodeLog } from '../../../src/server/logger.ts';
 import { served } from '../../helpers/guarded-callers.ts';
 import { ROOT } from '../../helpers/pattern-pages.ts';
 import { list } from '../lib/shapes.ts';
@@ -93,7 +93,7 @@ it('case 57: no text can forge a line of the log or act on a terminal', async ()
   expectInvalid(await victim.submit(sagaOf('', { gid: forged })), /^gid must [ -~]+$/);
 
   const writes: string[] = [];
-  const log = createLog(
+  const log = new NodeLog(
     { level: 'info', nodeId: () => 1 },
     { write: (line) => void writes.push(line) },
   );

@@ -17,12 +17,13 @@ import type {
   Transaction,
   TransactionState,
 } from '../../../src/engine/transaction/index.ts';
-import type { Logger, RaftStatus } from '../../../src/raft/index.ts';
+import type { RaftStatus } from '../../../src/raft/index.ts';
 import { Gate } from '../../../src/server/access/index.ts';
 import { type ApiServer, createApiServer } from '../../../src/server/api/index.ts';
 import { type Config, LiveSettings, loadConfig } from '../../../src/server/config/index.ts';
 import { Egress, guardedFetch } from '../../../src/server/egress/index.ts';
 import { Health } from '../../../src/server/health.ts';
+import { NodeLog } from '../../../src/server/logger.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import type { NodeStatusSource } from '../../../src/server/replica/status-source.ts';
 import { systemClock } from '../../../src/server/system-ports.ts';
@@ -192,21 +193,21 @@ export function statusSource(changes: Partial<NodeStatusSource> = {}): NodeStatu
   };
 }
 
-export class RecordingLog implements Logger {
+export class RecordingLog extends NodeLog {
   readonly records: {
     level: string;
     fields: Readonly<Record<string, unknown>>;
     message: string;
   }[] = [];
-  readonly debug = this.#at('debug');
-  readonly info = this.#at('info');
-  readonly warn = this.#at('warn');
-  readonly error = this.#at('error');
 
-  #at(level: string) {
-    return (fields: Readonly<Record<string, unknown>>, message: string): void => {
-      this.records.push({ level, fields, message });
-    };
+  constructor(nodeId = () => 0) {
+    super({ level: 'info', nodeId }, { write: () => undefined });
+  }
+
+  override write(...line: Parameters<NodeLog['write']>): void {
+    const [, level, fields, message] = line;
+    this.records.push({ level, fields, message });
+    super.write(...line);
   }
 }
 

@@ -2,11 +2,14 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { createLog, LOG_FIELDS, logDestination } from '../../../src/server/logger.ts';
+import { LOG_FIELDS, logDestination, NodeLog } from '../../../src/server/logger.ts';
 
 function recording(level: 'debug' | 'info' = 'info') {
   const lines: string[] = [];
-  const log = createLog({ level, nodeId: () => 2 }, { write: (line: string) => lines.push(line) });
+  const log = new NodeLog(
+    { level, nodeId: () => 2 },
+    { write: (line: string) => lines.push(line) },
+  );
   return { log, lines, first: () => JSON.parse(lines[0] ?? '') as Record<string, unknown> };
 }
 
@@ -19,6 +22,7 @@ describe('log', () => {
       level: 'info',
       ts: expect.stringMatching(/^\d{4}-\d\d-\d\dT[\d:.]+Z$/) as string,
       nodeId: 2,
+      module: 'node',
       term: 3,
       role: 'leader',
       msg: 'role changed',
@@ -80,7 +84,7 @@ describe('log', () => {
     const files = [join(directory, 'a.log'), join(directory, 'deeper', 'b.log')];
     try {
       for (const outputs of [files.join(', '), files.join(','), String(files[0])]) {
-        const log = createLog({ level: 'debug', nodeId: () => 1 }, logDestination(outputs));
+        const log = new NodeLog({ level: 'debug', nodeId: () => 1 }, logDestination(outputs));
         log.debug({ term: 1 }, 'x');
       }
       const lines = files.map((file) => readFileSync(file, 'utf8').trim().split('\n').length);

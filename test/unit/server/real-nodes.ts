@@ -62,7 +62,7 @@ async function reply(response: Response) {
 
 function realNode(flags: Flags): RealNode {
   const config = configWith(flags);
-  const logger = new RecordingLog();
+  const logger = new RecordingLog((): number => node.nodeId);
   const fatals: Error[] = [];
   const fatal = (error: Error): void => void fatals.push(error);
   const base = `http://${config.listen.host}:${config.listen.httpPort}`;

@@ -10,6 +10,7 @@ import { auditHandlers } from './audit.ts';
 import { ApiError, Call, type Handlers, type V1Parts } from './call.ts';
 import { certificatesHandlers } from './certificates.ts';
 import { clusterHandlers } from './cluster.ts';
+import { debuggingHandlers } from './debugging.ts';
 import { egressHandlers } from './egress.ts';
 import { eventHandlers } from './events.ts';
 import { checkedInput } from './input.ts';
@@ -44,6 +45,7 @@ export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[
     ...rescueHandlers,
     ...egressHandlers,
     ...certificatesHandlers,
+    ...debuggingHandlers(),
     ...jobHandlers,
     ...repairHandlers,
     ...settingsHandlers,

@@ -2,6 +2,7 @@
 
 import type { AnswerOf, CheckedInputOf } from '../../../contract/index.ts';
 import {
+  type LocalReplica,
   lackForSettings,
   type ReadableState,
   SETTINGS_HISTORY,
@@ -22,18 +23,7 @@ const NOTHING_SET: { readonly version: number; readonly values: SettingValues } 
 };
 
 export const settingsHandlers = {
-  'GET /v1/settings': (_input, { replica, parts }) => {
-    const { version, values } = SETTINGS_HISTORY.newest(replica.directives.state) ?? NOTHING_SET;
-    const settings = [...SETTINGS].map(([name, setting]) => {
-      const value = shown(valueAt(parts.settings.current, name), setting);
-      const fallback = shown(setting.default, setting);
-      const own = value === fallback ? 'default' : 'node';
-      const source = name in values ? 'cluster' : own;
-      const { isLive = false, description } = setting;
-      return { name, value, default: fallback, source, live: isLive, description } as const;
-    });
-    return { nodeId: replica.identity.nodeId, version, settings };
-  },
+  'GET /v1/settings': (_input, { replica, parts }) => settingsView(replica, parts.settings.current),
 
   'POST /v1/settings': (input, call) =>
     change(input, call, (_state, before) => {
@@ -80,6 +70,19 @@ export const settingsHandlers = {
       throw new ApiError('NO_SUCH_THING', `version must be ${kept}, got ${version}`);
     }),
 } satisfies Partial<Handlers>;
+
+export function settingsView(replica: LocalReplica, config: Config): AnswerOf<'GET /v1/settings'> {
+  const { version, values } = SETTINGS_HISTORY.newest(replica.directives.state) ?? NOTHING_SET;
+  const settings = [...SETTINGS].map(([name, setting]) => {
+    const value = shown(valueAt(config, name), setting);
+    const fallback = shown(setting.default, setting);
+    const own = value === fallback ? 'default' : 'node';
+    const source = name in values ? 'cluster' : own;
+    const { isLive = false, description } = setting;
+    return { name, value, default: fallback, source, live: isLive, description } as const;
+  });
+  return { nodeId: replica.identity.nodeId, version, settings };
+}
 
 async function change(
   { basedOn, reason, dryRun }: Omit<CheckedInputOf<'POST /v1/settings'>, 'values'>,

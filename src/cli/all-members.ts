@@ -1,0 +1,31 @@
+// Gets an answer of every member, for requests that one node passes on to the others.
+
+import type { Cluster } from './cluster.ts';
+import { Failure } from './failure.ts';
+
+export interface OfMember {
+  readonly nodeId: number;
+  readonly problem: string | null;
+}
+
+/** A member that the first node cannot reach is asked at its own endpoint, if that was named. @throws Failure */
+export async function fromAllMembers<T extends OfMember>(
+  cluster: Cluster,
+  nodeIds: number[] | undefined,
+  ask: (at: Cluster, nodeIds: number[] | undefined) => Promise<{ readonly nodes: readonly T[] }>,
+): Promise<{ readonly nodes: readonly T[] }> {
+  const { nodes } = await ask(cluster, nodeIds);
+  const missing = new Set(nodes.flatMap(({ nodeId, problem }) => (problem === null ? [] : nodeId)));
+  if (missing.size === 0 || cluster.endpoints.length === 1) return { nodes };
+  const direct = await cluster
+    .each(async (node) => {
+      const { nodeId } = await node.call('GET /v1/node', {});
+      return missing.delete(nodeId) ? (await ask(node, [nodeId])).nodes : [];
+    })
+    .catch((error: unknown) => {
+      if (error instanceof Failure && error.exit !== 'interrupted') return [];
+      throw error;
+    });
+  const late = direct.flatMap(({ answer }) => answer ?? []);
+  return { nodes: nodes.map((one) => late.find(({ nodeId }) => nodeId === one.nodeId) ?? one) };
+}

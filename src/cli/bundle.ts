@@ -1,0 +1,112 @@
+// Collects a debug bundle, and packs it as a .tar.gz. What cannot be had is named in its manifest.
+//
+// Invariant: it uses only endpoints that show no payloads, whoever asks.
+
+import { createHash } from 'node:crypto';
+import { gzipSync } from 'node:zlib';
+import type { AnswerOf } from '../contract/index.ts';
+import type { Cluster } from './cluster.ts';
+import { Failure } from './failure.ts';
+
+type Reports = AnswerOf<'POST /v1/debug/reports'>;
+
+interface Contents {
+  readonly files: Map<string, string>;
+  readonly missing: { readonly part: string; readonly problem: string }[];
+}
+
+const BLOCK_BYTES = 512;
+const ALL = { limit: 1_000 };
+
+/** @throws Failure if it is interrupted */
+export async function bundleOf(cluster: Cluster, reports: Reports) {
+  const now = new Date();
+  const contents: Contents = { files: new Map(), missing: [] };
+  addNodes(contents, reports);
+  await addCluster(contents, cluster);
+  const { files, missing } = contents;
+  const nodes = reports.nodes.flatMap(({ nodeId, answer }) =>
+    answer === null ? [] : { nodeId, version: answer.version },
+  );
+  const manifest = {
+    format: 1,
+    time: now.toISOString(),
+    endpoints: cluster.endpoints,
+    nodes,
+    missing,
+    files: [...files].map(([name, text]) => ({
+      name,
+      bytes: Buffer.byteLength(text),
+      sha256: createHash('sha256').update(text).digest('hex'),
+    })),
+  };
+  const entries = [['manifest.json', json(manifest)] as const, ...files].flatMap(([name, text]) =>
+    tarEntry(`assent-debug/${name}`, Buffer.from(text), now),
+  );
+  const archive = gzipSync(Buffer.concat([...entries, Buffer.alloc(2 * BLOCK_BYTES)]));
+  return { archive, nodeIds: nodes.map(({ nodeId }) => nodeId), missing };
+}
+
+function addNodes({ files, missing }: Contents, { nodes }: Reports): void {
+  for (const { nodeId, answer, problem } of nodes) {
+    // Whatever a node answers, it does not choose where a file is unpacked.
+    const folder = `node-${Number.parseInt(String(nodeId), 10)}`;
+    if (answer === null) {
+      missing.push({ part: folder, problem: problem ?? '' });
+      continue;
+    }
+    for (const part of ['status', 'health', 'settings', 'process', 'disk'] as const)
+      if (answer[part] !== null) files.set(`${folder}/${part}.json`, json(answer[part]));
+    files.set(`${folder}/log.jsonl`, answer.lines.map((line) => `${line}\n`).join(''));
+    if (answer.metrics !== null) files.set(`${folder}/metrics.txt`, answer.metrics);
+    if (answer.profile !== null) files.set(`${folder}/cpu.cpuprofile`, answer.profile);
+    missing.push(...answer.missing.map((one) => ({ ...one, part: `${folder}/${one.part}` })));
+  }
+}
+
+async function addCluster({ files, missing }: Contents, cluster: Cluster): Promise<void> {
+  const asked = {
+    members: cluster.call('GET /v1/members', {}),
+    overview: cluster.call('GET /v1/overview', {}),
+    stuck: cluster.call('GET /v1/stuck', ALL),
+    targets: cluster.call('GET /v1/targets', ALL),
+    alerts: cluster.call('GET /v1/alerts', ALL),
+    jobs: cluster.call('GET /v1/jobs', {}),
+  };
+  await Promise.allSettled(Object.values(asked));
+  for (const [name, answer] of Object.entries(asked)) {
+    try {
+      files.set(`cluster/${name}.json`, json(await answer));
+    } catch (error) {
+      if (!(error instanceof Failure) || error.exit === 'interrupted') throw error;
+      missing.push({ part: `cluster/${name}`, problem: error.message });
+    }
+  }
+}
+
+function json(value: unknown): string {
+  return `${JSON.stringify(value, null, 2)}\n`;
+}
+
+/** A plain file in POSIX's format ustar. Our names are short and in ASCII, so they need none of its extensions. */
+function tarEntry(name: string, content: Buffer, time: Date): Buffer[] {
+  const octal = (value: number, digits: number) => `${value.toString(8).padStart(digits, '0')}\0`;
+  const header = Buffer.alloc(BLOCK_BYTES);
+  const [mode, owner, group] = [octal(0o600, 7), octal(0, 7), octal(0, 7)];
+  const [size, changed] = [
+    octal(content.length, 11),
+    octal(Math.floor(time.getTime() / 1_000), 11),
+  ];
+  // The checksum counts its own field as blanks. The 0 behind it means a plain file.
+  header.write(
+    `${name.padEnd(100, '\0')}${mode}${owner}${group}${size}${changed}${' '.repeat(8)}0`,
+  );
+  header.write('ustar\x0000', 257);
+  const checksum = header.reduce((sum, byte) => sum + byte, 0);
+  header.write(octal(checksum, 6), 148);
+  return [
+    header,
+    content,
+    Buffer.alloc((BLOCK_BYTES - (content.length % BLOCK_BYTES)) % BLOCK_BYTES),
+  ];
+}

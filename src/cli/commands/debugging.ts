@@ -1,0 +1,249 @@
+// assent log and assent debug: what the nodes log, and a file with all that they know of themselves.
+
+import type { OutputOf } from '../../contract/command.ts';
+import type { AnswerOf, LogModule } from '../../contract/index.ts';
+import { fromAllMembers, type OfMember } from '../all-members.ts';
+import { command } from '../definition.ts';
+import { type Exit, usageFailure } from '../failure.ts';
+import {
+  CHANGE_OPTIONS,
+  choice,
+  integer,
+  list,
+  many,
+  optional,
+  orElse,
+  parsed,
+  period,
+  REASON,
+  text,
+} from '../parameters.ts';
+import { counted, durationText, parsedOrUndefined } from '../text.ts';
+import type { Lines, View } from '../view.ts';
+
+const LEVELS = ['debug', 'info', 'warn', 'error'] as const;
+const MODULES = Object.values({
+  node: 'node',
+  api: 'api',
+  access: 'access',
+  txn: 'txn',
+  raft: 'raft',
+  peer: 'peer',
+  storage: 'storage',
+  jobs: 'jobs',
+  alerts: 'alerts',
+  egress: 'egress',
+  tls: 'tls',
+} as const satisfies { [M in LogModule]: M });
+
+const NODE = optional(list(integer('Only the members with these ids.')));
+/** A node waits for the audit log, and for members that do not answer. */
+const MANNER = { effect: 'repeatable', workMs: 15_000 } as const;
+
+const EXCEPTION = parsed(
+  'level',
+  `MODULE=LEVEL, or LEVEL for all modules. The modules are ${MODULES.join(', ')}.`,
+  `LEVEL or MODULE=LEVEL, with one of the levels ${LEVELS.join(', ')} and one of the modules ${MODULES.join(', ')}`,
+  (word) => {
+    const [, named = 'all', wanted] = /^(?:(\w+)=)?(\w+)$/.exec(word) ?? [];
+    const module = (['all', ...MODULES] as const).find((one) => one === named);
+    const level = LEVELS.find((one) => one === wanted);
+    return module && level && { module, level };
+  },
+);
+
+function exit({ nodes }: { readonly nodes: readonly OfMember[] }): Exit {
+  return nodes.some(({ problem }) => problem !== null) ? 'partly' : 'ok';
+}
+
+function showMissing(nodes: readonly OfMember[]): Lines {
+  return nodes.map(
+    ({ nodeId, problem }) => problem !== null && `Node ${nodeId} is missing: ${problem}.`,
+  );
+}
+
+function showLevels({ nodes }: AnswerOf<'GET /v1/log/levels'>, view: View): Lines {
+  const rows = nodes.flatMap(({ nodeId, answer }) =>
+    answer === null
+      ? []
+      : [
+          { nodeId, scope: 'logging.level', level: answer.level, leftMs: null },
+          ...answer.modules.map((one) => ({ nodeId, scope: one.module, ...one })),
+          ...answer.gids.map((one) => ({
+            nodeId,
+            scope: `gid ${one.gid}`,
+            level: 'debug',
+            ...one,
+          })),
+        ],
+  );
+  return [
+    view.table(rows, {
+      node: ({ nodeId }) => nodeId,
+      scope: ({ scope }) => scope,
+      level: ({ level }) => level,
+      'ends in': ({ leftMs }) => (leftMs === null ? null : durationText(leftMs)),
+    }),
+    showMissing(nodes),
+  ];
+}
+
+const change = command({
+  name: 'log level',
+  summary: 'Changes the log level for a while, for modules or for one gid.',
+  details: 'It needs no majority. Afterwards the setting logging.level holds again.',
+  example: 'raft=debug --for 10m',
+  args: { levels: optional(many(EXCEPTION)) },
+  options: {
+    gid: optional(text('gid', 'Logs everything about this transaction. It need not exist yet.')),
+    for: orElse('10m', period('When it goes back by itself.')),
+    node: NODE,
+    ...CHANGE_OPTIONS,
+  },
+  prints: ['POST /v1/log/levels'],
+  plan({ levels = [], gid, for: forMs }) {
+    const wanted = levels.map(({ module, level }) => `${module} at ${level}`);
+    if (gid !== undefined) wanted.push(`everything about ${gid}`);
+    if (wanted.length > 0)
+      return `For ${durationText(forMs)}, the nodes will log ${wanted.join(', ')}.`;
+    throw usageFailure(
+      'give a level such as raft=debug, or --gid',
+      '"assent log show" shows the levels.',
+    );
+  },
+  run: ({ levels: modules, gid, for: forMs, node, reason }, { cluster }) =>
+    fromAllMembers(cluster, node, (at, nodeIds) =>
+      at.call('POST /v1/log/levels', { modules, gid, forMs, nodeIds, reason }, MANNER),
+    ),
+  show: (result, view) => [
+    showLevels(result, view),
+    view.next({ 'Read the lines': 'log tail', 'Go back now': 'log reset' }),
+  ],
+  exit,
+});
+
+const show = command({
+  name: 'log show',
+  summary: 'Shows the log levels of all nodes, and when they go back.',
+  prints: ['GET /v1/log/levels'],
+  run: (_input, { cluster }) =>
+    fromAllMembers(cluster, undefined, (at, nodeIds) =>
+      at.call('GET /v1/log/levels', { nodeIds }, MANNER),
+    ),
+  show: showLevels,
+  exit,
+});
+
+const reset = command({
+  name: 'log reset',
+  summary: 'Goes back to the setting logging.level now.',
+  options: { node: NODE, ...CHANGE_OPTIONS },
+  prints: ['POST /v1/log/levels/reset'],
+  plan: () => 'The nodes will log as the setting logging.level says.',
+  run: ({ node, reason }, { cluster }) =>
+    fromAllMembers(cluster, node, (at, nodeIds) =>
+      at.call('POST /v1/log/levels/reset', { nodeIds, reason }, MANNER),
+    ),
+  show: showLevels,
+  exit,
+});
+
+function lineText({
+  ts,
+  nodeId,
+  level,
+  module,
+  msg,
+  ...fields
+}: Readonly<Record<string, unknown>>): string {
+  const pairs = Object.entries(fields).map(
+    ([name, value]) =>
+      `${name}=${typeof value === 'string' && /^[^\s"]+$/.test(value) ? value : JSON.stringify(value)}`,
+  );
+  return [
+    ts,
+    `node ${String(nodeId)}`,
+    String(level).padEnd(5),
+    String(module).padEnd(7),
+    msg,
+    pairs.join(' '),
+  ]
+    .map(String)
+    .join('  ')
+    .trimEnd();
+}
+
+const tail = command({
+  name: 'log tail',
+  summary: 'Shows the last log lines of all nodes, in the order of their times.',
+  example: '--gid order-17',
+  options: {
+    gid: optional(text('gid', 'Only lines about this transaction.')),
+    module: optional(choice('module', 'Only lines of this module.', MODULES)),
+    level: optional(choice('level', 'Only lines that are at least so severe.', LEVELS)),
+    limit: orElse('100', integer('How many lines to show.', 1, 1_000)),
+    node: NODE,
+  },
+  prints: ['logLines'],
+  async run({ gid, module, level, limit, node }, { cluster }) {
+    const { nodes } = await fromAllMembers(cluster, node, (at, nodeIds) =>
+      at.call('GET /v1/log/lines', { gid, module, level, limit, nodeIds }, MANNER),
+    );
+    const lines = nodes
+      .flatMap(({ answer }) => answer?.lines ?? [])
+      .map((line) => (parsedOrUndefined(line) ?? {}) as Record<string, unknown>)
+      .sort((one, other) => Date.parse(String(one['ts'])) - Date.parse(String(other['ts'])))
+      .slice(-limit);
+    return { lines, nodes: nodes.map(({ nodeId, problem }) => ({ nodeId, problem })) };
+  },
+  show: ({ lines, nodes }) => [
+    lines.length === 0 && 'The nodes remember no such lines.',
+    lines.map(lineText),
+    showMissing(nodes),
+  ],
+  exit,
+});
+
+const bundle = command({
+  name: 'debug bundle',
+  summary: 'Saves the state, settings, metrics and logs of all nodes in one file.',
+  details:
+    'It has no secrets and no payloads. One node is enough to reach all. If something is missing, the file is still saved, and the exit code is 8.',
+  example: 'incident.tar.gz --profile 5s',
+  args: { file: optional(text('file', 'Where to save it. Otherwise it is named after the time.')) },
+  options: {
+    profile: optional(period('Adds a CPU profile of each node, of at most 5s.')),
+    node: NODE,
+    reason: optional(REASON),
+  },
+  prints: ['bundle'],
+  async run({ file: named, profile: profileMs, node, reason }, { cluster }) {
+    const { bundleOf } = await import('../bundle.ts');
+    const { writeWholeFile } = await import('../whole-file.ts');
+    const file =
+      named ?? `assent-debug-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.tar.gz`;
+    let saved: OutputOf<'bundle'> = { file, bytes: 0, nodeIds: [], missing: [] };
+    async function* content() {
+      const reports = await fromAllMembers(cluster, node, (at, nodeIds) =>
+        at.call(
+          'POST /v1/debug/reports',
+          { profileMs, nodeIds, reason },
+          { ...MANNER, effect: 'none' },
+        ),
+      );
+      const { archive, ...contents } = await bundleOf(cluster, reports);
+      saved = { file, bytes: archive.length, ...contents };
+      yield archive;
+    }
+    await writeWholeFile(file, content());
+    return saved;
+  },
+  show: ({ file, bytes, nodeIds, missing }) => [
+    `Saved ${file} (${counted(bytes, 'byte')}), from ${counted(nodeIds.length, 'node')}.`,
+    missing.length === 0 ? 'Nothing is missing.' : 'These parts are missing:',
+    missing.map(({ part, problem }) => `  ${part}: ${problem}`),
+  ],
+  exit: ({ missing }) => (missing.length === 0 ? 'ok' : 'partly'),
+});
+
+export const DEBUGGING_COMMANDS = [change, show, reset, tail, bundle];

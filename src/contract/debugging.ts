@@ -1,0 +1,114 @@
+// The endpoints for log levels, recent log lines and the reports of a debug bundle (docs/operations/debugging.md).
+
+import { z } from 'zod';
+import { type Endpoints, limit, reason } from './endpoint.ts';
+import { gid } from './filter.ts';
+
+const level = z.enum(['debug', 'info', 'warn', 'error']);
+const logModule = z.enum([
+  'node',
+  'api',
+  'access',
+  'txn',
+  'raft',
+  'peer',
+  'storage',
+  'jobs',
+  'alerts',
+  'egress',
+  'tls',
+]);
+
+export type LogLevel = z.output<typeof level>;
+export type LogModule = z.output<typeof logModule>;
+
+const nodeIds = z
+  .array(z.int().min(1))
+  .min(1)
+  .max(64)
+  .optional()
+  .describe('Only these members. Otherwise all are asked.');
+
+function ofEachMember<Answer extends z.ZodType>(answer: Answer) {
+  const problem = z.string().nullable().describe('Why there is no answer.');
+  return z.object({
+    nodes: z.array(z.object({ nodeId: z.int(), answer: answer.nullable(), problem })),
+  });
+}
+
+const leftMs = z.int().describe('After this time it ends by itself.');
+const levels = ofEachMember(
+  z.object({
+    level: level.describe('The setting logging.level. It holds where there is no exception.'),
+    modules: z.array(z.object({ module: z.string(), level, leftMs })),
+    gids: z.array(z.object({ gid: z.string(), leftMs })),
+  }),
+);
+
+const lines = z.array(z.string()).describe('JSON, as it was written. The oldest is the first.');
+const facts = z.record(z.string(), z.unknown()).describe('Its fields can change with any release.');
+
+export const DEBUGGING_ENDPOINTS = {
+  'GET /v1/log/levels': {
+    summary: 'Shows the log level of each member, and its exceptions. It needs no majority.',
+    input: z.strictObject({ nodeIds }),
+    answer: levels,
+  },
+  'POST /v1/log/levels': {
+    summary: 'Makes exceptions from logging.level for a while. It needs no majority.',
+    input: z.strictObject({
+      modules: z
+        .array(z.strictObject({ module: z.enum(['all', ...logModule.options]), level }))
+        .max(32)
+        .default([]),
+      gid: gid.optional().describe('All lines about this transaction are written.'),
+      forMs: z.int().min(1).max(86_400_000).default(600_000),
+      nodeIds,
+      reason: reason.optional(),
+    }),
+    answer: levels,
+  },
+  'POST /v1/log/levels/reset': {
+    summary: 'Ends all exceptions from logging.level. It needs no majority.',
+    input: z.strictObject({ nodeIds, reason: reason.optional() }),
+    answer: levels,
+  },
+  'GET /v1/log/lines': {
+    summary: 'Shows the last lines that each member has logged. It needs no majority.',
+    input: z.strictObject({
+      level: level.optional().describe('The least severe that is shown.'),
+      module: logModule.optional(),
+      gid: gid.optional(),
+      limit,
+      nodeIds,
+    }),
+    answer: ofEachMember(z.object({ lines })),
+  },
+  'POST /v1/debug/reports': {
+    summary: 'Collects what each member knows of itself, without secrets. It needs no majority.',
+    input: z.strictObject({
+      profileMs: z
+        .int()
+        .min(1)
+        .max(5_000)
+        .optional()
+        .describe('Also takes a CPU profile of this length.'),
+      nodeIds,
+      reason: reason.optional(),
+    }),
+    answer: ofEachMember(
+      z.object({
+        version: z.string(),
+        status: facts,
+        health: facts,
+        settings: facts,
+        process: facts,
+        disk: facts.nullable(),
+        metrics: z.string().nullable(),
+        lines,
+        profile: z.string().nullable().describe('The content of a .cpuprofile file.'),
+        missing: z.array(z.object({ part: z.string(), problem: z.string() })),
+      }),
+    ),
+  },
+} as const satisfies Endpoints;

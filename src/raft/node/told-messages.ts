@@ -1,0 +1,16 @@
+// Debug lines for the messages by which nodes choose a leader. All other messages are too many to be read.
+
+import type { Message } from '../core/index.ts';
+import type { Logger } from './ports.ts';
+
+export function tellMessage(logger: Logger, message: Message): void {
+  const { kind: type, from, term } = message;
+  if (message.kind === 'preVote' || message.kind === 'requestVote') {
+    logger.debug({ type, from, term, lastIndex: message.lastLogIndex }, 'a node asks for a vote');
+  } else if (message.kind === 'preVoteResponse' || message.kind === 'requestVoteResponse') {
+    const outcome = message.granted ? 'granted' : 'refused';
+    logger.debug({ type, from, term, outcome }, 'a node has answered the request for its vote');
+  } else if (message.kind === 'timeoutNow') {
+    logger.debug({ from, term }, 'the leader asks this node to take over');
+  }
+}
