@@ -191,8 +191,8 @@ it.each(['people', 'scripts'])(
     await step('cert show', /uses no certificates/);
     await step('cert reload', /uses no certificates/);
     await step('log level raft=debug --gid a-1 --for 1h', /raft +debug.*gid a-1 +debug/s);
-    await step('log show', /logging.level +info.*raft +debug/s);
-    await step('log reset', /logging.level +info/);
+    await step('log show', /logging.level +warn.*raft +debug/s);
+    await step('log reset', /logging.level +warn/);
     await step('log tail --module node', /node 1 +info +node +an operator has reset the log level/);
     await step(`debug bundle ${folder}/debug.tar.gz`, /from 1 node.*Nothing is missing/s);
     await step('audit list', /local.*a-4 +"refunded"/);

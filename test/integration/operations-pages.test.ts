@@ -9,6 +9,7 @@ const PAGES = [
   'README.md',
   'settings.md',
   'audit.md',
+  'debugging.md',
   'egress.md',
   'targets.md',
   'access.md',

@@ -102,6 +102,8 @@ export interface ReplicaPorts extends StoragePorts {
   /** For the lines that are not about storage. Absent: `logger` takes them, too. */
   readonly loggerOf?: (module: LoggingPart) => Logger;
   readonly raftObserver?: RaftObserver;
+  /** Every applied entry, before anything follows from it. So a log has a decision before its calls. */
+  readonly announceApplied?: (entry: AppliedEntry) => void;
   /** Every applied entry, after the parts of this replica have heard of it. */
   readonly onApplied?: (entry: AppliedEntry) => void;
   /** Every entry that this node makes as a leader, before it is appended; for tests. */
@@ -292,6 +294,7 @@ export class LocalReplica {
       sliceMsMax: this.#config.raft.applySliceMsMax,
       fatal,
       onApplied: (entry) => {
+        this.#ports.announceApplied?.(entry);
         for (const { gid, fault } of entry.faults) {
           this.#loggerOf('txn').error(
             { gid, error: fault },

@@ -136,8 +136,8 @@ class ProcessReplica implements Replica {
           stuck.callEnded(ended);
         },
         raftObserver: toldRaft(observer(metrics), logger),
+        announceApplied: (entry) => story.applied(entry),
         onApplied: (entry) => {
-          story.applied(entry);
           // Every node applies; the one that leads has processed.
           const isLeader = this.#replica?.raft.leadership().isLeader === true;
           for (const { after } of entry.changes) {

@@ -56,6 +56,19 @@ describe('log', () => {
     expect(JSON.stringify(first()).length).toBeLessThan(9_000);
   });
 
+  it('takes the secrets out of URLs that an error quotes, and remembers the line as it was written', () => {
+    const { log, lines, first } = recording();
+    const error = new Error('no way to https://ann:hunter2@idp/keys?key=hunter2 today');
+    log.of('access').warn({ error, gid: 'a://b?c' }, 'x');
+    expect(first()).toMatchObject({
+      module: 'access',
+      gid: 'a://b?c',
+      err: { message: 'no way to https://idp/keys today' },
+    });
+    expect(lines[0]).not.toContain('hunter2');
+    expect(log.recent.last()).toEqual([lines[0]?.trimEnd()]);
+  });
+
   it('writes nothing below its level', () => {
     const { log, lines } = recording();
     log.debug({}, 'x');

@@ -39,7 +39,7 @@ function audited<N extends DebuggingName>(name: N, action: string) {
     const subject = input.nodeIds === undefined ? 'all nodes' : `node ${input.nodeIds.join(', ')}`;
     let nodes: AnswerOf<DebuggingName>['nodes'] = [];
     await noted(call, { action, subject, after: input }, reason, async () => {
-      ({ nodes } = (await ask(input, call)) as AnswerOf<DebuggingName>);
+      ({ nodes } = await ask(input, call));
       return {
         ...input,
         nodeIds: nodes.flatMap(({ nodeId, answer }) => (answer === null ? [] : nodeId)),
