@@ -8,7 +8,12 @@ import { FAILOVER_DEFAULTS, type FailoverOptions } from './coordinator/failover.
 import { type Credentials, GrpcChannels } from './coordinator/grpc-channels.ts';
 import { GrpcCoordinator } from './coordinator/grpc-coordinator.ts';
 import { HttpCoordinator, httpEndpoint } from './coordinator/http-coordinator.ts';
-import { secureContextOf, type TlsOptions, type Token } from './coordinator/identity.ts';
+import {
+  type HeaderSource,
+  secureContextOf,
+  type TlsOptions,
+  type Token,
+} from './coordinator/identity.ts';
 import { UsageError } from './errors.ts';
 import { checkClientOptions, type FieldsOf } from './given.ts';
 import { Msg, type MsgOptions } from './msg.ts';
@@ -32,7 +37,7 @@ export interface ClientOptions extends Partial<FailoverOptions> {
    * Headers, or metadata, of every request to `endpoints`. A coordinator that only the request for a
    * branch names gets none: whoever sends that request would learn them.
    */
-  readonly headers?: Readonly<Record<string, string>>;
+  readonly headers?: HeaderSource;
   /** Sent as `authorization: Bearer …`, like `headers` only to `endpoints`. */
   readonly token?: Token;
   /** Of the connections to `endpoints`, over HTTP and gRPC. Nobody else is shown the certificate. */

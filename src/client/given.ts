@@ -153,7 +153,7 @@ export function checkClientOptions(given: unknown, fields: Readonly<Record<strin
     checkDuration(options[option], option);
   }
   for (const option of ['pauseMs', 'pauseMsMax']) checkDuration(options[option], option, true);
-  checkTexts(options['headers'], 'headers');
+  if (typeof options['headers'] !== 'function') checkTexts(options['headers'], 'headers');
   const { tls } = options;
   if (tls === undefined) return;
   // The value is not shown, because it may be a key.

@@ -123,6 +123,7 @@ export const TRANSACTION_ENDPOINTS = {
       requestTimeoutMs: z.number(),
       retryIntervalMs: z.number(),
       retryLimit: z.int().nullable(),
+      traceId: z.string().optional().describe('Of its trace, if it is recorded.'),
       rollbackReason: z.string().nullable(),
       forced: z
         .object({ by: z.string(), reason: z.string(), notUndone: z.array(z.string()) })

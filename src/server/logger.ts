@@ -79,6 +79,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'target',
   'term',
   'to',
+  'traceId',
   'type',
   'version',
   'voters',
@@ -171,6 +172,8 @@ export class NodeLog implements Logger {
   readonly info = this.#method('node', 'info');
   readonly warn = this.#method('node', 'warn');
   readonly error = this.#method('node', 'error');
+  /** Set while tracing is on. */
+  traceIdOf: ((gid: string) => string | undefined) | undefined;
   readonly #output: Pick<Logger, LogLevel>;
   #lastLine = '';
 
@@ -212,8 +215,10 @@ export class NodeLog implements Logger {
 
   /** Writes a line whatever the levels say. */
   write(module: LogModule, level: LogLevel, fields: Fields, message: string): void {
-    this.#output[level]({ module, ...allowed(fields) }, message);
-    this.recent.add({ level, module, gid: gidOf(fields), text: this.#lastLine.trimEnd() });
+    const gid = gidOf(fields);
+    const traceId = gid === undefined ? undefined : this.traceIdOf?.(gid);
+    this.#output[level]({ module, traceId, ...allowed(fields) }, message);
+    this.recent.add({ level, module, gid, text: this.#lastLine.trimEnd() });
   }
 
   #method(module: LogModule, level: LogLevel) {

@@ -20,6 +20,7 @@ import { isDocker } from './replica/config.ts';
 import type { Replica, ReplicaFactory } from './replica/index.ts';
 import { systemClock } from './system-ports.ts';
 import { Certificates } from './tls/index.ts';
+import { Tracing } from './tracing/index.ts';
 
 const API_KEYS = {
   http: { host: 'listen.host', port: 'listen.httpPort' },
@@ -46,6 +47,7 @@ export class Node {
   readonly #health: Health;
   readonly #metrics: Metrics;
   readonly #gate: Gate;
+  readonly #tracing: Tracing | undefined;
   readonly #api: ApiServer;
   readonly #grpc: GrpcServer;
   #coordinator: Coordinator | undefined;
@@ -79,7 +81,10 @@ export class Node {
       metrics,
       logger: logger.of('egress'),
     });
+    const replica = () => this.#replica.engine;
+    this.#tracing = Tracing.of({ settings, egress, metrics, logger, version, replica });
     this.#replica = parts.replicas.create({
+      tracing: this.#tracing,
       egress,
       certificates,
       config,
@@ -100,6 +105,7 @@ export class Node {
     });
     const shared = {
       gate: this.#gate,
+      tracing: this.#tracing,
       coordinator: () => this.#coordinator,
       egress,
       health: this.#health,
@@ -111,7 +117,7 @@ export class Node {
       ...shared,
       certificates,
       cluster: () => this.#replica.cluster,
-      replica: () => this.#replica.engine,
+      replica,
       rescue: () => this.#replica.rescue,
       status,
       version,
@@ -139,6 +145,7 @@ export class Node {
     const grpc = { host, port: grpcPort, keys: API_KEYS.grpc };
     const grpcBound = await listening(grpc, (address) => this.#grpc.listen(address), logger);
     logger.info({ address: grpcBound.address, port: grpcBound.port }, 'the gRPC API listens');
+    await this.#tracing?.start();
     this.#coordinator = await this.#replica.open();
     if (this.#replica.engine !== undefined) this.#opened(this.#replica.engine);
     logger.info({}, 'the replica is open');
@@ -184,6 +191,7 @@ export class Node {
     await Promise.all(apis.map((api) => api.close()));
     logger.debug({}, 'the APIs are closed, and the replica stops');
     await this.#replica.stop(drainTimeoutMs);
+    await this.#tracing?.stop();
     logger.info({}, 'stopped');
   }
 }

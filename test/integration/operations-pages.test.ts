@@ -15,6 +15,7 @@ const PAGES = [
   'access.md',
   'certificates.md',
   'repair.md',
+  'tracing.md',
   'bootstrap.md',
   'backup.md',
   'restore.md',

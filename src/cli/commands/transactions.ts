@@ -196,6 +196,7 @@ const show = command({
         finished: finishedMs && timeText(finishedMs),
         timeout: timeoutMs && durationText(timeoutMs),
         'retry limit': whole.retryLimit,
+        trace: whole.traceId,
         'rolled back': whole.rollbackReason,
         'stopped by': forced?.by,
         'not undone': forced?.notUndone.join(', '),

@@ -24,7 +24,7 @@ import {
   transactionMessage,
 } from './grpc-messages.ts';
 import { GrpcStatus } from './grpc-status.ts';
-import { type Token, withToken } from './identity.ts';
+import { type HeaderSource, type Token, withToken } from './identity.ts';
 import { type Change, gidUsedBefore, isOfEarlierCall, refusedOutcome } from './refusal.ts';
 
 const EMPTY = new Uint8Array();
@@ -102,14 +102,14 @@ export class GrpcCoordinator implements Coordinator {
   readonly protocol = 'grpc';
   readonly #failover: Failover;
   readonly #channels: GrpcChannels;
-  readonly #metadata: Readonly<Record<string, string>>;
+  readonly #metadata: HeaderSource;
   readonly #token: Token | undefined;
 
   constructor(
     options: FailoverOptions & {
       readonly channels: GrpcChannels;
       readonly token?: Token | undefined;
-      readonly metadata?: Readonly<Record<string, string>>;
+      readonly metadata?: HeaderSource;
     },
   ) {
     this.#failover = new Failover({ ...options, endpoints: options.endpoints.map(grpcEndpoint) });

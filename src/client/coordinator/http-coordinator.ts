@@ -16,7 +16,7 @@ import { Failover, type FailoverOptions } from './failover.ts';
 import { jsonOf, successText } from './http-answer.ts';
 import { registrationBody, transactionBody } from './http-body.ts';
 import { sendHttp } from './http-request.ts';
-import { type Token, withToken } from './identity.ts';
+import { type HeaderSource, type Token, withToken } from './identity.ts';
 import { type Change, meaningOfRefusal, refusedOutcome } from './refusal.ts';
 import { compareTransaction } from './same-transaction.ts';
 import { parseWorkflowRecord } from './workflow-record.ts';
@@ -48,13 +48,13 @@ export function httpEndpoint(endpoint: string): string {
 export class HttpCoordinator implements Coordinator {
   readonly protocol = 'http';
   readonly #failover: Failover;
-  readonly #headers: Readonly<Record<string, string>>;
+  readonly #headers: HeaderSource;
   readonly #token: Token | undefined;
   readonly #agent: Agent | undefined;
 
   constructor(
     options: FailoverOptions & {
-      readonly headers?: Readonly<Record<string, string>>;
+      readonly headers?: HeaderSource;
       readonly token?: Token | undefined;
       readonly secureContext?: SecureContext | undefined;
     },

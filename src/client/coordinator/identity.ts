@@ -16,6 +16,8 @@ export interface TlsOptions {
 export type Token = string | (() => string);
 
 type Headers = Readonly<Record<string, string>>;
+/** A function is asked for each request, so it can give the context of the current span. */
+export type HeaderSource = Headers | (() => Headers);
 
 /** @throws UsageError */
 export function secureContextOf(tls: TlsOptions): SecureContext {
@@ -39,7 +41,8 @@ export function secureContextOf(tls: TlsOptions): SecureContext {
 }
 
 /** @throws UsageError */
-export function withToken(headers: Headers, token: Token | undefined): Headers {
+export function withToken(source: HeaderSource, token: Token | undefined): Headers {
+  const headers = typeof source === 'function' ? source() : source;
   if (token === undefined) return headers;
   const given: unknown = typeof token === 'function' ? token() : token;
   // One that was read from a file ends with a line break.

@@ -11,6 +11,7 @@ import {
   type Transaction,
   type TransactionDefaults,
   type TransactionInput,
+  type TransactionTrace,
 } from '../transaction/index.ts';
 import type { Actor } from './directives/types.ts';
 import { gidProblem } from './keyspace.ts';
@@ -90,5 +91,15 @@ export function create(
     submitted,
     subscribersOf: (topic) => subscribers.get(topic),
   });
-  return success(context.table.save(replaced, created, { opId: context.opId }));
+  const saved = input.trace === undefined ? created : traced(created, input.trace, context.term);
+  return success(context.table.save(replaced, saved, { opId: context.opId }));
+}
+
+function traced(
+  { definition, state }: Transaction,
+  { context, anchor }: TransactionTrace,
+  term: number,
+): Transaction {
+  const trace = { context, anchor: anchor && { ...anchor, term } };
+  return { definition: { trace, ...definition }, state };
 }

@@ -51,6 +51,7 @@ export {
   type Deed,
   DIRECTIVES_VERSION,
   type DirectiveRefusal,
+  PLATFORM_VERSION,
   type Role,
 } from './directives/types.ts';
 export type { ReadableState } from './documents.ts';
@@ -113,6 +114,7 @@ export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.t
 export { isParked, parkedUntilMs } from './parking.ts';
 export { readingOf, statusOfState, type WithPayloads } from './reading.ts';
 export { decodeTransaction } from './record-codec.ts';
+export { recordedTraceOf } from './recorded-trace.ts';
 export type { Correction, Occasion, RepairRequest } from './repairs/plan.ts';
 export { planRepair, possibleRepairs, repairReport } from './repairs/repair.ts';
 export { REMARK_BYTES_MAX, SUBSCRIBER_URL_BYTES_MAX } from './topics.ts';

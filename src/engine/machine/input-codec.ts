@@ -12,6 +12,7 @@ import {
   type WorkflowEnd,
 } from '../transaction/index.ts';
 import { absent, codeOf, flattenRecord, unflattenRecord, wordOf } from './format.ts';
+import { packTrace, withTrace } from './trace-codec.ts';
 
 export function packSteps(steps: readonly StepInput[]): readonly string[] {
   const flat: string[] = [];
@@ -41,8 +42,17 @@ export function packInput(input: TransactionInput): readonly unknown[] {
     input.customData,
     input.rollbackReason,
     packPartialOptions(input.options),
-    ...(input.workflowEnd === undefined ? [] : [packEnd(input.workflowEnd)]),
+    ...rareFields(input),
   ];
+}
+
+/** Before those of the trace. */
+const INPUT_FIELDS = 10;
+
+function rareFields({ workflowEnd, trace }: TransactionInput): readonly unknown[] {
+  const end = workflowEnd && packEnd(workflowEnd);
+  if (trace !== undefined) return [end, ...packTrace(trace)];
+  return end === undefined ? [] : [end];
 }
 
 const END_STATUSES = ['succeed', 'failed'] as const satisfies readonly WorkflowEnd['status'][];
@@ -66,13 +76,23 @@ type InputFields = readonly [
   string | null,
   string | null,
   readonly unknown[] | null,
-  (readonly unknown[])?,
+  (readonly unknown[] | null)?,
 ];
 
 export function unpackInput(fields: readonly unknown[]): TransactionInput {
-  const [gid, type, steps, payloads, queryPrepared, protocol, customData, reason, options, end] =
-    fields as InputFields;
-  return {
+  const [
+    gid,
+    type,
+    steps,
+    payloads,
+    queryPrepared,
+    protocol,
+    customData,
+    reason,
+    options,
+    end = null,
+  ] = fields as InputFields;
+  const input: TransactionInput = {
     gid,
     type: typeof type === 'string' ? (type as TransactionType) : wordOf(TRANSACTION_TYPES, type),
     steps: steps === null ? undefined : unpackSteps(steps),
@@ -82,8 +102,9 @@ export function unpackInput(fields: readonly unknown[]): TransactionInput {
     customData: absent(customData),
     rollbackReason: absent(reason),
     options: options === null ? {} : unpackPartialOptions(options),
-    ...(end === undefined ? {} : { workflowEnd: unpackEnd(end) }),
+    ...(end === null ? {} : { workflowEnd: unpackEnd(end) }),
   };
+  return withTrace(input, fields, INPUT_FIELDS);
 }
 
 /** Undefined when no option was given, as in most requests. */

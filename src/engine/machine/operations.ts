@@ -171,10 +171,11 @@ function submitPrepared(
   const at = { timeMs: state.createTimeMs, term: context.term, submitted: true };
   const created = pattern.create(merged, defaults, at);
   // The rows are those that were prepared or registered since, never generated again (docs/protocol.md §1.4).
-  const { branches, payloads } = definition;
+  const { branches, payloads, trace } = definition;
+  const submitted = { ...created.definition, branches, payloads };
   const { intervalMs } = created.state;
   const after = {
-    definition: { ...created.definition, branches, payloads },
+    definition: trace === undefined ? submitted : { trace, ...submitted },
     state: {
       ...created.state,
       repairs: state.repairs,

@@ -24,10 +24,13 @@ import {
 } from '../transaction/index.ts';
 import { absent, codeOf, packVersioned, unpackVersioned, wordOf } from './format.ts';
 import { packOptions, packSteps, unpackOptions, unpackSteps } from './input-codec.ts';
+import { packTrace, withTrace } from './trace-codec.ts';
 
 /** For transactions that are stored in two records. The parts of large ones are in parts-codec.ts. */
 const DEFINITION_VERSION = 1;
 const STATE_VERSION = 1;
+/** Before those of the trace. */
+export const DEFINITION_FIELDS = 16;
 /** Fields of one row in the flat list of rows. */
 const ROW_FIELDS = 4;
 /** Fields of the progress of a row that was registered, and to which nothing else has happened. */
@@ -47,7 +50,7 @@ export function definitionFields(
 ): readonly unknown[] {
   const orders: unknown[] = [];
   for (const [step, before] of definition.orders) orders.push(step, before);
-  return [
+  const fields = [
     definition.gid,
     codeOf(TRANSACTION_TYPES, definition.type),
     codeOf(PROTOCOLS, definition.protocol),
@@ -65,6 +68,7 @@ export function definitionFields(
     definition.retentionMs,
     definition.preparedExpiryMs,
   ];
+  return definition.trace === undefined ? fields : [...fields, ...packTrace(definition.trace)];
 }
 
 /** Rows `from` to `to`. A URL that is contained in `urls` is written as its position there. */
@@ -124,7 +128,7 @@ export function decodeDefinition(
   const [gid, type, protocol, urls, payloads, queryPrepared, customData, options] = fields;
   const [, , , , , , , , rows, concurrent, orders, timeoutMs, requestTimeoutMs] = fields;
   const [, , , , , , , , , , , , , baseIntervalMs, retentionMs, preparedExpiryMs] = fields;
-  return {
+  const definition: TransactionDefinition = {
     gid,
     type: wordOf(TRANSACTION_TYPES, type),
     protocol: wordOf(PROTOCOLS, protocol),
@@ -142,6 +146,7 @@ export function decodeDefinition(
     retentionMs,
     preparedExpiryMs,
   };
+  return withTrace(definition, fields, DEFINITION_FIELDS);
 }
 
 export function unpackRows(flat: readonly unknown[], urls: readonly string[]): BranchDefinition[] {

@@ -137,13 +137,18 @@ function sameSteps(given: readonly StepInput[], stored: readonly StepInput[]): b
   );
 }
 
+/** A client that repeats a request does so in another span. */
+function comparedNames(headers: Readonly<Record<string, string>>): readonly string[] {
+  return Object.keys(headers).filter((name) => !/^trace(?:parent|state)$/i.test(name));
+}
+
 function sameHeaders(
   given: Readonly<Record<string, string>>,
   stored: Readonly<Record<string, string>>,
 ): boolean {
-  const names = Object.keys(given);
+  const names = comparedNames(given);
   return (
-    names.length === Object.keys(stored).length &&
+    names.length === comparedNames(stored).length &&
     names.every((name) => Object.hasOwn(stored, name) && given[name] === stored[name])
   );
 }

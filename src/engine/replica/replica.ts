@@ -56,6 +56,7 @@ import {
   type ProposeOutcome,
   Scheduler,
   type SchedulerConfig,
+  type SchedulerPorts,
   StateTransactionSource,
   type TransactionSource,
 } from '../scheduler/index.ts';
@@ -85,7 +86,7 @@ export interface ReplicaSelf {
 
 type LoggingPart = 'raft' | 'txn' | 'jobs' | 'alerts';
 
-export interface ReplicaPorts extends StoragePorts {
+export interface ReplicaPorts extends StoragePorts, Pick<SchedulerPorts, 'withContext'> {
   readonly random: Random;
   /** Called once, when the log is open and before consensus starts. */
   readonly connect: (self: ReplicaSelf) => {
@@ -465,6 +466,7 @@ export class LocalReplica {
         source,
         proposer: { propose: (command, done) => this.#propose(command, done) },
         caller,
+        withContext: this.#ports.withContext,
         patterns: createPatterns(),
         lease: () => this.raft.leaseValid(),
         logTimeNowMs: () => this.raft.logTimeNowMs(),

@@ -176,7 +176,8 @@ export class Calls {
   }
 
   call(run: Run, pattern: Pattern, row: number, nowMs: number): void {
-    const request = branchCall(run.transaction, pattern, row);
+    const bare = branchCall(run.transaction, pattern, row);
+    const request = this.#ports.withContext?.(bare, run.transaction) ?? bare;
     const target = targetNameOf(request.url);
     const call: StartedCall = {
       row,

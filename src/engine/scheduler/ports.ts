@@ -71,6 +71,8 @@ export interface SchedulerPorts {
   readonly forwardResult: (gid: string, result: BranchResult) => void;
   readonly targets: Targets;
   readonly alerts: AlertDesk | undefined;
+  /** May add the context of a trace to a call. `callEnded` is told of the call that it returns. */
+  readonly withContext?: ((call: BranchCall, transaction: Transaction) => BranchCall) | undefined;
   /** Told of every call that was sent, and when it is tried again. Must not throw. */
   readonly callEnded?: (ended: EndedCall) => void;
   /** Called when the work on a transaction has caused an error, and it is parked. Must not throw. */

@@ -55,6 +55,30 @@ export interface TransactionDefaults {
   readonly rowsMax?: number;
 }
 
+/** What the headers `traceparent` and `tracestate` say. */
+export interface SpanContext {
+  readonly traceId: string;
+  readonly spanId: string;
+  readonly flags: number;
+  readonly state: string;
+}
+
+/** The request that creates a transaction decides this for good. There is none below cluster version 4. */
+export interface TransactionTrace {
+  /** That of the anchor, or else that of the client. */
+  readonly context: SpanContext;
+  /** The span from which all others hang. Undefined: nothing is recorded, and the context is only passed on. */
+  readonly anchor:
+    | {
+        readonly parentId: string | undefined;
+        /** By the wall clock of the node that received the request. */
+        readonly startMs: number;
+        /** In which the transaction was created; 0 until then. */
+        readonly term: number;
+      }
+    | undefined;
+}
+
 /** A transaction as a client sends it. `undefined` = the key was absent, null or empty. */
 export interface TransactionInput {
   readonly gid: string;
@@ -72,6 +96,7 @@ export interface TransactionInput {
   /** Workflow submit only (`req_extra`): how the client's run ended. */
   readonly workflowEnd?: WorkflowEnd | undefined;
   readonly options: Partial<TransactionOptions>;
+  readonly trace?: TransactionTrace;
 }
 export interface WorkflowEnd {
   readonly status: 'succeed' | 'failed';
@@ -169,6 +194,7 @@ export interface TransactionDefinition {
   readonly baseIntervalMs: number;
   readonly retentionMs: number;
   readonly preparedExpiryMs: number;
+  readonly trace?: TransactionTrace;
 }
 
 /** What changes while a transaction runs. */

@@ -19,6 +19,7 @@ import type { Metrics } from '../metrics/index.ts';
 import { bodyText, ERROR_CODES, InvalidRequestError } from '../requests/index.ts';
 import { systemClock } from '../system-ports.ts';
 import type { Handshakes, PortTls } from '../tls/index.ts';
+import type { Tracing } from '../tracing/index.ts';
 import { Admission, CrowdedError, type Lane } from './admission.ts';
 import { type Answer, errorAnswer, invalidAnswer, overloadedAnswer } from './answer.ts';
 import { Checkpoint } from './checkpoint.ts';
@@ -54,6 +55,7 @@ export interface ApiServerDeps {
   readonly operator: OperatorRoutesOptions;
   readonly health: Health;
   readonly metrics: Metrics;
+  readonly tracing?: Tracing | undefined;
   readonly logger: Logger;
 }
 
@@ -372,8 +374,10 @@ export class ApiServer {
         : errorAnswer('STARTING', 'the node is starting', more);
     }
     try {
-      return await route.handle({
-        coordinator: this.#deps.gate.engineFor(permit, coordinator),
+      const engine = this.#deps.gate.engineFor(permit, coordinator);
+      const traced = this.#deps.tracing?.request(engine, (name) => exchange.request.headers[name]);
+      const answer = await route.handle({
+        coordinator: traced ?? engine,
         parameters: new Parameters(exchange.query),
         segment: new Parameters(exchange.parameters).text('segment'),
         text: () => bodyText(body),
@@ -383,6 +387,8 @@ export class ApiServer {
         isGone: () => exchange.request.socket.destroyed,
         hold,
       });
+      traced?.answeredByHttp(route, answer.status);
+      return answer;
     } catch (error) {
       if (error instanceof CrowdedError) return overloadedAnswer('too many bytes in flight');
       if (error instanceof InvalidRequestError) return invalidAnswer(error.message);

@@ -6,6 +6,7 @@ import { answerBytesMax, inputLimits, requestsOptionsOf } from '../config/input-
 import type { Metrics } from '../metrics/index.ts';
 import { TopicRequests, TransactionRequests } from '../requests/index.ts';
 import { systemClock } from '../system-ports.ts';
+import type { Tracing } from '../tracing/index.ts';
 import { ApiServer } from './api-server.ts';
 import { CONSOLE_DIRECTORY, registerConsole } from './console.ts';
 import { jsonRpcRoute } from './json-rpc.ts';
@@ -27,6 +28,7 @@ export { answerDebugging } from './v1/debugging-answers.ts';
 export interface ApiParts extends V1Parts {
   readonly coordinator: () => Coordinator | undefined;
   readonly metrics: Metrics;
+  readonly tracing?: Tracing | undefined;
 }
 
 /** The whole HTTP API of a node, not listening yet. */
@@ -61,6 +63,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
   const server = new ApiServer(api, {
     routes,
     gate: parts.gate,
+    tracing: parts.tracing,
     tls: parts.certificates.http,
     coordinator: parts.coordinator,
     operator: { health, metrics, status },

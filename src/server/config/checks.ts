@@ -6,6 +6,7 @@ import { egressProblems } from '../egress/rules.ts';
 import { accessProblems } from './access-lists.ts';
 import type { Config } from './schema.ts';
 import { exposedApiProblems, exposedPeerProblems, tlsProblems } from './tls-checks.ts';
+import { tracingProblems } from './tracing.ts';
 
 /** True for addresses that only this machine can reach. */
 export function isLoopback(host: string): boolean {
@@ -174,6 +175,7 @@ export function configProblems(config: Config): readonly string[] {
     ...listenProblems(config),
     ...sizeProblems(config),
     ...tlsProblems(config),
+    ...tracingProblems(config),
     ...alertProblems(config),
     ...accessProblems(config),
     ...textProblems(config),

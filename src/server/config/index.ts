@@ -10,11 +10,13 @@ import { configProblems } from './checks.ts';
 import { DTM_KEYS } from './dtm-keys.ts';
 import { type Config, SCHEMA, SETTINGS } from './schema.ts';
 import { type Assignment, type Findings, readEnvironment, readFlags, readYaml } from './sources.ts';
+import { readOtelEnvironment } from './tracing.ts';
 import type { SettingValue } from './values.ts';
 import { parseSetting } from './values.ts';
 
 export { LiveSettings } from './live-settings.ts';
 export type { Config } from './schema.ts';
+export { readPairs } from './tracing.ts';
 export type { PeerAddress } from './values.ts';
 
 export class ConfigError extends Error {
@@ -105,6 +107,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   readFlags(sources.flags, findings);
 
   const hasUnreadSources = findings.problems.length > 0 && findings.assignments.length === 0;
+  readOtelEnvironment(sources.environment, findings);
   const chosen = winners(findings);
   const unread: string[] = [];
   const values = new Map<string, SettingValue>();

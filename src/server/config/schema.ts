@@ -9,6 +9,7 @@ import { EGRESS_SECTIONS } from './sections/egress.ts';
 import { SECURITY_SECTIONS } from './sections/security.ts';
 import { SERVING_SECTIONS } from './sections/serving.ts';
 import { TLS_SECTIONS } from './sections/tls.ts';
+import { TRACING_SECTIONS } from './sections/tracing.ts';
 import { TRANSACTION_SECTIONS } from './sections/transactions.ts';
 import type { Setting, ValueOf } from './values.ts';
 
@@ -19,6 +20,7 @@ export const SCHEMA = {
   ...SERVING_SECTIONS,
   ...TLS_SECTIONS,
   ...SECURITY_SECTIONS,
+  ...TRACING_SECTIONS,
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Setting>>>>;
 
 /** The validated settings: deeply readonly, nothing optional. */

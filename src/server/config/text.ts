@@ -34,6 +34,8 @@ function allowedText(setting: Setting): string {
   switch (setting.kind) {
     case 'integer':
       return `${setting.min} … ${setting.max}`;
+    case 'fraction':
+      return '0.0 … 1.0';
     case 'boolean':
       return 'true, false';
     case 'choice':

@@ -29,6 +29,10 @@ export interface IntegerSetting extends SettingBase {
   readonly min: number;
   readonly max: number;
 }
+export interface FractionSetting extends SettingBase {
+  readonly kind: 'fraction';
+  readonly default: number;
+}
 export interface BooleanSetting extends SettingBase {
   readonly kind: 'boolean';
   readonly default: boolean;
@@ -46,9 +50,15 @@ export interface PeersSetting extends SettingBase {
   readonly kind: 'peers';
   readonly default: readonly PeerAddress[];
 }
-export type Setting = IntegerSetting | BooleanSetting | TextSetting | ChoiceSetting | PeersSetting;
+export type Setting =
+  | IntegerSetting
+  | FractionSetting
+  | BooleanSetting
+  | TextSetting
+  | ChoiceSetting
+  | PeersSetting;
 
-export type ValueOf<S> = S extends { kind: 'integer' }
+export type ValueOf<S> = S extends { kind: 'integer' | 'fraction' }
   ? number
   : S extends { kind: 'boolean' }
     ? boolean
@@ -90,6 +100,9 @@ export function count(
 }
 export function port(value: number, description: string): IntegerSetting {
   return count(value, 0, 65_535, description);
+}
+export function fraction(value: number, description: string): FractionSetting {
+  return { kind: 'fraction', default: value, description };
 }
 export function flag(value: boolean, description: string): BooleanSetting {
   return { kind: 'boolean', default: value, description };
@@ -168,6 +181,13 @@ function parseInteger(value: unknown, setting: IntegerSetting): Parsed<number> {
   return bad(`must be an integer from ${min} to ${max}${withUnit}, not ${shown(value)}`);
 }
 
+function parseFraction(value: unknown): Parsed<number> {
+  const number = toNumber(value, 'count');
+  return number >= 0 && number <= 1
+    ? ok(number)
+    : bad(`must be a number from 0 to 1, such as 0.01, not ${shown(value)}`);
+}
+
 function parseBoolean(value: unknown): Parsed<boolean> {
   if (typeof value === 'boolean') return ok(value);
   if (value === 'true' || value === '1' || value === 1) return ok(true);
@@ -212,6 +232,8 @@ export function parseSetting(value: unknown, setting: Setting): Parsed<SettingVa
   switch (setting.kind) {
     case 'integer':
       return parseInteger(value, setting);
+    case 'fraction':
+      return parseFraction(value);
     case 'boolean':
       return parseBoolean(value);
     case 'peers':

@@ -41,6 +41,7 @@ import {
 } from '../requests/index.ts';
 import { systemClock } from '../system-ports.ts';
 import { Handshakes, type PortTls } from '../tls/index.ts';
+import type { Tracing } from '../tracing/index.ts';
 import { countBytesUnderWay } from './bytes-under-way.ts';
 import { CallTurns } from './call-turns.ts';
 import { Checkpoint } from './checkpoint.ts';
@@ -80,6 +81,7 @@ export interface GrpcServerDeps {
   readonly coordinator: () => Coordinator | undefined;
   readonly health: Health;
   readonly metrics: Metrics;
+  readonly tracing?: Tracing | undefined;
   readonly logger: Logger;
   /** Ends what would keep connections open for ever. */
   readonly closing: () => void;
@@ -331,7 +333,7 @@ export class GrpcServer {
 
   async #serve(method: Method, call: Call, answer: Answer): Promise<void> {
     const startedMs = performance.now();
-    const { message, length, problem } = call.request;
+    const { message, length } = call.request;
     // A service that passes its metadata on cannot pass this on: its library writes its own name there.
     if (isCallOfNode({ 'user-agent': call.metadata.get('user-agent')[0] })) {
       const reply = errorReply('OWN_CALL', ERROR_CODES.OWN_CALL.meaning);
@@ -349,7 +351,7 @@ export class GrpcServer {
     const hasRoom = this.#admission.takeBytes(length, method.lane);
     const reply = hasRoom
       ? await new Promise<Reply<object>>((resolve) => {
-          this.#turns.take(() => resolve(this.#reply(method, message, problem, permit)));
+          this.#turns.take(() => resolve(this.#reply(method, call, permit)));
         })
       : errorReply(
           'OVERLOADED',
@@ -365,8 +367,7 @@ export class GrpcServer {
 
   async #reply(
     method: Method,
-    message: DtmMessage,
-    problem: string | undefined,
+    { request: { message, problem }, metadata }: Call,
     permit: Permit,
   ): Promise<Reply<object>> {
     if (problem !== undefined) return invalidReply(problem);
@@ -378,7 +379,11 @@ export class GrpcServer {
         : errorReply('STARTING', 'the node is starting', more);
     }
     try {
-      return await method.handle(this.#deps.gate.engineFor(permit, coordinator), message);
+      const engine = this.#deps.gate.engineFor(permit, coordinator);
+      const traced = this.#deps.tracing?.request(engine, (name) => metadata.get(name).join());
+      const reply = await method.handle(traced ?? engine, message);
+      traced?.answeredByGrpc(method.name, reply);
+      return reply;
     } catch (error) {
       if (error instanceof InvalidRequestError) return invalidReply(error.message);
       this.#deps.logger.error(

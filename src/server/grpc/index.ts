@@ -10,6 +10,7 @@ import type { Health } from '../health.ts';
 import type { Metrics } from '../metrics/index.ts';
 import { TopicRequests, TransactionRequests } from '../requests/index.ts';
 import type { PortTls } from '../tls/index.ts';
+import type { Tracing } from '../tracing/index.ts';
 import { dtmMethods } from './dtm-methods.ts';
 import { GrpcServer } from './grpc-server.ts';
 import { HealthService, healthProto } from './health-service.ts';
@@ -27,6 +28,7 @@ export interface GrpcParts {
   readonly settings: LiveSettings;
   readonly health: Health;
   readonly metrics: Metrics;
+  readonly tracing?: Tracing | undefined;
   readonly logger: Logger;
 }
 
@@ -56,6 +58,7 @@ export function createGrpcServer(config: Config, parts: GrpcParts): GrpcServer {
   ];
   return new GrpcServer(api, {
     service: dtmProto,
+    tracing: parts.tracing,
     tls: parts.tls,
     httpPort: config.listen.httpPort,
     methods,

@@ -7,7 +7,7 @@
 //
 // Sources: docs/protocol.md §8; docs/metrics.md is tested against this registry.
 
-import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import type { NodeStatusSource } from '../replica/status-source.ts';
 import {
   API_SECONDS,
@@ -58,6 +58,12 @@ export class Metrics {
   readonly registry = new Registry();
   readonly logLines = new LogFigures(this.registry);
   readonly tls = new TlsFigures(this.registry);
+  readonly spans = new Counter({
+    name: 'assent_tracing_spans_total',
+    help: 'Spans that were exported, dropped because the queue was full, or rejected by the collector.',
+    labelNames: ['outcome'],
+    registers: [this.registry],
+  });
   readonly #branchIds = new Set<string>();
   readonly #processed: Tally<'type' | 'api' | 'status'>;
   readonly #requests: Tally<'api' | 'status'>;

@@ -9,6 +9,7 @@ import type { Egress } from '../egress/index.ts';
 import type { NodeLog } from '../logger.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { Certificates } from '../tls/index.ts';
+import type { Tracing } from '../tracing/index.ts';
 import type { NodeStatusSource } from './status-source.ts';
 
 export interface ReplicaPorts {
@@ -19,6 +20,7 @@ export interface ReplicaPorts {
   readonly logger: NodeLog;
   /** Durations are observed here as they happen. */
   readonly metrics: Metrics;
+  readonly tracing?: Tracing | undefined;
   readonly egress: Egress;
   readonly version: string;
   readonly fatal: Fatal;

@@ -113,6 +113,7 @@ class ProcessReplica implements Replica {
       logger.info({ clusterId }, 'this node has become a member of a cluster');
     }
     this.status.phase('auditingLog');
+    const spans = this.#ports.tracing?.transactions;
     const stuck = new StuckTransactions(systemClock, logger.of('txn'));
     const story = new Story(systemClock, logger.of('txn'), logger.levels);
     const replica = await LocalReplica.open(
@@ -131,13 +132,16 @@ class ProcessReplica implements Replica {
         caller: story.ofCalls(this.#caller),
         heldBack: (gid, target) => story.heldBack(gid, target),
         ...(this.#webHook === undefined ? {} : { alerts: this.#webHook }),
+        withContext: spans?.withContext.bind(spans),
         callEnded: (ended) => {
+          spans?.callEnded(ended);
           story.callEnded(ended);
           stuck.callEnded(ended);
         },
         raftObserver: toldRaft(observer(metrics), logger),
         announceApplied: (entry) => story.applied(entry),
         onApplied: (entry) => {
+          spans?.applied(entry);
           // Every node applies; the one that leads has processed.
           const isLeader = this.#replica?.raft.leadership().isLeader === true;
           for (const { after } of entry.changes) {

@@ -30,6 +30,7 @@ import {
   stopped,
   unreadAnswerEnds,
 } from './setting-trials.ts';
+import { TRACING_PROOFS } from './tracing/setting-proofs.ts';
 
 type Schema = typeof SCHEMA;
 type SettingPath = {
@@ -390,6 +391,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'retention.purgeBatchMax': number(501, 'replica.scheduler.purgeBatchMax'),
   'compat.strictResubmit': transactionDefault(true, 'strictResubmit'),
   ...ACCESS_PROOFS,
+  ...TRACING_PROOFS,
   'security.insecurePeers': {
     shows: () => {
       const open = { 'listen.peerHost': '0.0.0.0' };

@@ -102,6 +102,11 @@ export function Explanation({ detail }: { detail: Detail }) {
           <span className="muted">{words.lastAnswer}</span> <Foreign mono text={answer} />
         </p>
       )}
+      {detail.traceId !== undefined && (
+        <p>
+          <span className="muted">{words.traceId}</span> <Foreign mono text={detail.traceId} />
+        </p>
+      )}
       {rollbackReason !== null && (
         <p>
           <span className="muted">{words.rollbackReason}</span> <Foreign text={rollbackReason} />

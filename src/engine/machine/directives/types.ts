@@ -2,6 +2,8 @@
 
 /** From this cluster version on there are directives, documents, and requests that name their actor. */
 export const DIRECTIVES_VERSION = 3;
+/** From this cluster version on, what 0.8 has added may be stored, such as the trace of a transaction. */
+export const PLATFORM_VERSION = 4;
 
 export type Role = 'viewer' | 'service' | 'operator' | 'admin';
 

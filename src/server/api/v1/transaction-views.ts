@@ -111,6 +111,7 @@ export function detailView(
     requestTimeoutMs: definition.requestTimeoutMs,
     retryIntervalMs: definition.baseIntervalMs,
     retryLimit: options.retryLimit > 0 ? options.retryLimit : null,
+    traceId: definition.trace?.anchor && definition.trace.context.traceId,
     rollbackReason: reasonOf(rollbackReason) || null,
     forced:
       forced === undefined

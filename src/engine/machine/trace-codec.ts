@@ -1,0 +1,30 @@
+// The trace of a transaction as the last fields of a command or of a definition: none if it has no context, one if the context
+// is only passed on, and two if the transaction is recorded.
+
+import type { TransactionTrace } from '../transaction/index.ts';
+import { absent } from './format.ts';
+
+export function packTrace({ context, anchor }: TransactionTrace): readonly unknown[] {
+  const first = [context.traceId, context.spanId, context.flags, context.state];
+  return anchor === undefined ? [first] : [first, [anchor.parentId, anchor.startMs, anchor.term]];
+}
+
+type TraceFields = [
+  readonly [string, string, number, string],
+  (readonly [string | null, number, number])?,
+];
+
+/** Adds the trace that begins at the position `from`, if there is one. */
+export function withTrace<T extends { readonly trace?: TransactionTrace }>(
+  bare: T,
+  fields: readonly unknown[],
+  from: number,
+): T {
+  if (fields.length <= from) return bare;
+  const [[traceId, spanId, flags, state], anchor] = fields.slice(from) as TraceFields;
+  const trace: TransactionTrace = {
+    context: { traceId, spanId, flags, state },
+    anchor: anchor && { parentId: absent(anchor[0]), startMs: anchor[1], term: anchor[2] },
+  };
+  return { trace, ...bare };
+}

@@ -1,0 +1,3 @@
+// The door of tracing.
+
+export { Tracing } from './tracing.ts';
