@@ -22,11 +22,16 @@ export {
   UNCERTAIN_NAME,
 } from './backup/index.ts';
 export {
+  type BacklogGroup,
+  type BacklogSource,
   type Circumstances,
   type Count,
+  countUnfinished,
   explain,
+  findTrouble,
   rollbackWords,
   searchTransactions,
+  type Trouble,
 } from './insight/index.ts';
 export { type JobPreview, previewJob } from './jobs/index.ts';
 export {
@@ -60,6 +65,7 @@ export {
   errorKindOf,
   gidsOf,
   isOwnGid,
+  isUnreached,
   JOB_FAILURES,
   type Job,
   type JobOrder,
@@ -121,6 +127,7 @@ export type {
 export {
   addPiece,
   type BranchCall,
+  type CallOutcome,
   DEFAULT_PARTICIPANTS_CONFIG,
   EGRESS_REFUSAL,
   type EgressPolicy,
@@ -183,6 +190,7 @@ export {
   type SpanContext,
   type StepInput,
   shownUrl,
+  TRANSACTION_TYPES,
   type Transaction,
   type TransactionDefaults,
   type TransactionInput,

@@ -8,7 +8,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type Coordinator, type LocalReplica, NameLookups } from '../engine/index.ts';
 import type { Fatal } from '../raft/index.ts';
 import { Gate } from './access/index.ts';
-import { type ApiServer, answerDebugging, createApiServer } from './api/index.ts';
+import {
+  type ApiServer,
+  answerDebugging,
+  createApiServer,
+  createMonitoringServer,
+  type MonitoringServer,
+} from './api/index.ts';
 import { type Config, LiveSettings, type LoadedConfig } from './config/index.ts';
 import { Egress, guardedFetch } from './egress/index.ts';
 import { createGrpcServer, type GrpcServer } from './grpc/index.ts';
@@ -25,6 +31,7 @@ import { Tracing } from './tracing/index.ts';
 const API_KEYS = {
   http: { host: 'listen.host', port: 'listen.httpPort' },
   grpc: { host: 'listen.host', port: 'listen.grpcPort' },
+  monitoring: { host: 'listen.host', port: 'listen.monitoringPort' },
 } as const;
 
 export interface NodeParts {
@@ -50,6 +57,7 @@ export class Node {
   readonly #tracing: Tracing | undefined;
   readonly #api: ApiServer;
   readonly #grpc: GrpcServer;
+  #monitoring: MonitoringServer | undefined;
   #coordinator: Coordinator | undefined;
   #isRemoved = false;
   #stopping: Promise<void> | undefined;
@@ -139,6 +147,7 @@ export class Node {
     this.certificates.start();
     await this.#replica.claim();
     logger.debug({ directory: config.node.dataDir }, 'this node has claimed its data directory');
+    await this.#listenForMonitoring();
     const http = { host, port: httpPort, keys: API_KEYS.http };
     const bound = await listening(http, (address) => this.#api.listen(address), logger);
     logger.info({ address: bound.address, port: bound.port, version }, 'the HTTP API listens');
@@ -171,6 +180,17 @@ export class Node {
     return this.#stopping;
   }
 
+  async #listenForMonitoring(): Promise<void> {
+    const { config, logger } = this.#parts;
+    const { host, monitoringPort: port } = config.listen;
+    if (port === 0) return;
+    const { status } = this.#replica;
+    const server = createMonitoringServer({ health: this.#health, metrics: this.#metrics, status });
+    this.#monitoring = server;
+    await listening({ host, port, keys: API_KEYS.monitoring }, (at) => server.listen(at), logger);
+    logger.info({ address: host, port }, 'the monitoring port listens');
+  }
+
   async #stop(): Promise<void> {
     const { logger } = this.#parts;
     const { drainDelayMs, handOverTimeoutMs, drainTimeoutMs } = this.#parts.config.shutdown;
@@ -192,6 +212,7 @@ export class Node {
     logger.debug({}, 'the APIs are closed, and the replica stops');
     await this.#replica.stop(drainTimeoutMs);
     await this.#tracing?.stop();
+    await this.#monitoring?.close();
     logger.info({}, 'stopped');
   }
 }

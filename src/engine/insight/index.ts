@@ -1,5 +1,12 @@
 // The door of what operators can learn about transactions, from the state of any node.
 
+export {
+  type BacklogGroup,
+  type BacklogSource,
+  countUnfinished,
+  findTrouble,
+  type Trouble,
+} from './backlog.ts';
 export { type Circumstances, explain } from './explanation.ts';
 export { Insight } from './insight.ts';
 export { searchTransactions } from './search.ts';

@@ -74,3 +74,4 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
   if (api.console) registerConsole(server.app, CONSOLE_DIRECTORY);
   return server;
 }
+export { createMonitoringServer, type MonitoringServer } from './monitoring-server.ts';

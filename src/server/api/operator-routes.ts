@@ -23,13 +23,21 @@ function sendText(reply: FastifyReply, status: number, text: string): void {
 }
 
 export function registerOperatorRoutes(app: FastifyInstance, options: OperatorRoutesOptions): void {
-  const { health, metrics, status } = options;
   const pong = '{"msg":"pong"}';
   app.all('/api/ping', (_request, reply) => {
     void reply.header('content-type', 'application/json; charset=utf-8').send(pong);
   });
   // Articles about dtm tell people to look here; like /livez it says that the node answers.
   app.get('/api/health', (_request, reply) => sendJson(reply, 200, { result: 'success' }));
+  registerMonitoringRoutes(app, options);
+}
+
+/** These are also served on the monitoring port. */
+export function registerMonitoringRoutes(
+  app: FastifyInstance,
+  options: OperatorRoutesOptions,
+): void {
+  const { health, metrics, status } = options;
   for (const path of ['/api/metrics', '/metrics']) {
     app.get(path, async (_request, reply) =>
       reply.header('content-type', metrics.registry.contentType).send(await metrics.text()),

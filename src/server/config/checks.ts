@@ -92,12 +92,17 @@ function joiningProblems({ cluster, listen }: Config): readonly string[] {
 }
 
 function listenProblems(config: Config): readonly string[] {
-  const { httpPort, grpcPort, peerPort, peerHost } = config.listen;
+  const { httpPort, grpcPort, peerPort, peerHost, monitoringPort } = config.listen;
   const problems: string[] = [];
   const fixed = [httpPort, grpcPort, peerPort].filter((port) => port !== 0);
   if (new Set(fixed).size < fixed.length) {
     problems.push(
       `listen.httpPort (${httpPort}), listen.grpcPort (${grpcPort}) and listen.peerPort (${peerPort}) must differ`,
+    );
+  }
+  if (fixed.includes(monitoringPort)) {
+    problems.push(
+      `listen.monitoringPort (${monitoringPort}) must differ from listen.httpPort, listen.grpcPort and listen.peerPort`,
     );
   }
   if (!isLoopback(peerHost)) problems.push(...exposedPeerProblems(config));

@@ -49,6 +49,8 @@ export function clusterPorts(
     ],
     listeners: undefined,
   };
+  // No greeting names this port, so it is taken to be the same everywhere.
+  const monitoring = listen.monitoringPort === 0 ? [] : [listen.monitoringPort];
   return [self, ...members].map(({ addresses, listeners }) => {
     const known = addresses
       .flatMap(({ host }) => [host, ...(found.get(host) ?? [])])
@@ -60,7 +62,7 @@ export function clusterPorts(
       hosts: new Set([...known, ...told, ...(isHere ? machine : [])]),
       isHere,
       httpPort,
-      otherPorts: [grpcPort, peerPort, ...addresses.map(({ port }) => port)],
+      otherPorts: [grpcPort, peerPort, ...monitoring, ...addresses.map(({ port }) => port)],
     };
   });
 }

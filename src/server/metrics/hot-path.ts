@@ -29,6 +29,19 @@ class ByLabels<T> {
     }
     return next.of(values, from + 1);
   }
+
+  /** Removes all that has this value of the first label, and returns it. */
+  take(first: string): readonly T[] {
+    const taken = this.of([first]).#all();
+    this.#next.delete(first);
+    return taken;
+  }
+
+  #all(): readonly T[] {
+    return this.found === undefined
+      ? [...this.#next.values()].flatMap((next) => next.#all())
+      : [this.found];
+  }
 }
 
 interface Series<L extends string> {
@@ -72,6 +85,11 @@ export class Timing<L extends string = never> extends Histogram<L> {
     series.counts[at] = (series.counts[at] ?? 0) + 1;
     series.sum += seconds;
     series.count += 1;
+  }
+
+  /** Ends the series whose first label has this value. */
+  forget(first: string): void {
+    for (const one of this.#byLabels.take(first)) this.#series.splice(this.#series.indexOf(one), 1);
   }
 
   override async get(): Promise<MetricObjectWithValues<MetricValueWithName<L>>> {
@@ -152,6 +170,11 @@ export class Tally<L extends string> {
     }
     place.found = { labels: this.#labelsOf(values), value: by };
     this.#counts.push(place.found);
+  }
+
+  /** Ends the series whose first label has this value. */
+  forget(first: string): void {
+    for (const one of this.#byLabels.take(first)) this.#counts.splice(this.#counts.indexOf(one), 1);
   }
 
   #labelsOf(values: readonly string[]): Readonly<Record<L, string>> {

@@ -2,12 +2,14 @@
 //
 // Owns: names, labels, buckets. Values of the replica are read at scrape time from the status source;
 // only what cannot be read later (durations, events) is observed as it happens.
-// Invariants: labels come from closed or bounded sets, never a gid, a URL or a text of a client; a
-// scrape reads memory only.
+// Invariants: labels come from closed or bounded sets, never a gid or a whole URL; a scrape waits for
+// nothing but memory.
 //
 // Sources: docs/protocol.md §8; docs/metrics.md is tested against this registry.
 
+import { getHeapStatistics } from 'node:v8';
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import { TRANSACTION_TYPES } from '../../engine/index.ts';
 import type { NodeStatusSource } from '../replica/status-source.ts';
 import {
   API_SECONDS,
@@ -19,7 +21,9 @@ import {
 } from './hot-path.ts';
 import { LogFigures } from './log-figures.ts';
 import { registerNodeMetrics } from './node-figures.ts';
+import { TargetFigures } from './target-figures.ts';
 import { TlsFigures } from './tls-figures.ts';
+import { TransactionFigures } from './transaction-figures.ts';
 
 /** One answered request. `api` comes from the table of routes. */
 export interface ApiObservation {
@@ -50,6 +54,20 @@ export interface BranchObservation {
   readonly durationMs: number;
 }
 
+/** The codes that the alert rules of deploy/prometheus look at. */
+const WATCHED_CODES = [
+  'NO_LEADER',
+  'OVERLOADED',
+  'NO_SPACE',
+  'RECOVERING',
+  'READ_TIMEOUT',
+  'OUTCOME_UNKNOWN',
+  'PROVIDER_DOWN',
+  'INTERNAL',
+  'UNAUTHENTICATED',
+  'FORBIDDEN',
+];
+const EGRESS_CHECKS = ['form', 'cluster', 'dangerous', 'deny', 'loopback', 'allow'];
 const BRANCH_IDS_MAX = 100;
 /** The default of 10 ms wakes an idle node a hundred times a second. */
 const EVENT_LOOP_SAMPLE_MS = 100;
@@ -64,6 +82,8 @@ export class Metrics {
     labelNames: ['outcome'],
     registers: [this.registry],
   });
+  readonly targets = new TargetFigures(this.registry);
+  readonly transactions = new TransactionFigures(this.registry);
   readonly #branchIds = new Set<string>();
   readonly #processed: Tally<'type' | 'api' | 'status'>;
   readonly #requests: Tally<'api' | 'status'>;
@@ -188,6 +208,7 @@ export class Metrics {
       'Calls of services that have ended, by protocol.',
       ['model', 'protocol', 'outcome'],
     );
+    this.#startAtZero();
   }
 
   requestAnswered(observation: ApiObservation): void {
@@ -289,7 +310,20 @@ export class Metrics {
   }
 
   text(): Promise<string> {
+    this.targets.forgetIdle(performance.now());
     return this.registry.metrics();
+  }
+
+  /** Prometheus sees no increase in a series that begins with 1. */
+  #startAtZero(): void {
+    for (const code of WATCHED_CODES) this.#rejected.add([code], 0);
+    for (const type of TRANSACTION_TYPES) this.#parked.add([type], 0);
+    for (const check of EGRESS_CHECKS) {
+      for (const stage of ['registration', 'call'])
+        this.#egressRefusals.add([stage, check, 'denied'], 0);
+    }
+    this.#requests.add(['submit', '200'], 0);
+    this.#timersLateSeconds.add([], 0);
   }
 
   #boundedBranchId(branchId: string): string {
@@ -324,6 +358,11 @@ export class Metrics {
 
   #registerInfo(version: string): void {
     const registers = [this.registry];
+    this.#gauge(
+      'assent_heap_limit_bytes',
+      'The size of the heap at which the process ends.',
+      () => getHeapStatistics().heap_size_limit,
+    );
     new Gauge({
       name: 'dtm_server_info',
       help: 'Always 1.',

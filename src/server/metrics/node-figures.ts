@@ -5,7 +5,7 @@
 
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { AlertStats, TargetStats } from '../../engine/index.ts';
-import { clusterVersionOf, type RaftStatus } from '../../raft/index.ts';
+import { CLUSTER_VERSION_MAX, clusterVersionOf, type RaftStatus } from '../../raft/index.ts';
 import type {
   LogStatus,
   NodeStatusSource,
@@ -18,9 +18,23 @@ import type {
 interface Figure<S> {
   readonly name: string;
   readonly help: string;
-  readonly read: (status: S) => number;
+  /** Undefined: it is not known. */
+  readonly read: (status: S) => number | undefined;
 }
 
+const NODE: readonly Figure<NodeStatusSource>[] = [
+  figure('node_id', 'The id of this node, or 0 while it waits for one.', (node) => node.nodeId),
+  figure(
+    'node_started',
+    '0 while the node waits for a cluster or opens its data.',
+    (node) => +(node.startup().phase === 'running'),
+  ),
+  figure(
+    'raft_failure_tolerance',
+    'How many more voters may fail, of those that the leader hears. Only on the leader.',
+    (node) => node.failureTolerance(),
+  ),
+];
 const RAFT: readonly Figure<RaftStatus>[] = [
   figure('raft_has_leader', '1 while a leader is known.', (raft) => +(raft.leaderId !== undefined)),
   figure('raft_is_leader', '1 on the leader.', (raft) => +(raft.role === 'leader')),
@@ -58,6 +72,11 @@ const RAFT: readonly Figure<RaftStatus>[] = [
     (raft) => clusterVersionOf(raft.configuration),
   ),
   figure(
+    'raft_cluster_version_max',
+    'The highest cluster version that this program knows.',
+    () => CLUSTER_VERSION_MAX,
+  ),
+  figure(
     'raft_uncommitted_bytes',
     'Bytes that wait for a majority.',
     (raft) => raft.uncommittedBytes,
@@ -81,6 +100,16 @@ const RAFT: readonly Figure<RaftStatus>[] = [
 const LOG: readonly Figure<LogStatus>[] = [
   figure('log_segments', 'Files of the log.', (log) => log.segments),
   figure('log_bytes', 'Bytes that are written in them.', (log) => log.bytes),
+  figure(
+    'log_disk_free_bytes',
+    'Free space on the disk of the data directory.',
+    (log) => log.freeBytes,
+  ),
+  figure(
+    'log_write_pending_seconds',
+    'How long the write that is under way has taken so far.',
+    (log) => log.writePendingMs / 1_000,
+  ),
   figure('log_segments_ahead', 'Files that are prepared for later.', (log) => log.segmentsAhead),
   figure(
     'log_admission_open',
@@ -237,7 +266,7 @@ const PEER: readonly Figure<PeerLinkStatus>[] = [
     (peer) => peer.forwardsInflight,
   ),
 ];
-function figure<S>(name: string, help: string, read: (status: S) => number): Figure<S> {
+function figure<S>(name: string, help: string, read: Figure<S>['read']): Figure<S> {
   return { name: `assent_${name}`, help, read };
 }
 
@@ -253,8 +282,9 @@ function gauges<S>(
       registers: [registry],
       collect() {
         const status = read();
-        if (status === undefined) this.remove();
-        else this.set(value(status));
+        const known = status === undefined ? undefined : value(status);
+        if (known === undefined) this.remove();
+        else this.set(known);
       },
     });
   }
@@ -273,7 +303,7 @@ function counters<S>(
       collect() {
         this.reset();
         const status = read();
-        if (status !== undefined) this.inc(value(status));
+        if (status !== undefined) this.inc(value(status) ?? 0);
       },
     });
   }
@@ -288,7 +318,7 @@ function peerFigures(registry: Registry, source: NodeStatusSource): void {
       registers: [registry],
       collect() {
         this.reset();
-        for (const peer of source.peers()) this.set({ peer: peer.nodeId }, read(peer));
+        for (const peer of source.peers()) this.set({ peer: peer.nodeId }, read(peer) ?? 0);
       },
     });
   }
@@ -368,6 +398,7 @@ function targetFigures(registry: Registry, source: NodeStatusSource): void {
 }
 
 export function registerNodeMetrics(registry: Registry, source: NodeStatusSource): void {
+  gauges(registry, NODE, () => source);
   gauges(registry, RAFT, () => source.raft());
   gauges(registry, LOG, () => source.log());
   gauges(registry, STORE, () => source.store());

@@ -23,6 +23,7 @@ export class ObservedCaller implements ParticipantCaller {
         const op = type === 'workflow' ? 'callback' : call.op;
         const protocol = transportOf(call.protocol, call.url);
         this.#metrics.branchCalled({ type, branchId, op, protocol, outcome: kind, durationMs });
+        this.#metrics.targets.called(call.url, outcome);
       }
       done(outcome);
     });

@@ -163,7 +163,8 @@ class ProcessReplica implements Replica {
     if (network === undefined) throw new Error('the replica opened without a network');
     this.#followMembers(replica, network);
     this.#followSettings(replica);
-    this.status.opened(replica, network);
+    this.status.opened(replica, network, config.raft.electionTimeoutMs);
+    metrics.transactions.opened(replica, systemClock, logger);
     const { peerHost, peerPort } = config.listen;
     const peer = { host: peerHost, port: peerPort, keys: PEER_KEYS };
     await listening(peer, () => network.listen(), logger);

@@ -28,6 +28,8 @@ export interface LogStatus {
   /** Zero-filled segments waiting to be used. */
   readonly segmentsAhead: number;
   readonly bytes: number;
+  /** Undefined: it could not be measured. */
+  readonly freeBytes?: number | undefined;
   /** False: no space, new work is refused. */
   readonly admissionOpen: boolean;
   /** How long the write that is under way has taken so far. */
@@ -85,6 +87,8 @@ export interface NodeStatusSource {
   raft(): RaftStatus | undefined;
   /** How long no leader has been known; 0 while one is. */
   leaderMissingMs(): number;
+  /** Undefined: this node does not lead. */
+  failureTolerance(): number | undefined;
   log(): LogStatus | undefined;
   store(): StoreStatus | undefined;
   scheduler(): SchedulerStatus | undefined;

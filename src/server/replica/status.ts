@@ -7,7 +7,7 @@ import type {
   TargetStats,
   TargetStatus,
 } from '../../engine/index.ts';
-import type { Clock, RaftStatus } from '../../raft/index.ts';
+import { type Clock, type RaftStatus, toleranceOf } from '../../raft/index.ts';
 import type { PeerNetwork } from '../peer/index.ts';
 import type {
   LogStatus,
@@ -23,6 +23,7 @@ import type {
 interface Opened {
   readonly replica: LocalReplica;
   readonly network: PeerNetwork;
+  readonly electionTimeoutMs: number;
 }
 
 export class ReplicaStatus implements NodeStatusSource {
@@ -47,8 +48,8 @@ export class ReplicaStatus implements NodeStatusSource {
     this.#phase = phase;
   }
 
-  opened(replica: LocalReplica, network: PeerNetwork): void {
-    this.#opened = { replica, network };
+  opened(replica: LocalReplica, network: PeerNetwork, electionTimeoutMs: number): void {
+    this.#opened = { replica, network, electionTimeoutMs };
     replica.raft.onRole(({ leaderId }) => {
       if (leaderId !== undefined) this.#leaderMissingSinceMs = undefined;
       else this.#leaderMissingSinceMs ??= this.#clock.monotonicMs();
@@ -68,6 +69,19 @@ export class ReplicaStatus implements NodeStatusSource {
     return since === undefined ? 0 : this.#clock.monotonicMs() - since;
   }
 
+  failureTolerance(): number | undefined {
+    const raft = this.raft();
+    if (this.#opened === undefined || raft?.role !== 'leader') return undefined;
+    const sinceMs = this.#clock.monotonicMs() - this.#opened.electionTimeoutMs;
+    const heard = raft.peers.filter(
+      ({ state, lastContactMs = sinceMs }) => state !== 'snapshot' && lastContactMs > sinceMs,
+    );
+    const works = (id: number): boolean => [raft, ...heard].some(({ nodeId }) => nodeId === id);
+    const { voters, outgoing } = raft.configuration;
+    const halves = [voters, outgoing].filter((ids) => ids.length > 0);
+    return Math.min(...halves.map((ids) => toleranceOf(ids, works)));
+  }
+
   log(): LogStatus | undefined {
     if (this.#opened === undefined) return undefined;
     const { log, raft } = this.#opened.replica;
@@ -77,6 +91,7 @@ export class ReplicaStatus implements NodeStatusSource {
       segments: stats.segments,
       segmentsAhead: stats.segmentsAhead,
       bytes: stats.liveBytes,
+      freeBytes: Number.isFinite(log.freeBytes) ? log.freeBytes : undefined,
       admissionOpen: log.admissionOpen(),
       writePendingMs,
       recovering: damage,

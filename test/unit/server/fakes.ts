@@ -140,6 +140,7 @@ export function statusSource(changes: Partial<NodeStatusSource> = {}): NodeStatu
     startup: () => ({ phase: 'running', done: 1 }),
     raft: () => raftStatus(),
     leaderMissingMs: () => 0,
+    failureTolerance: () => 1,
     log: () => ({
       segments: 3,
       segmentsAhead: 2,

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { ParticipantCaller } from '../../../src/engine/index.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
+import { LastResult } from '../../../src/server/metrics/last-result.ts';
 import { ObservedCaller } from '../../../src/server/metrics/observed-caller.ts';
 import { raftStatus, statusSource, testApi } from './fakes.ts';
 
@@ -141,5 +142,59 @@ describe('metrics', () => {
     expect(reply.status).toBe(200);
     expect(reply.headers['content-type']).toMatch(/^text\/plain; version=0\.0\.4/);
     expect(reply.text).toContain('assent_build_info{version="v0"');
+  });
+});
+
+describe('the metrics of targets', () => {
+  const outcome = { kind: 'unknown', detail: 'POST /do answered 503; no', durationMs: 1 } as const;
+
+  it('have a bounded number of series, and give the places of idle targets to others', async () => {
+    const { targets, registry } = new Metrics('v0');
+    const series = async () => (await registry.metrics()).match(/^assent_target_.*/gm);
+    for (let at = 0; at < 2_000; at += 1)
+      targets.called(`http://u:secret@h${at}/secret?secret`, outcome);
+    const all = await series();
+    expect(all).toHaveLength(51 * 20);
+    expect(all).toContain('assent_target_calls_total{target="other",result="http_5xx"} 1950');
+    expect(all).toContain('assent_target_calls_total{target="http://h0:80",result="timeout"} 0');
+    expect(String(all)).not.toContain('secret');
+    targets.forgetIdle(0);
+    targets.called('http://h0/', outcome);
+    targets.forgetIdle(3_600_000);
+    targets.called('http://h1/', outcome);
+    const later = await series();
+    expect(later).toHaveLength(3 * 20);
+    expect(later).toContain('assent_target_calls_total{target="http://h0:80",result="http_5xx"} 2');
+    expect(later).toContain('assent_target_calls_total{target="http://h1:80",result="http_5xx"} 1');
+  });
+});
+
+describe('the figures of transactions', () => {
+  it('are left out while they are not known', async () => {
+    expect(await new Metrics('v0').text()).not.toMatch(/^assent_transactions_/m);
+  });
+
+  it('come from one scan at a time, for which nobody waits, and which rests afterwards', async () => {
+    let nowMs = 0;
+    const scans: ((value: number) => void)[] = [];
+    const last = new LastResult(
+      { monotonicMs: () => nowMs },
+      () => new Promise<number>((end) => scans.push(end)),
+    );
+    const readAt = (ms: number) => {
+      nowMs = ms;
+      return [last.read()?.value, scans.length];
+    };
+    expect([readAt(0), readAt(2_000)]).toEqual([
+      [undefined, 1],
+      [undefined, 1],
+    ]);
+    scans[0]?.(7);
+    await Promise.resolve();
+    expect([readAt(19_999), readAt(20_000), readAt(700_000)]).toEqual([
+      [7, 1],
+      [7, 2],
+      [undefined, 2],
+    ]);
   });
 });

@@ -8,6 +8,7 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
+import { expect } from 'vitest';
 import { LiveSettings } from '../../../src/server/config/index.ts';
 import { createGrpcServer } from '../../../src/server/grpc/index.ts';
 import { Health } from '../../../src/server/health.ts';
@@ -16,6 +17,7 @@ import { Metrics } from '../../../src/server/metrics/index.ts';
 import { Node } from '../../../src/server/node.ts';
 import { alertWebHook } from '../../../src/server/replica/alert-web-hook.ts';
 import { ALERT } from '../../helpers/alert.ts';
+import { freePort } from '../../helpers/free-ports.ts';
 import type { Flags } from './composition.ts';
 import {
   applied,
@@ -30,6 +32,7 @@ import {
   testGate,
   transaction,
 } from './fakes.ts';
+import { startCluster } from './real-nodes.ts';
 
 export function accepts(port: number, host: string): Promise<boolean> {
   return new Promise((resolve) => {
@@ -299,4 +302,16 @@ export async function unreadAnswerEnds(flags: Flags): Promise<void> {
   while ((await held()) !== '0') await new Promise(setImmediate);
   socket.destroy();
   await api.close();
+}
+
+export async function servesProbes(path: string): Promise<void> {
+  expect(() => configWith({ [path]: '36790' })).toThrow(`${path} (36790) must differ`);
+  const port = await freePort();
+  const cluster = await startCluster([]);
+  try {
+    await cluster.startAnother({ [path]: String(port), 'cluster.join': 'true' });
+    expect((await fetch(`http://127.0.0.1:${port}/livez`)).status).toBe(200);
+  } finally {
+    await cluster.close();
+  }
 }

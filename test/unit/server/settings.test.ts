@@ -24,6 +24,7 @@ import {
   openAfterThree,
   reflectionStatus,
   refusalOnlyWith,
+  servesProbes,
   speaksHttp2,
   statusOfLongHeader,
   statusOfSecondBody,
@@ -124,6 +125,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'listen.httpPort': {
     shows: () => inEach(async ({ get }) => expect((await get('/livez')).status).toBe(200)),
   },
+  'listen.monitoringPort': { shows: servesProbes },
   'listen.grpcPort': {
     shows: () =>
       inEach(async ({ config }) => {

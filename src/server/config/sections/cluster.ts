@@ -41,6 +41,10 @@ export const CLUSTER_SECTIONS = {
     host: text('0.0.0.0', 'Address on which the HTTP and gRPC APIs listen.'),
     httpPort: port(36_789, "Port for HTTP: dtm's API, health checks and metrics."),
     grpcPort: port(36_790, "Port for gRPC: dtm's API and health checks."),
+    monitoringPort: port(
+      0,
+      'A further port on listen.host, only for health checks and metrics. It has no TLS, and answers everybody without credentials. With 0 there is none.',
+    ),
     peerHost: text(
       '127.0.0.1',
       'Address on which this node listens for the other nodes. Any other than loopback needs peerTls, or security.insecurePeers.',

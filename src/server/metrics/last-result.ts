@@ -1,0 +1,50 @@
+// The last result of slow work. Whoever reads it sets off the next run, and never waits for it.
+
+import type { Clock } from '../../raft/index.ts';
+
+/** After a run, the work rests so many times as long as it took. */
+const REST_FACTOR = 9;
+const REST_MS_MIN = 1_000;
+const REST_MS_MAX = 120_000;
+/** A result that nobody has asked for in this time would only mislead. */
+const UNREAD_MS_MAX = 600_000;
+
+export interface Aged<T> {
+  readonly value: T;
+  /** Since its run began. */
+  readonly ageMs: number;
+}
+
+export class LastResult<T> {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #work: () => Promise<T | undefined>;
+  #value: T | undefined;
+  #beganMs = 0;
+  #readMs = 0;
+  #nextMs = Number.NEGATIVE_INFINITY;
+
+  /** `work` does not reject. If it fails, it gives undefined. */
+  constructor(clock: Pick<Clock, 'monotonicMs'>, work: () => Promise<T | undefined>) {
+    this.#clock = clock;
+    this.#work = work;
+  }
+
+  read(): Aged<T> | undefined {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#readMs > UNREAD_MS_MAX) this.#value = undefined;
+    this.#readMs = nowMs;
+    if (nowMs >= this.#nextMs) void this.#run(nowMs);
+    return this.#value === undefined
+      ? undefined
+      : { value: this.#value, ageMs: nowMs - this.#beganMs };
+  }
+
+  async #run(beganMs: number): Promise<void> {
+    this.#nextMs = Number.POSITIVE_INFINITY;
+    this.#value = await this.#work();
+    this.#beganMs = beganMs;
+    const endMs = this.#clock.monotonicMs();
+    this.#nextMs =
+      endMs + Math.min(REST_MS_MAX, Math.max(REST_MS_MIN, REST_FACTOR * (endMs - beganMs)));
+  }
+}

@@ -1,0 +1,87 @@
+// What each target answers, and how fast.
+//
+// Invariant: clients choose the targets, so only a limited number of them have series of their own. One that is no longer called
+// gives up its place.
+
+import type { Registry } from 'prom-client';
+import { type CallOutcome, errorKindOf, isUnreached, targetNameOf } from '../../engine/index.ts';
+import { Tally, Timing } from './hot-path.ts';
+
+type Ended = Exclude<CallOutcome, { kind: 'notSent' }>;
+
+const TARGETS_MAX = 50;
+const IDLE_MS = 3_600_000;
+const RESULTS = [
+  'success',
+  'failure',
+  'ongoing',
+  'http_4xx',
+  'http_5xx',
+  'timeout',
+  'unreachable',
+  'error',
+] as const;
+
+export class TargetFigures {
+  readonly #calls: Tally<'target' | 'result'>;
+  readonly #duration: Timing<'target'>;
+  /** A call only clears the time and the next scrape sets it, so that a call need not read the clock. */
+  readonly #named = new Map<string, { idleSinceMs: number | undefined }>();
+
+  constructor(registry: Registry) {
+    this.#calls = new Tally(registry, {
+      name: 'assent_target_calls_total',
+      help: 'Calls of a target that have ended, by what it answered.',
+      labelNames: ['target', 'result'],
+    });
+    this.#duration = new Timing({
+      name: 'assent_target_call_duration_seconds',
+      help: 'Time for one call of a target.',
+      labelNames: ['target'],
+      buckets: [0.005, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 10, 60],
+      registers: [registry],
+    });
+    this.#startAtZero('other');
+  }
+
+  called(url: string, outcome: Ended): void {
+    const target = this.#labelOf(targetNameOf(url));
+    this.#calls.add([target, resultOf(outcome)]);
+    this.#duration.record(outcome.durationMs, target);
+  }
+
+  forgetIdle(nowMs: number): void {
+    for (const [target, use] of this.#named) {
+      use.idleSinceMs ??= nowMs;
+      if (nowMs - use.idleSinceMs < IDLE_MS) continue;
+      this.#named.delete(target);
+      this.#calls.forget(target);
+      this.#duration.forget(target);
+    }
+  }
+
+  #labelOf(target: string): string {
+    const use = this.#named.get(target);
+    if (use !== undefined) {
+      use.idleSinceMs = undefined;
+      return target;
+    }
+    if (this.#named.size >= TARGETS_MAX) return 'other';
+    this.#named.set(target, { idleSinceMs: undefined });
+    this.#startAtZero(target);
+    return target;
+  }
+
+  #startAtZero(target: string): void {
+    for (const result of RESULTS) this.#calls.add([target, result], 0);
+  }
+}
+
+function resultOf({ kind, detail }: Ended): (typeof RESULTS)[number] {
+  if (kind !== 'unknown') return kind;
+  const errorKind = errorKindOf({ outcome: kind, detail }) ?? '';
+  if (errorKind === 'timeout') return errorKind;
+  if (errorKind.startsWith('http_4')) return 'http_4xx';
+  if (errorKind.startsWith('http_5')) return 'http_5xx';
+  return isUnreached(errorKind) ? 'unreachable' : 'error';
+}

@@ -1,0 +1,125 @@
+// The metrics of all transactions together. Every node has them, from its own copy of the state.
+
+import { Gauge, type Registry } from 'prom-client';
+import {
+  type BacklogGroup,
+  type BacklogSource,
+  countUnfinished,
+  findTrouble,
+  type LocalReplica,
+  type Trouble,
+} from '../../engine/index.ts';
+import type { Clock, Logger } from '../../raft/index.ts';
+import { LastResult } from './last-result.ts';
+
+type Sample = readonly [labels: Readonly<Record<string, string>>, value: number | undefined];
+
+const MEAN_SECONDS = 60;
+
+export class TransactionFigures {
+  readonly #registry: Registry;
+  #insight: LocalReplica['insight'] | undefined;
+  #unfinished: LastResult<readonly BacklogGroup[]> | undefined;
+  #trouble: LastResult<Trouble> | undefined;
+
+  constructor(registry: Registry) {
+    this.#registry = registry;
+    const trouble = () => this.#trouble?.read()?.value;
+    this.#groups('unfinished', ['model', 'status'], () => this.#unfinished?.read()?.value);
+    this.#groups('stuck', ['status', 'cause'], () => trouble()?.stuck);
+    this.#gauge(
+      'overdue',
+      'Transactions that should have gone on by now, and are not held back on purpose.',
+      [],
+      () => [[{}, trouble()?.overdueCount]],
+    );
+    this.#gauge(
+      'longest_overdue_seconds',
+      'The longest time for which one of them is overdue.',
+      [],
+      () => [[{}, seconds(trouble()?.overdueMsMax)]],
+    );
+    this.#gauge(
+      'scan_age_seconds',
+      'How old the figures of unfinished transactions are, and those of stuck and overdue ones.',
+      ['scan'],
+      () => [
+        [{ scan: 'unfinished' }, seconds(this.#unfinished?.read()?.ageMs)],
+        [{ scan: 'stuck' }, seconds(this.#trouble?.read()?.ageMs)],
+      ],
+    );
+    // A counter would leap when a node applies its log again after a restart.
+    this.#gauge(
+      'per_second',
+      'Transactions that have begun, succeeded or failed in a second, as the mean of the last minute.',
+      ['event'],
+      () => this.#flow(),
+    );
+  }
+
+  opened({ store, insight, coordinator }: LocalReplica, clock: Clock, logger: Logger): void {
+    const source = {
+      reader: () => store.reader,
+      clock,
+      circumstances: () => insight.circumstances(),
+    };
+    const lastOf = <T>(scan: (from: BacklogSource) => Promise<T>) =>
+      new LastResult<T>(clock, async () => {
+        try {
+          const read = await coordinator.readHere(() => scan(source));
+          return read.kind === 'refused' ? undefined : read.value;
+        } catch (error) {
+          logger.warn({ error }, 'the transactions could not be counted for the metrics');
+          return undefined;
+        }
+      });
+    this.#insight = insight;
+    this.#unfinished = lastOf(countUnfinished);
+    this.#trouble = lastOf(findTrouble);
+  }
+
+  #flow(): readonly Sample[] {
+    const recent =
+      this.#insight?.history(this.#insight.circumstances().nowMs).slice(-MEAN_SECONDS) ?? [];
+    if (recent.length === 0) return [];
+    return (['begun', 'succeeded', 'failed'] as const).map((event) => [
+      { event },
+      recent.reduce((sum, second) => sum + second[event], 0) / recent.length,
+    ]);
+  }
+
+  #groups(
+    what: string,
+    labelNames: string[],
+    read: () => readonly BacklogGroup[] | undefined,
+  ): void {
+    this.#gauge(what, `Transactions that are ${what}.`, labelNames, () =>
+      (read() ?? []).map(({ labels, count }) => [labels, count]),
+    );
+    this.#gauge(
+      `oldest_${what}_age_seconds`,
+      `Time since the oldest ${what} transaction was created, or 0 if there is none.`,
+      labelNames,
+      () => (read() ?? []).map(({ labels, oldestAgeMs }) => [labels, seconds(oldestAgeMs)]),
+    );
+  }
+
+  #gauge(name: string, help: string, labelNames: string[], read: () => readonly Sample[]): void {
+    new Gauge({
+      name: `assent_transactions_${name}`,
+      help,
+      labelNames,
+      registers: [this.#registry],
+      collect() {
+        // What is not known is left out: a zero would say that all is well.
+        this.reset();
+        this.remove({});
+        for (const [labels, value] of read()) if (value !== undefined) this.set(labels, value);
+      },
+    });
+  }
+}
+
+function seconds(ms: number | undefined): number | undefined {
+  return ms === undefined ? undefined : Math.round(ms) / 1_000;
+}

@@ -1,0 +1,68 @@
+// The port for probes and metrics, and the figures of transactions, on whole nodes.
+
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { afterEach, expect, it } from 'vitest';
+import { freePort } from '../helpers/free-ports.ts';
+import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
+
+let cluster: RealCluster;
+afterEach(() => cluster.close());
+
+async function monitored() {
+  const port = await freePort();
+  const statuses = (...paths: string[]) =>
+    Promise.all(paths.map(async (path) => (await fetch(`http://127.0.0.1:${port}${path}`)).status));
+  return { port, statuses, flags: { 'listen.monitoringPort': String(port) } };
+}
+
+it('the monitoring port serves probes and metrics and nothing else, however many connections are held open', async () => {
+  const { port, statuses, flags } = await monitored();
+  cluster = await startCluster([1], flags);
+  const held = Array.from({ length: 100 }, () =>
+    connect(port, '127.0.0.1').on('error', () => undefined),
+  );
+  await Promise.any(held.map((socket) => once(socket, 'close')));
+  expect(await statuses('/livez', '/startupz', '/readyz', '/metrics')).toEqual([
+    200, 200, 200, 200,
+  ]);
+  expect(await statuses('/', '/v1/node', '/api/dtmsvr/all')).toEqual([404, 404, 404]);
+  await cluster.close();
+  await expect(statuses('/livez')).rejects.toThrow();
+});
+
+it('a strict node that waits for a cluster is alive on its monitoring port, and asks for no credentials there', async () => {
+  const { statuses, flags } = await monitored();
+  cluster = await startCluster([]);
+  const node = await cluster.startAnother({
+    ...flags,
+    'cluster.join': 'true',
+    'security.profile': 'strict',
+  });
+  expect((await node.get('/metrics')).status).not.toBe(200);
+  expect(await statuses('/livez', '/startupz', '/readyz', '/metrics')).toEqual([
+    200, 503, 503, 200,
+  ]);
+});
+
+it('every node counts the unfinished transactions, also after a change of leader and a restart', async () => {
+  cluster = await startCluster([1, 2, 3]);
+  const action = `http://127.0.0.1:${await freePort()}/do`;
+  const submit = (node: RealNode, gid: string) =>
+    node.submit({ gid, trans_type: 'saga', steps: [{ action, compensate: '' }], payloads: ['{}'] });
+  const shows = (nodes: readonly RealNode[], name: string, value: number) =>
+    Promise.all(
+      nodes.map((node) => expect.poll(() => node.metric(name), { interval: 200 }).toBe(value)),
+    );
+  const sagas = 'assent_transactions_unfinished{model="saga",status="submitted"}';
+  const first = await cluster.leader();
+  await submit(first, 'a');
+  await shows(cluster.nodes, sagas, 1);
+  await shows(cluster.nodes, 'assent_transactions_stuck{status="submitted",cause="failing"}', 1);
+  await shows([first], 'assent_raft_failure_tolerance', 1);
+  await first.node.stop();
+  const second = await cluster.leader();
+  await submit(second, 'b');
+  await shows([second], 'assent_raft_failure_tolerance', 0);
+  await shows([second, await cluster.startAnother({}, first)], sagas, 2);
+});
