@@ -7,6 +7,7 @@ import { HANGS_AFTER_MS, ScriptCluster } from './lib/script-cluster.ts';
 /** They share a cluster of three nodes, so each finds it as the one before has left it. */
 const PAGES = [
   'README.md',
+  'monitoring.md',
   'settings.md',
   'audit.md',
   'debugging.md',

@@ -1,0 +1,370 @@
+# Alert rules for Assent. Every scraped node needs the label assent_cluster, as in prometheus.yml.
+# `runbook` is a place in Assent's documentation, which also says how to add a rule.
+#
+# A node that is cut off has an old state. So the rules on transactions ask only nodes that know a leader.
+groups:
+  - name: assent-cluster
+    rules:
+      - alert: AssentNoLeader
+        expr: |
+          count by (assent_cluster) (up{assent_cluster!=""})
+          unless max by (assent_cluster) (assent_raft_has_leader) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: No node knows a leader, so no transaction goes on."
+          runbook: docs/operations/monitoring.md#assentnoleader
+
+      - alert: AssentQuorumLost
+        expr: |
+          sum by (assent_cluster) (up{assent_cluster!=""})
+          <= max by (assent_cluster) (assent_raft_voters) / 2
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The nodes that answer are too few for a majority."
+          runbook: docs/operations/monitoring.md#assentquorumlost
+
+      - alert: AssentNodeDown
+        expr: up{assent_cluster!=""} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} does not answer."
+          runbook: docs/operations/monitoring.md#assentnodedown
+
+      - alert: AssentNodeNotStarted
+        expr: assent_node_started == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} runs, but has not opened its data."
+          runbook: docs/operations/monitoring.md#assentnodenotstarted
+
+      - alert: AssentNodeRestarting
+        expr: changes(process_start_time_seconds{assent_cluster!=""}[30m]) > 3
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} starts again and again."
+          runbook: docs/operations/monitoring.md#assentnoderestarting
+
+      - alert: AssentNodeWithoutLeader
+        expr: |
+          assent_raft_has_leader == 0
+          and on (assent_cluster) assent_raft_has_leader == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} does not hear the leader that others have."
+          runbook: docs/operations/monitoring.md#assentnodewithoutleader
+
+      - alert: AssentNoFailureTolerance
+        expr: |
+          max by (assent_cluster) (assent_raft_failure_tolerance) < 1
+          and max by (assent_cluster) (assent_raft_voters) > 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The cluster stops if one more voter fails."
+          runbook: docs/operations/monitoring.md#assentnofailuretolerance
+
+      - alert: AssentLeaderFlapping
+        expr: |
+          max by (assent_cluster) (changes(assent_raft_term[15m])) > 3
+          unless max by (assent_cluster) (changes(process_start_time_seconds{assent_cluster!=""}[20m])) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: There are many elections, although no node was restarted."
+          runbook: docs/operations/monitoring.md#assentleaderflapping
+
+      - alert: AssentFollowerLagging
+        expr: max by (assent_cluster, peer) (assent_raft_peer_lag_entries) > 5000
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: Node {{ $labels.peer }} is far behind the leader."
+          runbook: docs/operations/monitoring.md#assentfollowerlagging
+
+      - alert: AssentApplyLagging
+        expr: assent_raft_commit_index - assent_raft_applied_index > 5000
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} cannot carry out entries as fast as they come."
+          runbook: docs/operations/monitoring.md#assentapplylagging
+
+      - alert: AssentClockSkew
+        expr: assent_raft_clock_suspect == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The clock of {{ $labels.instance }} differs from the others."
+          runbook: docs/operations/monitoring.md#assentclockskew
+
+      - alert: AssentTimeAdrift
+        expr: assent_raft_time_adrift == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: No majority of the clocks agrees."
+          runbook: docs/operations/monitoring.md#assenttimeadrift
+
+      - alert: AssentVersionSkew
+        expr: count by (assent_cluster) (count by (assent_cluster, version) (assent_build_info)) > 1
+        for: 2h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The nodes run different versions."
+          runbook: docs/operations/monitoring.md#assentversionskew
+
+      - alert: AssentQuarantined
+        expr: max by (assent_cluster) (assent_quarantined) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The cluster was restored, and does nothing until it is released."
+          runbook: docs/operations/monitoring.md#assentquarantined
+
+  - name: assent-requests
+    rules:
+      - record: assent_cluster:api_requests:rate5m
+        expr: sum by (assent_cluster) (rate(assent_api_requests_total[5m]))
+
+      # Codes count, and not statuses, because dtm's protocol answers a wrong request with 500.
+      - record: assent_cluster:api_errors:rate5m
+        expr: |
+          sum by (assent_cluster) (rate(assent_api_rejected_total{
+            code=~"NO_LEADER|OVERLOADED|NO_SPACE|RECOVERING|READ_TIMEOUT|OUTCOME_UNKNOWN|PROVIDER_DOWN|INTERNAL"
+          }[5m]))
+
+      - alert: AssentErrorBudgetFastBurn
+        expr: |
+          sum_over_time(assent_cluster:api_errors:rate5m[1h]) / sum_over_time(assent_cluster:api_requests:rate5m[1h]) > 0.0144
+          and assent_cluster:api_errors:rate5m / assent_cluster:api_requests:rate5m > 0.0144
+          and assent_cluster:api_errors:rate5m * 300 > 10
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: Many requests fail through the fault of the cluster."
+          runbook: docs/operations/monitoring.md#assenterrorbudgetfastburn
+
+      - alert: AssentErrorBudgetSlowBurn
+        expr: |
+          sum_over_time(assent_cluster:api_errors:rate5m[6h]) / sum_over_time(assent_cluster:api_requests:rate5m[6h]) > 0.006
+          and assent_cluster:api_errors:rate5m / assent_cluster:api_requests:rate5m > 0.006
+          and assent_cluster:api_errors:rate5m * 300 > 10
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: Some requests keep failing through the fault of the cluster."
+          runbook: docs/operations/monitoring.md#assenterrorbudgetslowburn
+
+      - alert: AssentCommitsSlow
+        expr: histogram_quantile(0.99, sum by (assent_cluster, instance, le) (rate(assent_raft_commit_duration_seconds_bucket[5m]))) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} waits long for a majority, and so does every client."
+          runbook: docs/operations/monitoring.md#assentcommitsslow
+
+      - alert: AssentAccessRefused
+        expr: sum by (assent_cluster) (rate(assent_api_rejected_total{code=~"UNAUTHENTICATED|FORBIDDEN"}[5m])) > 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: Many requests are refused for their credentials."
+          runbook: docs/operations/monitoring.md#assentaccessrefused
+
+  - name: assent-transactions
+    rules:
+      - alert: AssentTransactionsOverdue
+        expr: |
+          max by (assent_cluster) (
+            assent_transactions_longest_overdue_seconds
+            and on (assent_cluster, instance) assent_raft_has_leader == 1
+          ) > 60
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: Transactions do not go on although their turn has come."
+          runbook: docs/operations/monitoring.md#assenttransactionsoverdue
+
+      - alert: AssentTransactionsStuck
+        expr: |
+          max by (assent_cluster) (
+            assent_transactions_oldest_stuck_age_seconds{cause!="ongoing"}
+            and on (assent_cluster, instance) assent_raft_has_leader == 1
+          ) > 300
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: Transactions are stuck."
+          runbook: docs/operations/monitoring.md#assenttransactionsstuck
+
+      - alert: AssentRollbackStuck
+        expr: |
+          max by (assent_cluster) (
+            assent_transactions_oldest_stuck_age_seconds{status="aborting",cause=~"failing|parked"}
+            and on (assent_cluster, instance) assent_raft_has_leader == 1
+          ) > 300
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: A rollback does not get through, so work is left half done."
+          runbook: docs/operations/monitoring.md#assentrollbackstuck
+
+      - alert: AssentTransactionsNotCounted
+        expr: |
+          assent_node_started == 1
+          unless ignoring (scan) assent_transactions_scan_age_seconds{scan="stuck"} < 1800
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has no recent figures of stuck transactions."
+          runbook: docs/operations/monitoring.md#assenttransactionsnotcounted
+
+      - alert: AssentTransactionParked
+        expr: increase(assent_scheduler_parked_total[30m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: An error in Assent has stopped the work on a transaction."
+          runbook: docs/operations/monitoring.md#assenttransactionparked
+
+      - alert: AssentTargetFailing
+        expr: |
+          sum by (assent_cluster, target) (rate(assent_target_calls_total{result!~"success|failure|ongoing"}[5m]))
+          / sum by (assent_cluster, target) (rate(assent_target_calls_total[5m])) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: Most calls of {{ $labels.target }} end without a result."
+          runbook: docs/operations/monitoring.md#assenttargetfailing
+
+      - alert: AssentTargetPausedLong
+        expr: max by (assent_cluster) (assent_targets_paused) > 0
+        for: 2h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: A target has been paused for hours."
+          runbook: docs/operations/monitoring.md#assenttargetpausedlong
+
+      - alert: AssentEgressDenied
+        expr: sum by (assent_cluster) (increase(assent_egress_refusals_total{result="denied"}[30m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The egress policy has refused a URL."
+          runbook: docs/operations/monitoring.md#assentegressdenied
+
+  - name: assent-storage
+    rules:
+      - alert: AssentStatesDiffer
+        expr: increase(assent_store_differences_total[30m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The states of the nodes have differed."
+          runbook: docs/operations/monitoring.md#assentstatesdiffer
+
+      - alert: AssentStatesDifferUndecided
+        expr: increase(assent_store_undecided_differences_total[30m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The states of the nodes differ, and no node rebuilds."
+          runbook: docs/operations/monitoring.md#assentstatesdifferundecided
+
+      - alert: AssentDataDamaged
+        expr: increase(assent_store_damaged_values_total[30m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has found damaged data."
+          runbook: docs/operations/monitoring.md#assentdatadamaged
+
+      - alert: AssentNodeRecovering
+        expr: assent_raft_recovering == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has a damaged log, and does not vote."
+          runbook: docs/operations/monitoring.md#assentnoderecovering
+
+      - alert: AssentDiskSlow
+        expr: histogram_quantile(0.99, sum by (assent_cluster, instance, le) (rate(assent_log_fsync_duration_seconds_bucket[5m]))) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The disk of {{ $labels.instance }} is slow."
+          runbook: docs/operations/monitoring.md#assentdiskslow
+
+      - alert: AssentDiskHangs
+        expr: assent_log_write_pending_seconds > 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: Writes to the disk of {{ $labels.instance }} take seconds, or never end."
+          runbook: docs/operations/monitoring.md#assentdiskhangs
+
+      - alert: AssentDiskFillingUp
+        expr: predict_linear(assent_log_disk_free_bytes[6h], 86400) < 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The disk of {{ $labels.instance }} will be full within a day."
+          runbook: docs/operations/monitoring.md#assentdiskfillingup
+
+      - alert: AssentNoSpace
+        expr: assent_log_admission_open == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has no room for new transactions."
+          runbook: docs/operations/monitoring.md#assentnospace
+
+  - name: assent-process
+    rules:
+      - alert: AssentProcessHeldUp
+        expr: rate(assent_raft_late_timers_seconds_total[5m]) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} is often held up, which can cause elections."
+          runbook: docs/operations/monitoring.md#assentprocessheldup
+
+      - alert: AssentHeapNearLimit
+        expr: nodejs_heap_size_used_bytes / assent_heap_limit_bytes > 0.85
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} is about to run out of memory."
+          runbook: docs/operations/monitoring.md#assentheapnearlimit
+
+      - alert: AssentOpenFilesNearLimit
+        expr: process_open_fds{assent_cluster!=""} / process_max_fds > 0.8
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} can soon open no more files or connections."
+          runbook: docs/operations/monitoring.md#assentopenfilesnearlimit
+
+      - alert: AssentCertificateExpiring
+        expr: assent_tls_expiry_timestamp_seconds - time() < 21 * 86400
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: A certificate of {{ $labels.instance }} expires within three weeks."
+          runbook: docs/operations/monitoring.md#assentcertificateexpiring
+
+      - alert: AssentCertificateAboutToExpire
+        expr: assent_tls_expiry_timestamp_seconds - time() < 3 * 86400
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: A certificate of {{ $labels.instance }} expires within three days."
+          runbook: docs/operations/monitoring.md#assentcertificateabouttoexpire
+
+      - alert: AssentCertificateUnusable
+        expr: assent_tls_files_usable == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} cannot use its new certificate files."
+          runbook: docs/operations/monitoring.md#assentcertificateunusable

@@ -1,0 +1,112 @@
+// For every alert, the series of a cluster in which it must fire, and of a similar one in which nothing may.
+//
+// A pair has the values of these two clusters, and a single text is for both. There is one value for each minute, in the notation of
+// promtool. The last one goes on for ever: `0 0 1` stays at 1, and `0+10` keeps growing. The instance is "a" unless another is named.
+
+type Values = string | readonly [sick: string, well: string];
+
+export const ALERT_CASES: Readonly<Record<string, Readonly<Record<string, Values>>>> = {
+  AssentNoLeader: { up: '1', assent_raft_has_leader: ['0', '1 0 1'] },
+  AssentQuorumLost: {
+    assent_raft_has_leader: '1',
+    up: '1',
+    'up{instance="b"}': ['0', '1'],
+    assent_raft_voters: '3',
+  },
+  AssentNodeDown: { assent_raft_has_leader: '1', up: ['0', '0 0 0 1'] },
+  AssentNodeNotStarted: {
+    assent_node_started: ['0', '1'],
+    'assent_transactions_scan_age_seconds{scan="stuck"}': '15',
+  },
+  AssentNodeRestarting: { process_start_time_seconds: ['1 2 3 4 5', '1 2 3'] },
+  AssentNodeWithoutLeader: {
+    assent_raft_has_leader: '1',
+    'assent_raft_has_leader{instance="b"}': ['0', '1'],
+  },
+  AssentNoFailureTolerance: { assent_raft_failure_tolerance: '0', assent_raft_voters: ['3', '1'] },
+  AssentLeaderFlapping: {
+    assent_raft_term: '1 2 3 4 5 6',
+    process_start_time_seconds: ['1', '1 1 2'],
+  },
+  AssentFollowerLagging: { 'assent_raft_peer_lag_entries{peer="2"}': ['6000', '100'] },
+  AssentApplyLagging: {
+    assent_raft_commit_index: '9000',
+    assent_raft_applied_index: ['1000', '8990'],
+  },
+  AssentClockSkew: { assent_raft_clock_suspect: ['1', '0'] },
+  AssentTimeAdrift: { assent_raft_time_adrift: ['1', '0'] },
+  AssentVersionSkew: {
+    'assent_build_info{version="1"}': ['1', '1 1 0 stale'],
+    'assent_build_info{instance="b",version="2"}': '1',
+  },
+  AssentQuarantined: { assent_quarantined: ['1', '0'] },
+  AssentErrorBudgetFastBurn: {
+    assent_api_requests_total: '0+10000',
+    'assent_api_rejected_total{code="NO_LEADER"}': ['0+200', '0+10'],
+    'assent_api_rejected_total{code="DRAINING"}': '0+500',
+  },
+  AssentErrorBudgetSlowBurn: {
+    assent_api_requests_total: '0+10000',
+    'assent_api_rejected_total{code="NO_LEADER"}': ['0+80', '0+40'],
+    'assent_api_rejected_total{code="DRAINING"}': '0+500',
+  },
+  AssentCommitsSlow: {
+    'assent_raft_commit_duration_seconds_bucket{le="0.128"}': ['0+90', '0+100'],
+    'assent_raft_commit_duration_seconds_bucket{le="0.512"}': '0+100',
+    'assent_raft_commit_duration_seconds_bucket{le="+Inf"}': '0+100',
+  },
+  AssentAccessRefused: { 'assent_api_rejected_total{code="FORBIDDEN"}': ['0+100', '0+10'] },
+  AssentTransactionsOverdue: {
+    assent_raft_has_leader: ['1', '0'],
+    assent_transactions_longest_overdue_seconds: '90',
+  },
+  AssentTransactionsStuck: {
+    assent_raft_has_leader: '1',
+    'assent_transactions_oldest_stuck_age_seconds{cause="failing"}': ['400', '20'],
+    'assent_transactions_oldest_stuck_age_seconds{cause="ongoing"}': '9000',
+  },
+  AssentRollbackStuck: {
+    assent_raft_has_leader: '1',
+    'assent_transactions_oldest_stuck_age_seconds{status="aborting",cause="failing"}': [
+      '400',
+      '20',
+    ],
+  },
+  AssentTransactionsNotCounted: {
+    assent_node_started: '1',
+    'assent_transactions_scan_age_seconds{scan="stuck"}': ['15 stale', '15'],
+  },
+  AssentTransactionParked: { assent_scheduler_parked_total: ['0 0 1', '1'] },
+  AssentTargetFailing: {
+    'assent_target_calls_total{target="t",result="timeout"}': ['0+20', '0+1'],
+    'assent_target_calls_total{target="t",result="failure"}': '0+10',
+  },
+  AssentTargetPausedLong: { assent_targets_paused: ['1', '1x60 0'] },
+  AssentEgressDenied: {
+    'assent_egress_refusals_total{result="denied"}': ['0 0 1', '0'],
+    'assent_egress_refusals_total{result="audited"}': '0+1',
+  },
+  AssentStatesDiffer: { assent_store_differences_total: ['0 0 1', '1'] },
+  AssentStatesDifferUndecided: { assent_store_undecided_differences_total: ['0 0 1', '1'] },
+  AssentDataDamaged: { assent_store_damaged_values_total: ['0 0 1', '1'] },
+  AssentNodeRecovering: { assent_raft_recovering: ['1', '0'] },
+  AssentDiskSlow: {
+    'assent_log_fsync_duration_seconds_bucket{le="0.064"}': ['0+90', '0+100'],
+    'assent_log_fsync_duration_seconds_bucket{le="0.256"}': '0+100',
+    'assent_log_fsync_duration_seconds_bucket{le="+Inf"}': '0+100',
+  },
+  AssentDiskHangs: { assent_log_write_pending_seconds: ['0+60', '0 2 0'] },
+  AssentDiskFillingUp: { assent_log_disk_free_bytes: ['100000-100', '100000-10'] },
+  AssentNoSpace: { assent_log_admission_open: ['0', '1'] },
+  AssentProcessHeldUp: { assent_raft_late_timers_seconds_total: ['0+10', '0+1'] },
+  AssentHeapNearLimit: {
+    nodejs_heap_size_used_bytes: ['90', '70'],
+    assent_heap_limit_bytes: '100',
+  },
+  AssentOpenFilesNearLimit: { process_open_fds: ['90', '70'], process_max_fds: '100' },
+  AssentCertificateExpiring: { assent_tls_expiry_timestamp_seconds: ['1700000', '1900000'] },
+  AssentCertificateAboutToExpire: {
+    assent_tls_expiry_timestamp_seconds: ['200000', '200000 9000000'],
+  },
+  AssentCertificateUnusable: { assent_tls_files_usable: ['0', '1'] },
+};
