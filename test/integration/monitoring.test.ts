@@ -45,11 +45,19 @@ it('a strict node that waits for a cluster is alive on its monitoring port, and 
   ]);
 });
 
-it('every node counts the unfinished transactions, also after a change of leader and a restart', async () => {
-  cluster = await startCluster([1, 2, 3]);
+it('every node counts the unfinished transactions, also after a change of leader, a restart and a snapshot', async () => {
+  cluster = await startCluster([1, 2, 3], {
+    'raft.trailingEntries': '0',
+    'store.flushIntervalMs': '50',
+  });
   const action = `http://127.0.0.1:${await freePort()}/do`;
-  const submit = (node: RealNode, gid: string) =>
-    node.submit({ gid, trans_type: 'saga', steps: [{ action, compensate: '' }], payloads: ['{}'] });
+  const submit = (node: RealNode, gid: string, payload = '{}') =>
+    node.submit({
+      gid,
+      trans_type: 'saga',
+      steps: [{ action, compensate: '' }],
+      payloads: [payload],
+    });
   const shows = (nodes: readonly RealNode[], name: string, value: number) =>
     Promise.all(
       nodes.map((node) => expect.poll(() => node.metric(name), { interval: 200 }).toBe(value)),
@@ -64,5 +72,12 @@ it('every node counts the unfinished transactions, also after a change of leader
   const second = await cluster.leader();
   await submit(second, 'b');
   await shows([second], 'assent_raft_failure_tolerance', 0);
-  await shows([second, await cluster.startAnother({}, first)], sagas, 2);
+  const last = (await second.metric('assent_raft_last_index'))!;
+  // These fill a file of the log, so that the entries which the stopped node lacks are deleted.
+  for (const gid of 'cdef') await submit(second, gid, 'x'.repeat(3_000_000));
+  for (const node of cluster.nodes.filter((one) => one !== first))
+    await expect
+      .poll(() => node.metric('assent_raft_first_index'), { interval: 200 })
+      .toBeGreaterThan(last);
+  await shows([second, await cluster.startAnother({}, first)], sagas, 6);
 });

@@ -147,7 +147,7 @@ it('no alert fires during a rolling restart under load or after it, unless a nod
   const scenes = [await scene(600, isAtRest)];
   await underLoad(async () => {
     const left = new Set(cluster.nodes);
-    for (const _ of cluster.nodes) {
+    while (left.size > 0) {
       // The leader goes first whenever it can, which makes the most elections.
       const leader = await cluster.leader();
       const node = left.has(leader) ? leader : [...left][0]!;

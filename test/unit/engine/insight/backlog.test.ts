@@ -5,7 +5,7 @@ import {
   countUnfinished,
   findTrouble,
 } from '../../../../src/engine/insight/backlog.ts';
-import { Replica, result, sagaInput } from '../machine/fixtures.ts';
+import { bareInput, DEFAULTS, Replica, result, sagaInput } from '../machine/fixtures.ts';
 
 /** One in each millisecond. */
 function withSagas(count: number): Replica {
@@ -65,6 +65,25 @@ describe('the backlog', () => {
     ]);
     expect(overdueCount).toBe(0);
   });
+
+  it.each([
+    ['http://ap/resume', 1],
+    ['', 0],
+  ])(
+    'of a forgotten workflow with the callback "%s" has %i overdue',
+    async (queryPrepared, count) => {
+      const replica = new Replica();
+      const transaction = bareInput('w', {
+        type: 'workflow',
+        queryPrepared,
+        customData: '{"name":"buy"}',
+      });
+      replica.operate({ kind: 'prepareWorkflow', transaction, defaults: DEFAULTS });
+      replica.nowMs += 2 * DEFAULTS.preparedExpiryMs;
+      expect(shown(await countUnfinished(sourceOf(replica)))).toHaveLength(1);
+      expect((await findTrouble(sourceOf(replica))).overdueCount).toBe(count);
+    },
+  );
 
   it('calls a transaction overdue when its call should have ended, unless it is held back', async () => {
     const replica = withSagas(1);
