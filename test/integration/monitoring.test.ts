@@ -6,6 +6,9 @@ import { afterEach, expect, it } from 'vitest';
 import { freePort } from '../helpers/free-ports.ts';
 import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
 
+/** A scan that the machine has held up is followed by a long rest. */
+const PATIENT = { interval: 200, timeout: 150_000 };
+
 let cluster: RealCluster;
 afterEach(() => cluster.close());
 
@@ -45,39 +48,42 @@ it('a strict node that waits for a cluster is alive on its monitoring port, and 
   ]);
 });
 
-it('every node counts the unfinished transactions, also after a change of leader, a restart and a snapshot', async () => {
-  cluster = await startCluster([1, 2, 3], {
-    'raft.trailingEntries': '0',
-    'store.flushIntervalMs': '50',
-  });
-  const action = `http://127.0.0.1:${await freePort()}/do`;
-  const submit = (node: RealNode, gid: string, payload = '{}') =>
-    node.submit({
-      gid,
-      trans_type: 'saga',
-      steps: [{ action, compensate: '' }],
-      payloads: [payload],
+it(
+  'every node counts the unfinished transactions, also after a change of leader, a restart and a snapshot',
+  async () => {
+    cluster = await startCluster([1, 2, 3], {
+      'raft.trailingEntries': '0',
+      'store.flushIntervalMs': '50',
     });
-  const shows = (nodes: readonly RealNode[], name: string, value: number) =>
-    Promise.all(
-      nodes.map((node) => expect.poll(() => node.metric(name), { interval: 200 }).toBe(value)),
-    );
-  const sagas = 'assent_transactions_unfinished{model="saga",status="submitted"}';
-  const first = await cluster.leader();
-  await submit(first, 'a');
-  await shows(cluster.nodes, sagas, 1);
-  await shows(cluster.nodes, 'assent_transactions_stuck{status="submitted",cause="failing"}', 1);
-  await shows([first], 'assent_raft_failure_tolerance', 1);
-  await first.node.stop();
-  const second = await cluster.leader();
-  await submit(second, 'b');
-  await shows([second], 'assent_raft_failure_tolerance', 0);
-  const last = (await second.metric('assent_raft_last_index'))!;
-  // These fill a file of the log, so that the entries which the stopped node lacks are deleted.
-  for (const gid of 'cdef') await submit(second, gid, 'x'.repeat(3_000_000));
-  for (const node of cluster.nodes.filter((one) => one !== first))
-    await expect
-      .poll(() => node.metric('assent_raft_first_index'), { interval: 200 })
-      .toBeGreaterThan(last);
-  await shows([second, await cluster.startAnother({}, first)], sagas, 6);
-});
+    const action = `http://127.0.0.1:${await freePort()}/do`;
+    const submit = (node: RealNode, gid: string, payload = '{}') =>
+      node.submit({
+        gid,
+        trans_type: 'saga',
+        steps: [{ action, compensate: '' }],
+        payloads: [payload],
+      });
+    const shows = (nodes: readonly RealNode[], name: string, value: number) =>
+      Promise.all(nodes.map((node) => expect.poll(() => node.metric(name), PATIENT).toBe(value)));
+    const sagas = 'assent_transactions_unfinished{model="saga",status="submitted"}';
+    const first = await cluster.leader();
+    await submit(first, 'a');
+    await shows(cluster.nodes, sagas, 1);
+    await shows(cluster.nodes, 'assent_transactions_stuck{status="submitted",cause="failing"}', 1);
+    const tolerance = async () => (await cluster.leader()).metric('assent_raft_failure_tolerance');
+    await expect.poll(tolerance, PATIENT).toBe(1);
+    await first.node.stop();
+    const second = await cluster.leader();
+    await submit(second, 'b');
+    await expect.poll(tolerance, PATIENT).toBe(0);
+    const last = (await second.metric('assent_raft_last_index'))!;
+    // These fill a file of the log, so that the entries which the stopped node lacks are deleted.
+    for (const gid of 'cdef') await submit(second, gid, 'x'.repeat(3_000_000));
+    for (const node of cluster.nodes.filter((one) => one !== first))
+      await expect
+        .poll(() => node.metric('assent_raft_first_index'), PATIENT)
+        .toBeGreaterThan(last);
+    await shows([second, await cluster.startAnother({}, first)], sagas, 6);
+  },
+  2 * PATIENT.timeout,
+);

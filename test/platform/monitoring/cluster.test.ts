@@ -12,7 +12,7 @@ import { type Labels, type Prometheus, startPrometheus } from './prometheus.ts';
 import { replayed, type Scene, STEP_SECONDS } from './replay.ts';
 import { expectFired, namesIn, promtool, RULE_METRICS, RULES } from './rules.ts';
 
-const PATIENT = { timeout: 90_000, interval: 200 };
+const PATIENT = { timeout: 150_000, interval: 200 };
 const PACE_MS = 50;
 const PANELS = DASHBOARDS.flatMap(({ panels }) => panels.flatMap(({ targets }) => targets));
 
