@@ -177,6 +177,8 @@ it('no secret and no payload is in the debug lines, or in the bundle of an admin
     'security.oidcClientSecret': 'canary',
     'security.jwksUrl': 'http://127.0.0.1:8/keys?key=canary',
     'alerts.webHook': 'http://a:canary@127.0.0.1:8/canary',
+    'tracing.endpoint': 'http://127.0.0.1:1/canary-collector',
+    'tracing.headers': 'x-key=canary-tracing',
     'alerts.retryLimit': '1',
     'logging.level': 'debug',
   };

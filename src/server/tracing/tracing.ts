@@ -67,6 +67,7 @@ export class Tracing {
       'assent.cluster_id': replica()?.identity.clusterId,
       'host.name': hostname(),
     }));
+    for (const outcome of ['exported', 'dropped', 'rejected']) metrics.spans.inc({ outcome }, 0);
     this.#queue = new SpanQueue(collector, {
       clock: systemClock,
       logger,
