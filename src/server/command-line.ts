@@ -60,8 +60,6 @@ Work on a backup, or on the data directory of a node that does not run (see docs
   data reset DIR         delete the data of a node
       --accept-data-loss     without it, the last three only say what they would do
       --accept-damage        restore or recover what is left of a source that verify calls damaged
-
-Start it with UV_THREADPOOL_SIZE=16 or more in the environment.
 `;
 
 const ALIASES: ReadonlyMap<string, string> = new Map([
