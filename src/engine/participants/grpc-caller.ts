@@ -17,6 +17,7 @@ import { Answering, type Done } from './answering.ts';
 import { unknownOutcome } from './call-error.ts';
 import type { ParticipantsConfig } from './config.ts';
 import { Deadlines } from './deadlines.ts';
+import type { Directory } from './directory.ts';
 import { GrpcCall, type GrpcCallOwner } from './grpc-call.ts';
 import { GrpcChannel } from './grpc-channel.ts';
 import { STREAMS_MAX } from './grpc-connection.ts';
@@ -36,6 +37,7 @@ export interface GrpcCallerPorts {
   readonly egress: EgressPolicy;
   /** The same for all callers (names.ts). */
   readonly lookup: LookupFunction;
+  readonly directories?: readonly Directory[];
 }
 
 export class GrpcCaller implements ParticipantCaller {

@@ -4,6 +4,7 @@ export { isCallOfNode } from './call-headers.ts';
 export { parseCallUrl } from './call-url.ts';
 export { ProtocolCaller, type Transports } from './caller.ts';
 export { DEFAULT_PARTICIPANTS_CONFIG, type ParticipantsConfig } from './config.ts';
+export type { Directory, Instance } from './directory.ts';
 export { GrpcCaller, type GrpcCallerPorts } from './grpc-caller.ts';
 export { parseGrpcUrl } from './grpc-request.ts';
 export { HttpCaller, type HttpCallerPorts } from './http-caller.ts';
