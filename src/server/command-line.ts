@@ -26,6 +26,7 @@ export type CommandLine =
   | ({ readonly kind: 'data'; readonly command: DataCommand } & ConfigArguments)
   | { readonly kind: 'help' | 'version' }
   | ({ readonly kind: 'run' | 'printConfig' } & ConfigArguments)
+  | ({ readonly kind: 'dev'; readonly onlyPrints: boolean } & ConfigArguments)
   | ({ readonly kind: 'format'; readonly identity: FormatIdentity } & ConfigArguments);
 
 interface ConfigArguments {
@@ -34,10 +35,12 @@ interface ConfigArguments {
   readonly flags: ReadonlyMap<string, string>;
 }
 
-export const USAGE = `usage: assent-node [--config FILE] [--SECTION.KEY VALUE …]
+export const USAGE = `usage: assent-node [--dev] [--config FILE] [--SECTION.KEY VALUE …]
 
 Runs one node of a cluster.
 
+      --dev              run a single node for development, on loopback and without configuration.
+                         Its data is deleted at the end, unless --node.dataDir names a folder
   -c, --config FILE      read settings from this YAML file (see docs/configuration.md)
       --SECTION.KEY V    make one setting, such as --node.id 2 or --listen.httpPort 36799
   -d                     log everything (the same as --logging.level debug)
@@ -72,6 +75,7 @@ const SWITCHES: ReadonlySet<string> = new Set([
   '--help',
   '--print-config',
   '--format',
+  '--dev',
   '-d',
 ]);
 /** An example must not be accepted when somebody copies it: "…" is no birth id. */
@@ -112,6 +116,8 @@ function readWords(words: readonly string[]): Words {
     const written = equals === -1 ? word : word.slice(0, equals);
     const name = ALIASES.get(written) ?? written;
     if (SWITCHES.has(name)) {
+      // `--dev=false` or `--dev=folder` must not start a node whose data is deleted.
+      if (equals !== -1) throw new ConfigError([`${name} takes no value; see --help`]);
       switches.add(name);
       continue;
     }
@@ -176,12 +182,15 @@ export function parseCommandLine(words: readonly string[]): CommandLine {
   if (switches.has('-d')) values.set('logging.level', 'debug');
   const configured = { file, flags: values };
   if (switches.has('--format')) {
+    if (switches.has('--dev')) throw new ConfigError(['--dev formats by itself; omit --format']);
     return { kind: 'format', identity: formatIdentity(clusterId, voters), ...configured };
   }
   if (clusterId !== undefined || voters !== undefined) {
     throw new ConfigError(['--cluster-id and --voters belong to --format']);
   }
-  return { kind: switches.has('--print-config') ? 'printConfig' : 'run', ...configured };
+  const onlyPrints = switches.has('--print-config');
+  if (switches.has('--dev')) return { kind: 'dev', onlyPrints, ...configured };
+  return { kind: onlyPrints ? 'printConfig' : 'run', ...configured };
 }
 
 // ------------------------------------------------------------------------------------------------

@@ -3,7 +3,7 @@
 
 import { readFileSync } from 'node:fs';
 import { type CommandLine, parseCommandLine, USAGE, VERSION } from './command-line.ts';
-import { ConfigError, type LoadedConfig, loadConfig } from './config/index.ts';
+import { ConfigError, type ConfigSources, type LoadedConfig, loadConfig } from './config/index.ts';
 import { printConfig } from './config/text.ts';
 import { EXIT, exitCodeOf } from './exit.ts';
 import { NodeLog } from './logger.ts';
@@ -44,8 +44,9 @@ function print(loaded: LoadedConfig): void {
 function readConfig(line: {
   readonly file: string | undefined;
   readonly flags: ReadonlyMap<string, string>;
+  readonly defaults?: ConfigSources['defaults'];
 }): LoadedConfig {
-  const { file: name, flags } = line;
+  const { file: name, flags, defaults } = line;
   let text: string | undefined;
   try {
     text = name === undefined ? undefined : readFileSync(name, 'utf8');
@@ -53,7 +54,7 @@ function readConfig(line: {
     throw new ConfigError([`${name ?? ''}: cannot be read: ${String(error)}`]);
   }
   const file = name === undefined || text === undefined ? undefined : { name, text };
-  return loadConfig({ file, environment: process.env, flags });
+  return loadConfig({ file, environment: process.env, flags, defaults });
 }
 
 // A node takes over a second of a processor's time to load. Who asks for less waits for less.
@@ -61,6 +62,13 @@ function readConfig(line: {
 async function run(loaded: LoadedConfig): Promise<void> {
   const { runNode } = await import('./run.ts');
   await runNode(loaded);
+}
+
+async function dev(line: CommandLine & { kind: 'dev' }): Promise<void> {
+  const { devDefaults, runDevNode } = await import('./dev.ts');
+  const sources = { ...line, defaults: devDefaults() };
+  if (line.onlyPrints) print(readConfig(sources));
+  else await runDevNode(readRunConfig(sources));
 }
 
 async function format(line: CommandLine & { kind: 'format' }): Promise<void> {
@@ -93,6 +101,8 @@ async function main(words: readonly string[]): Promise<void> {
     case 'printConfig':
       print(readConfig(line));
       return;
+    case 'dev':
+      return dev(line);
     case 'format':
       return format(line);
     case 'data':

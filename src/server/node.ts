@@ -49,6 +49,8 @@ export interface NodeParts {
 export class Node {
   readonly certificates: Certificates;
   readonly settings: LiveSettings;
+  /** Where the APIs listen after the start, also if the system has chosen the ports. */
+  readonly ports = { http: 0, grpc: 0 };
   readonly #parts: NodeParts;
   readonly #replica: Replica;
   readonly #health: Health;
@@ -137,6 +139,10 @@ export class Node {
     return this.#replica.status.nodeId;
   }
 
+  get isReady(): boolean {
+    return this.#health.readiness().every(({ ok }) => ok);
+  }
+
   async start(): Promise<void> {
     const { config, logger, version } = this.#parts;
     const { host, httpPort, grpcPort } = config.listen;
@@ -154,6 +160,8 @@ export class Node {
     const grpc = { host, port: grpcPort, keys: API_KEYS.grpc };
     const grpcBound = await listening(grpc, (address) => this.#grpc.listen(address), logger);
     logger.info({ address: grpcBound.address, port: grpcBound.port }, 'the gRPC API listens');
+    this.ports.http = bound.port;
+    this.ports.grpc = grpcBound.port;
     await this.#tracing?.start();
     this.#coordinator = await this.#replica.open();
     if (this.#replica.engine !== undefined) this.#opened(this.#replica.engine);

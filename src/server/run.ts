@@ -40,7 +40,8 @@ function createFatal(logger: Logger): Fatal {
   };
 }
 
-export async function runNode(loaded: LoadedConfig): Promise<void> {
+/** The node handles signals from the moment of this call. */
+export async function runNode(loaded: LoadedConfig): Promise<Node> {
   tuneV8();
   keepSessionsForTheirStreams();
   const { config } = loaded;
@@ -86,4 +87,5 @@ export async function runNode(loaded: LoadedConfig): Promise<void> {
     node.certificates.reload();
   });
   await node.start();
+  return node;
 }

@@ -33,6 +33,8 @@ export interface ConfigSources {
   readonly file: { readonly name: string; readonly text: string } | undefined;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly flags: ReadonlyMap<string, string>;
+  /** By path. They take the place of the usual defaults. */
+  readonly defaults?: ReadonlyMap<string, SettingValue> | undefined;
 }
 
 export interface LoadedConfig {
@@ -113,7 +115,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   const values = new Map<string, SettingValue>();
   const origins = new Map<string, string>();
   for (const [path, setting] of SETTINGS) {
-    values.set(path, setting.default);
+    values.set(path, sources.defaults?.get(path) ?? setting.default);
     const assignment = chosen.get(path);
     if (assignment === undefined) continue;
     const parsed = parseSetting(assignment.value, setting);

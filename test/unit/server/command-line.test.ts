@@ -16,6 +16,14 @@ describe('command line', () => {
     );
   });
 
+  it.each([
+    ['--dev=false', '--dev takes no value'],
+    ['--dev --format', 'omit --format'],
+    ['data reset d --dev', 'takes only settings'],
+  ])('refuses %s', (text, complaint) => {
+    expect(() => parseCommandLine(text.split(' '))).toThrow(complaint);
+  });
+
   it('runs with a file and settings, in both spellings', () => {
     expect(
       parseCommandLine(['-c', 'a.yaml', '--node.id', '2', '--listen.httpPort=1', '-d']),
