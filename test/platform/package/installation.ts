@@ -1,0 +1,103 @@
+// Packs the last build, and runs what was installed from it.
+
+import { execFile, type SpawnOptionsWithoutStdio, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, onTestFinished } from 'vitest';
+import { freePorts } from '../../helpers/free-ports.ts';
+import { ROOT } from '../../helpers/pattern-pages.ts';
+
+const STEP_MS = 170_000;
+
+export interface Manifest {
+  readonly name: string;
+  readonly version: string;
+  readonly files?: readonly string[];
+  readonly engines?: { readonly node?: string };
+  readonly scripts?: Readonly<Record<string, string>>;
+  readonly dependencies?: Readonly<Record<string, string>>;
+  readonly optionalDependencies?: Readonly<Record<string, string>>;
+  readonly devDependencies?: Readonly<Record<string, string>>;
+}
+
+export function manifest(directory: string): Manifest {
+  return JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as Manifest;
+}
+
+export async function run(
+  program: string,
+  args: readonly string[],
+  cwd: string,
+  env = process.env,
+): Promise<string> {
+  return (await promisify(execFile)(program, args, { cwd, env, timeout: STEP_MS })).stdout;
+}
+
+/** What `npm pack` needs of the checkout. Packing there builds nothing again, and disturbs no other test. */
+export function copyCheckout(to: string): void {
+  const own = manifest(ROOT);
+  for (const path of ['package-lock.json', '.gitignore', ...(own.files ?? [])]) {
+    if (existsSync(join(ROOT, path))) cpSync(join(ROOT, path), join(to, path), { recursive: true });
+  }
+  const scripts = { ...own.scripts, build: 'true' };
+  writeFileSync(join(to, 'package.json'), JSON.stringify({ ...own, scripts }));
+}
+
+/** The path of the tarball. */
+export async function pack(
+  folder: string,
+  to: string,
+  ...flags: readonly string[]
+): Promise<string> {
+  await run('npm', ['pack', '--pack-destination', to, ...flags], folder);
+  const { name, version } = manifest(folder);
+  return join(to, `${name}-${version}.tgz`);
+}
+
+export function packagesIn(folder: string): readonly Manifest[] {
+  const modules = join(folder, 'node_modules');
+  return readdirSync(modules, { withFileTypes: true })
+    .filter((entry) => entry.isDirectory() && !entry.name.startsWith('.'))
+    .flatMap(({ name }) =>
+      name.startsWith('@')
+        ? readdirSync(join(modules, name)).map((each) => join(name, each))
+        : [name],
+    )
+    .flatMap((name) => {
+      const path = join(modules, name);
+      const nested = readdirSync(path).includes('node_modules') ? packagesIn(path) : [];
+      return [manifest(path), ...nested];
+    });
+}
+
+export async function freePortFlags() {
+  const ports = await freePorts(3);
+  const flags = ['http', 'grpc', 'peer'].map((name, at) => `--listen.${name}Port=${ports[at]!}`);
+  return { flags, url: `http://127.0.0.1:${ports[0]!}`, peer: `127.0.0.1:${ports[2]!}` };
+}
+
+/** A process that ends with the test at the latest. */
+export function start([program, ...args]: readonly string[], options: SpawnOptionsWithoutStdio) {
+  const child = spawn(program!, args, options);
+  const ended = once(child, 'close').then(([code]) => code as number | null);
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on('data', (text: Buffer) => {
+      output += text.toString();
+    });
+  }
+  const stop = (signal: NodeJS.Signals) => {
+    child.kill(signal);
+    return ended;
+  };
+  onTestFinished(async () => {
+    await stop('SIGKILL');
+  });
+  const says = async (text: string): Promise<string> => {
+    await expect.poll(() => output, { timeout: STEP_MS / 2 }).toContain(text);
+    return output;
+  };
+  return { pid: child.pid!, ended, stop, says };
+}
