@@ -61,7 +61,11 @@ export function readOtelEnvironment(environment: Environment, findings: Findings
   const { OTEL_SDK_DISABLED: disabled, OTEL_TRACES_EXPORTER: exporters = '' } = environment;
   if (disabled?.toLowerCase() === 'true' || (exporters !== '' && !exporters.includes('otlp')))
     return;
-  const all = { ...exportOf(environment), ...samplingOf(environment, findings) };
+  const all = {
+    ...collectorOf(environment, findings),
+    resourceAttributes: attributesOf(environment),
+    ...samplingOf(environment, findings),
+  };
   const assignments: Findings['assignments'] = [];
   for (const [key, given] of Object.entries(all) as [Key, Given | undefined][]) {
     const path = `tracing.${key}`;
@@ -86,25 +90,34 @@ function variable(
   return value === '' ? undefined : { name, value: convert(value) };
 }
 
-function exportOf(environment: Environment): Partial<Record<Key, Given | undefined>> {
+function originOf(url: unknown): string | undefined {
+  return typeof url === 'string' && URL.canParse(url) ? new URL(url).origin : undefined;
+}
+
+function collectorOf(
+  environment: Environment,
+  { assignments }: Findings,
+): Partial<Record<Key, Given | undefined>> {
   const ofExporter = (end: string, fromGeneral?: (value: string) => string) =>
     variable(environment, `OTEL_EXPORTER_OTLP_TRACES_${end}`) ??
     variable(environment, `OTEL_EXPORTER_OTLP_${end}`, fromGeneral);
+  const endpoint = ofExporter('ENDPOINT', (base) => `${base.replace(/\/$/, '')}/v1/traces`);
+  const own = assignments.findLast(({ path }) => path === 'tracing.endpoint');
+  // The headers have the credentials for the collector of the platform, which no other one may see.
+  if (own && endpoint && originOf(own.value) !== originOf(endpoint.value)) return {};
+  return { endpoint, protocol: ofExporter('PROTOCOL'), headers: ofExporter('HEADERS') };
+}
+
+function attributesOf(environment: Environment): Given | undefined {
   const attributes = variable(environment, 'OTEL_RESOURCE_ATTRIBUTES');
   const service = variable(
     environment,
     'OTEL_SERVICE_NAME',
     (name) => `service.name=${encodeURIComponent(name)}`,
   );
-  return {
-    endpoint: ofExporter('ENDPOINT', (base) => `${base.replace(/\/$/, '')}/v1/traces`),
-    protocol: ofExporter('PROTOCOL'),
-    headers: ofExporter('HEADERS'),
-    resourceAttributes:
-      attributes && service
-        ? { name: attributes.name, value: `${attributes.value},${service.value}` }
-        : (attributes ?? service),
-  };
+  return attributes && service
+    ? { name: attributes.name, value: `${attributes.value},${service.value}` }
+    : (attributes ?? service);
 }
 
 function samplingOf(

@@ -146,6 +146,23 @@ describe('the variables of OpenTelemetry', () => {
     expect(load({ OTEL_SDK_DISABLED: 'true' }).config.tracing.endpoint).toBe('');
   });
 
+  it('give their headers to no other collector than the one that they name', () => {
+    const headersFor = (endpoint: string, more = {}) =>
+      load({ OTEL_EXPORTER_OTLP_HEADERS: 'key=1', ...more }, `tracing: { endpoint: "${endpoint}" }`)
+        .config.tracing.headers;
+    expect(headersFor('http://other:4318/x')).toBe('');
+    expect(headersFor('http://c:4318/x')).toBe('key=1');
+    expect(headersFor('http://other:4318/x', { OTEL_EXPORTER_OTLP_ENDPOINT: '' })).toBe('key=1');
+  });
+
+  it('still give the sampler if the setting replaces their collector, which speaks gRPC', () => {
+    const { config, warnings } = load(
+      { OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc', OTEL_TRACES_SAMPLER: 'always_off' },
+      'tracing: { endpoint: "http://other/x" }',
+    );
+    expect([config.tracing.sampleRatio, warnings]).toEqual([0, []]);
+  });
+
   it.each(['PROTOCOL', 'HEADERS', 'ENDPOINT'])('leave tracing off if %s cannot be used', (end) => {
     const { config, warnings } = load({ [`OTEL_EXPORTER_OTLP_${end}`]: 'grpc' });
     expect([config.tracing.endpoint, warnings]).toEqual(['', [expect.stringContaining(end)]]);
