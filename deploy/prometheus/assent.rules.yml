@@ -272,8 +272,9 @@ groups:
           summary: "{{ $labels.assent_cluster }}: The states of the nodes differ, and no node rebuilds."
           runbook: docs/operations/monitoring.md#assentstatesdifferundecided
 
+      # A node ends at the first damaged value, before any scrape. So it is the next process that tells of it.
       - alert: AssentDataDamaged
-        expr: increase(assent_store_damaged_values_total[30m]) > 0
+        expr: assent_store_damaged_at_start == 1 and time() - process_start_time_seconds < 3600
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has found damaged data."

@@ -3,6 +3,8 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
+import { NodeFiles } from '../../src/engine/log/node-files.ts';
+import { markRebuild } from '../../src/engine/replica/open-storage.ts';
 import { freePort } from '../helpers/free-ports.ts';
 import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
 
@@ -32,6 +34,35 @@ it('the monitoring port serves probes and metrics and nothing else, however many
   expect(await statuses('/', '/v1/node', '/api/dtmsvr/all')).toEqual([404, 404, 404]);
   await cluster.close();
   await expect(statuses('/livez')).rejects.toThrow();
+});
+
+it.each(['1.0', '1.1'])(
+  'a connection of HTTP/%s to the monitoring port gets at most one scrape',
+  async (version) => {
+    const { port, flags } = await monitored();
+    cluster = await startCluster([1], flags);
+    const request = (then: string) =>
+      `GET /metrics HTTP/${version}\r\nhost: a\r\nconnection: ${then}\r\n\r\n`;
+    const scrapesFor = async (requests: string) => {
+      const socket = connect(port, '127.0.0.1').on('error', () => undefined);
+      const pieces: Buffer[] = [];
+      socket.on('data', (piece: Buffer) => pieces.push(piece)).write(requests);
+      await new Promise((closed) => socket.on('close', closed));
+      return Buffer.concat(pieces).toString().split('HTTP/1.1 200').length - 1;
+    };
+    expect(await scrapesFor(request('keep-alive').repeat(5) + request('close'))).toBeLessThan(2);
+    expect(await scrapesFor(request('keep-alive'))).toBe(1);
+  },
+);
+
+it('a node that has ended because of damage says so in the metrics of its next start', async () => {
+  cluster = await startCluster([1]);
+  const first = await cluster.leader();
+  expect(await first.metric('assent_store_damaged_at_start')).toBe(0);
+  await first.node.stop();
+  await markRebuild(new NodeFiles(), first.config.node.dataDir);
+  const second = await cluster.startAnother({}, first);
+  expect(await second.metric('assent_store_damaged_at_start')).toBe(1);
 });
 
 it('a strict node that waits for a cluster is alive on its monitoring port, and asks for no credentials there', async () => {

@@ -51,6 +51,8 @@ export interface StorageOwner {
 
 export interface Storage extends OpenedSegmentedLog {
   readonly store: Store;
+  /** The state on disk was given up, because it was damaged or differed from the majority's. */
+  readonly wasStateDamaged: boolean;
 }
 
 /** Asks the launcher for a restart, in which the state is rebuilt (exit 75). */
@@ -93,6 +95,7 @@ export async function openStorage(
       config.store,
     );
   if (!marked) result = await makingRoom(opened, () => tryStore(false));
+  const wasStateDamaged = marked || (result?.kind === 'stale' && result.reason === 'damaged');
   if (result?.kind !== 'open') {
     const why = result ?? { reason: 'damaged', detail: 'found while it ran' };
     const holdsAll = opened.opened.recovered.base.index === 0;
@@ -113,7 +116,7 @@ export async function openStorage(
   const { store } = result;
   if (opened.opened.recovering === undefined) await dropStateAside(files, directory);
   await liftLog(opened, store, logger);
-  return { ...opened, opened: opened.log.opened(), store };
+  return { ...opened, opened: opened.log.opened(), store, wasStateDamaged };
 }
 
 /**

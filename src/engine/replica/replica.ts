@@ -130,6 +130,7 @@ export class LocalReplica {
   readonly bootId: number;
   readonly log: SegmentedLog;
   readonly store: Store;
+  readonly wasStateDamaged: boolean;
   readonly raft: RaftNode<Command>;
   readonly scheduler: Scheduler;
   readonly questions: Questions;
@@ -176,6 +177,7 @@ export class LocalReplica {
     this.bootId = opened.bootId;
     this.log = log;
     this.store = store;
+    this.wasStateDamaged = storage.wasStateDamaged;
     const { transport, forward } = ports.connect({ identity, bootId: opened.bootId });
     const { clock, random, logger, raftObserver } = ports;
     const fatal: Fatal = (error, context) => this.#fatal(error, context);

@@ -16,7 +16,6 @@ export type MonitoringServer = Pick<FastifyInstance, 'listen' | 'close'>;
 export function createMonitoringServer(options: OperatorRoutesOptions): MonitoringServer {
   const app = Fastify({
     forceCloseConnections: true,
-    maxRequestsPerSocket: 1,
     connectionTimeout: TIMEOUT_MS,
     requestTimeout: TIMEOUT_MS,
   });
@@ -25,6 +24,17 @@ export function createMonitoringServer(options: OperatorRoutesOptions): Monitori
     sendTimeoutMs: TIMEOUT_MS,
   });
   app.server.on('connection', (socket: Socket) => connections.accept(socket));
+  // Node's own maxRequestsPerSocket does not hold for HTTP/1.0, in which one packet could ask for a thousand scrapes.
+  const used = new WeakSet<Socket>();
+  app.addHook('onRequest', ({ socket }, reply, goOn) => {
+    if (used.has(socket)) {
+      socket.destroy();
+      return;
+    }
+    used.add(socket);
+    void reply.header('connection', 'close');
+    goOn();
+  });
   app.removeAllContentTypeParsers();
   registerMonitoringRoutes(app, options);
   app.setNotFoundHandler((_request, reply) =>

@@ -129,6 +129,11 @@ const STORE: readonly Figure<StoreStatus>[] = [
     (store) => store.flushedIndex,
   ),
   figure(
+    'store_damaged_at_start',
+    '1 if this process began by rebuilding a state that was damaged, or differed from the others.',
+    (store) => +store.wasDamagedAtStart,
+  ),
+  figure(
     'store_overlay_bytes',
     'Bytes of changes that are not in the state on disk yet.',
     (store) => store.overlayBytes,

@@ -49,6 +49,7 @@ export interface StoreStatus {
   readonly diskReadsTotal: number;
   readonly scrubPassesTotal: number;
   readonly damagedValuesTotal: number;
+  readonly wasDamagedAtStart: boolean;
   readonly comparisonsTotal: number;
   readonly differencesTotal: number;
   readonly undecidedDifferencesTotal: number;

@@ -100,7 +100,7 @@ export class ReplicaStatus implements NodeStatusSource {
 
   store(): StoreStatus | undefined {
     if (this.#opened === undefined) return undefined;
-    const { store, comparison, quarantine } = this.#opened.replica;
+    const { store, comparison, quarantine, wasStateDamaged } = this.#opened.replica;
     const metrics = store.metrics();
     return {
       appliedIndex: store.appliedIndex,
@@ -112,6 +112,7 @@ export class ReplicaStatus implements NodeStatusSource {
       flushedBytesTotal: metrics.flush.flushedBytes,
       diskReadsTotal: metrics.diskReadCount,
       scrubPassesTotal: metrics.scrub.passCount,
+      wasDamagedAtStart: wasStateDamaged,
       damagedValuesTotal: metrics.damagedCount,
       comparisonsTotal: comparison.stats.completeCount,
       differencesTotal: comparison.stats.differentCount,

@@ -88,7 +88,10 @@ export const ALERT_CASES: Readonly<Record<string, Readonly<Record<string, Values
   },
   AssentStatesDiffer: { assent_store_differences_total: ['0 0 1', '1'] },
   AssentStatesDifferUndecided: { assent_store_undecided_differences_total: ['0 0 1', '1'] },
-  AssentDataDamaged: { assent_store_damaged_values_total: ['0 0 1', '1'] },
+  AssentDataDamaged: {
+    assent_store_damaged_at_start: '1',
+    process_start_time_seconds: ['0', '-3600'],
+  },
   AssentNodeRecovering: { assent_raft_recovering: ['1', '0'] },
   AssentDiskSlow: {
     'assent_log_fsync_duration_seconds_bucket{le="0.064"}': ['0+90', '0+100'],

@@ -163,6 +163,7 @@ export function statusSource(changes: Partial<NodeStatusSource> = {}): NodeStatu
       differencesTotal: 0,
       undecidedDifferencesTotal: 0,
       damagedValuesTotal: 0,
+      wasDamagedAtStart: false,
     }),
     scheduler: () => ({
       running: 1,
