@@ -9,4 +9,15 @@ const options = [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].join(' 
 const isFirst = !/(?:^|[\s"])(?:-r|--require|--import|--(?:experimental-)?loader)\b/.test(options);
 
 if (isFirst) process.env['UV_THREADPOOL_SIZE'] ||= '16';
+
+// Linux does not end the first process of a container for a signal that it does not handle. So a node that is still
+// loading would miss that it should stop, and a long command on its data could not be interrupted.
+if (process.pid === 1) {
+  for (const [signal, code] of Object.entries({ SIGINT: 130, SIGTERM: 143 })) {
+    process.on(signal, () => {
+      if (process.listenerCount(signal) === 1) process.exit(code);
+    });
+  }
+}
+
 void import('./main.ts');
