@@ -170,4 +170,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'GET /startupz': PROBE,
   'GET /readyz': PROBE,
   'GET /healthz': PROBE,
+  'HEAD /livez': PROBE,
+  'HEAD /readyz': PROBE,
+  'HEAD /healthz': PROBE,
 };

@@ -43,12 +43,14 @@ export function registerMonitoringRoutes(
       reply.header('content-type', metrics.registry.contentType).send(await metrics.text()),
     );
   }
-  app.get('/livez', (_request, reply) => sendText(reply, 200, 'ok'));
+  // Load balancers may ask with HEAD.
+  const withHead = { exposeHeadRoute: true };
+  app.get('/livez', withHead, (_request, reply) => sendText(reply, 200, 'ok'));
   app.get('/startupz', (_request, reply) =>
     sendJson(reply, health.started() ? 200 : 503, status.startup()),
   );
   for (const path of ['/readyz', '/healthz']) {
-    app.get<{ Querystring: { verbose?: string } }>(path, (request, reply) => {
+    app.get<{ Querystring: { verbose?: string } }>(path, withHead, (request, reply) => {
       const checks: readonly Check[] = health.readiness();
       const ready = checks.every(({ ok }) => ok);
       const verbose = !ready || request.query.verbose !== undefined;
