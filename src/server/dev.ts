@@ -41,6 +41,8 @@ export function devDefaults(): ReadonlyMap<string, SettingValue> {
     ['logging.level', 'warn'],
     // Two of these files are filled with zeros before the first start.
     ['log.segmentBytes', 16 * MIB],
+    // With more, the limit of open files of many shells would cause a warning.
+    ['api.connectionsMax', 1_000],
   ]);
 }
 

@@ -200,6 +200,7 @@ describe('the package assent', () => {
     const [program, settings] = [join(state, 'node'), join(state, 'node.yaml')];
     copyFileSync(process.execPath, program);
     copyFileSync(SAMPLE, settings);
+    await run('chmod', ['-R', 'a+rX', prefix, state], directory);
     const user = process.getuid?.() === 0 ? { uid: NOBODY, gid: NOBODY } : {};
     const command = unitValue('ExecStart').replace('/etc/assent/node.yaml', settings).split(' ');
     const machines = [await freePortFlags(), await freePortFlags(), await freePortFlags()];
