@@ -56,6 +56,17 @@ const target = z.object({
   live: live.nullable().describe('What the leader sees. Null: it could not be asked.'),
 });
 
+const address = z.object({
+  address: z.string().describe('The IP address and the port.'),
+  health: z
+    .enum(['healthy', 'failing', 'unreachable'])
+    .describe(
+      'Unless it is healthy, it is left out while another one is, and is tried now and then.',
+    ),
+  weight: z.number().describe('Its share of the calls among those of its priority.'),
+  priority: z.int().describe('The lowest that has a healthy address gets the calls.'),
+});
+
 const alert = z.object({
   id: z.string().describe('The same from its opening to its end.'),
   state: z.enum(['open', 'ended']),
@@ -96,6 +107,15 @@ export const TARGET_ENDPOINTS = {
     summary: 'Shows one target, with its open alerts and what has happened to it.',
     input: z.strictObject({ target: named }),
     answer: target.extend({
+      addresses: z
+        .array(address)
+        .optional()
+        .describe('As of its last call. Absent: the leader has not called it, or does not say.'),
+      lookupError: z
+        .string()
+        .nullable()
+        .optional()
+        .describe('Why the last look-up of its addresses gave none, or no new ones.'),
       alerts: z.array(alert),
       history: z
         .array(

@@ -5,8 +5,14 @@
 // over, requests in flight ended, then everything closed.
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Coordinator, type LocalReplica, NameLookups } from '../engine/index.ts';
+import {
+  type Coordinator,
+  type LocalReplica,
+  NameLookups,
+  PLATFORM_VERSION,
+} from '../engine/index.ts';
 import type { Fatal } from '../raft/index.ts';
+import { clusterVersionOf } from '../raft/index.ts';
 import { Gate } from './access/index.ts';
 import {
   type ApiServer,
@@ -87,6 +93,7 @@ export class Node {
       settings,
       lookup,
       dockerHost,
+      awaitsUpgrade: () => awaitsUpgrade(this.#replica.engine),
       clock: systemClock,
       metrics,
       logger: logger.of('egress'),
@@ -223,4 +230,10 @@ export class Node {
     await this.#monitoring?.close();
     logger.info({}, 'stopped');
   }
+}
+
+/** A node that has no replica yet refuses requests for that reason, which lets clients try again. */
+function awaitsUpgrade(replica: LocalReplica | undefined): boolean {
+  const state = replica?.store.apply;
+  return state !== undefined && clusterVersionOf(state.configuration) < PLATFORM_VERSION;
 }

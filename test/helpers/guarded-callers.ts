@@ -58,11 +58,19 @@ async function trustingThread(): Promise<URL> {
 export async function guardedCallers(flags: Flags = {}, dockerHost = false) {
   const policy = policyWith(flags, dockerHost);
   const { egress } = policy;
+  const events: string[] = [];
   const random = new SeededRandom(1);
-  const ports = { clock: REAL_CLOCK, random, egress, lookup: egress.lookup };
+  const ports = {
+    clock: REAL_CLOCK,
+    random,
+    egress,
+    ...egress.services,
+    noticed: (event: string) => events.push(event),
+  };
   const config = {
     ...DEFAULT_PARTICIPANTS_CONFIG,
     dockerHost,
+    addressRefreshMs: policy.settings.current.participants.addressRefreshMs,
     connectTimeoutMs: PATIENCE_MS,
     sendDelayMsMax: PATIENCE_MS,
   };
@@ -70,17 +78,17 @@ export async function guardedCallers(flags: Flags = {}, dockerHost = false) {
   const grpc = new GrpcCaller(ports, config);
   const caller = new ProtocolCaller({ http, grpc, 'json-rpc': new JsonRpcCaller(http, random) });
   onTestFinished(() => caller.close());
-  const call = async (url: string): Promise<string | undefined> => {
+  const call = async (url: string, mayWrite = () => true): Promise<string | undefined> => {
     const ids = { gid: 'g', type: 'saga', branchId: '01', op: 'action' } as const;
     // With this protocol, the form of the URL chooses the transport.
     const how = { url, protocol: 'json-rpc', headers: {}, timeoutMs: PATIENCE_MS } as const;
     const outcome = await new Promise<CallOutcome>((resolve) => {
-      caller.call({ ...ids, ...how, payload: Buffer.from('{}') }, () => true, resolve);
+      caller.call({ ...ids, ...how, payload: Buffer.from('{}') }, mayWrite, resolve);
     });
     if (outcome.kind !== 'unknown') return outcome.kind;
     return errorKindOf({ outcome: 'unknown', detail: outcome.detail });
   };
-  return { ...policy, call };
+  return { ...policy, call, caller, events, grpc };
 }
 
 /** URLs for HTTP, HTTPS, JSON-RPC and gRPC. */

@@ -2,4 +2,7 @@
 
 import type { EgressPolicy } from '../../src/engine/index.ts';
 
-export const OPEN_EGRESS: EgressPolicy = { refusal: () => undefined, guard: (lookup) => lookup };
+export const OPEN_EGRESS: EgressPolicy = {
+  refusal: () => undefined,
+  refusalToDial: () => undefined,
+};

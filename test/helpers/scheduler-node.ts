@@ -214,6 +214,7 @@ export class SchedulerNode {
     const questions = { answerAsLeader: () => undefined, askLeader: async () => undefined };
     const shared = { clock, nowMs: () => clock.nowMs, directives, questions };
     this.targets = new Targets({ ...shared, gate: () => this.scheduler.gate });
+      caller: {},
     const { alerts: sender, alertsConfig } = options;
     const desk = {
       ...shared,

@@ -103,7 +103,16 @@ const show = command({
           ].join(', '),
         latency: latencies.join(', '),
         'last answer': view.when(live?.lastAnswerMs),
+        'look-up': shown.lookupError,
       }),
+      view.section(
+        view.table(shown.addresses ?? [], {
+          address: ({ address }) => address,
+          health: (one) => view.state(one.health),
+          weight: ({ weight }) => Number(weight.toFixed(2)),
+          priority: ({ priority }) => priority,
+        }),
+      ),
       view.section(alertTable(alerts, view)),
       view.section(
         view.table(history, {

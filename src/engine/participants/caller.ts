@@ -1,7 +1,13 @@
 // Chooses the transport of each call (docs/protocol.md §4.1) and hands it over.
 
 import { type Protocol, transportOf } from '../transaction/index.ts';
-import type { BranchCall, CallOutcome, ParticipantCaller, TargetStatus } from './types.ts';
+import type {
+  BranchCall,
+  CallOutcome,
+  ParticipantCaller,
+  TargetAddresses,
+  TargetStatus,
+} from './types.ts';
 
 export type Transports = Readonly<Record<Protocol, ParticipantCaller>>;
 
@@ -14,6 +20,10 @@ export class ProtocolCaller implements ParticipantCaller {
 
   call(call: BranchCall, mayWrite: () => boolean, done: (outcome: CallOutcome) => void): void {
     this.#transports[transportOf(call.protocol, call.url)].call(call, mayWrite, done);
+  }
+
+  addresses(target: string): TargetAddresses | undefined {
+    return this.#transports[transportOf('grpc', target)].addresses?.(target);
   }
 
   targets(): readonly TargetStatus[] {

@@ -29,6 +29,8 @@ export interface ParticipantsConfig {
   readonly circuitFailuresMax: number;
   readonly circuitDelayMsMin: number;
   readonly circuitDelayMsMax: number;
+  /** The addresses of a name are looked up again after this time, and one that was left out is tried again. */
+  readonly addressRefreshMs: number;
   readonly userAgent: string;
   /** A gRPC channel that was not used for this long is closed, at the latest after twice as long. */
   readonly grpcIdleMs: number;
@@ -61,6 +63,7 @@ export const DEFAULT_PARTICIPANTS_CONFIG: ParticipantsConfig = {
   circuitFailuresMax: 5,
   circuitDelayMsMin: 250,
   circuitDelayMsMax: 10_000,
+  addressRefreshMs: 5000,
   userAgent: 'assent',
   grpcIdleMs: 300_000,
   grpcTls: undefined,

@@ -10,6 +10,7 @@ import { status as Status } from '@grpc/grpc-js';
 import type { Done } from './answering.ts';
 import { brokenOff, noAnswerWithin, requestName, unknownOutcome } from './call-error.ts';
 import type { Deadline, Deadlines } from './deadlines.ts';
+import type { Endpoint, Verdict } from './endpoint.ts';
 import type { ChannelCall, GrpcChannel } from './grpc-channel.ts';
 import type { GrpcConnection } from './grpc-connection.ts';
 import type { GrpcAnswer, GrpcExchange } from './grpc-exchange.ts';
@@ -54,6 +55,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   #refusalCount = 0;
   #deadline: Deadline | undefined;
   #connection: GrpcConnection | undefined;
+  #endpoint: Endpoint | undefined;
   #exchange: GrpcExchange | undefined;
   /** How many answers its connection had heard when it was written. */
   #answersBefore = 0;
@@ -79,12 +81,12 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.#isAllowed = false;
   }
 
-  write(connection: GrpcConnection): void {
+  write(connection: GrpcConnection, endpoint: Endpoint): void {
     if (!this.#isAllowed && !this.mayWrite()) {
       this.#neverWritten('lease');
       return;
     }
-    const refusal = this.#owner.egress.refusal(this.#request.url, connection.address);
+    const refusal = this.#owner.egress.refusal(endpoint.url, endpoint.place.address);
     if (refusal !== undefined) {
       // The name may have an address by now that is allowed.
       connection.retire(refusal);
@@ -96,6 +98,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     // However long it waited for its turn: that was not the service's fault.
     this.#endAfter(timeoutMs);
     this.#connection = connection;
+    this.#endpoint = endpoint;
     this.#answersBefore = connection.answerCount;
     try {
       this.#exchange = connection.send(headers, message, (answer) => this.#answered(answer));
@@ -158,6 +161,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
       this.#end('notConnected', this.#unknown(noAnswerWithin(this.#waitMsMax, false)));
     } else {
       this.#exchange.cancel();
+      this.#report('failed');
       if (this.#connection?.answerCount === this.#answersBefore) this.#connection.retire();
       this.#end('silent', this.#unknown(noAnswerWithin(this.#request.timeoutMs, true)));
     }
@@ -172,7 +176,13 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     this.#end('nothing', outcome);
   }
 
+  #report(verdict: Verdict | undefined): void {
+    if (this.#endpoint === undefined || verdict === undefined) return;
+    this.target.connections.endpoints.report(this.#endpoint, verdict);
+  }
+
   #answered(answer: GrpcAnswer): void {
+    this.#report(verdictOf(answer, this.#connection?.hasEnded === true));
     switch (answer.kind) {
       case 'status':
         this.#end('answered', this.#outcomeOf(answer.code, answer.message));
@@ -240,6 +250,23 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   #durationMs(): number {
     return this.#owner.nowMs() - this.#startedAtMs;
   }
+}
+
+/** Those that stand for a 5xx of HTTP. */
+const SERVER_ERRORS: ReadonlySet<number> = new Set([
+  Status.UNKNOWN,
+  Status.DEADLINE_EXCEEDED,
+  Status.UNIMPLEMENTED,
+  Status.INTERNAL,
+  Status.UNAVAILABLE,
+  Status.DATA_LOSS,
+]);
+
+function verdictOf(answer: GrpcAnswer, hasConnectionEnded: boolean): Verdict | undefined {
+  if (answer.kind === 'status') return SERVER_ERRORS.has(answer.code) ? 'failed' : 'worked';
+  if (!hasConnectionEnded || answer.kind === 'unusable') return 'failed';
+  // Healthy services renew their connections, and refuse the calls that cross their goodbye.
+  return answer.kind === 'refused' ? undefined : 'unreachable';
 }
 
 /** Services of other makers send numbers that are no status. */

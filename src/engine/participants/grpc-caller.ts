@@ -9,7 +9,6 @@
 //
 // Source: docs/protocol.md §3.4, §3.5, §4.4, §12.31, §12.33.
 
-import type { LookupFunction } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import type { Cancel, Clock, Random } from '../../raft/index.ts';
 import { SlotMap } from '../slot-map.ts';
@@ -17,7 +16,7 @@ import { Answering, type Done } from './answering.ts';
 import { unknownOutcome } from './call-error.ts';
 import type { ParticipantsConfig } from './config.ts';
 import { Deadlines } from './deadlines.ts';
-import type { Directory } from './directory.ts';
+import type { EndpointPorts } from './endpoints.ts';
 import { GrpcCall, type GrpcCallOwner } from './grpc-call.ts';
 import { GrpcChannel } from './grpc-channel.ts';
 import { STREAMS_MAX } from './grpc-connection.ts';
@@ -29,15 +28,16 @@ import {
   GrpcUrlCache,
 } from './grpc-request.ts';
 import { QUEUE_FULL, TargetTable } from './target-table.ts';
-import type { BranchCall, EgressPolicy, ParticipantCaller, TargetStatus } from './types.ts';
+import type {
+  BranchCall,
+  EgressPolicy,
+  ParticipantCaller,
+  TargetAddresses,
+  TargetStatus,
+} from './types.ts';
 
-export interface GrpcCallerPorts {
-  readonly clock: Clock;
+export interface GrpcCallerPorts extends EndpointPorts {
   readonly random: Random;
-  readonly egress: EgressPolicy;
-  /** The same for all callers (names.ts). */
-  readonly lookup: LookupFunction;
-  readonly directories?: readonly Directory[];
 }
 
 export class GrpcCaller implements ParticipantCaller {
@@ -68,7 +68,8 @@ export class GrpcCaller implements ParticipantCaller {
     this.#metadata = new CallMetadata(config.userAgent);
     this.#tls = tlsOf(config.grpcTls);
     const channelParts = {
-      clock,
+      ...ports,
+      addressRefreshMs: config.addressRefreshMs,
       tls: () => this.#tls,
       answerBytesMax: config.answerBytesMax,
       connectTimeoutMs: config.connectTimeoutMs,
@@ -83,10 +84,7 @@ export class GrpcCaller implements ParticipantCaller {
       random: ports.random,
       config,
       inflightPerTargetMax: Math.min(config.connectionsPerTargetMax, STREAMS_MAX),
-      connect: (target) => {
-        const lookup = ports.egress.guard(ports.lookup, `grpc://${target}`);
-        return new GrpcChannel(target, { ...channelParts, lookup });
-      },
+      connect: (target) => new GrpcChannel(target, channelParts),
     });
     this.#owner = {
       egress: ports.egress,
@@ -112,6 +110,10 @@ export class GrpcCaller implements ParticipantCaller {
 
   call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
     this.#answering.duringCall(() => this.#start(call, mayWrite, done));
+  }
+
+  addresses(target: string): TargetAddresses | undefined {
+    return this.#targets.named(target)?.endpoints.status();
   }
 
   targets(): readonly TargetStatus[] {
@@ -187,7 +189,7 @@ export class GrpcCaller implements ParticipantCaller {
       return headers;
     }
     const message = call.type === 'workflow' ? encodeWorkflowData(call.payload) : call.payload;
-    return { url: url.url, method: url.method, message, headers, timeoutMs: call.timeoutMs };
+    return { method: url.method, message, headers, timeoutMs: call.timeoutMs };
   }
 }
 

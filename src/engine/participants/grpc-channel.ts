@@ -1,65 +1,59 @@
-// The connections of one gRPC target: one to each address of its name, and calls are spread over them.
+// The connections of one gRPC target: one to each of its addresses, and calls are spread over them.
 //
-// Owns: look-ups, connecting, and the calls that wait for a connection. Does not own: when a target that cannot be reached is tried
-// again (the circuit breaker of target.ts), and how long a call may wait (grpc-call.ts).
+// Owns: connecting, and the calls that wait for a connection. Does not own: which addresses there are (endpoints.ts), when a target
+// that cannot be reached is tried again (the circuit breaker of target.ts), and how long a call may wait (grpc-call.ts).
 // Invariant: a call that waits is handed a connection, or told that there is none, unless it is withdrawn.
 
-import { isIP, type LookupFunction } from 'node:net';
+import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
-import type { Clock } from '../../raft/index.ts';
+import type { Cancel } from '../../raft/index.ts';
+import { choose, type Endpoint, PATIENCE_MS } from './endpoint.ts';
+import { type EndpointPorts, Endpoints } from './endpoints.ts';
 import { GrpcConnection } from './grpc-connection.ts';
 import type { Connections } from './target.ts';
 
-/** A name may have any number of addresses (P8). */
+/** A name may have any number of addresses, and these connections stay open for long (P8). */
 const CONNECTIONS_MAX = 16;
-/** While some connections work, the others are tried again after this time, and the name is looked up for it. */
-const MISSING_RETRY_MS = 5_000;
-const TLS_PORT = 443;
 
 export interface ChannelCall {
   /** `connection` takes a call now. */
-  write(connection: GrpcConnection): void;
+  write(connection: GrpcConnection, endpoint: Endpoint): void;
   /** No address of the target could be connected to. */
   notConnected(why: string): void;
 }
 
-export interface GrpcChannelParts {
-  readonly clock: Clock;
-  readonly lookup: LookupFunction;
+export interface GrpcChannelParts extends EndpointPorts {
   /** The same object until the certificates are replaced. Undefined: plain text. */
   readonly tls: () => ConnectionOptions | undefined;
   readonly answerBytesMax: number;
   readonly connectTimeoutMs: number;
+  readonly addressRefreshMs: number;
   /** Ends the calls that run on the channel. */
   readonly breakOff: (channel: GrpcChannel, why: string) => void;
 }
 
 export class GrpcChannel implements Connections {
+  readonly endpoints: Endpoints;
   readonly #parts: GrpcChannelParts;
-  readonly #host: string;
-  readonly #port: number;
-  /** By address. Those that take no further call are not among them. */
-  readonly #connections = new Map<string, GrpcConnection>();
-  /** The same, in the order in which they take turns. */
-  #turns: GrpcConnection[] = [];
-  #nextTurn = 0;
+  /** Those that take no further call are not among them. */
+  readonly #connections = new Map<Endpoint, GrpcConnection>();
   /** With which the connections were made. */
   #tls: ConnectionOptions | undefined;
   #waiting: ChannelCall[] = [];
-  #isLookingUp = false;
-  /** What a look-up finds is of no interest when the channel was closed since it began. */
-  #closeCount = 0;
-  /** Some address has no connection. */
-  #isIncomplete = true;
-  #retryAtMs = -Infinity;
+  /** Until the next call. What a look-up finds is of no interest then. */
+  #isClosed = false;
+  #cancelPatience: Cancel | undefined;
   /** When its last call ended, in monotonic time. */
   usedAtMs = -Infinity;
 
   constructor(target: string, parts: GrpcChannelParts) {
     this.#parts = parts;
-    const { hostname, port } = new URL(`grpc://${target}`);
-    this.#host = hostname.replace(/^\[|\]$/g, '');
-    this.#port = port === '' ? TLS_PORT : Number(port);
+    this.endpoints = new Endpoints(target, parts, {
+      addressRefreshMs: parts.addressRefreshMs,
+      countMax: CONNECTIONS_MAX,
+      settled: () => this.#serve(),
+      dropped: (endpoint) => this.#leave(endpoint),
+    });
   }
 
   get isOpen(): boolean {
@@ -68,22 +62,32 @@ export class GrpcChannel implements Connections {
 
   /** Some address of the service has spoken. */
   get isConnected(): boolean {
-    return this.#turns.some(({ isConnected }) => isConnected);
+    return this.endpoints.list.some(this.#hasSpoken);
   }
 
-  /** Hands the call a connection. False: it waits for one. */
+  /** Hands the call a connection, or tells it that there is none. False: it waits. */
   take(call: ChannelCall): boolean {
+    this.#isClosed = false;
     if (this.#tls !== this.#parts.tls()) {
       this.#tls = this.#parts.tls();
-      for (const connection of [...this.#connections.values()]) connection.retire();
+      this.#leaveAll();
     }
+    const { endpoints } = this;
+    const isComplete = endpoints.list.every(this.#hasSpoken);
     // Nobody waits for them any more, and this call would wait in vain.
-    if (this.#waiting.length === 0 && !this.isConnected) this.giveUpConnecting();
-    if (this.#isIncomplete) this.#connect();
-    const connection = this.#waiting.length === 0 ? this.#nextFree() : undefined;
-    if (connection === undefined) this.#waiting.push(call);
-    else call.write(connection);
-    return connection !== undefined;
+    if (!isComplete && this.#waiting.length === 0) this.giveUpConnecting();
+    endpoints.refreshIfDue();
+    if (!isComplete && !endpoints.isAwaited) {
+      const refusal = this.#connect();
+      if (refusal !== undefined) {
+        call.notConnected(refusal);
+        return true;
+      }
+    }
+    const endpoint = this.#waiting.length === 0 ? this.#nextFree() : undefined;
+    if (endpoint === undefined) this.#waiting.push(call);
+    else this.#write(call, endpoint);
+    return endpoint !== undefined;
   }
 
   /** The call no longer waits. */
@@ -102,87 +106,124 @@ export class GrpcChannel implements Connections {
   }
 
   async close(why?: string): Promise<void> {
-    this.#closeCount += 1;
     if (why !== undefined) this.#parts.breakOff(this, why);
+    this.#isClosed = true;
     this.#waiting = [];
-    for (const connection of [...this.#connections.values()]) connection.retire();
+    this.endpoints.stopWaiting();
+    this.#cancelPatience?.();
+    this.#cancelPatience = undefined;
+    this.#leaveAll();
   }
 
-  #nextFree(): GrpcConnection | undefined {
-    const count = this.#turns.length;
-    for (let tried = 0; tried < count; tried += 1) {
-      const connection = this.#turns[this.#nextTurn % count];
-      this.#nextTurn = (this.#nextTurn + 1) % count;
-      if (connection?.isFree === true) return connection;
+  readonly #hasSpoken = (endpoint: Endpoint): boolean =>
+    this.#connections.get(endpoint)?.isConnected === true;
+
+  readonly #isFree = (endpoint: Endpoint): boolean =>
+    this.#connections.get(endpoint)?.isFree === true;
+
+  #nextFree(): Endpoint | undefined {
+    const { list, isAwaited } = this.endpoints;
+    if (isAwaited) return undefined;
+    if (list.length === 1) return list.find(this.#isFree);
+    // Otherwise a reserve would get calls only because it was the first to speak.
+    const isExpected = (one: Endpoint): boolean =>
+      this.#cancelPatience !== undefined && one.health === 'healthy' && this.#connections.has(one);
+    const candidates = list.filter((one) => this.#hasSpoken(one) || isExpected(one));
+    return choose(candidates, this.#parts.clock.monotonicMs(), this.#isFree);
+  }
+
+  #write(call: ChannelCall | undefined, endpoint: Endpoint): void {
+    const connection = this.#connections.get(endpoint);
+    if (connection !== undefined) call?.write(connection, endpoint);
+  }
+
+  /** Makes the connections that are missing, for the calls that wait. */
+  #serve(): void {
+    const { endpoints } = this;
+    if (this.#isClosed || endpoints.isAwaited) return;
+    const why = endpoints.list.length === 0 ? endpoints.error.message : this.#connect();
+    if (why === undefined) this.#handOut();
+    else this.#fail(why);
+  }
+
+  /** Returns the refusal of the egress policy, if there is one. */
+  #connect(): string | undefined {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const { isConnected } = this;
+    for (const endpoint of this.endpoints.list) {
+      if (this.#connections.has(endpoint) || (isConnected && endpoint.isLeftOut(nowMs))) continue;
+      const refusal = this.endpoints.refusal(endpoint);
+      if (refusal !== undefined) return refusal;
+      // To connect is its probe, so no call has to be one.
+      if (endpoint.health === 'unreachable') endpoint.tried(nowMs);
+      this.#dial(endpoint);
     }
     return undefined;
   }
 
-  #connect(): void {
-    const { clock, lookup } = this.#parts;
-    const nowMs = clock.monotonicMs();
-    if (this.#isLookingUp || (this.isConnected && nowMs < this.#retryAtMs)) return;
-    this.#retryAtMs = nowMs + MISSING_RETRY_MS;
-    if (isIP(this.#host) !== 0) {
-      this.#connectTo([this.#host]);
-      return;
-    }
-    this.#isLookingUp = true;
-    const closeCount = this.#closeCount;
-    lookup(this.#host, { all: true }, (error, found) => {
-      this.#isLookingUp = false;
-      if (this.#closeCount !== closeCount && this.#waiting.length === 0) return;
-      if (error !== null) this.#failed(error.message);
-      else
-        this.#connectTo(typeof found === 'string' ? [found] : found.map(({ address }) => address));
-    });
-  }
-
-  #connectTo(addresses: readonly string[]): void {
+  #dial(endpoint: Endpoint): void {
     const { clock, answerBytesMax } = this.#parts;
+    const { address, port, name } = endpoint.place;
     const tls = this.#tls;
-    const wanted = new Set(addresses.slice(0, CONNECTIONS_MAX));
-    const unwanted = [...this.#connections].filter(([address]) => !wanted.has(address));
-    for (const host of wanted) {
-      if (this.#connections.has(host)) continue;
-      const connection = new GrpcConnection({
-        clock,
-        host,
-        port: this.#port,
-        // The certificate must be for the name, which the connection would not know.
-        tls: tls && (isIP(this.#host) === 0 ? { ...tls, servername: this.#host } : tls),
-        answerBytesMax,
-        free: () => this.#handOut(),
-        ended: (ended, why) => this.#ended(host, ended, why),
-      });
-      this.#connections.set(host, connection);
-      this.#turns.push(connection);
-    }
-    for (const [, connection] of unwanted) connection.retire();
-    this.#isIncomplete = false;
+    const connection = new GrpcConnection({
+      clock,
+      host: address,
+      port,
+      // The certificate must be for the name, which the connection would not know.
+      tls: tls && (isIP(name) === 0 ? { ...tls, servername: name } : tls),
+      answerBytesMax,
+      free: () => {
+        if (endpoint.health === 'unreachable') endpoint.worked();
+        this.#handOut();
+      },
+      ended: (ended, why) => this.#ended(endpoint, ended, why),
+    });
+    this.#connections.set(endpoint, connection);
+    if (this.endpoints.list.length === 1) return;
+    this.#cancelPatience ??= clock.after(PATIENCE_MS, () => {
+      this.#cancelPatience = undefined;
+      this.#handOut();
+    });
   }
 
   #handOut(): void {
     while (this.#waiting.length > 0) {
-      const connection = this.#nextFree();
-      if (connection === undefined) return;
-      this.#waiting.shift()?.write(connection);
+      const endpoint = this.#nextFree();
+      if (endpoint === undefined) return;
+      this.#write(this.#waiting.shift(), endpoint);
     }
   }
 
-  #ended(address: string, connection: GrpcConnection, why: string): void {
-    this.#connections.delete(address);
-    this.#turns = this.#turns.filter((other) => other !== connection);
-    this.#isIncomplete = true;
-    if (this.#waiting.length === 0) return;
-    // It had worked until now, so calls that waited for a free place on it deserve a new one.
-    if (connection.isConnected && !this.isConnected) this.#connect();
-    else this.#failed(why);
+  #leaveAll(): void {
+    for (const endpoint of [...this.#connections.keys()]) this.#leave(endpoint);
   }
 
-  /** There is nothing to wait for, unless another connection works. */
-  #failed(why: string): void {
-    if (this.isOpen) return;
+  /** This says nothing about its health. */
+  #leave(endpoint: Endpoint): void {
+    const connection = this.#connections.get(endpoint);
+    this.#connections.delete(endpoint);
+    connection?.retire();
+  }
+
+  #ended(endpoint: Endpoint, connection: GrpcConnection, why: string): void {
+    if (this.#connections.get(endpoint) !== connection) return;
+    this.#connections.delete(endpoint);
+    const { endpoints } = this;
+    if (!connection.isConnected) endpoints.report(endpoint, 'unreachable');
+    else if (!this.isConnected) endpoints.doubt();
+    if (this.#waiting.length === 0 || endpoints.isAwaited) return;
+    if (connection.isConnected) {
+      // It had worked until now, so calls that waited for a free place on it deserve a new one.
+      endpoints.refreshIfDue();
+      this.#serve();
+    } else if (endpoints.list.some((one) => this.#connections.has(one))) {
+      this.#handOut();
+    } else {
+      this.#fail(why);
+    }
+  }
+
+  #fail(why: string): void {
     for (const call of this.#waiting.splice(0)) call.notConnected(why);
   }
 }

@@ -84,14 +84,14 @@ export class GrpcConnection {
     this.#socket.on('close', () => this.#cancelGrace?.());
   }
 
-  get address(): string {
-    return this.#parts.host;
+  /** It takes no further call. */
+  get hasEnded(): boolean {
+    // The session knows of its end before it tells.
+    return this.#hasEnded || this.#session.closed || this.#session.destroyed;
   }
 
   get isFree(): boolean {
-    // The session knows of its end before it tells.
-    const { closed, destroyed } = this.#session;
-    return this.#streamCount < this.#streamsMax && !this.#hasEnded && !closed && !destroyed;
+    return this.#streamCount < this.#streamsMax && !this.hasEnded;
   }
 
   /** @throws what Node says of headers that it does not send. */

@@ -5,13 +5,16 @@
 // URL comes from a client, which must not reach what only this machine can reach.
 
 import type { OutgoingHttpHeaders } from 'node:http2';
-import { isMetadataText } from '../transaction/index.ts';
+import { isMetadataText, withoutDnsScheme } from '../transaction/index.ts';
 import { outsideContainer, ParseCache } from './call-url.ts';
+import { srvServiceOf } from './dns.ts';
 import type { BranchCall } from './types.ts';
 
 export interface GrpcUrl {
   /** Whom to connect to. Limits, circuit breaker and channel belong to it. */
   readonly target: string;
+  /** The name that the service is told. */
+  readonly authority: string;
   /** With its leading slash. */
   readonly method: string;
   /** For the egress policy. */
@@ -22,9 +25,10 @@ const AUTHORITY = /^(?:[A-Za-z0-9](?:[A-Za-z0-9._-]*)|\[[0-9A-Fa-f:.]+\])(?::\d{
 const METHOD = /^\/[!-~]+$/;
 
 /** A string instead of a URL says why there is none. */
-export function parseGrpcUrl(text: string, dockerHost: boolean): GrpcUrl | string {
+export function parseGrpcUrl(given: string, dockerHost: boolean): GrpcUrl | string {
+  const text = withoutDnsScheme(given);
   if (text.includes('://')) {
-    return 'invalid gRPC url: service discovery is not served';
+    return 'invalid gRPC url: this kind of service discovery is not served';
   }
   const slashAt = text.indexOf('/');
   if (slashAt === -1) {
@@ -36,7 +40,12 @@ export function parseGrpcUrl(text: string, dockerHost: boolean): GrpcUrl | strin
   if (!AUTHORITY.test(target) || !METHOD.test(method) || !URL.canParse(`grpc://${target}`)) {
     return 'invalid gRPC url: host:port/package.Service/Method is expected';
   }
-  return { target, method, url: new URL(`grpc://${target}${method}`) };
+  return {
+    target,
+    authority: srvServiceOf(target) ?? target,
+    method,
+    url: new URL(`grpc://${target}${method}`),
+  };
 }
 
 /** Remembers up to `sizeMax` parsed URLs. */
@@ -97,7 +106,6 @@ export function metadataText(value: string): string {
 
 /** One call as it is sent. */
 export interface GrpcRequest {
-  readonly url: URL;
   readonly method: string;
   readonly message: Uint8Array;
   readonly headers: OutgoingHttpHeaders;
@@ -116,7 +124,7 @@ export class CallMetadata {
   }
 
   /** All headers of the call. A string says why there are none. */
-  of(call: BranchCall, { target, method }: GrpcUrl): OutgoingHttpHeaders | string {
+  of(call: BranchCall, { authority, method }: GrpcUrl): OutgoingHttpHeaders | string {
     let more = this.#prepared.get(call.headers);
     if (more === undefined) {
       more = branchHeaders(call.headers);
@@ -132,7 +140,7 @@ export class CallMetadata {
     }
     const headers: OutgoingHttpHeaders = {
       ':method': 'POST',
-      ':authority': target,
+      ':authority': authority,
       ':path': method,
       te: 'trailers',
       'content-type': 'application/grpc',

@@ -15,6 +15,8 @@ import {
   unusableAnswer,
 } from './call-error.ts';
 import type { Deadline } from './deadlines.ts';
+import type { Endpoint, Verdict } from './endpoint.ts';
+import type { Endpoints } from './endpoints.ts';
 import type { HttpBody, HttpForm, HttpRequest } from './http-form.ts';
 import type { RequestController, ResponseHandler } from './plain-http-connection.ts';
 import type { Connections, QueuedCall, Target } from './target.ts';
@@ -28,8 +30,6 @@ import { type BranchCall, type CallOutcome, EGRESS_REFUSAL, type EgressPolicy } 
 export interface HttpConnections extends Connections {
   /** From now on the connection reports to the call. */
   dispatch(call: DispatchedCall): void;
-  /** All that its connections may lead to, where a request is not told which one it has got. */
-  addresses?(): Iterable<string>;
 }
 
 export interface DispatchedCall extends ResponseHandler {
@@ -40,7 +40,28 @@ export interface DispatchedCall extends ResponseHandler {
   readonly body: HttpBody;
 }
 
-export type HttpTarget = Target<HttpConnections, HttpCall>;
+/** The connections to one address. Each `dispatch` is followed by one `ended`. */
+export interface Route {
+  readonly endpoint: Endpoint;
+  dispatch(call: DispatchedCall): void;
+  ended(verdict: Verdict | undefined): void;
+}
+
+export interface RoutedCall extends DispatchedCall {
+  readonly isSettled: boolean;
+  /** It is set before `onRequestStart`. From then on it is the call that tells the route of its end. */
+  route: Route | undefined;
+}
+
+/** The connections to all addresses of a target. */
+export interface Routes extends Connections {
+  readonly endpoints: Endpoints;
+  dispatch(call: RoutedCall): void;
+  /** Nothing was written to `tried`. If there is no other address, the call hears `error` again. */
+  tryElsewhere(call: RoutedCall, tried: Route, error: Error): void;
+}
+
+export type HttpTarget = Target<Routes, HttpCall>;
 
 export interface HttpCallOwner {
   readonly egress: EgressPolicy;
@@ -59,7 +80,7 @@ export interface HttpCallOwner {
   settled(call: HttpCall, outcome: CallOutcome): void;
 }
 
-const GIVEN_UP = new Error('given up');
+export const GIVEN_UP = new Error('given up');
 /** Some services name the encoding of characters here, which is a mistake that changes nothing. */
 const PLAIN_ENCODING = /^(?:identity|utf-?8)?$/i;
 
@@ -87,7 +108,7 @@ function unpacked(bytes: Buffer, encoding: string, maxOutputLength: number): Buf
   }
 }
 
-export class HttpCall implements DispatchedCall, QueuedCall {
+export class HttpCall implements RoutedCall, QueuedCall {
   readonly call: BranchCall;
   readonly mayWrite: () => boolean;
   readonly done: (outcome: CallOutcome) => void;
@@ -101,6 +122,7 @@ export class HttpCall implements DispatchedCall, QueuedCall {
   method: 'GET' | 'POST';
   headers: string[];
   body: HttpBody;
+  route: Route | undefined;
   redirectCount = 0;
 
   probe = false;
@@ -228,7 +250,7 @@ export class HttpCall implements DispatchedCall, QueuedCall {
 
   // Runs right before the request is written to its connection.
   onRequestStart(controller: RequestController): void {
-    const refusal = this.#refusalAt(controller.address);
+    const refusal = this.#refusal();
     if (refusal !== undefined) this.settle(unknownOutcome(refusal, '', this.#durationMs()));
     if (this.isSettled) {
       controller.abort(GIVEN_UP);
@@ -277,6 +299,7 @@ export class HttpCall implements DispatchedCall, QueuedCall {
 
   onResponseEnd(): void {
     this.#controller = undefined;
+    this.#leaveRoute(this.#status >= 500 ? 'failed' : 'worked');
     this.#owner.slotFreed(this, 'answered');
     if (this.isSettled) {
       return;
@@ -291,7 +314,15 @@ export class HttpCall implements DispatchedCall, QueuedCall {
 
   onResponseError(_controller: RequestController | undefined, error: Error): void {
     this.#controller = undefined;
-    this.#owner.slotFreed(this, this.#reachAfter(error));
+    const { route } = this;
+    const reach = this.#reachAfter(error);
+    if (reach === 'notConnected' && route !== undefined) {
+      this.#leaveRoute('unreachable');
+      this.target.connections.tryElsewhere(this, route, error);
+      return;
+    }
+    this.#leaveRoute(this.#hopWritten ? 'failed' : undefined);
+    this.#owner.slotFreed(this, reach);
     if (this.#leaseEnded) {
       this.refuseWrite();
     } else if (error.message.startsWith(EGRESS_REFUSAL)) {
@@ -302,14 +333,16 @@ export class HttpCall implements DispatchedCall, QueuedCall {
     }
   }
 
-  #refusalAt(address: string | undefined): string | undefined {
-    const { egress } = this.#owner;
-    if (address !== undefined) return egress.refusal(this.url, address);
-    for (const possible of this.target.connections.addresses?.() ?? []) {
-      const refusal = egress.refusal(this.url, possible);
-      if (refusal !== undefined) return refusal;
-    }
-    return undefined;
+  #leaveRoute(verdict: Verdict | undefined): void {
+    this.route?.ended(verdict);
+    this.route = undefined;
+  }
+
+  #refusal(): string | undefined {
+    if (this.route === undefined) throw new Error('a request is written without a route');
+    const { url, place } = this.route.endpoint;
+    const { isFromDirectory } = this.target.connections.endpoints;
+    return this.#owner.egress.refusal(isFromDirectory ? url : this.url, place.address);
   }
 
   #readAnswer(): CallOutcome {
@@ -337,22 +370,29 @@ export class HttpCall implements DispatchedCall, QueuedCall {
   }
 
   #reachAfter(error: Error): Reach {
-    const ours = error === GIVEN_UP || error.message.startsWith(EGRESS_REFUSAL);
     if (this.#status !== 0) {
       return 'answered';
     }
-    if (ours && this.#hopWritten) {
+    if (error === GIVEN_UP && this.#hopWritten) {
       return 'silent';
     }
     // If a connection breaks while it is used, this says nothing about the target: the service may just be
     // restarting.
-    const neither = ours || this.#hopWritten || codeOf(error) === 'UND_ERR_INVALID_ARG';
-    return neither ? 'nothing' : 'notConnected';
+    return this.#hopWritten || isOurs(error) ? 'nothing' : 'notConnected';
   }
 
   #durationMs(): number {
     return this.#startedAtMs === undefined ? 0 : this.#owner.nowMs() - this.#startedAtMs;
   }
+}
+
+/** This node has ended the request, so the error says nothing of the address. */
+export function isOurs(error: Error): boolean {
+  return (
+    error === GIVEN_UP ||
+    error.message.startsWith(EGRESS_REFUSAL) ||
+    codeOf(error) === 'UND_ERR_INVALID_ARG'
+  );
 }
 
 function isRedirect(status: number): boolean {

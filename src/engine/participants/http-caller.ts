@@ -13,14 +13,11 @@ import { CallHeaders, withAuthorization, withoutSecrets } from './call-headers.t
 import { authorizationOf, type CallUrl, CallUrlCache } from './call-url.ts';
 import type { ParticipantsConfig } from './config.ts';
 import { Deadlines } from './deadlines.ts';
+import type { EndpointPorts } from './endpoints.ts';
 import { FairTurns, PacedReading } from './fair-turns.ts';
-import {
-  HttpCall,
-  type HttpCallOwner,
-  type HttpConnections,
-  type HttpTarget,
-} from './http-call.ts';
+import { HttpCall, type HttpCallOwner, type HttpTarget, type Routes } from './http-call.ts';
 import { branchForm, type HttpForm } from './http-form.ts';
+import { HttpSpread } from './http-spread.ts';
 import { markedForRedirect } from './own-calls.ts';
 import { PlainHttpPool } from './plain-http-pool.ts';
 import { securePool } from './secure-pool.ts';
@@ -31,15 +28,12 @@ import type {
   CallOutcome,
   EgressPolicy,
   ParticipantCaller,
+  TargetAddresses,
   TargetStatus,
 } from './types.ts';
 
-export interface HttpCallerPorts {
-  readonly clock: Clock;
+export interface HttpCallerPorts extends EndpointPorts {
   readonly random: Random;
-  readonly egress: EgressPolicy;
-  /** The same for all callers (names.ts). */
-  readonly lookup: LookupFunction;
   /** Instead of the program that the build has made. */
   readonly tlsThreadFile?: URL;
 }
@@ -52,7 +46,7 @@ export class HttpCaller implements ParticipantCaller {
   readonly #deadlines: Deadlines;
   readonly #urls: CallUrlCache;
   readonly #headers: CallHeaders;
-  readonly #targets: TargetTable<HttpConnections, HttpCall>;
+  readonly #targets: TargetTable<Routes, HttpCall>;
   readonly #owner: HttpCallOwner;
   readonly #secure: TlsConnections;
   #closed = false;
@@ -74,17 +68,17 @@ export class HttpCaller implements ParticipantCaller {
       ...(ports.tlsThreadFile === undefined ? {} : { threadFile: ports.tlsThreadFile }),
     });
     const turns = new FairTurns(ports.clock);
+    const pool = (origin: string, lookup: LookupFunction) =>
+      origin.startsWith('http:')
+        ? new PlainHttpPool(origin, { clock: ports.clock, turns, lookup }, config)
+        : securePool(origin, { tls: this.#secure, reading, lookup }, config);
     this.#targets = new TargetTable({
       clock: ports.clock,
       random: ports.random,
       config,
       inflightPerTargetMax: config.connectionsPerTargetMax,
-      connect: (origin) => {
-        const lookup = ports.egress.guard(ports.lookup, origin);
-        return origin.startsWith('http:')
-          ? new PlainHttpPool(origin, { clock: ports.clock, turns, lookup }, config)
-          : securePool(origin, { tls: this.#secure, reading, lookup }, config);
-      },
+      connect: (origin) =>
+        new HttpSpread(origin, { ports, config, deadlines: this.#deadlines, pool }),
     });
     this.#owner = {
       egress: ports.egress,
@@ -109,6 +103,10 @@ export class HttpCaller implements ParticipantCaller {
   /** As `call`, but with another form of request and answer, and with the same targets. */
   callAs(form: HttpForm, call: BranchCall, mayWrite: () => boolean, done: Done): void {
     this.#answering.duringCall(() => this.#start(form, call, mayWrite, done));
+  }
+
+  addresses(target: string): TargetAddresses | undefined {
+    return this.#targets.named(target)?.endpoints.status();
   }
 
   targets(): readonly TargetStatus[] {

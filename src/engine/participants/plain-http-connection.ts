@@ -19,8 +19,6 @@ export interface RequestController {
   abort(reason: Error): void;
   /** A part of the answer has arrived and waits for its turn to be read. undici does not tell. */
   readonly hasUnread?: boolean;
-  /** The address to which the connection leads. undici does not tell this either. */
-  readonly address?: string | undefined;
 }
 
 /** What a connection reports. The events have the same meaning as those of undici. */
@@ -71,7 +69,6 @@ const NO_HEADERS: Readonly<Record<string, string>> = {};
 export class PlainHttpConnection implements RequestController {
   /** After this time it must not be used any more. */
   idleUntilMs = Infinity;
-  address: string | undefined;
 
   readonly #parts: ConnectionParts;
   readonly #socket: Socket;
@@ -170,7 +167,6 @@ export class PlainHttpConnection implements RequestController {
     }
     this.#cancelConnectTimeout?.();
     this.#cancelConnectTimeout = undefined;
-    this.address = this.#socket.remoteAddress;
     if (this.#request !== undefined) this.send(this.#request);
   }
 

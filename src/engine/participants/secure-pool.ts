@@ -1,8 +1,8 @@
 // The connections to one service with TLS. Those without have a cheaper client (plain-http-pool.ts).
 //
-// Owns: undici's pool, and which addresses it is connected to. Does not own: the encryption (tls-connections.ts).
+// Owns: undici's pool. Does not own: the encryption (tls-connections.ts).
 
-import { isIP, type LookupFunction } from 'node:net';
+import type { LookupFunction } from 'node:net';
 import { type buildConnector, Pool } from 'undici';
 import type { ParticipantsConfig } from './config.ts';
 import type { PacedReading } from './fair-turns.ts';
@@ -21,28 +21,9 @@ export function securePool(
   { tls, reading, lookup }: SecurePoolParts,
   config: ParticipantsConfig,
 ): HttpConnections {
-  const addresses = new Map<string, number>();
-  const count = (some: readonly string[], change: number): void => {
-    for (const address of some) {
-      const sum = (addresses.get(address) ?? 0) + change;
-      if (sum === 0) addresses.delete(address);
-      else addresses.set(address, sum);
-    }
-  };
   const connect: buildConnector.connector = (options, callback) => {
-    let tried = isIP(options.hostname) === 0 ? [] : [options.hostname];
-    const noting: LookupFunction = (name, how, done) => {
-      lookup(name, how, (error, found) => {
-        if (Array.isArray(found)) tried = found.map(({ address }) => address);
-        done(error, found);
-      });
-    };
-    tls.connect(options, noting, (...result) => {
-      if (result[0] === null) {
-        count(tried, 1);
-        result[1].once('close', () => count(tried, -1));
-        reading.pace(result[1], origin);
-      }
+    tls.connect(options, lookup, (...result) => {
+      if (result[0] === null) reading.pace(result[1], origin);
       callback(...result);
     });
   };
@@ -55,7 +36,7 @@ export function securePool(
     headersTimeout: 0,
     bodyTimeout: 0,
   });
-  return Object.assign(new UndiciConnections(pool), { addresses: () => addresses.keys() });
+  return new UndiciConnections(pool);
 }
 
 export class UndiciConnections implements HttpConnections {

@@ -15,6 +15,7 @@
 // calls end without a result, and are repeated later like all such calls.
 
 import type { Cancel, Clock, Random } from '../../raft/index.ts';
+import { targetNameOf } from '../transaction/index.ts';
 import type { ParticipantsConfig } from './config.ts';
 import { FairTurns } from './fair-turns.ts';
 import { type Connections, type QueuedCall, Target } from './target.ts';
@@ -139,6 +140,13 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     if (target.queuedCount > 0) {
       this.#pump(target);
     }
+  }
+
+  /** Those of the target that operators know by this name. Of several spellings, the one that was used last. */
+  named(name: string): T | undefined {
+    return [...this.#targets.values()]
+      .sort((one, other) => other.lastUse - one.lastUse)
+      .find((target) => targetNameOf(target.name) === name)?.connections;
   }
 
   /** Those of targets that have nothing to do. */

@@ -1,7 +1,6 @@
 // How the scheduler reaches participants. The real callers speak HTTP, gRPC and JSON-RPC; the
 // simulator has its own.
 
-import type { LookupFunction } from 'node:net';
 import type { Protocol, TransactionType } from '../transaction/index.ts';
 
 export interface BranchCall {
@@ -51,8 +50,27 @@ export interface ParticipantCaller {
   call(call: BranchCall, mayWrite: () => boolean, done: (outcome: CallOutcome) => void): void;
   /** What each busy or broken target is doing, for metrics and operators. */
   targets(): readonly TargetStatus[];
+  /** `target`: as `targetNameOf` spells it. Undefined: it was not called lately. Absent where calls need no addresses. */
+  addresses?(target: string): TargetAddresses | undefined;
   close(): Promise<void>;
 }
+
+export interface AddressStatus {
+  /** With its port. */
+  readonly address: string;
+  readonly health: 'healthy' | 'failing' | 'unreachable';
+  readonly weight: number;
+  readonly priority: number;
+}
+
+export interface TargetAddresses {
+  readonly addresses: readonly AddressStatus[];
+  /** Why the last look-up gave nothing, or nothing new. */
+  readonly lookupError: string | null;
+}
+
+/** One of several addresses is left out for this reason, or a look-up has failed and old addresses stay in use. */
+export type DiscoveryEvent = 'unreachable' | 'failing' | 'stale';
 
 export interface TargetStatus {
   readonly target: string;
@@ -64,7 +82,7 @@ export interface TargetStatus {
 }
 
 // ------------------------------------------------------------------------------------------------
-// Where calls may go. Callers ask when a call or a redirect begins, when they look a name up, and right before they write a
+// Where calls may go. Callers ask when a call or a redirect begins, before they dial, and right before they write a
 // request. So a connection that is older than a change of the policy does not escape it.
 
 /** Every refusal begins with these words. */
@@ -73,6 +91,6 @@ export const EGRESS_REFUSAL = 'refused by the egress policy';
 export interface EgressPolicy {
   /** Undefined: it is allowed. `address`: that of the connection, once there is one. */
   refusal(url: URL, address?: string): string | undefined;
-  /** A look-up for connections to `origin`. It fails with a refusal unless every address is allowed. */
-  guard(lookup: LookupFunction, origin: string): LookupFunction;
+  /** For a connection, whatever will be asked on it. `origin`: its scheme, name and port. */
+  refusalToDial(origin: URL, address: string): string | undefined;
 }

@@ -433,6 +433,7 @@ export class LocalReplica {
 
   #makeTargets(): Targets {
     return new Targets({
+      caller: this.#ports.caller,
       clock: this.#ports.clock,
       nowMs: () => this.raft.logTimeNowMs(),
       directives: this.directives,

@@ -6,12 +6,14 @@
 import type { Cancel, Clock } from '../../raft/index.ts';
 import { CLUSTER_ACTOR, TARGETS, type TargetRecord, targetAsOf } from '../machine/index.ts';
 import type { Directives, Questions } from '../operations/index.ts';
+import type { ParticipantCaller, TargetAddresses } from '../participants/index.ts';
 import type { TargetGate } from './gate.ts';
 import { type LiveTarget, STEADY_MS } from './lane.ts';
 
 const REACHES_AT_ONCE_MAX = 16;
 
 interface TargetsDeps {
+  readonly caller: Pick<ParticipantCaller, 'addresses'>;
   readonly clock: Clock;
   readonly nowMs: () => number;
   readonly directives: Pick<Directives, 'areKnown' | 'state' | 'give' | 'watch'>;
@@ -42,7 +44,11 @@ export class Targets {
     deps.questions.answerAsLeader('targets', ({ target }) =>
       [...deps.gate().lanes]
         .filter(([name]) => target === undefined || name === target)
-        .map(([name, lane]) => [name, lane.live(deps.nowMs())]),
+        .map(([name, lane]) => [
+          name,
+          lane.live(deps.nowMs()),
+          (name === target ? deps.caller.addresses?.(name) : undefined) ?? null,
+        ]),
     );
   }
 
@@ -66,6 +72,13 @@ export class Targets {
   async live(target?: string): Promise<ReadonlyMap<string, LiveTarget> | undefined> {
     const pairs = await this.#deps.questions.askLeader({ kind: 'targets', target });
     return pairs === undefined ? undefined : new Map(pairs as [string, LiveTarget][]);
+  }
+
+  /** As the leader knows them. Undefined: it does not answer, has version 0.7, or has not called the target. */
+  async addresses(target: string): Promise<TargetAddresses | undefined> {
+    const rows = await this.#deps.questions.askLeader({ kind: 'targets', target });
+    const [row] = (rows ?? []) as [string, LiveTarget, (TargetAddresses | null)?][];
+    return row?.[2] ?? undefined;
   }
 
   stats(): TargetStats {

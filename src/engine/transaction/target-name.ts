@@ -17,11 +17,16 @@ const remembered = new Map<string, string>();
 export function targetNameOf(url: string): string {
   let name = remembered.get(url);
   if (name === undefined) {
-    name = url === '' ? '' : readName(url);
+    name = url === '' ? '' : readName(withoutDnsScheme(url));
     if (remembered.size >= REMEMBERED_MAX) remembered.clear();
     remembered.set(url, name);
   }
   return name;
+}
+
+/** gRPC's `dns:///host:port` means `host:port`. The form with a name server is not served, because a client must not choose one. */
+export function withoutDnsScheme(url: string): string {
+  return url.replace(/^dns:\/\/\/(?!.*:\/\/)/, '');
 }
 
 function readName(url: string): string {

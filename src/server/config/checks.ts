@@ -174,6 +174,7 @@ function isDecodable(text: string): boolean {
 export function configProblems(config: Config): readonly string[] {
   return [
     ...transactionProblems(config),
+    ...nameServerProblems(config),
     ...egressProblems(config.egress),
     ...clusterProblems(config),
     ...joiningProblems(config),
@@ -185,4 +186,13 @@ export function configProblems(config: Config): readonly string[] {
     ...accessProblems(config),
     ...textProblems(config),
   ];
+}
+
+function nameServerProblems({ participants }: Config): readonly string[] {
+  return splitAddresses(participants.nameServers)
+    .filter((server) => isIP(parseAddress(server)?.host ?? server) === 0)
+    .map(
+      (server) =>
+        `participants.nameServers must have IP addresses such as 10.0.0.2, 10.0.0.2:8600 or [fd00::2]:53, not ${JSON.stringify(server.slice(0, 80))}`,
+    );
 }

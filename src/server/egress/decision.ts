@@ -5,7 +5,7 @@
 
 import { addressText } from '../addresses.ts';
 import { type Address, dangerOf, isLoopbackAddress, isLoopbackName, meaningsOf } from './hosts.ts';
-import { findRule, hasPort, type Rule } from './rules.ts';
+import { findRule, hasAllPorts, hasPort, type Rule } from './rules.ts';
 
 /** The ports of one member. */
 export interface MemberPorts {
@@ -33,6 +33,8 @@ export interface Place {
   /** Undefined: the host is a name that has not been looked up. */
   readonly address: Address | undefined;
   readonly isPing: boolean;
+  /** Its port comes from records that have not been looked up. */
+  readonly hasAnyPort?: boolean;
 }
 
 export interface Step {
@@ -116,12 +118,23 @@ function listed(rules: readonly Rule[], place: Place): Finding | undefined {
 
 const CHECKS = { cluster, dangerous, deny, loopback, allow } as const;
 
+/** The policy that refuses only what no port could make right. */
+function forAnyPort(policy: Policy, port: number): Policy {
+  return {
+    ...policy,
+    allow: policy.allow.map((rule) => ({ ...rule, portMin: port, portMax: port })),
+    deny: policy.deny.filter(hasAllPorts),
+    members: [],
+  };
+}
+
 /** They end with the first that denies. */
-export function stepsFor(policy: Policy, place: Place): readonly Step[] {
-  const { host, port, address } = place;
+export function stepsFor(whole: Policy, place: Place): readonly Step[] {
+  const { host, port, address, hasAnyPort = false } = place;
+  const policy = hasAnyPort ? forAnyPort(whole, port) : whole;
   const meanings = address === undefined ? [] : meaningsOf(address);
   const dialled = address?.toString() ?? host;
-  const subject = addressText({ host: dialled, port });
+  const subject = hasAnyPort ? host : addressText({ host: dialled, port });
   const named = dialled === host ? subject : `${host} at ${subject}`;
   const steps: Step[] = [];
   for (const check of Object.keys(CHECKS) as (keyof typeof CHECKS)[]) {

@@ -8,12 +8,16 @@ import { isIP, type LookupFunction } from 'node:net';
 import {
   EGRESS_REFUSAL,
   type EgressPolicy,
+  findPlaces,
   isHttpUrl,
+  type NamePorts,
   parseCallUrl,
   parseGrpcUrl,
+  serviceNames,
+  srvServiceOf,
 } from '../../engine/index.ts';
 import type { Cancel, Clock, Logger } from '../../raft/index.ts';
-import { addressText } from '../addresses.ts';
+import { addressText, splitAddresses } from '../addresses.ts';
 import type { LiveSettings } from '../config/index.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { Whereabouts } from '../peer/index.ts';
@@ -27,6 +31,8 @@ export interface EgressParts {
   readonly lookup: LookupFunction;
   /** Loopback names in URLs mean the host of the container, as they do for the callers. */
   readonly dockerHost: boolean;
+  /** The cluster can still go back to 0.7. */
+  readonly awaitsUpgrade?: () => boolean;
   readonly clock: Clock;
   readonly metrics: Pick<Metrics, 'egressRefused'>;
   readonly logger: Logger;
@@ -55,6 +61,8 @@ const AMBIGUOUS_HOST = /^https?:\/\/[^/?#]*[\\\s]/i;
 export class Egress implements EgressPolicy {
   /** It is not guarded. All callers share it, because its limits protect the threads of this process. */
   readonly lookup: LookupFunction;
+  /** How the services of transactions are found. */
+  readonly services: Required<NamePorts>;
   readonly #parts: EgressParts;
   #policy: Policy;
   #members: readonly Whereabouts[] = [];
@@ -70,6 +78,8 @@ export class Egress implements EgressPolicy {
   constructor(parts: EgressParts) {
     this.#parts = parts;
     this.lookup = parts.lookup;
+    const { nameServers, addressRefreshMs } = parts.settings.current.participants;
+    this.services = serviceNames(splitAddresses(nameServers), parts.lookup, addressRefreshMs);
     this.#policy = this.#currentPolicy();
     parts.settings.follow(() => this.#renew());
   }
@@ -85,7 +95,16 @@ export class Egress implements EgressPolicy {
       remember(this.#byText, text, objection);
     }
     const refusal = this.#tell(objection, 'registration');
-    return refusal === undefined ? undefined : `is ${refusal}`;
+    return refusal === undefined ? this.refusalUntilUpgrade(text) : `is ${refusal}`;
+  }
+
+  /** A node of 0.7 cannot call a URL of gRPC that has a scheme, and would give its target another name. */
+  refusalUntilUpgrade(text: string): string | undefined {
+    if (isHttpUrl(text) || !text.includes('://') || this.#parts.awaitsUpgrade?.() !== true)
+      return undefined;
+    return typeof parseGrpcUrl(text, false) === 'string'
+      ? undefined
+      : 'must be host:port/package.Service/Method, without a scheme, until the upgrade of the cluster is finalized';
   }
 
   refusal(url: URL, address = ''): string | undefined {
@@ -99,18 +118,23 @@ export class Egress implements EgressPolicy {
       : this.#tell(objection, 'call');
   }
 
-  guard(lookup: LookupFunction, origin: string): LookupFunction {
+  refusalToDial(origin: URL, address: string): string | undefined {
     // The connection may be for a ping. Each request on it is asked about with its own path.
-    const url = new URL(PING_PATH, origin);
+    const objection = this.#objectionTo(new URL(PING_PATH, origin), address);
+    return objection?.result === 'denied' ? this.#tell(objection, 'call') : undefined;
+  }
+
+  /** A look-up for connections to `origin`. It fails with a refusal unless every address is allowed. */
+  guard(lookup: LookupFunction, origin: string): LookupFunction {
+    const url = new URL(origin);
     return (name, options, done) => {
       lookup(name, { ...options, all: true }, (error, found) => {
         const answers = Array.isArray(found) ? found.slice(0, ADDRESSES_MAX) : [];
-        const denial = answers
-          .map(({ address }) => this.#objectionTo(url, address))
-          .find((objection) => objection?.result === 'denied');
+        let denial: string | undefined;
+        for (const { address } of answers) denial ??= this.refusalToDial(url, address);
         const [first] = answers;
         if (first === undefined) done(error ?? new Error(`getaddrinfo ENOTFOUND ${name}`), '');
-        else if (denial !== undefined) done(new Error(this.#tell(denial, 'call')), '');
+        else if (denial !== undefined) done(new Error(denial), '');
         else if (options.all === true) done(null, answers);
         else done(null, first.address, first.family);
       });
@@ -124,14 +148,15 @@ export class Egress implements EgressPolicy {
     const flaw = this.#flawOf(text, url);
     if (flaw !== undefined) return { addresses: [], steps: [flaw] };
     const place = placeOf(url, '');
-    const subject = addressText(place);
+    const subject = place.hasAnyPort === true ? place.host : addressText(place);
     const message = `the URL leads to ${subject} by ${url.protocol.slice(0, -1)}`;
     const form: Step = { check: 'form', subject, result: 'passed', message };
     const unresolved = stepsFor(this.#policy, place);
     if (place.address !== undefined || unresolved.at(-1)?.result === 'denied') {
       return { addresses: [], steps: [form, ...unresolved] };
     }
-    const addresses = await this.#addressesOf(url.hostname);
+    const { places } = await findPlaces(this.services, targetOf(url), []);
+    const addresses = [...new Set(places.map(({ address }) => address))];
     const isFound = addresses.length > 0;
     const lookup: Step = {
       check: 'lookup',
@@ -139,7 +164,14 @@ export class Egress implements EgressPolicy {
       result: isFound ? 'passed' : 'denied',
       message: `${place.host} ${isFound ? `stands for ${addresses.join(', ')}` : 'was not found, so it cannot be called now'}`,
     };
-    const each = addresses.flatMap((address) => stepsFor(this.#policy, placeOf(url, address)));
+    const each = places.flatMap(({ address, port }) =>
+      stepsFor(this.#policy, {
+        host: place.host,
+        port,
+        address: addressOf(address),
+        isPing: place.isPing,
+      }),
+    );
     return { addresses, steps: [form, lookup, ...each] };
   }
 
@@ -251,15 +283,23 @@ export class Egress implements EgressPolicy {
   }
 }
 
+/** As the callers name it. */
+function targetOf(url: URL): string {
+  return url.protocol === 'grpc:' ? url.host : url.origin;
+}
+
 /** `address`: empty if there is none but the host of the URL. */
 function placeOf(url: URL, address: string): Place {
-  const host = plainHost(url.hostname);
+  const service = address === '' ? srvServiceOf(targetOf(url)) : undefined;
+  const hasAnyPort = service !== undefined;
+  const host = plainHost(service ?? url.hostname);
   const usualPort = url.protocol === 'http:' ? 80 : 443;
   return {
     host,
     port: url.port === '' ? usualPort : Number(url.port),
     address: addressOf(address === '' ? host : address),
-    isPing: url.protocol !== 'grpc:' && url.pathname === PING_PATH,
+    hasAnyPort,
+    isPing: !hasAnyPort && url.protocol !== 'grpc:' && url.pathname === PING_PATH,
   };
 }
 

@@ -80,6 +80,10 @@ export function egressProblems(
   });
 }
 
+export function hasAllPorts({ portMin, portMax }: Rule): boolean {
+  return portMin === 1 && portMax === PORT_MAX;
+}
+
 export function hasPort({ portMin, portMax }: Rule, port: number): boolean {
   return port >= portMin && port <= portMax;
 }

@@ -131,6 +131,11 @@ export class Metrics {
     'Times that a transaction was parked because driving it failed.',
     ['model'],
   );
+  readonly #discoveryEvents = this.#tally(
+    'assent_discovery_events_total',
+    'Times that one of several addresses of a target was left out (unreachable, failing), or that old addresses stayed in use because a look-up failed (stale).',
+    ['event'],
+  );
   readonly #egressRefusals = this.#tally(
     'assent_egress_refusals_total',
     'URLs and calls that the egress policy has refused, or would refuse outside the audit mode.',
@@ -268,6 +273,10 @@ export class Metrics {
     this.#dtmHandled.record(ageMs, type);
   }
 
+  discoveryNoticed(event: string): void {
+    this.#discoveryEvents.add([event]);
+  }
+
   egressRefused(stage: string, check: string, result: string): void {
     this.#egressRefusals.add([stage, check, result]);
   }
@@ -318,6 +327,7 @@ export class Metrics {
   #startAtZero(): void {
     for (const code of WATCHED_CODES) this.#rejected.add([code], 0);
     for (const type of TRANSACTION_TYPES) this.#parked.add([type], 0);
+    for (const event of ['unreachable', 'failing', 'stale']) this.#discoveryEvents.add([event], 0);
     for (const check of EGRESS_CHECKS) {
       for (const stage of ['registration', 'call'])
         this.#egressRefusals.add([stage, check, 'denied'], 0);

@@ -1,6 +1,11 @@
 // Counts and times the calls of participants for the metrics.
 
-import { type ParticipantCaller, type TargetStatus, transportOf } from '../../engine/index.ts';
+import {
+  type ParticipantCaller,
+  type TargetAddresses,
+  type TargetStatus,
+  transportOf,
+} from '../../engine/index.ts';
 import type { Metrics } from './index.ts';
 
 type Call = Parameters<ParticipantCaller['call']>;
@@ -27,6 +32,10 @@ export class ObservedCaller implements ParticipantCaller {
       }
       done(outcome);
     });
+  }
+
+  addresses(target: string): TargetAddresses | undefined {
+    return this.#caller.addresses?.(target);
   }
 
   targets(): readonly TargetStatus[] {

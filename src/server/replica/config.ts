@@ -126,6 +126,7 @@ export function participantsConfig(config: Config, certificates: Certificates): 
     circuitFailuresMax: participants.circuitFailuresMax,
     circuitDelayMsMin: participants.circuitDelayMsMin,
     circuitDelayMsMax: participants.circuitDelayMsMax,
+    addressRefreshMs: participants.addressRefreshMs,
     grpcIdleMs: participants.grpcIdleMs,
     grpcTls: certificates.participants?.material.pem,
     // A variable of dtm. It is set inside a container whose host runs the services (docs/protocol.md §4.2).

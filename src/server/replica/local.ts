@@ -344,8 +344,19 @@ function checkPeersSetting(
   }
 }
 
-function participantCaller({ config, egress, certificates }: ReplicaPorts): ParticipantCaller {
-  const ports = { clock: systemClock, random: systemRandom, egress, lookup: egress.lookup };
+function participantCaller({
+  config,
+  egress,
+  certificates,
+  metrics,
+}: ReplicaPorts): ParticipantCaller {
+  const ports = {
+    clock: systemClock,
+    random: systemRandom,
+    egress,
+    ...egress.services,
+    noticed: metrics.discoveryNoticed.bind(metrics),
+  };
   const settings = participantsConfig(config, certificates);
   const http = new HttpCaller(ports, settings);
   const grpc = new GrpcCaller(ports, settings);

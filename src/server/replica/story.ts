@@ -66,6 +66,7 @@ export class Story {
       call: (call, mayWrite, done) => {
         inner.call(call, mayWrite, this.#tells(call.gid) ? this.#began(call, done) : done);
       },
+      addresses: (target) => inner.addresses?.(target),
       targets: () => inner.targets(),
       close: () => inner.close(),
     };

@@ -12,7 +12,10 @@ export function checkAllowed(egress: Egress, url: string, field: string): void {
 }
 
 /** Says which of its URLs is forbidden and why, or undefined. */
-export function forbiddenUrlOf(egress: Egress, input: TransactionInput): string | undefined {
+export function forbiddenUrlOf(
+  egress: Pick<Egress, 'refusalOfText'>,
+  input: TransactionInput,
+): string | undefined {
   const { type, steps = [], queryPrepared = '' } = input;
   let at = 0;
   for (const { action, compensate } of steps) {
@@ -33,12 +36,16 @@ export function forbiddenUrlOf(egress: Egress, input: TransactionInput): string 
  */
 export async function refusalIfNew(
   coordinator: Coordinator,
-  gid: string,
+  egress: Egress,
+  input: TransactionInput,
   forbidden: string,
 ): Promise<ErrorReply | undefined> {
-  const found = readReply(await coordinator.query(gid));
+  const found = readReply(await coordinator.query(input.gid));
   if (found.kind !== 'success') return found;
-  return found.value === undefined ? invalidReply(forbidden) : undefined;
+  if (found.value === undefined) return invalidReply(forbidden);
+  // Such a URL cannot have been accepted before, and the submit after a prepare would record it.
+  const early = forbiddenUrlOf({ refusalOfText: (url) => egress.refusalUntilUpgrade(url) }, input);
+  return early === undefined ? undefined : invalidReply(early);
 }
 
 /** @throws InvalidRequestError */

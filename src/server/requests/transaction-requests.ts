@@ -65,7 +65,7 @@ export class TransactionRequests {
     const refusal =
       forbidden === undefined
         ? undefined
-        : await refusalIfNew(coordinator, transaction.gid, forbidden);
+        : await refusalIfNew(coordinator, this.#egress, transaction, forbidden);
     if (refusal !== undefined) return refusal;
     const problem = problemOf(transaction);
     if (problem !== undefined) return problem;
@@ -86,7 +86,7 @@ export class TransactionRequests {
     const refusal =
       forbidden === undefined
         ? undefined
-        : await refusalIfNew(coordinator, transaction.gid, forbidden);
+        : await refusalIfNew(coordinator, this.#egress, transaction, forbidden);
     if (refusal !== undefined) return refusal;
     // After a prepare, a submit may have no steps. Then its custom_data can only be checked together with the
     // stored transaction, when the command is executed.
@@ -141,7 +141,7 @@ export class TransactionRequests {
     const refusal =
       forbidden === undefined
         ? undefined
-        : await refusalIfNew(coordinator, transaction.gid, forbidden);
+        : await refusalIfNew(coordinator, this.#egress, transaction, forbidden);
     if (refusal !== undefined) return refusal;
     const problem = problemOf(transaction);
     if (problem !== undefined) return problem;

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type SCHEMA, SETTINGS } from '../../../src/server/config/schema.ts';
 import { freePort, freePorts } from '../../helpers/free-ports.ts';
+import { nameServer } from '../../helpers/name-server.ts';
 import { ACCESS_PROOFS } from './access/setting-proofs.ts';
 import { type Composition, compose, differences } from './composition.ts';
 import { certificatesWith, configWith, saga, testApi, testEgress, transaction } from './fakes.ts';
@@ -220,6 +221,16 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'participants.circuitFailuresMax': number(6, 'participants.circuitFailuresMax'),
   'participants.circuitDelayMsMin': number(251, 'participants.circuitDelayMsMin'),
   'participants.circuitDelayMsMax': number(10_003, 'participants.circuitDelayMsMax'),
+  'participants.addressRefreshMs': number(5_003, 'participants.addressRefreshMs'),
+  'participants.nameServers': {
+    shows: async (path: string) => {
+      const { address, hosts } = await nameServer();
+      hosts.set('pay.test', ['127.0.0.7', '::1']);
+      const { addresses } = await testEgress({ [path]: address }).explain('http://pay.test/in');
+      expect(addresses).toEqual(['127.0.0.7', '::1']);
+      expect(() => testEgress({ [path]: 'dns.test:53' })).toThrow('must have IP addresses');
+    },
+  },
   'participants.grpcIdleMs': number(300_001, 'participants.grpcIdleMs'),
   // Off, the files would be refused; with them it is seen to be on.
   'participants.grpcTls': { value: 'true', reaches: {} },

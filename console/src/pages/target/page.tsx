@@ -18,7 +18,15 @@ import { StartJob } from '../jobs/start-job.tsx';
 import { LimitsDialog, PauseDialog, ResumeDialog } from '../targets/actions.tsx';
 import { EgressVerdict } from '../targets/egress.tsx';
 import { useWords as useTargetWords } from '../targets/words.ts';
-import { Connection, Errors, Figures, Limits, PastEvents, Verdict } from './sections.tsx';
+import {
+  Addresses,
+  Connection,
+  Errors,
+  Figures,
+  Limits,
+  PastEvents,
+  Verdict,
+} from './sections.tsx';
 import { useWords } from './words.ts';
 import './target.css';
 
@@ -108,6 +116,7 @@ function Sections(shown: AnswerOf<'GET /v1/targets/{target}'>) {
           <EgressVerdict url={urlOf(shown.target)} />
         </Card>
       </div>
+      <Addresses {...shown} />
       <PastEvents {...shown} />
     </>
   );

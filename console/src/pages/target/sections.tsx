@@ -31,6 +31,12 @@ const CIRCUITS = {
   halfOpen: { tone: 'warn', icon: RotateCw },
 } as const;
 
+const ADDRESS_HEALTHS = {
+  healthy: { tone: 'good', icon: Check },
+  failing: { tone: 'bad', icon: TriangleAlert },
+  unreachable: { tone: 'bad', icon: Unplug },
+} as const;
+
 const EVENTS = {
   paused: { tone: 'neutral', icon: Pause },
   resumed: { tone: 'info', icon: Play },
@@ -144,7 +150,7 @@ export function Errors({ target, live }: Target) {
   );
 }
 
-export function Connection({ live, downSinceMs }: Target) {
+export function Connection({ live, downSinceMs, lookupError }: Target) {
   const words = useWords();
   const shared = useTargetWords();
   if (live === null) return null;
@@ -161,7 +167,37 @@ export function Connection({ live, downSinceMs }: Target) {
           [shared.inflight, live.inflight],
           [words.lastAnswer, <Time key="answer" ms={live.lastAnswerMs} />],
           [words.lastError, <Time key="error" ms={live.lastErrorMs} />],
+          typeof lookupError === 'string' && [
+            words.lookupError,
+            <ServerText key="lookup" text={lookupError} />,
+          ],
           downSinceMs !== null && [words.downSince, <Time key="down" ms={downSinceMs} />],
+        ]}
+      />
+    </Card>
+  );
+}
+
+export function Addresses({ addresses }: Target) {
+  const words = useWords();
+  if (addresses === undefined) return null;
+  return (
+    <Card title={words.addresses} flush>
+      <Table
+        label={words.addresses}
+        rows={addresses}
+        rowKey={({ address }) => address}
+        empty={<Empty title={words.noAddresses} />}
+        columns={[
+          { header: words.address, cell: ({ address }) => <Foreign text={address} /> },
+          {
+            header: words.health,
+            cell: ({ health }) => (
+              <Badge {...ADDRESS_HEALTHS[health]}>{words.healths[health]}</Badge>
+            ),
+          },
+          { header: words.weight, cell: ({ weight }) => Number(weight.toFixed(2)) },
+          { header: words.priority, hideBelow: 'sm', cell: ({ priority }) => priority },
         ]}
       />
     </Card>

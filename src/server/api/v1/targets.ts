@@ -47,9 +47,11 @@ export const targetHandlers: Pick<Handlers, Served> = {
     const { names, figures, alerts } = await survey(call);
     const isKnown = findTarget(target, names).found.length > 0;
     const name = nameOf(target, isKnown ? names : await withStuckTargets(names, call));
-    const { directives, raft } = call.replica;
+    const { directives, raft, targets } = call.replica;
+    const found = figures?.has(name) === true ? await targets.addresses(name) : undefined;
     return {
       ...viewOfTarget(recordOf(call, name), figures, alerts),
+      ...found,
       alerts: alerts.filter((alert) => alert.target === name).map(shownAlert),
       history: targetHistory(directives.state, name, raft.logTimeNowMs()),
     };

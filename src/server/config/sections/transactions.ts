@@ -110,6 +110,16 @@ export const TRANSACTION_SECTIONS = {
       'How long it is not called at first. The time doubles with each further failure.',
     ),
     circuitDelayMsMax: ms(10_000, 10, HOUR_MS, 'The longest time for which it is not called.'),
+    addressRefreshMs: ms(
+      5_000,
+      10,
+      HOUR_MS,
+      'How often the addresses of a service are looked up while it is called. An address that does not work is left out for this time at first, and later for up to eight times as long.',
+    ),
+    nameServers: text(
+      '',
+      'The name servers that are asked for services, such as `10.0.0.2:53, [fd00::2]:8600`. The hosts file and search domains do not count then. Empty: those of the machine.',
+    ),
     grpcIdleMs: ms(
       300_000,
       1_000,

@@ -198,7 +198,7 @@ describe('the call (docs/protocol.md §3.4)', () => {
 
   it.each([
     ['a:80', /host:port\/package/],
-    ['dns:///a:80/S/M', /service discovery/],
+    ['dns://8.8.8.8/a:80/S/M', /service discovery/],
     ['unix:/tmp/x.sock/S/M', /host:port\/package/],
     ['unix:1/S/M', undefined],
     ['a:80/S/ü', /host:port\/package/],

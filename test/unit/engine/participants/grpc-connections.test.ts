@@ -257,6 +257,7 @@ describe('the connections of a gRPC target', () => {
       clock,
       lookup: (_name, _options, done) => {
         const addresses = answers.shift() ?? [];
+        answers.push(addresses);
         setImmediate(() =>
           done(
             null,
@@ -264,6 +265,8 @@ describe('the connections of a gRPC target', () => {
           ),
         );
       },
+      egress: OPEN_EGRESS,
+      addressRefreshMs: 5_000,
       tls: () => undefined,
       answerBytesMax: 1_000,
       connectTimeoutMs: 3_000,
@@ -280,13 +283,11 @@ describe('the connections of a gRPC target', () => {
         });
       });
     while (one.streams.length === 0 || other.streams.length === 0) await call();
-    other.sessions[0]?.goaway(constants.NGHTTP2_NO_ERROR);
-    // Only the second answer was needed, to replace the connection that has ended.
     for (let seconds = 0; seconds < 60; seconds += 6) {
       await clock.advance(6_000);
       await call();
     }
-    expect(answers).toHaveLength(2);
+    expect([one.sessions.length, other.sessions.length]).toEqual([1, 1]);
   });
 
   it('are replaced when the service says goodbye, and what runs on them goes on', async () => {

@@ -1,0 +1,85 @@
+// What is asked of name servers directly: SRV records, and addresses if the operator has named the servers.
+//
+// A host such as `_http._tcp.pay.example`, without a port, stands for its SRV records (RFC 2782). Calls are then for `pay.example`.
+// A certificate for the host of a record would prove nothing, because whoever forges the record chooses that host (RFC 9525).
+
+import dns from 'node:dns';
+import type { LookupFunction } from 'node:net';
+import type { Directory } from './directory.ts';
+import { instanceOf, type NamePorts } from './places.ts';
+
+/** The usual port is a part of every target's name, so it counts as none. */
+const SRV_TARGET = /^(?:http:\/\/(_[\w.-]+)(?::80)?|(?:https:\/\/)?(_[\w.-]+)(?::443)?)$/;
+const SRV_HOST = /^_[\w-]+\._tcp\.([a-z0-9][\w.-]*)$/i;
+const TRIES = { timeout: 500, tries: 2 };
+/** Questions that are put together share a socket. A resolver that is kept would not see that the machine has new name servers. */
+const RESOLVER_MS = 100;
+
+/** The name of the service, if the target stands for SRV records. */
+export function srvServiceOf(target: string): string | undefined {
+  const [, plain, secure] = SRV_TARGET.exec(target) ?? [];
+  return SRV_HOST.exec(plain ?? secure ?? '')?.[1];
+}
+
+/** `servers`: none means those of the machine, and then `system` finds the addresses. */
+export function serviceNames(
+  servers: readonly string[],
+  system: LookupFunction,
+  refreshMs: number,
+): Required<NamePorts> {
+  let shared: { readonly resolver: dns.promises.Resolver; readonly untilMs: number } | undefined;
+  const ask = async <T>(name: string, put: (to: dns.promises.Resolver) => Promise<T[]>) => {
+    const nowMs = performance.now();
+    if (shared === undefined || nowMs >= shared.untilMs) {
+      const resolver = new dns.promises.Resolver(TRIES);
+      if (servers.length > 0) resolver.setServers(servers);
+      shared = { resolver, untilMs: nowMs + RESOLVER_MS };
+    }
+    try {
+      return await put(shared.resolver);
+    } catch (cause) {
+      const { code } = cause as NodeJS.ErrnoException;
+      if (code === dns.NOTFOUND || code === dns.NODATA || code === dns.BADNAME) return [];
+      // Its own words, such as ECONNREFUSED, would be taken for those of the service.
+      throw unanswered(name);
+    }
+  };
+  const srv: Directory = {
+    refreshMs,
+    lists: (target) => srvServiceOf(target) !== undefined,
+    find: async (target) => {
+      const { host } = instanceOf(target);
+      const service = srvServiceOf(target) ?? host;
+      const records = await ask(host, (to) => to.resolveSrv(host));
+      // The root as a host says that the service is not offered.
+      return records
+        .filter(({ name }) => name !== '' && name !== '.')
+        .map(({ name, port, weight, priority }) => ({
+          host: name,
+          name: service,
+          port,
+          weight,
+          priority,
+        }));
+    },
+  };
+  const lookup: LookupFunction = (name, options, done) => {
+    if (servers.length === 0 || name === 'localhost') {
+      system(name, options, done);
+      return;
+    }
+    const both = [ask(name, (to) => to.resolve4(name)), ask(name, (to) => to.resolve6(name))];
+    void Promise.allSettled(both).then((answers) => {
+      const found = answers
+        .flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []))
+        .map((address) => ({ address, family: address.includes(':') ? 6 : 4 }));
+      const isKnown = found.length > 0 || answers.every(({ status }) => status === 'fulfilled');
+      done(isKnown ? null : unanswered(name), found);
+    });
+  };
+  return { lookup, directories: [srv] };
+}
+
+function unanswered(name: string): Error {
+  return new Error(`EAI_AGAIN no name server gave an answer for ${name}`);
+}
