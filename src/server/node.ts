@@ -213,8 +213,16 @@ export class Node {
     this.#health.drain();
     logger.info({}, 'stopping');
     // A removed node gets the log only for a short while, and could not answer what it would accept later.
-    if (drainDelayMs > 0 && !this.#isRemoved) await delay(drainDelayMs);
-    await this.#replica.handOverLeadership(handOverTimeoutMs);
+    const isBalanced = drainDelayMs > 0 && !this.#isRemoved;
+    if (isBalanced) {
+      await delay(drainDelayMs);
+      // New connections go elsewhere by now. Clients that have kept theirs must follow before anything is refused.
+      this.#api.closeIdleConnections();
+    }
+    await Promise.all([
+      this.#replica.handOverLeadership(handOverTimeoutMs),
+      ...(isBalanced ? [this.#grpc.dismiss(handOverTimeoutMs, drainTimeoutMs)] : []),
+    ]);
     logger.debug({}, 'this node takes no more requests, and waits for those that it serves');
     // New requests are refused from here on. Otherwise a node under load would never come to an end of them.
     this.#coordinator = undefined;

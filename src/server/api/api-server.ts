@@ -134,6 +134,10 @@ export class ApiServer {
     return bound;
   }
 
+  closeIdleConnections(): void {
+    this.#app.server.closeIdleConnections();
+  }
+
   /** Resolves once no request is in flight, or after `timeoutMs`: how many were left. */
   async drain(timeoutMs: number): Promise<number> {
     if (this.#admission.requests > 0) {

@@ -203,14 +203,15 @@ export class GrpcServer {
     return bound;
   }
 
-  /**
-   * Accepts no further connection and asks clients to go elsewhere. Resolves once no call is in flight,
-   * or after `timeoutMs`: how many were left.
-   */
+  /** Sends the clients away, and waits up to `waitMs` until they have gone. Their calls may take `moreMs` beyond that. */
+  async dismiss(waitMs: number, moreMs: number): Promise<void> {
+    this.#sendAway(waitMs + moreMs);
+    await this.#connectionsClosed(waitMs);
+  }
+
+  /** Sends the clients away. Resolves once no call is in flight, or after `timeoutMs`: how many were left. */
   async drain(timeoutMs: number): Promise<number> {
-    this.#listener.close();
-    this.#handshakes?.close();
-    this.#injector.drain(timeoutMs);
+    this.#sendAway(timeoutMs);
     if (this.#admission.requests > 0) {
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, timeoutMs);
@@ -225,13 +226,18 @@ export class GrpcServer {
 
   async close(): Promise<void> {
     this.#deps.closing();
-    this.#listener.close();
-    this.#handshakes?.close();
-    this.#injector.drain(CLOSE_GRACE_MS);
+    this.#sendAway(CLOSE_GRACE_MS);
     await this.#connectionsClosed(CLOSE_GRACE_MS);
     this.#server.forceShutdown();
     for (const socket of this.#sockets.values()) socket.destroy();
     await this.#connectionsClosed(CLOSE_GRACE_MS);
+  }
+
+  /** Accepts no further connection, and sends a GOAWAY on the others. They are cut off after `graceMs`. */
+  #sendAway(graceMs: number): void {
+    this.#listener.close();
+    this.#handshakes?.close();
+    this.#injector.drain(graceMs);
   }
 
   #accept(socket: Socket, timeoutMs: number): void {
