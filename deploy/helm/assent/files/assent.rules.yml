@@ -1,0 +1,1 @@
+../../../prometheus/assent.rules.yml

@@ -1,0 +1,18 @@
+{{- $seeds := list }}
+{{- range until (int .Values.replicas) }}
+{{- $seeds = append $seeds (printf "%s-%d.%s:%v" (include "assent.name" $) . (include "assent.peerDomain" $) $.Values.ports.peers) }}
+{{- end -}}
+apiVersion: v1
+kind: ConfigMap
+{{ include "assent.metadata" (list . "") }}
+data:
+  node.yaml: |
+    cluster:
+      {{- if .Values.founding }}
+      # Every pod is a seed, so nothing is founded while any pod has data or does not answer.
+      expect: {{ .Values.replicas }}
+      seeds: {{ join "," $seeds }}
+      {{- else }}
+      join: true
+      {{- end }}
+    {{- include "assent.settings" . | nindent 4 }}

@@ -1,0 +1,44 @@
+{{- /* files/ has links to deploy/prometheus and deploy/grafana. `helm package` puts their content in. */}}
+{{- $monitoring := .Values.monitoring }}
+{{- if and (or $monitoring.rules.enabled $monitoring.dashboards.enabled) (not (.Files.Get "files/assent.rules.yml" | contains "groups:")) }}
+{{- fail "this copy of the chart has lost its links, as in the npm package: copy deploy/prometheus/assent.rules.yml and deploy/grafana/*.json into its folder files/" }}
+{{- end }}
+{{- if $monitoring.serviceMonitor.enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+{{ include "assent.metadata" (list . "") }}
+    {{- with $monitoring.serviceMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "assent.labels" . | nindent 6 }}
+      app.kubernetes.io/component: peers
+  endpoints:
+    - port: monitoring
+      interval: 15s
+      relabelings:
+        - targetLabel: assent_cluster
+          replacement: {{ $monitoring.clusterLabel | default (print .Release.Namespace "/" (include "assent.name" .)) | quote }}
+        # The address would make a new instance of every restarted pod.
+        - targetLabel: instance
+          sourceLabels: [__meta_kubernetes_pod_name]
+{{- end }}
+{{- if $monitoring.rules.enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+{{ include "assent.metadata" (list . "") }}
+    {{- with $monitoring.rules.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  {{- .Files.Get "files/assent.rules.yml" | nindent 2 }}
+{{- end }}
+{{- if $monitoring.dashboards.enabled }}
+---
+apiVersion: v1
+kind: ConfigMap
+{{ include "assent.metadata" (list . "-dashboards") }}
+    {{- with $monitoring.dashboards.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+data:
+  {{- (.Files.Glob "files/*.json").AsConfig | nindent 2 }}
+{{- end }}

@@ -1,0 +1,130 @@
+{{- $secrets := include "assent.tlsSecrets" . | fromYaml -}}
+apiVersion: apps/v1
+kind: StatefulSet
+{{ include "assent.metadata" (list . "") }}
+    app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+spec:
+  # Remove a member from the cluster before you take its pod away.
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ include "assent.name" . }}-peers
+  # No pod is ready without a majority, so none may wait for the one before it.
+  podManagementPolicy: Parallel
+  minReadySeconds: {{ .Values.minReadySeconds }}
+  updateStrategy:
+    type: {{ .Values.updateStrategy.type }}
+    {{- if eq .Values.updateStrategy.type "RollingUpdate" }}
+    rollingUpdate: { partition: {{ .Values.updateStrategy.partition }} }
+    {{- end }}
+  persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
+  selector:
+    matchLabels:
+      {{- include "assent.nodeLabels" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- merge (include "assent.nodeLabels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      annotations:
+        {{- merge (dict "checksum/settings" (include "assent.settings" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
+    spec:
+      {{- include "assent.pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      affinity:
+        {{- with .Values.nodeAffinity }}
+        nodeAffinity:
+          {{- toYaml . | nindent 10 }}
+        {{- end }}
+        {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "assent.nodeLabels" . | fromYaml)) }}
+        podAntiAffinity:
+          {{ .Values.spread.machines }}DuringSchedulingIgnoredDuringExecution:
+            {{- eq .Values.spread.machines "required" | ternary $apart (dict "weight" 100 "podAffinityTerm" $apart) | list | toYaml | nindent 12 }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ eq .Values.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+          labelSelector:
+            {{- toYaml $apart.labelSelector | nindent 12 }}
+      containers:
+        - name: assent
+          {{- include "assent.container" . | nindent 10 }}
+          command: [assent-node, --config, /etc/assent/node.yaml]
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: ASSENT_LISTEN__ADVERTISED_ADDRESS
+              value: $(POD_NAME).{{ include "assent.peerDomain" . }}:{{ .Values.ports.peers }}
+            # This is for the command `assent` in `kubectl exec`.
+            - name: ASSENT_ENDPOINTS
+              {{- if and $secrets.api (ne (dig "tls" "apis" "" .Values.settings) "grpc") }}
+              value: https://localhost:{{ .Values.ports.http }}
+            - name: ASSENT_CA
+              value: /etc/assent-tls/api/ca.crt
+              {{- else }}
+              value: http://127.0.0.1:{{ .Values.ports.http }}
+              {{- end }}
+            {{- if .Values.adminToken.secretName }}
+            {{- range list "ASSENT_SECURITY__ADMIN_TOKEN" "ASSENT_TOKEN" }}
+            - name: {{ . }}
+              valueFrom:
+                secretKeyRef: { name: {{ quote $.Values.adminToken.secretName }}, key: {{ quote $.Values.adminToken.key }} }
+            {{- end }}
+            {{- end }}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          ports:
+            {{- range $name, $port := .Values.ports }}
+            - { name: {{ $name }}, containerPort: {{ $port }} }
+            {{- end }}
+          # With /startupz, a node would be killed while it waits for the other pods, or to be admitted.
+          startupProbe:
+            httpGet: { path: /livez, port: monitoring }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 150
+          livenessProbe:
+            httpGet: { path: /livez, port: monitoring }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: monitoring }
+            periodSeconds: 3
+            timeoutSeconds: 2
+            failureThreshold: 2
+          {{- with .Values.preStopSeconds }}
+          # New connections go on arriving for a while after a pod was deleted.
+          lifecycle:
+            preStop: { sleep: { seconds: {{ . }} } }
+          {{- end }}
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/assent }
+            - { name: settings, mountPath: /etc/assent, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+            {{- range $use, $_ := $secrets }}
+            - { name: tls-{{ $use }}, mountPath: /etc/assent-tls/{{ $use }}, readOnly: true }
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      volumes:
+        - { name: settings, configMap: { name: {{ include "assent.name" . }} } }
+        - { name: tmp, emptyDir: {} }
+        {{- range $use, $secret := $secrets }}
+        # The mode is 0440: the files belong to root, and the node reads them by fsGroup.
+        - { name: tls-{{ $use }}, secret: { secretName: {{ quote $secret }}, defaultMode: 288 } }
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: { name: data }
+      spec:
+        accessModes: [{{ .Values.storage.accessMode }}]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources: { requests: { storage: {{ quote .Values.storage.size }} } }

@@ -1,0 +1,103 @@
+# No image is published. Build the Dockerfile, and push it to your registry.
+image:
+  repository: assent
+  tag: "" # empty: the version of the chart
+  digest: "" # sha256:…
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # [{ name: registry }]
+
+# A change of this number does not change the members of the cluster: see "Scale" in README.md.
+replicas: 3
+allowEvenReplicas: false
+# Lets an upgrade delete pods that are not known to have been removed from the cluster.
+unsafeScaleDown: false
+# Whether the pods found a cluster when all of them are empty. Turn it off once the cluster runs.
+founding: true
+
+# The members know each other by names that contain this domain and the peer port, so these two cannot be changed later.
+clusterDomain: cluster.local
+ports: { http: 36789, grpc: 36790, peers: 36791, monitoring: 36792 }
+
+# Any settings of docs/configuration.md. They go into a ConfigMap, so give secrets by extraEnv.
+settings:
+  shutdown: # as numbers, because the chart adds them up
+    drainDelayMs: 5000
+    handOverTimeoutMs: 2000
+    drainTimeoutMs: 10000
+
+# A Secret with one token of at least 32 random characters, for security.adminToken.
+adminToken: { secretName: "", key: token }
+
+# For each, name a Secret with tls.crt, tls.key and ca.crt, or an issuer of cert-manager that fills all three.
+tls:
+  api:
+    secretName: "" # its certificate needs the name localhost for `kubectl exec … assent`
+    issuerRef: {} # { kind: Issuer, name: internal }
+    extraDnsNames: []
+  # Whoever gets a certificate for "assent-peer" from this authority can change everything.
+  peers:
+    secretName: ""
+    issuerRef: {}
+
+# Kubernetes does not let an upgrade change these. Use a disk, and not a network file system.
+storage:
+  size: 20Gi
+  className: ""
+  accessMode: ReadWriteOnce # ReadWriteOncePod is safer, if your driver has it
+
+# The processor has no limit, because a leader that is throttled looks dead to the others.
+resources:
+  requests: { cpu: 500m, memory: 1Gi }
+  limits: { memory: 2Gi }
+
+updateStrategy: { type: RollingUpdate, partition: 0 }
+# CoreDNS gives out the old address of a pod for up to 30 s. All nodes must know the new one before the next pod stops.
+minReadySeconds: 35
+# How long your proxies and load balancers may take to stop sending new connections to a pod.
+preStopSeconds: 10
+terminationGracePeriodSeconds: 60
+
+# Each is "required" or "preferred".
+spread: { machines: required, zones: preferred }
+nodeAffinity: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+serviceAccountName: ""
+podLabels: {}
+podAnnotations: {}
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+service: { type: ClusterIP, annotations: {} }
+
+networkPolicy:
+  enabled: true
+  # Who may reach the APIs and the console, and who the metrics. An empty list means nobody.
+  clients:
+    - podSelector: {}
+  monitoring:
+    - namespaceSelector:
+        matchLabels: { kubernetes.io/metadata.name: monitoring }
+  # What nodes may call besides each other and DNS. This is everything but the metadata services of the clouds.
+  egress:
+    - to:
+        - namespaceSelector: {}
+        - ipBlock: { cidr: 0.0.0.0/0, except: [169.254.0.0/16] }
+        - ipBlock: { cidr: "::/0", except: ["fe80::/10", "fd00:ec2::/32"] }
+
+monitoring:
+  clusterLabel: "" # the value of assent_cluster; empty: NAMESPACE/NAME
+  serviceMonitor: { enabled: false, labels: {} }
+  # The rules and the dashboards cover all clusters that a Prometheus sees, so turn them on in only one release.
+  rules: { enabled: false, labels: {} }
+  dashboards: { enabled: false, labels: { grafana_dashboard: "1" } }

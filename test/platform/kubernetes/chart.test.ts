@@ -1,0 +1,78 @@
+// What the chart makes and refuses, without a cluster.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { CHART, Manifests, PACKAGE, PLAIN, plainManifests, ROOT, run } from './chart.ts';
+
+const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
+
+it('the chart passes lint, and `npm run manifests` would change nothing', () => {
+  run('helm', ['lint', '--strict', '--kube-version=1.30.0', CHART]);
+  expect(parse(read(CHART, 'Chart.yaml'))).toMatchObject({
+    version: PACKAGE.version,
+    appVersion: PACKAGE.version,
+  });
+  expect(read(PLAIN, 'assent.yaml')).toBe(plainManifests());
+});
+
+it.each([
+  [{ replicas: 1 }, /replicas.*minimum/],
+  [{ replicas: 4 }, /use an odd number/],
+  [{ replicaCount: 5 }, /replicaCount/],
+  [{ terminationGracePeriodSeconds: 30 }, /more than the 37000 ms/],
+  [{ networkPolicy: { enabled: false } }, /nothing protects the peer port/],
+  [{ settings: { cluster: { expect: 2 } } }, /use replicas, founding and ports/],
+  [{ settings: { security: { adminToken: 'x' } } }, /use adminToken.secretName/],
+  [{ settings: { security: { profile: 'strict' } } }, /needs tls.api and tls.peers/],
+])('the values %j are refused', (values, message) => {
+  expect(() => new Manifests(values)).toThrow(message);
+});
+
+it('new settings restart the pods, but more pods and the end of the founding do not', () => {
+  const podOf = (manifests: Manifests) => manifests.get('StatefulSet').spec.template;
+  const usual = podOf(new Manifests());
+  const grown = new Manifests({ replicas: 5, founding: false });
+  expect(podOf(grown)).toEqual(usual);
+  expect(parse(grown.get('ConfigMap').data['node.yaml']!)).toHaveProperty('cluster', {
+    join: true,
+  });
+  expect(podOf(new Manifests({ settings: { api: { console: false } } }))).not.toEqual(usual);
+});
+
+it('an empty list of clients opens the APIs to nobody', () => {
+  const { ingress } = new Manifests({ networkPolicy: { clients: [] } }).get('NetworkPolicy').spec;
+  expect(ingress).toMatchObject([{ ports: [{ port: 36791 }] }, { ports: [{ port: 36792 }] }]);
+});
+
+it('the pods mount the Secrets that cert-manager is asked for', () => {
+  const issued = { issuerRef: { name: 'internal' } };
+  const made = new Manifests({ tls: { api: issued, peers: issued } });
+  const { volumes } = made.get('StatefulSet').spec.template.spec;
+  for (const [use, host] of Object.entries({ api: 'assent.assent.svc', peers: 'assent-peer' })) {
+    expect(made.get('Certificate', `assent-${use}`).spec).toMatchObject({
+      secretName: volumes.find(({ name }) => name === `tls-${use}`)?.secret?.secretName,
+      dnsNames: expect.arrayContaining([host]) as unknown,
+    });
+  }
+});
+
+it('the rules and dashboards are those of deploy/, and the nodes get the label that they need', () => {
+  const on = { enabled: true, labels: { release: 'prometheus' } };
+  const made = new Manifests({ monitoring: { serviceMonitor: on, rules: on, dashboards: on } });
+  expect(made.get('PrometheusRule').spec).toEqual(
+    parse(read(ROOT, 'deploy/prometheus/assent.rules.yml')),
+  );
+  const grafana = join(ROOT, 'deploy/grafana');
+  const names = readdirSync(grafana).filter((name) => name.endsWith('.json'));
+  expect(made.get('ConfigMap', 'assent-dashboards').data).toEqual(
+    Object.fromEntries(names.map((name) => [name, read(grafana, name)])),
+  );
+  const { selector, endpoints } = made.get('ServiceMonitor').spec;
+  expect(selector.matchLabels).toEqual(made.get('Service', 'assent-peers').metadata.labels);
+  expect(endpoints).toHaveProperty('0.relabelings.0', {
+    targetLabel: 'assent_cluster',
+    replacement: 'assent/assent',
+  });
+});
