@@ -94,7 +94,6 @@ data:
     listen:
       grpcPort: 36790
       httpPort: 36789
-      monitoringPort: 36792
       peerHost: 0.0.0.0
       peerPort: 36791
     node:
@@ -200,7 +199,7 @@ spec:
         app.kubernetes.io/instance: assent
         app.kubernetes.io/name: assent
       annotations:
-        checksum/settings: ef285f9f2f4ee463c9c0e32bafd6e1eba9de45a853e4ab5946acdb3e8792ac20
+        checksum/settings: ec804c153af38b9cffd26ed3efdcc64d4ff2b325d408595f7a6ddc62db97cf56
     spec:
       automountServiceAccountToken: false
       # A Service named "http" or "grpc" would set HTTP_PORT or GRPC_PORT, which are settings of dtm.
@@ -247,6 +246,9 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: ASSENT_LISTEN__ADVERTISED_ADDRESS
               value: $(POD_NAME).assent-peers.assent.svc.cluster.local:36791
+            # The image sets this variable, which would win over the file.
+            - name: ASSENT_LISTEN__MONITORING_PORT
+              value: "36792"
             # This is for the command `assent` in `kubectl exec`.
             - name: ASSENT_ENDPOINTS
               value: http://127.0.0.1:36789

@@ -77,7 +77,7 @@ securityContext:
 {{- $secrets := include "assent.tlsSecrets" . | fromYaml }}
 {{- /* The data lie below the top of the volume, which belongs to root and may hold lost+found. */}}
 {{- $all := dict "node" (dict "dataDir" "/var/lib/assent/data") }}
-{{- $_ := set $all "listen" (dict "peerHost" "0.0.0.0" "httpPort" $ports.http "grpcPort" $ports.grpc "peerPort" $ports.peers "monitoringPort" $ports.monitoring) }}
+{{- $_ := set $all "listen" (dict "peerHost" "0.0.0.0" "httpPort" $ports.http "grpcPort" $ports.grpc "peerPort" $ports.peers) }}
 {{- if $secrets.api }}
 {{- $_ = set $all "tls" (dict "certificatesFile" "/etc/assent-tls/api/tls.crt" "privateKeyFile" "/etc/assent-tls/api/tls.key") }}
 {{- end }}

@@ -52,6 +52,9 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: ASSENT_LISTEN__ADVERTISED_ADDRESS
               value: $(POD_NAME).{{ include "assent.peerDomain" . }}:{{ .Values.ports.peers }}
+            # The image sets this variable, which would win over the file.
+            - name: ASSENT_LISTEN__MONITORING_PORT
+              value: {{ quote .Values.ports.monitoring }}
             # This is for the command `assent` in `kubectl exec`.
             - name: ASSENT_ENDPOINTS
               {{- if and $secrets.api (ne (dig "tls" "apis" "" .Values.settings) "grpc") }}
