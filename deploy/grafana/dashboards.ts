@@ -105,6 +105,11 @@ const OVERVIEW = [
       unreachable: `max(assent_scheduler_targets_broken{${CLUSTER}})`,
     }),
   ],
+  [
+    graph('Addresses left out and failed look-ups, in 5 minutes', 'none', {
+      '{{event}}': `sum by (event) (increase(assent_discovery_events_total{${CLUSTER}}[5m]))`,
+    }),
+  ],
 ];
 
 const RAFT = [

@@ -249,6 +249,14 @@ groups:
           summary: "{{ $labels.assent_cluster }}: A target has been paused for hours."
           runbook: docs/operations/monitoring.md#assenttargetpausedlong
 
+      - alert: AssentAddressesStale
+        expr: sum by (assent_cluster) (increase(assent_discovery_events_total{event="stale"}[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: Look-ups fail, so services are called at old addresses."
+          runbook: docs/operations/monitoring.md#assentaddressesstale
+
       - alert: AssentEgressDenied
         expr: sum by (assent_cluster) (increase(assent_egress_refusals_total{result="denied"}[30m])) > 0
         labels: { severity: warning }

@@ -31,6 +31,7 @@ describe('the pages of targets and alerts', () => {
     await link.click();
     await shows(page.getByRole('region', { name: 'Open alerts' }), 'HTTP 503');
     await shows(page.getByRole('region', { name: 'May nodes call it?' }), 'Allowed');
+    await shows(page.getByRole('table', { name: 'Addresses' }), new URL(target).host);
 
     const tabTo = (place: typeof main) =>
       expect

@@ -88,7 +88,7 @@ export async function guardedCallers(flags: Flags = {}, dockerHost = false) {
     if (outcome.kind !== 'unknown') return outcome.kind;
     return errorKindOf({ outcome: 'unknown', detail: outcome.detail });
   };
-  return { ...policy, call, caller, events, grpc };
+  return { ...policy, call, caller, events };
 }
 
 /** URLs for HTTP, HTTPS, JSON-RPC and gRPC. */

@@ -132,7 +132,10 @@ it.each(['people', 'scripts'])(
     await step(`target limit ${target} --rate 200 --concurrency 9`, /200\/s, 9 at once/);
     await step(`target limit ${target} --rate none`, /limits: 9 at once/);
     await step(`target pause ${target} --for 1h --reason repairs`, /is paused by local until/);
-    await step(`target show ${target}`, /paused +local.*repairs/);
+    await step(
+      `target show ${target}`,
+      /127\.0\.0\.1:\d+ +\w+ +1 +0\n[\s\S]*paused +local.*repairs/,
+    );
     await step(`target resume ${target}`, /may be called/);
     await expect
       .poll(() => node.v1('GET /v1/alerts'))

@@ -13,6 +13,7 @@ const PAGES = [
   'debugging.md',
   'egress.md',
   'targets.md',
+  'discovery.md',
   'access.md',
   'certificates.md',
   'repair.md',

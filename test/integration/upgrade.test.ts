@@ -95,6 +95,26 @@ it('there are recorded versions', () => {
   expect(VERSIONS).not.toEqual([]);
 });
 
+it('URLs that 0.7 cannot read are refused until the upgrade is finalized, also behind a prepare', async () => {
+  const { client } = await openRecorded('0.6.0');
+  const msg = (gid: string, action: string) => ({
+    gid,
+    trans_type: 'msg',
+    protocol: 'grpc',
+    steps: [{ action }],
+    payloads: [''],
+  });
+  const prepared = { ...msg('known', ''), query_prepared: '127.0.0.1:4/a.B/C' };
+  expect((await client.post('prepare', prepared)).status).toBe(200);
+  for (const action of ['dns:///127.0.0.1:4/a.B/C', '_a._tcp.localhost/a.B/C']) {
+    for (const gid of ['known', 'new']) {
+      expect(JSON.stringify(await client.post('submit', msg(gid, action)))).toContain(
+        'until the upgrade',
+      );
+    }
+  }
+});
+
 describe.each(VERSIONS)('the data directory of version %s', (version) => {
   it('opens, and every member, document, transaction and branch is as it was', async () => {
     const { node, client, answers, members, documents } = await openRecorded(version);

@@ -11,7 +11,7 @@ import { instanceOf, type NamePorts } from './places.ts';
 /** The usual port is a part of every target's name, so it counts as none. */
 const SRV_TARGET = /^(?:http:\/\/(_[\w.-]+)(?::80)?|(?:https:\/\/)?(_[\w.-]+)(?::443)?)$/;
 const SRV_HOST = /^_[\w-]+\._tcp\.([a-z0-9][\w.-]*)$/i;
-const TRIES = { timeout: 500, tries: 2 };
+const TRIES = { timeout: 1_000, tries: 2 };
 /** Questions that are put together share a socket. A resolver that is kept would not see that the machine has new name servers. */
 const RESOLVER_MS = 100;
 

@@ -37,12 +37,13 @@ export function parseGrpcUrl(given: string, dockerHost: boolean): GrpcUrl | stri
   const authority = text.slice(0, slashAt);
   const target = dockerHost ? outsideContainer(authority) : authority;
   const method = text.slice(slashAt);
-  if (!AUTHORITY.test(target) || !METHOD.test(method) || !URL.canParse(`grpc://${target}`)) {
+  const service = srvServiceOf(target) ?? target;
+  if (!AUTHORITY.test(service) || !METHOD.test(method) || !URL.canParse(`grpc://${target}`)) {
     return 'invalid gRPC url: host:port/package.Service/Method is expected';
   }
   return {
     target,
-    authority: srvServiceOf(target) ?? target,
+    authority: service,
     method,
     url: new URL(`grpc://${target}${method}`),
   };

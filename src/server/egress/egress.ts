@@ -98,13 +98,13 @@ export class Egress implements EgressPolicy {
     return refusal === undefined ? this.refusalUntilUpgrade(text) : `is ${refusal}`;
   }
 
-  /** A node of 0.7 cannot call a URL of gRPC that has a scheme, and would give its target another name. */
+  /** A node of 0.7 cannot call a URL of gRPC with a scheme or an SRV name, and may give its target another name. */
   refusalUntilUpgrade(text: string): string | undefined {
-    if (isHttpUrl(text) || !text.includes('://') || this.#parts.awaitsUpgrade?.() !== true)
-      return undefined;
+    const isNew = !isHttpUrl(text) && (text.startsWith('_') || text.includes('://'));
+    if (!isNew || this.#parts.awaitsUpgrade?.() !== true) return undefined;
     return typeof parseGrpcUrl(text, false) === 'string'
       ? undefined
-      : 'must be host:port/package.Service/Method, without a scheme, until the upgrade of the cluster is finalized';
+      : 'must be host:port/package.Service/Method, without a scheme or an SRV name, until the upgrade of the cluster is finalized';
   }
 
   refusal(url: URL, address = ''): string | undefined {

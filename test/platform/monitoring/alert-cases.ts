@@ -82,6 +82,10 @@ export const ALERT_CASES: Readonly<Record<string, Readonly<Record<string, Values
     'assent_target_calls_total{target="t",result="failure"}': '0+10',
   },
   AssentTargetPausedLong: { assent_targets_paused: ['1', '1x60 0'] },
+  AssentAddressesStale: {
+    'assent_discovery_events_total{event="stale"}': ['0+12', '0 0 1'],
+    'assent_discovery_events_total{event="unreachable"}': '0+1',
+  },
   AssentEgressDenied: {
     'assent_egress_refusals_total{result="denied"}': ['0 0 1', '0'],
     'assent_egress_refusals_total{result="audited"}': '0+1',
