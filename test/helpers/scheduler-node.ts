@@ -213,8 +213,7 @@ export class SchedulerNode {
     const { clock, directives } = this;
     const questions = { answerAsLeader: () => undefined, askLeader: async () => undefined };
     const shared = { clock, nowMs: () => clock.nowMs, directives, questions };
-    this.targets = new Targets({ ...shared, gate: () => this.scheduler.gate });
-      caller: {},
+    this.targets = new Targets({ caller: {}, ...shared, gate: () => this.scheduler.gate });
     const { alerts: sender, alertsConfig } = options;
     const desk = {
       ...shared,
