@@ -5,9 +5,12 @@ import { createServer } from 'node:net';
 
 /**
  * Linux gives higher ones to outgoing connections, and to servers that take any. Such a port could be gone before the
- * server that it is meant for listens.
+ * server that it is meant for listens. A suite that runs beside another one has a range of its own, so that it does not take
+ * the port of a node that is being restarted.
  */
-const PORTS = { from: 10_000, to: 32_000 };
+const PORTS = process.env['ASSENT_TEST_BESIDE']
+  ? { from: 28_000, to: 32_000 }
+  : { from: 10_000, to: 28_000 };
 /** Processes that run at the same time begin so far apart. */
 const DISTANCE = 100;
 
