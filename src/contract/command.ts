@@ -48,7 +48,15 @@ export const OUTPUTS = {
     healthy: z.boolean(),
     checks: z.array(
       z.object({
-        name: z.enum(['endpoints', 'cluster', 'transactions', 'targets', 'certificates']),
+        name: z.enum([
+          'endpoints',
+          'cluster',
+          'transactions',
+          'targets',
+          'archive',
+          'backup',
+          'certificates',
+        ]),
         state: z.enum(['ok', 'warning', 'problem']),
         message: z.string(),
       }),

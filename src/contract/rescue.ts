@@ -6,12 +6,43 @@ import { gid, transactionStatus, transactionType } from './filter.ts';
 
 const why = { reason: reason.optional() };
 
+const safekeeping = z.object({
+  destination: z.string(),
+  last: z
+    .object({ file: z.string(), timeMs: z.number(), bytes: z.int(), nodeId: z.int() })
+    .nullable()
+    .describe('The newest whole file, and when it was begun.'),
+  problem: z
+    .object({ message: z.string(), sinceMs: z.number(), nodeId: z.int() })
+    .nullable()
+    .describe('Why the last attempt has failed.'),
+  dueMs: z
+    .number()
+    .nullable()
+    .describe(
+      'When the next file is due. It is null before the first backup, and while nothing waits for the archive.',
+    ),
+});
+
 export const RESCUE_ENDPOINTS = {
   'GET /v1/backup': {
     summary: 'Sends a backup. The header assent-backup-index has its index.',
     stream: 'application/octet-stream',
     input: z.strictObject(why),
     answer: z.unknown(),
+  },
+  'GET /v1/backup/status': {
+    summary: 'Shows the scheduled backups and the archive. Each is null if it has no destination.',
+    input: z.strictObject({}),
+    answer: z.object({
+      nowMs: z.number(),
+      hold: z
+        .enum(['upgrade', 'quarantine'])
+        .nullable()
+        .describe('Nothing is written before this has ended.'),
+      backup: safekeeping.extend({ schedule: z.string(), keep: z.int() }).nullable(),
+      archive: safekeeping.nullable(),
+    }),
   },
   'GET /v1/quarantine': {
     summary: 'Says whether the cluster is in quarantine, and what the release would do.',

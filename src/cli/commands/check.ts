@@ -2,11 +2,13 @@
 
 import type { OutputOf } from '../../contract/command.ts';
 import type { AnswerOf } from '../../contract/index.ts';
-import { type FromNode, problemAt } from '../cluster.ts';
+import { type Cluster, type FromNode, problemAt } from '../cluster.ts';
 import { command } from '../definition.ts';
+import { Failure } from '../failure.ts';
 import { duration, orElse, text } from '../parameters.ts';
 import { counted, durationText, sentenceOf, timeText } from '../text.ts';
 import { leaderText, toleranceText } from './members.ts';
+import { conditionOf } from './safekeeping.ts';
 
 type Finding = OutputOf<'check'>['checks'][number];
 type Overview = AnswerOf<'GET /v1/overview'>;
@@ -21,6 +23,8 @@ const NEXT = {
   cluster: 'member list',
   transactions: 'stuck',
   targets: 'target list',
+  archive: 'archive status',
+  backup: 'backup status',
   certificates: 'cert show',
 };
 
@@ -85,6 +89,20 @@ function ofTargets({ targets }: AnswerOf<'GET /v1/targets'>): Finding {
   );
 }
 
+async function ofSafekeeping(cluster: Cluster): Promise<readonly Finding[]> {
+  try {
+    const status = await cluster.call('GET /v1/backup/status', {});
+    return (['archive', 'backup'] as const).flatMap((name) => {
+      const condition = conditionOf(status, name);
+      return condition === undefined ? [] : { name, ...condition };
+    });
+  } catch (error) {
+    // A node of 0.7 has neither.
+    if (error instanceof Failure && error.code === 'NOT_FOUND') return [];
+    throw error;
+  }
+}
+
 function ofCertificates(nodes: readonly Certified[], nowMs: number): Finding {
   const uses = nodes.flatMap(
     ({ endpoint, answer }) => answer?.uses.map((use) => ({ endpoint, ...use })) ?? [],
@@ -117,7 +135,7 @@ const check = command({
   name: 'check',
   summary: 'Says whether all is well, and ends with code 5 if it is not.',
   details:
-    'It looks at the endpoints, the members, the transactions, the targets and the certificates. A warning does not change the exit code.',
+    'It looks at the endpoints, the members, the transactions, the targets, the archive, the scheduled backups and the certificates. A warning does not change the exit code.',
   options: {
     patience: orElse(
       '5m',
@@ -136,6 +154,7 @@ const check = command({
         : [
             ofTransactions(overview, patience),
             ofTargets(await cluster.call('GET /v1/targets', { limit: 5 })),
+            ...(await ofSafekeeping(cluster)),
           ]),
       ofCertificates(nodes, terminal.nowMs()),
     ];

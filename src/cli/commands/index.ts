@@ -14,6 +14,7 @@ import { MEMBER_COMMANDS } from './members.ts';
 import { RAFT_COMMANDS } from './raft.ts';
 import { REPAIR_COMMANDS } from './repairs.ts';
 import { RESCUE_COMMANDS } from './rescue.ts';
+import { SAFEKEEPING_COMMANDS } from './safekeeping.ts';
 import { STUCK_COMMAND } from './stuck.ts';
 import { TARGET_COMMANDS } from './targets.ts';
 import { TOP_COMMAND } from './top.ts';
@@ -66,6 +67,7 @@ export const COMMANDS: readonly Definition[] = [
   ...TOPIC_COMMANDS,
   ...MEMBER_COMMANDS,
   ...RAFT_COMMANDS,
+  ...SAFEKEEPING_COMMANDS,
   ...RESCUE_COMMANDS,
   ...CONFIG_COMMANDS,
   ...AUDIT_COMMANDS,

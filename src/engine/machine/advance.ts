@@ -177,6 +177,12 @@ export function postpone({ table, timeMs }: AdvanceContext, command: PostponeCom
   table.save(stored, stored, { dueMs: untilMs });
 }
 
+/**
+ * A node does nothing else while it deletes, so a command ends after this many parts. All parts of one
+ * transaction are deleted at once.
+ */
+export const PURGED_PARTS_MAX = 2_000;
+
 /** Deletes what is over (A4). Returns of how many parts it was. */
 export function purge({ table, timeMs }: AdvanceContext, gid: string): number {
   const stored = table.loadToRemove(gid);

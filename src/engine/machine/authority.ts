@@ -26,6 +26,8 @@ const DIRECTIVE_NEEDS: Readonly<Record<DirectiveName, Permission | null>> = {
   startJob: 'txn:operate',
   advanceJob: 'txn:operate',
   stopJob: 'txn:operate',
+  purgeArchived: 'cluster:admin',
+  recordSafekeeping: 'cluster:admin',
   recordAlerts: 'cluster:admin',
   recordReaches: 'cluster:admin',
 };

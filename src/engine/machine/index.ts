@@ -33,6 +33,13 @@ export {
   PERMISSIONS,
   type Permission,
 } from './directives/permissions.ts';
+export {
+  type Archived,
+  hasArchive,
+  type SafekeepingRecord,
+  type SafekeepingUse,
+  safekeepingOf,
+} from './directives/safekeeping.ts';
 export { SETTINGS_HISTORY, type SettingValues, settingChanges } from './directives/settings.ts';
 export {
   changedTarget,
@@ -76,6 +83,7 @@ export {
   isTopicKey,
   listingOrder,
   ORIGIN_KEY,
+  payloadKey,
   recordRange,
   restOfKind,
   sessionRange,
@@ -84,6 +92,7 @@ export {
   stuckOfKey,
   stuckRange,
   targetOf,
+  timeOfExpiryKey,
   topicKey,
   topicProblem,
 } from './keyspace.ts';
@@ -114,6 +123,7 @@ export { gidsOf } from './operations.ts';
 export { decodeOrigin, encodeOrigin, type Origin, originOf } from './origin.ts';
 export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.ts';
 export { isParked, parkedUntilMs } from './parking.ts';
+export { decodePayloadPart, isInParts } from './parts-codec.ts';
 export { readingOf, statusOfState, type WithPayloads } from './reading.ts';
 export { decodeTransaction } from './record-codec.ts';
 export { recordedTraceOf } from './recorded-trace.ts';

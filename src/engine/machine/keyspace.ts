@@ -220,6 +220,10 @@ export function expiryRange(untilMs: number): KeyRange {
   return { gte: EXPIRY, lt: EXPIRY + u48(untilMs + 1) };
 }
 
+export function timeOfExpiryKey(key: Key): number {
+  return readU48(key, 1);
+}
+
 export function gidOfExpiryKey(key: Key): string {
   return gidOfBytes(key.slice(1 + TIME_BYTES));
 }

@@ -13,8 +13,9 @@
 
 import { createPatterns, type Patterns } from '../patterns/index.ts';
 import { error, type OperationResult } from '../transaction/index.ts';
-import { advance, park, postpone, purge } from './advance.ts';
+import { advance, PURGED_PARTS_MAX, park, postpone, purge } from './advance.ts';
 import { runIfAllowed } from './authority.ts';
+import { hasArchive } from './directives/safekeeping.ts';
 import { gidsOf } from './operations.ts';
 import { guardPatterns, PatternFault, parkedUntilMs } from './parking.ts';
 import { Sessions } from './sessions.ts';
@@ -30,12 +31,6 @@ import type {
   OperationId,
   TransactionChange,
 } from './types.ts';
-
-/**
- * A node does nothing else while it deletes, so a command ends after this many parts. All parts of one
- * transaction are deleted at once.
- */
-const PURGED_PARTS_MAX = 2_000;
 
 export interface MachineOptions {
   readonly patterns?: Patterns;
@@ -162,6 +157,7 @@ export class Execution {
 
   /** Ends early after many parts. The leader finds the others at its next look. */
   #purge(gids: readonly string[]): void {
+    if (hasArchive(this.#state)) return;
     let partCount = 0;
     for (const gid of gids) {
       if (partCount >= PURGED_PARTS_MAX) return;

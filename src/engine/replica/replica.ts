@@ -34,6 +34,7 @@ import {
   type AppliedEntry,
   type Command,
   type CommandEntry,
+  hasArchive,
   Machine,
   sizeOfCommand,
 } from '../machine/index.ts';
@@ -471,6 +472,7 @@ export class LocalReplica {
         caller,
         withContext: this.#ports.withContext,
         patterns: createPatterns(),
+        hasArchive: () => hasArchive(this.store.apply),
         lease: () => this.raft.leaseValid(),
         logTimeNowMs: () => this.raft.logTimeNowMs(),
         forwardResult: (gid, result) => {

@@ -57,6 +57,8 @@ export interface EndedCall {
 }
 
 export interface SchedulerPorts {
+  /** True: expired transactions are left to the archive, which deletes them when it has them. */
+  readonly hasArchive?: () => boolean;
   readonly clock: Clock;
   readonly random: Random;
   readonly source: TransactionSource;

@@ -44,7 +44,7 @@ export class Retention {
         if (leadershipId !== this.#leadershipId) {
           return;
         }
-        if (gids.length === 0) {
+        if (gids.length === 0 || this.#ports.hasArchive?.() === true) {
           this.#sleep(this.#config.purgeIntervalMs);
           return;
         }

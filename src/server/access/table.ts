@@ -91,6 +91,7 @@ const V1: Readonly<Record<EndpointName, Rule> & Record<string, Rule>> = {
   'GET /v1/openapi.json': closed('status:read'),
 
   'GET /v1/backup': closed('backup:read'),
+  'GET /v1/backup/status': closed('status:read'),
   'GET /v1/quarantine': closed('cluster:admin'),
   'POST /v1/quarantine/submit': closed('cluster:admin'),
   'POST /v1/quarantine/abort': closed('cluster:admin'),

@@ -4,6 +4,7 @@ import { isIP } from 'node:net';
 import { addressText, parseAddress, splitAddresses } from '../addresses.ts';
 import { egressProblems } from '../egress/rules.ts';
 import { accessProblems } from './access-lists.ts';
+import { safekeepingProblems } from './safekeeping.ts';
 import type { Config } from './schema.ts';
 import { exposedApiProblems, exposedPeerProblems, tlsProblems } from './tls-checks.ts';
 import { tracingProblems } from './tracing.ts';
@@ -180,6 +181,7 @@ export function configProblems(config: Config): readonly string[] {
     ...joiningProblems(config),
     ...listenProblems(config),
     ...sizeProblems(config),
+    ...safekeepingProblems(config),
     ...tlsProblems(config),
     ...tracingProblems(config),
     ...alertProblems(config),

@@ -8,6 +8,7 @@
 
 import { configProblems } from './checks.ts';
 import { DTM_KEYS } from './dtm-keys.ts';
+import { ownArchiveProblems, readAwsEnvironment } from './safekeeping.ts';
 import { type Config, SCHEMA, SETTINGS } from './schema.ts';
 import { type Assignment, type Findings, readEnvironment, readFlags, readYaml } from './sources.ts';
 import { readOtelEnvironment } from './tracing.ts';
@@ -110,6 +111,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
 
   const hasUnreadSources = findings.problems.length > 0 && findings.assignments.length === 0;
   readOtelEnvironment(sources.environment, findings);
+  readAwsEnvironment(sources.environment, findings);
   const chosen = winners(findings);
   const unread: string[] = [];
   const values = new Map<string, SettingValue>();
@@ -133,7 +135,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   // A rule that quotes a setting which could not be read would complain of its default.
   const isKnown = (problem: string): boolean =>
     !unread.some((path) => problem.includes(path)) && !hasUnreadSources;
-  findings.problems.push(...configProblems(config).filter(isKnown));
+  findings.problems.push(...configProblems(config).filter(isKnown), ...ownArchiveProblems(config));
   if (findings.problems.length > 0) throw new ConfigError(findings.problems);
   return { config, origins, warnings: findings.warnings };
 }

@@ -6,6 +6,7 @@
 
 import { CLUSTER_SECTIONS } from './sections/cluster.ts';
 import { EGRESS_SECTIONS } from './sections/egress.ts';
+import { SAFEKEEPING_SECTIONS } from './sections/safekeeping.ts';
 import { SECURITY_SECTIONS } from './sections/security.ts';
 import { SERVING_SECTIONS } from './sections/serving.ts';
 import { TLS_SECTIONS } from './sections/tls.ts';
@@ -20,6 +21,7 @@ export const SCHEMA = {
   ...SERVING_SECTIONS,
   ...TLS_SECTIONS,
   ...SECURITY_SECTIONS,
+  ...SAFEKEEPING_SECTIONS,
   ...TRACING_SECTIONS,
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Setting>>>>;
 

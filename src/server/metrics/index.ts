@@ -21,6 +21,7 @@ import {
 } from './hot-path.ts';
 import { LogFigures } from './log-figures.ts';
 import { registerNodeMetrics } from './node-figures.ts';
+import { SafekeepingFigures } from './safekeeping-figures.ts';
 import { TargetFigures } from './target-figures.ts';
 import { TlsFigures } from './tls-figures.ts';
 import { TransactionFigures } from './transaction-figures.ts';
@@ -75,6 +76,7 @@ const EVENT_LOOP_SAMPLE_MS = 100;
 export class Metrics {
   readonly registry = new Registry();
   readonly logLines = new LogFigures(this.registry);
+  readonly safekeeping = new SafekeepingFigures(this.registry);
   readonly tls = new TlsFigures(this.registry);
   readonly spans = new Counter({
     name: 'assent_tracing_spans_total',

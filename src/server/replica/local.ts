@@ -47,6 +47,7 @@ import {
   plainTcp,
   probe,
 } from '../peer/index.ts';
+import { Safekeeping } from '../safekeeping/index.ts';
 import { systemClock, systemRandom, withFlushDelay } from '../system-ports.ts';
 import { type AlertWebHook, alertWebHook } from './alert-web-hook.ts';
 import { liveReplicaConfig, participantsConfig } from './config.ts';
@@ -78,6 +79,7 @@ class ProcessReplica implements Replica {
   #network: PeerNetwork | undefined;
   #replica: LocalReplica | undefined;
   #claim: DataDirectoryClaim | undefined;
+  #safekeeping: Safekeeping | undefined;
   #joining: Joining | undefined;
   #cancelDoubt: Cancel | undefined;
 
@@ -170,7 +172,7 @@ class ProcessReplica implements Replica {
     await listening(peer, () => network.listen(), logger);
     replica.start();
     this.engine = replica;
-    this.rescue = new Rescue(replica);
+    this.#keepSafe(replica);
     this.status.phase('running');
     return story.ofRequests(replica.coordinator);
   }
@@ -186,6 +188,7 @@ class ProcessReplica implements Replica {
     await within(
       timeoutMs,
       (async () => {
+        await this.#safekeeping?.stop();
         await this.#replica?.stop();
         await this.#caller.close();
         await this.#webHook?.close();
@@ -195,6 +198,13 @@ class ProcessReplica implements Replica {
         await this.#claim?.release();
       })(),
     );
+  }
+
+  #keepSafe(replica: LocalReplica): void {
+    const rescue = new Rescue(replica);
+    const logger = this.#ports.logger.of('storage');
+    this.rescue = rescue;
+    this.#safekeeping = new Safekeeping({ ...this.#ports, replica, rescue, logger });
   }
 
   #followSettings({ directives }: LocalReplica): void {

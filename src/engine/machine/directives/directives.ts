@@ -11,6 +11,7 @@ import { audit, note } from './audit.ts';
 import { changeToken, logIn, logOut } from './credentials.ts';
 import { advanceJob, startJob, stopJob } from './jobs.ts';
 import { repairTransaction } from './repairs.ts';
+import { purgeArchived, recordSafekeeping } from './safekeeping.ts';
 import { changeSettings } from './settings.ts';
 import { changeTarget, recordReaches } from './targets.ts';
 import { type DirectiveOutcome, refuse } from './types.ts';
@@ -28,6 +29,8 @@ const DIRECTIVES = {
   startJob,
   advanceJob,
   stopJob,
+  purgeArchived,
+  recordSafekeeping,
   recordAlerts,
   recordReaches,
 } as const satisfies Readonly<Record<string, Run>>;

@@ -40,12 +40,12 @@ export function isOwnGid({ gidPrefix = '' }: Actor, gid: string): boolean {
   return gid.startsWith(gidPrefix);
 }
 
-/** With the settings of security and egress, an operator could get what the role does not give. */
+/** With the settings of security, egress and destinations, an operator could get what the role does not give. */
 export function lackForSettings(
   actor: Actor,
   changes: readonly { readonly name: string }[],
 ): string | undefined {
-  const guarded = changes.find(({ name }) => /^(security|egress|tls)\./.test(name));
+  const guarded = changes.find(({ name }) => /^(security|egress|tls|archive|backup)\./.test(name));
   const lack = lackOf(actor, 'security:admin');
   return guarded === undefined || lack === undefined
     ? undefined

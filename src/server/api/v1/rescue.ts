@@ -4,6 +4,7 @@
 
 import type { Backup, OperationOutcome, Rescue } from '../../../engine/index.ts';
 import { requestsOptionsOf } from '../../config/input-defaults.ts';
+import { safekeepingStatus } from '../../safekeeping/index.ts';
 import { Pacing } from '../pacing.ts';
 import type { Stream } from '../stream.ts';
 import { ApiError, type Call, type Handlers, opened } from './call.ts';
@@ -26,6 +27,9 @@ export const rescueHandlers = {
     }
     return backupStream(backup, call, reason);
   },
+
+  'GET /v1/backup/status': (_input, call) =>
+    call.read(() => safekeepingStatus(call.replica, call.parts.settings.current)),
 
   'GET /v1/quarantine': async ({ position, limit }, { parts }) => {
     const pacing = new Pacing();

@@ -4,11 +4,13 @@ import type { AnswerOf, CheckedInputOf } from '../../../contract/index.ts';
 import {
   type LocalReplica,
   lackForSettings,
+  PLATFORM_VERSION,
   type ReadableState,
   SETTINGS_HISTORY,
   type SettingValues,
   settingChanges,
 } from '../../../engine/index.ts';
+import { clusterVersionOf } from '../../../raft/index.ts';
 import { lockOutBy } from '../../access/index.ts';
 import { addressText } from '../../addresses.ts';
 import { configProblems } from '../../config/checks.ts';
@@ -105,6 +107,7 @@ async function change(
   const changes = settingChanges(before.values, values);
   const lack = lackForSettings(call.actor, changes);
   if (lack !== undefined) throw new ApiError('FORBIDDEN', lack);
+  requireKnownToAll(call.replica, changes);
   const lockOut = lockOutBy(call.parts.settings.with(values), call.request.arrival);
   if (lockOut !== undefined) throw new ApiError('NOT_POSSIBLE', lockOut);
   if (dryRun) return { version, changes, index: null };
@@ -114,6 +117,20 @@ async function change(
     reason,
   );
   return { version: answer, changes, index };
+}
+
+/** A leader of 0.7 would ignore these settings, and delete what is not archived. */
+function requireKnownToAll(
+  { store }: LocalReplica,
+  changes: readonly { readonly name: string }[],
+): void {
+  const early = changes.find(({ name }) => /^(archive|backup)\./.test(name));
+  if (early === undefined || clusterVersionOf(store.apply.configuration) >= PLATFORM_VERSION)
+    return;
+  throw new ApiError(
+    'NOT_POSSIBLE',
+    `${early.name} needs cluster version ${PLATFORM_VERSION}; upgrade all nodes, and then run "assent upgrade finalize"`,
+  );
 }
 
 function liveSetting(name: string): Setting {

@@ -1,0 +1,75 @@
+// assent backup status and assent archive status: do the files reach their destination?
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { command } from '../definition.ts';
+import { counted, durationText, timeText } from '../text.ts';
+
+type Status = AnswerOf<'GET /v1/backup/status'>;
+type Use = 'archive' | 'backup';
+
+/** The alert rules allow as much. */
+const OVERDUE_MS_MAX = 3_600_000;
+const HOLDS = {
+  upgrade: 'Nothing is written before the upgrade is finalized.',
+  quarantine: 'Nothing is written during the quarantine.',
+};
+const OFF = {
+  archive: 'There is no archive, because archive.destination is not set.',
+  backup: 'No backups are scheduled, because backup.destination is not set.',
+};
+
+/** Undefined: it has no destination. */
+export function conditionOf(status: Status, use: Use) {
+  const { nowMs, hold, [use]: own } = status;
+  if (own === null) return undefined;
+  const { last, problem, dueMs } = own;
+  const ago = (timeMs: number) => durationText(nowMs - timeMs);
+  if (hold !== null) return { state: 'warning', message: HOLDS[hold] } as const;
+  if (problem !== null) {
+    const message = `It has been failing for ${ago(problem.sinceMs)}, last on node ${problem.nodeId}: ${problem.message}.`;
+    return { state: 'problem', message } as const;
+  }
+  if (dueMs !== null && nowMs - dueMs > OVERDUE_MS_MAX)
+    return { state: 'problem', message: `The next file was due ${ago(dueMs)} ago.` } as const;
+  if (last !== null)
+    return { state: 'ok', message: `The newest file is ${ago(last.timeMs)} old.` } as const;
+  const state = use === 'backup' ? 'warning' : 'ok';
+  return { state, message: 'No file has been written yet.' } as const;
+}
+
+function purposeOf({ backup }: Status, use: Use, destination: string): string {
+  return use === 'backup' && backup !== null
+    ? `Backups go to ${destination} on the schedule "${backup.schedule}", and ${counted(backup.keep, 'is', 'are')} kept.`
+    : `Transactions go to ${destination} before they are deleted.`;
+}
+
+function statusCommand(use: Use, summary: string) {
+  return command({
+    name: `${use} status`,
+    summary,
+    details: 'It ends with code 5 if the last attempt has failed, or a file is an hour late.',
+    prints: ['GET /v1/backup/status'],
+    run: (_input, { cluster }) => cluster.call('GET /v1/backup/status', {}),
+    show(status, view) {
+      const own = status[use];
+      if (own === null) return OFF[use];
+      const { destination, last, dueMs } = own;
+      return [
+        purposeOf(status, use, destination),
+        view.wrapped(conditionOf(status, use)?.message ?? ''),
+        last !== null &&
+          `Node ${last.nodeId} has written ${last.file} (${counted(last.bytes, 'byte')}).`,
+        dueMs !== null && `The next file is due at ${timeText(dueMs)}.`,
+      ];
+    },
+    exit: (status) => (conditionOf(status, use)?.state === 'problem' ? 'unhealthy' : 'ok'),
+  });
+}
+
+export const SAFEKEEPING_COMMANDS = [
+  statusCommand(
+    'archive',
+    'Says where finished transactions are archived, and whether that works.',
+  ),
+  statusCommand('backup', 'Shows the newest scheduled backup, and when the next one is due.'),
+];

@@ -1,0 +1,80 @@
+// What the cluster remembers of its archive and its scheduled backups, and the deletion of what has been archived.
+//
+// Does not own: the files. The leader writes them (server/safekeeping).
+//
+// Invariants
+//   F1. While the settings of the cluster name an archive, only `purgeArchived` deletes transactions. So it does not matter
+//       with which settings a leader was started.
+//   F2. It deletes a transaction only if its state is still the one that was archived. Every change writes the state, and
+//       a gid that is used again has another time of creation.
+
+import { hashPayload } from '../../transaction/index.ts';
+import { PURGED_PARTS_MAX, purge } from '../advance.ts';
+import type { DirectiveContext } from '../creation.ts';
+import { Catalog, type ReadableState } from '../documents.ts';
+import { stateKey } from '../keyspace.ts';
+import { SETTINGS_HISTORY } from './settings.ts';
+import { OTHER_TERM } from './targets.ts';
+import type { DirectiveOutcome } from './types.ts';
+
+export type SafekeepingUse = 'archive' | 'backup';
+
+export interface SafekeepingRecord {
+  /** The newest file that is whole, and when it was begun. */
+  readonly last: {
+    readonly file: string;
+    readonly timeMs: number;
+    readonly bytes: number;
+    readonly nodeId: number;
+  } | null;
+  /** The name of a file that was begun and may not be whole. Whoever writes the next one removes what is left of it. */
+  readonly begun: string | null;
+  readonly problem: {
+    readonly message: string;
+    readonly sinceMs: number;
+    readonly nodeId: number;
+  } | null;
+}
+
+export type Archived = readonly [gid: string, stateHash: string];
+
+const RECORDS = new Catalog<SafekeepingRecord>('safekeeping', 2);
+
+export function safekeepingOf(state: ReadableState, use: SafekeepingUse): SafekeepingRecord {
+  return RECORDS.get(state, use) ?? { last: null, begun: null, problem: null };
+}
+
+export function hasArchive(state: ReadableState): boolean {
+  return (SETTINGS_HISTORY.newest(state)?.values['archive.destination'] ?? '') !== '';
+}
+
+interface Recording {
+  readonly term: number;
+  readonly use: SafekeepingUse;
+  readonly change: Partial<SafekeepingRecord>;
+}
+
+export function recordSafekeeping(
+  context: DirectiveContext,
+  { term, use, change }: Recording,
+): DirectiveOutcome<null> {
+  if (term !== context.term) return OTHER_TERM;
+  RECORDS.put(context.state, use, { ...safekeepingOf(context.state, use), ...change });
+  return { kind: 'done', answer: null };
+}
+
+/** Answers with the number of those that it has dealt with. It ends early after many parts. */
+export function purgeArchived(
+  context: DirectiveContext,
+  { archived }: { readonly archived: readonly Archived[] },
+): DirectiveOutcome<number> {
+  let partCount = 0;
+  let count = 0;
+  for (const [gid, stateHash] of archived) {
+    if (partCount >= PURGED_PARTS_MAX) break;
+    const stored = context.state.get(stateKey(gid));
+    if (stored !== undefined && hashPayload(stored) === stateHash) partCount += purge(context, gid);
+    count += 1;
+  }
+  return { kind: 'done', answer: count };
+}

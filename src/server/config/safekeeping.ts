@@ -1,0 +1,111 @@
+// What destinations and schedules may be, and the variables of AWS that stand for the settings of S3.
+
+import { createRequire } from 'node:module';
+import { isAbsolute } from 'node:path';
+import type * as Croner from 'croner';
+import type { Config } from './schema.ts';
+import type { Findings } from './sources.ts';
+import { ms, parseSetting, YEAR_MS } from './values.ts';
+
+/** Gives the first of its times that is later than `timeMs`. */
+export type Schedule = (timeMs: number) => number;
+
+const INTERVAL = ms(0, 1_000, YEAR_MS, '');
+/** These characters mean the same in a URL and in XML. */
+const S3_PLACE = /^s3:\/\/[a-z\d][a-z\d.-]{1,61}[a-z\d](\/\w[\w.=-]*)*\/?$/;
+const DESTINATION_LENGTH_MAX = 512;
+
+/** Undefined: the text is no schedule, or its time never comes. */
+export function readSchedule(text: string): Schedule | undefined {
+  const interval = parseSetting(text, INTERVAL);
+  // Whoever writes a bare 3600 does not mean milliseconds.
+  if (interval.ok && /[a-z]/.test(text)) {
+    const everyMs = Number(interval.value);
+    return (timeMs) => (Math.floor(timeMs / everyMs) + 1) * everyMs;
+  }
+  // The library would take a text with a colon for a single date.
+  if (text.includes(':')) return undefined;
+  const { Cron } = createRequire(import.meta.url)('croner') as typeof Croner;
+  try {
+    const cron = new Cron(text, { utcOffset: 0, mode: '5-part' });
+    if (cron.nextRun() === null) return undefined;
+    return (timeMs) => cron.nextRun(new Date(timeMs))?.getTime() ?? timeMs + YEAR_MS;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Platforms set the variables of AWS for every process. So these settings are checked only if a destination needs them. */
+export function s3Problems(s3: Config['s3']): readonly string[] {
+  const { endpoint, region, accessKeyId, secretAccessKey, sessionToken } = s3;
+  const problems: string[] = [];
+  if (endpoint !== '' && !(/^https?:\/\/[^@?#]+$/.test(endpoint) && URL.canParse(endpoint))) {
+    problems.push('s3.endpoint must be an http or https URL without a user, a password or a query');
+  }
+  if (!/^[\w-]+$/.test(region)) {
+    problems.push(`s3.region must be a name such as eu-west-1, not "${region.slice(0, 80)}"`);
+  }
+  if (accessKeyId === '' || secretAccessKey === '') {
+    problems.push(
+      'a destination in S3 needs s3.accessKeyId and s3.secretAccessKey, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
+    );
+  }
+  if (/[^!-~]/.test(accessKeyId + sessionToken)) {
+    problems.push('s3.accessKeyId and s3.sessionToken must be ASCII without blanks or line breaks');
+  }
+  return problems;
+}
+
+export function safekeepingProblems({ archive, backup, s3 }: Config): readonly string[] {
+  const problems = Object.entries({ archive, backup }).flatMap(([use, { destination }]) => {
+    if (destination.length <= DESTINATION_LENGTH_MAX) {
+      if (destination === '' || isAbsolute(destination)) return [];
+      if (S3_PLACE.test(destination)) return s3Problems(s3);
+    }
+    const shown = destination
+      .replace(/\/\/.*@/s, '//…@')
+      .replace(/\?.*/s, '?…')
+      .slice(0, 80);
+    return `${use}.destination must be an absolute path, or s3://bucket/prefix with only letters, digits and _.=-/ in the prefix, of at most ${DESTINATION_LENGTH_MAX} characters, not "${shown}"`;
+  });
+  if (readSchedule(backup.schedule) === undefined) {
+    problems.push(
+      `backup.schedule must be an interval from 1s to 365d, or a cron expression of five fields such as "30 2 * * *", not "${backup.schedule.slice(0, 80)}"`,
+    );
+  }
+  return [...new Set(problems)];
+}
+
+/** For the settings with which a node is started. */
+export function ownArchiveProblems({ archive }: Config): readonly string[] {
+  if (archive.destination === '') return [];
+  return [
+    'archive.destination cannot be set for one node, because a leader without it would delete what is not archived; set it for the cluster with "assent config set"',
+  ];
+}
+
+const OF_PLACE = {
+  's3.endpoint': ['AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL'],
+  's3.region': ['AWS_REGION', 'AWS_DEFAULT_REGION'],
+};
+const OF_KEY = {
+  's3.accessKeyId': ['AWS_ACCESS_KEY_ID'],
+  's3.secretAccessKey': ['AWS_SECRET_ACCESS_KEY'],
+  's3.sessionToken': ['AWS_SESSION_TOKEN'],
+};
+
+/** Must be called after all other sources are read, because these win. The parts of two keys are never mixed. */
+export function readAwsEnvironment(
+  environment: Readonly<Record<string, string | undefined>>,
+  { assignments }: Findings,
+): void {
+  const isSet = (path: string) => assignments.some((one) => one.path === path);
+  const variables = Object.keys(OF_KEY).some(isSet) ? OF_PLACE : { ...OF_PLACE, ...OF_KEY };
+  for (const [path, names] of Object.entries(variables)) {
+    for (const name of names) {
+      const value = environment[name]?.trim() ?? '';
+      if (value === '' || isSet(path)) continue;
+      assignments.push({ path, name, value, origin: `environment ${name}`, rank: 'environment' });
+    }
+  }
+}

@@ -1,0 +1,47 @@
+// The settings of the archive, of scheduled backups, and of the store to which both can go.
+
+import { count, DAY_MS, live, ms, secret, text } from '../values.ts';
+
+export const SAFEKEEPING_SECTIONS = {
+  archive: {
+    destination: live(
+      text(
+        '',
+        'The folder or `s3://bucket/prefix` in which transactions are [archived](operations/archive.md) before they are deleted. Only `assent config set` can set it, so that it binds every leader.',
+      ),
+    ),
+    intervalMs: live(
+      ms(600_000, 100, DAY_MS, 'How long expired transactions are gathered for one file.'),
+    ),
+    keptHeaders: live(
+      text(
+        '',
+        'The `branch_headers` whose values are archived, separated by commas, or `*` for all. Of the others only the names are.',
+      ),
+    ),
+  },
+  backup: {
+    destination: live(
+      text(
+        '',
+        'The folder or `s3://bucket/prefix` for [scheduled backups](operations/backup.md#on-a-schedule). If it is empty, none are made.',
+      ),
+    ),
+    schedule: live(
+      text('6h', 'An interval such as `6h`, or a cron expression in UTC such as `30 2 * * *`.'),
+    ),
+    keep: live(count(28, 1, 10_000, 'How many scheduled backups are kept.')),
+  },
+  s3: {
+    endpoint: secret(
+      text(
+        '',
+        'The URL of the store, such as `https://minio:9000`. If it is empty, it is Amazon S3.',
+      ),
+    ),
+    region: text('us-east-1', 'The region of the buckets.'),
+    accessKeyId: secret(text('', 'The id of the access key for the store.')),
+    secretAccessKey: secret(text('', 'The secret of this key.')),
+    sessionToken: secret(text('', 'The token that belongs to a temporary key.')),
+  },
+} as const;

@@ -1,0 +1,68 @@
+// Writes expired transactions into a file, and then has them deleted.
+//
+// Invariant: a transaction is named for deletion only after its file is whole and durable. No cursor is kept: what is still in
+// the state goes into the next file, so a failure can cause duplicates but no gap.
+
+import { randomBytes } from 'node:crypto';
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
+import { type Archived, readExpired } from '../../engine/index.ts';
+import { archiveLine, headerRule } from './archive-line.ts';
+import { stampOf } from './destination.ts';
+import type { Shift } from './shift.ts';
+import { archiveDueMs } from './status.ts';
+
+const FILE_TRANSACTIONS_MAX = 50_000;
+const FILE_LENGTH_MAX = 128 * 1_024 * 1_024;
+/** So much text is compressed at a time, by another thread. A gzip file may consist of any number of such members. */
+const MEMBER_LENGTH = 512 * 1_024;
+const PURGE_LENGTH_MAX = 256;
+const compress = promisify(gzip);
+
+/** Resolves to the time until the next look. `isDoubted`: the destination is new to this leader, or has failed. */
+export async function archiveIfDue(shift: Shift, isDoubted: boolean): Promise<number> {
+  const { replica, config } = shift.parts;
+  const nowMs = replica.raft.logTimeNowMs();
+  const dueMs = await archiveDueMs(replica, config, nowMs);
+  if (dueMs === null || dueMs > nowMs) {
+    // Otherwise a mistake in the settings would show only when the first transaction expires.
+    if (isDoubted) await shift.destination.list();
+    return dueMs === null ? config.archive.intervalMs : dueMs - nowMs;
+  }
+  const stamp = stampOf(nowMs);
+  const name = `${stamp.slice(0, 10)}/${stamp}-${randomBytes(4).toString('hex')}.ndjson.gz`;
+  const archived: Archived[] = [];
+  await shift.succeeded(await shift.write(name, content(shift, nowMs, archived)), nowMs);
+  for (let at = 0; at < archived.length; ) {
+    at += await shift.give('purgeArchived', {
+      archived: archived.slice(at, at + PURGE_LENGTH_MAX),
+    });
+  }
+  return 0;
+}
+
+/** Adds to `archived` what it has given out. */
+async function* content(
+  shift: Shift,
+  nowMs: number,
+  archived: Archived[],
+): AsyncGenerator<Uint8Array> {
+  const { replica, config } = shift.parts;
+  const isKept = headerRule(config.archive.keptHeaders);
+  let text = '';
+  let length = 0;
+  for await (const expired of readExpired(replica.store.reader, nowMs)) {
+    for await (const piece of archiveLine(expired, isKept)) {
+      text += piece;
+      length += piece.length;
+      await shift.breathe();
+      if (text.length < MEMBER_LENGTH) continue;
+      yield await compress(text, { chunkSize: MEMBER_LENGTH });
+      text = '';
+    }
+    archived.push([expired.transaction.state.gid, expired.stateHash]);
+    if (archived.length >= FILE_TRANSACTIONS_MAX || length >= FILE_LENGTH_MAX) break;
+  }
+  if (archived.length === 0) throw new Error('the expired transactions could not be read');
+  yield await compress(text);
+}

@@ -1,0 +1,38 @@
+// The port through which files leave the cluster: a folder, or a prefix in a bucket.
+//
+// Each is for one use by one cluster, so only its leader writes there. It is made with a signal that ends its work.
+
+export interface StoredFile {
+  readonly name: string;
+  readonly bytes: number;
+}
+
+export interface Destination {
+  /** As people name it, with a slash at the end. */
+  readonly place: string;
+  /**
+   * Resolves to the size of the file when it is whole and durable. It is not seen before it is whole, and never replaces another.
+   * The name may begin with a folder.
+   */
+  put(name: string, content: AsyncIterable<Uint8Array>): Promise<number>;
+  /** The whole files that are in no further folder. */
+  list(): Promise<readonly StoredFile[]>;
+  remove(name: string): Promise<void>;
+  /** Removes what is left if a process has died during the `put` of this name. A whole file stays. */
+  tidy(name: string): Promise<void>;
+}
+
+export class DestinationError extends Error {
+  override readonly name = 'DestinationError';
+  readonly code: 'UNAVAILABLE' | 'REFUSED';
+
+  constructor(code: DestinationError['code'], message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+/** A time for the name of a file, such as 2026-12-25T10-49-31.123Z. Not every file system allows colons. */
+export function stampOf(timeMs: number): string {
+  return new Date(timeMs).toISOString().replaceAll(':', '-');
+}
