@@ -150,6 +150,17 @@ const RAFT = [
     graph('Changes of the state in memory', 'bytes', eachNode('assent_store_overlay_bytes')),
     graph('Writes of the state', 'Bps', rate('assent_store_flushed_bytes_total')),
   ],
+  [
+    graph('Archive and backups: age of the newest file', 's', {
+      '{{use}}': `min by (use) (assent_safekeeping_age_seconds{${NODES}})`,
+    }),
+    graph('Archive and backups: overdue', 's', {
+      '{{use}}': `min by (use) (assent_safekeeping_overdue_seconds{${NODES}})`,
+    }),
+    graph('Archive and backups: failing', 'none', {
+      '{{use}}': `min by (use) (assent_safekeeping_failing{${NODES}})`,
+    }),
+  ],
 ];
 
 const PROCESSES = [

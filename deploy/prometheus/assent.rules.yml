@@ -296,6 +296,30 @@ groups:
           summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has a damaged log, and does not vote."
           runbook: docs/operations/monitoring.md#assentnoderecovering
 
+      - alert: AssentDestinationFailing
+        expr: min by (assent_cluster, use) (assent_safekeeping_failing) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The {{ $labels.use }} keeps failing."
+          runbook: docs/operations/monitoring.md#assentdestinationfailing
+
+      - alert: AssentDestinationOverdue
+        expr: min by (assent_cluster, use) (assent_safekeeping_overdue_seconds) > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The {{ $labels.use }} is more than an hour late."
+          runbook: docs/operations/monitoring.md#assentdestinationoverdue
+
+      - alert: AssentBackupMissing
+        expr: count by (assent_cluster) (assent_safekeeping_failing{use="backup"}) unless count by (assent_cluster) (assent_safekeeping_age_seconds{use="backup"})
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: Backups are scheduled, but none was ever made."
+          runbook: docs/operations/monitoring.md#assentbackupmissing
+
       - alert: AssentDiskSlow
         expr: histogram_quantile(0.99, sum by (assent_cluster, instance, le) (rate(assent_log_fsync_duration_seconds_bucket[5m]))) > 0.1
         for: 10m

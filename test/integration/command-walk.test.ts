@@ -207,6 +207,8 @@ it.each(['people', 'scripts'])(
       const body = JSON.stringify({ gid, trans_type: 'tcc', timeout_to_fail: 3_600 });
       await fetch(`${urlOf(node)}/api/dtmsvr/prepare`, { method: 'POST', body });
     }
+    await step('archive status', /There is no archive/);
+    await step('backup status', /No backups are scheduled/);
     await step(`backup save ${folder}/backup`, /Saved .*is whole/s);
     await step('upgrade status', /The cluster version is \d/);
     await step('upgrade finalize --yes', /The cluster version is \d/);

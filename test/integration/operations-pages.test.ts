@@ -18,6 +18,7 @@ const PAGES = [
   'certificates.md',
   'repair.md',
   'tracing.md',
+  'archive.md',
   'bootstrap.md',
   'backup.md',
   'restore.md',

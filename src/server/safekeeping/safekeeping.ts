@@ -34,9 +34,12 @@ export class Safekeeping {
     const { replica, settings, metrics } = parts;
     replica.raft.onRole(() => this.#follow());
     settings.follow(() => this.#follow());
-    metrics.safekeeping.observe(systemClock, () =>
-      safekeepingStatus(replica, settings.current).catch(() => undefined),
-    );
+    metrics.safekeeping.observe(systemClock, async () => {
+      const read = await replica.coordinator
+        .readHere(() => safekeepingStatus(replica, settings.current))
+        .catch(() => undefined);
+      return read?.kind === 'value' ? read.value : undefined;
+    });
   }
 
   async stop(): Promise<void> {

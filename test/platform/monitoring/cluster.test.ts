@@ -31,6 +31,7 @@ beforeAll(async () => {
     // Whatever has metrics only when it is switched on must be switched on here.
     Object.assign(settings, {
       'listen.monitoringPort': String(await freePort()),
+      'backup.destination': cluster.directory,
       'tls.apis': 'grpc',
       'tls.certificatesFile': join(ROOT, 'test/fixtures/tls/server.pem'),
       'tls.privateKeyFile': join(ROOT, 'test/fixtures/tls/server-key.pem'),

@@ -15,6 +15,7 @@ import { ACCESS_PROOFS } from './access/setting-proofs.ts';
 import { type Composition, compose, differences } from './composition.ts';
 import { certificatesWith, configWith, saga, testApi, testEgress, transaction } from './fakes.ts';
 import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
+import { SAFEKEEPING_PROOFS } from './safekeeping/setting-proofs.ts';
 import {
   accepts,
   alertOf,
@@ -403,6 +404,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'retention.purgeIntervalMs': number(10_009, 'replica.scheduler.purgeIntervalMs'),
   'retention.purgeBatchMax': number(501, 'replica.scheduler.purgeBatchMax'),
   'compat.strictResubmit': transactionDefault(true, 'strictResubmit'),
+  ...SAFEKEEPING_PROOFS,
   ...ACCESS_PROOFS,
   ...TRACING_PROOFS,
   'security.insecurePeers': {

@@ -22,7 +22,7 @@ import './settings.css';
 
 const VIEWS = ['all', 'live', 'changed'] as const;
 /** The leader lets only admins change these. */
-const GUARDED = /^(security|egress|tls)\./;
+const GUARDED = /^(security|egress|tls|archive|backup)\./;
 
 const sectionOf = ({ name }: Setting) => name.slice(0, name.indexOf('.'));
 

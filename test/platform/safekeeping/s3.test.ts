@@ -1,0 +1,175 @@
+// The archive and scheduled backups against a real MinIO, with processes that are killed at the worst moments.
+
+import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { Readable } from 'node:stream';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { LocalCluster, type LocalNode, until } from '../../../bench/lib/local-cluster.ts';
+import { Bucket } from '../../../src/server/safekeeping/bucket.ts';
+import { linesOf, quickSaga, TWO_DAYS_MS } from '../../helpers/safekeeping.ts';
+import { v1At } from '../../helpers/v1.ts';
+import { configWith, testEgress } from '../../unit/server/fakes.ts';
+import { type Store, startStore } from './store.ts';
+
+const PATIENT = { timeout: 120_000, interval: 100 };
+const COMPLETION = /^POST .*uploadId/;
+
+let store: Store;
+beforeAll(async () => {
+  store = await startStore();
+});
+afterEach(() => store.heal());
+afterAll(() => store.stop());
+
+describe('a bucket', () => {
+  const large = randomBytes(17 * 1_024 * 1_024);
+  const small = Buffer.from('small');
+  const put = (name: string, bytes: Buffer, flags = {}) => {
+    const { s3 } = configWith({ ...store.settings, ...flags });
+    const bucket = new Bucket(
+      's3://bucket/a=b/',
+      s3,
+      testEgress(flags),
+      new AbortController().signal,
+    );
+    return bucket.put(name, Readable.from([bytes]));
+  };
+
+  it('takes a file in parts, never replaces it, and keeps no upload that has failed', async () => {
+    expect(await put('one', large)).toBe(large.length);
+    await expect(put('one', small)).rejects.toThrow('PreconditionFailed');
+    await expect(put('one', large.subarray(1))).rejects.toThrow('PreconditionFailed');
+    expect((await store.read('a=b/one')).equals(large)).toBe(true);
+    expect(await store.uploads('a=b/one')).toEqual([]);
+  });
+
+  it('notices changed bytes, a failure with status 200, a wrong key and the egress policy', async () => {
+    void store.harm(/^PUT/, 'corrupt');
+    await expect(put('two', small)).rejects.toThrow(/SHA256Mismatch|BadDigest/);
+    void store.harm(COMPLETION, 'failWith200');
+    await expect(put('two', large)).rejects.toThrow('status 200 (Harmed)');
+    await expect(put('two', small, { 's3.secretAccessKey': 'x' })).rejects.toThrow(
+      'SignatureDoesNotMatch',
+    );
+    await expect(put('two', small, { 'egress.deny': '127.0.0.1' })).rejects.toThrow('egress');
+    expect(await store.keys('a=b/two')).toEqual([]);
+  });
+});
+
+describe('a cluster', () => {
+  const OLD = Array.from({ length: 300 }, (_, at) => `old-${at}`).sort();
+  let cluster: LocalCluster;
+
+  const withLeader = <T>(work: (node: LocalNode) => Promise<T>) =>
+    until(work.toString(), PATIENT.timeout, async () => work(await cluster.leader()));
+  const set = (values: Record<string, string>) =>
+    withLeader(({ url }) => v1At(url)('POST /v1/settings', { values }));
+  const status = () => withLeader(({ url }) => v1At(url)('GET /v1/backup/status'));
+  const submit = ({ url }: LocalNode, saga: object) =>
+    until('a saga ends', PATIENT.timeout, async () => {
+      const answer = await fetch(`${url}/api/dtmsvr/submit`, {
+        method: 'POST',
+        body: JSON.stringify(saga),
+      });
+      return (await answer.text()).includes('SUCCESS') || undefined;
+    });
+  async function gidsAt({ url }: LocalNode) {
+    const { transactions } = await v1At(url)('GET /v1/transactions', { limit: 500 });
+    return transactions.map(({ gid }) => gid).sort();
+  }
+  async function kill({ id, child }: LocalNode): Promise<void> {
+    cluster.signal(id, 'SIGKILL');
+    await once(child!, 'exit');
+  }
+  async function killLeader(): Promise<void> {
+    const leader = await cluster.leader();
+    await kill(leader);
+    await cluster.start(leader.id);
+  }
+
+  beforeAll(async () => {
+    cluster = await LocalCluster.create({ nodes: 3 });
+  });
+  afterAll(() => cluster.destroy());
+
+  it('has every deleted transaction in its archive, although the store fails and leaders die', async () => {
+    const { main } = cluster.node(1);
+    const past = `${cluster.directory}/past.mjs`;
+    writeFileSync(
+      past,
+      `const { now } = Date; Date.now = () => now() - ${TWO_DAYS_MS}; await import(${JSON.stringify(main)});`,
+    );
+    for (const node of cluster.nodes) {
+      Object.assign(node.settings, store.settings, { 'retention.purgeIntervalMs': '100' });
+      node.main = past;
+    }
+    await cluster.startAll();
+    await Promise.all(OLD.map((gid) => submit(cluster.node(1), quickSaga(gid))));
+    await set({ 'archive.destination': 's3://bucket/old' });
+    await Promise.all(cluster.nodes.map(kill));
+    for (const node of cluster.nodes) node.main = main;
+    void store.harm(/^PUT/, 'refuse');
+    await cluster.startAll();
+    await expect
+      .poll(async () => (await status()).archive?.problem?.message, PATIENT)
+      .toContain('403 (Harmed)');
+
+    await store.harm(/^PUT/, 'swallow');
+    await Promise.all([store.harm(/^PUT/, 'mute'), killLeader()]);
+    expect(await withLeader(gidsAt)).toEqual(OLD);
+    store.heal();
+    await killLeader();
+    await expect.poll(() => withLeader(gidsAt), PATIENT).toEqual([]);
+    const files = await Promise.all((await store.keys('old/')).map(store.read));
+    expect([...new Set(files.flatMap(linesOf).map(({ gid }) => gid))].sort()).toEqual(OLD);
+  });
+
+  it('makes one backup and leaves no parts, although two leaders die over it, and is restored from it', async () => {
+    const gids = Array.from({ length: 9 }, (_, at) => `large-${at}`);
+    const payload = JSON.stringify(randomBytes(1_024 * 1_024).toString('hex'));
+    for (const gid of gids) await submit(await cluster.leader(), quickSaga(gid, [payload]));
+    const halfWritten = store.harm(/partNumber=2/, 'swallow');
+    await set({ 'backup.destination': 's3://bucket/new/', 'backup.schedule': '0 0 29 2 *' });
+    const broken = await halfWritten;
+    const [whole] = await Promise.all([store.harm(COMPLETION, 'mute'), killLeader()]);
+    store.heal();
+    await killLeader();
+    await expect
+      .poll(async () => (await status()).backup?.last?.file, PATIENT)
+      .toBe(`s3://bucket/${whole}`);
+    expect(await store.keys('new/')).toEqual([whole]);
+    expect(await store.uploads(broken)).toEqual([]);
+
+    const restored = await cluster.makeWaiting();
+    restored.settings['cluster.join'] = 'false';
+    const { main, directory, id, url } = restored;
+    writeFileSync(`${directory}/file`, await store.read(whole));
+    execFileSync(
+      process.execPath,
+      [
+        main,
+        'data',
+        'restore',
+        `${directory}/file`,
+        '--accept-data-loss',
+        `--config=${directory}/node.yaml`,
+      ],
+      { stdio: 'pipe' },
+    );
+    await cluster.start(id);
+    await expect.poll(() => gidsAt(restored), PATIENT).toEqual(gids);
+    expect(await v1At(url)('GET /v1/backup/status')).toMatchObject({ hold: 'quarantine' });
+    await kill(restored);
+  });
+
+  it('stops in order while the store hangs in the middle of a backup', async () => {
+    const hangs = store.harm(/uploadId/, 'swallow');
+    await set({ 'backup.schedule': '1s' });
+    await hangs;
+    const { id, child } = await cluster.leader();
+    await cluster.stop(id);
+    expect(child?.exitCode).toBe(0);
+  });
+});
