@@ -105,8 +105,9 @@ function open({ id, hostname, port, servername, addresses }: ToThread & { kind: 
     port,
     lookup: (_name, options, done) => {
       const [first] = addresses;
-      if (options.all === true) done(null, [...addresses]);
-      else done(null, first?.address ?? '', first?.family);
+      // Not at once: if the system has no route to the address, `connect` would throw, and end all connections of this thread.
+      if (options.all === true) process.nextTick(done, null, [...addresses]);
+      else process.nextTick(done, null, first?.address ?? '', first?.family);
     },
     ALPNProtocols: ['http/1.1'],
     ...(servername === undefined ? {} : { servername }),
