@@ -88,11 +88,10 @@ export class Node {
     const settings = new LiveSettings(config);
     this.settings = settings;
     const { lookup } = new NameLookups();
-    const dockerHost = isDocker();
     const egress = new Egress({
       settings,
       lookup,
-      dockerHost,
+      dockerHost: isDocker(),
       awaitsUpgrade: () => awaitsUpgrade(this.#replica.engine),
       clock: systemClock,
       metrics,
