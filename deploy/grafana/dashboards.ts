@@ -196,6 +196,7 @@ const PROCESSES = [
     graph('Time since the start', 's', {
       '{{instance}}': `time() - process_start_time_seconds{${NODES}}`,
     }),
+    graph('Requests to etcd', 'ops', rate('assent_etcd_operations_total', 'purpose, outcome')),
     graph('Time until certificates expire', 's', {
       '{{instance}} {{use}} {{kind}}': `assent_tls_expiry_timestamp_seconds{${NODES}} - time()`,
     }),

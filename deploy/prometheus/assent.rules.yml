@@ -354,6 +354,14 @@ groups:
           summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} can soon open no more files or connections."
           runbook: docs/operations/monitoring.md#assentopenfilesnearlimit
 
+      - alert: AssentEtcdFailing
+        expr: rate(assent_etcd_operations_total{outcome="failed"}[5m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: Requests of {{ $labels.instance }} to etcd keep failing."
+          runbook: docs/operations/monitoring.md#assentetcdfailing
+
       - alert: AssentCertificateExpiring
         expr: assent_tls_expiry_timestamp_seconds - time() < 21 * 86400
         for: 15m

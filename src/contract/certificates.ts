@@ -15,7 +15,7 @@ const certificate = z.object({
 const uses = z
   .array(
     z.object({
-      use: z.enum(['api', 'peer', 'participants']),
+      use: z.enum(['api', 'peer', 'participants', 'etcd']),
       certificates: z.array(certificate).describe('That of this node, and then its chain.'),
       authorities: z.array(certificate).describe('Those by which the other side is checked.'),
       loadedAtMs: z.int().describe('By the clock of this node.'),

@@ -16,6 +16,7 @@ const logModule = z.enum([
   'jobs',
   'alerts',
   'egress',
+  'etcd',
   'tls',
 ]);
 

@@ -143,6 +143,7 @@ export {
   JsonRpcCaller,
   NameLookups,
   type NamePorts,
+  outsideContainer,
   type ParticipantCaller,
   type ParticipantsConfig,
   ProtocolCaller,
@@ -184,6 +185,8 @@ export {
 } from './targets/index.ts';
 export {
   awaitsOperator,
+  type EtcdUrl,
+  type Framework,
   INVALID_TARGET,
   isFinal,
   isHttpUrl,
@@ -191,6 +194,8 @@ export {
   isMetadataText,
   type OperationResult,
   type Protocol,
+  parseEtcdMembers,
+  parseEtcdUrl,
   payloadBytes,
   REASON_BYTES_MAX,
   type Registration,

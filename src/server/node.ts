@@ -23,6 +23,7 @@ import {
 } from './api/index.ts';
 import { type Config, LiveSettings, type LoadedConfig } from './config/index.ts';
 import { Egress, guardedFetch } from './egress/index.ts';
+import { Etcd } from './etcd/index.ts';
 import { createGrpcServer, type GrpcServer } from './grpc/index.ts';
 import { Health } from './health.ts';
 import { listening } from './listening.ts';
@@ -61,6 +62,7 @@ export class Node {
   readonly #replica: Replica;
   readonly #health: Health;
   readonly #metrics: Metrics;
+  readonly #etcd: Etcd;
   readonly #gate: Gate;
   readonly #tracing: Tracing | undefined;
   readonly #api: ApiServer;
@@ -88,18 +90,17 @@ export class Node {
     const settings = new LiveSettings(config);
     this.settings = settings;
     const { lookup } = new NameLookups();
+    const outward = { lookup, settings, dockerHost: isDocker(), clock: systemClock, metrics };
     const egress = new Egress({
-      settings,
-      lookup,
-      dockerHost: isDocker(),
+      ...outward,
       awaitsUpgrade: () => awaitsUpgrade(this.#replica.engine),
-      clock: systemClock,
-      metrics,
       logger: logger.of('egress'),
     });
+    this.#etcd = new Etcd(config, { ...outward, egress, certificates, logger: logger.of('etcd') });
     const replica = () => this.#replica.engine;
     this.#tracing = Tracing.of({ settings, egress, metrics, logger, version, replica });
     this.#replica = parts.replicas.create({
+      etcd: this.#etcd,
       tracing: this.#tracing,
       egress,
       certificates,
@@ -172,6 +173,7 @@ export class Node {
     this.#coordinator = await this.#replica.open();
     if (this.#replica.engine !== undefined) this.#opened(this.#replica.engine);
     logger.info({}, 'the replica is open');
+    await this.#etcd.register(() => this.#health.readiness().every(({ ok }) => ok));
   }
 
   #opened(engine: LocalReplica): void {
@@ -211,6 +213,7 @@ export class Node {
     this.certificates.stop();
     this.#health.drain();
     logger.info({}, 'stopping');
+    await this.#etcd.withdraw();
     // A removed node gets the log only for a short while, and could not answer what it would accept later.
     const isBalanced = drainDelayMs > 0 && !this.#isRemoved;
     if (isBalanced) {
@@ -233,6 +236,7 @@ export class Node {
     await Promise.all(apis.map((api) => api.close()));
     logger.debug({}, 'the APIs are closed, and the replica stops');
     await this.#replica.stop(drainTimeoutMs);
+    await this.#etcd.close();
     await this.#tracing?.stop();
     await this.#monitoring?.close();
     logger.info({}, 'stopped');

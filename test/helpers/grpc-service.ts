@@ -13,6 +13,7 @@ import {
 
 export interface SeenCall {
   readonly path: string;
+  readonly authority: string;
   readonly message: Buffer;
   readonly metadata: Metadata;
   readonly deadlineMs: number;
@@ -61,6 +62,7 @@ export async function startGrpcService(
   const handler = (call: ServerUnaryCall<Buffer, Buffer>, done: sendUnaryData<Buffer>): void => {
     const one: SeenCall = {
       path: call.getPath(),
+      authority: call.getHost(),
       message: call.request,
       metadata: call.metadata,
       deadlineMs: Number(call.getDeadline()) - Date.now(),

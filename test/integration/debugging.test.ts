@@ -175,6 +175,8 @@ it('no secret and no payload is in the debug lines, or in the bundle of an admin
     ...provider.flags,
     'security.adminToken': ADMIN_TOKEN,
     'security.oidcClientSecret': 'canary',
+    'etcd.driver': 'dtm-driver-gozero',
+    'etcd.target': 'etcd://127.0.0.1:1/dtm?user=canary&password=canary',
     'security.jwksUrl': 'http://127.0.0.1:8/keys?key=canary',
     'alerts.webHook': 'http://a:canary@127.0.0.1:8/canary',
     'tracing.endpoint': 'http://127.0.0.1:1/canary-collector',

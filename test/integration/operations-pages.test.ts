@@ -15,6 +15,7 @@ const PAGES = [
   'targets.md',
   'discovery.md',
   'access.md',
+  'etcd.md',
   'certificates.md',
   'repair.md',
   'tracing.md',

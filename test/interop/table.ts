@@ -84,6 +84,9 @@ client saw the right answer, another node says that the transaction ended as it 
 balances add up in the databases, and no database holds a prepared transaction. Otherwise the cell says why there is
 nothing to run.
 
+These clients are given the addresses of the nodes. Finding nodes and services [in etcd](operations/etcd.md), as dtm's drivers for
+go-zero, kratos and ego do, is tested against the real etcd in test/platform/etcd, but without those drivers.
+
 | Conditions of this run | |
 | --- | --- |
 ${clients.map((client) => `| Client | ${client} |`).join('\n')}

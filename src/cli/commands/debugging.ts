@@ -33,6 +33,7 @@ const MODULES = Object.values({
   jobs: 'jobs',
   alerts: 'alerts',
   egress: 'egress',
+  etcd: 'etcd',
   tls: 'tls',
 } as const satisfies { [M in LogModule]: M });
 

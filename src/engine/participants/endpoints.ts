@@ -74,7 +74,8 @@ export class Endpoints {
 
   /** Why the list is empty. */
   get error(): Error {
-    return this.#error ?? new Error(`ENOTFOUND ${this.#target} has no address`);
+    const why = this.isFromDirectory ? ': no instance is listed, or their hosts are unknown' : '';
+    return this.#error ?? new Error(`ENOTFOUND ${this.#target} has no address${why}`);
   }
 
   /** A call is about to be made. */

@@ -169,6 +169,7 @@ export class GrpcChannel implements Connections {
       clock,
       host: address,
       port,
+      authority: endpoint.url.host,
       // The certificate must be for the name, which the connection would not know.
       tls: tls && (isIP(name) === 0 ? { ...tls, servername: name } : tls),
       answerBytesMax,

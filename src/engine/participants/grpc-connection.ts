@@ -30,6 +30,8 @@ export interface GrpcConnectionParts {
   readonly clock: Clock;
   readonly host: string;
   readonly port: number;
+  /** For calls whose URL names no host. */
+  readonly authority: string;
   /** Undefined: plain text. */
   readonly tls: ConnectionOptions | undefined;
   readonly answerBytesMax: number;
@@ -100,7 +102,11 @@ export class GrpcConnection {
     message: Uint8Array,
     ended: (answer: GrpcAnswer) => void,
   ): GrpcExchange {
-    const stream = this.#session.request(headers);
+    const stream = this.#session.request(
+      headers[':authority'] === undefined
+        ? { ...headers, ':authority': this.#parts.authority }
+        : headers,
+    );
     this.#streamCount += 1;
     this.#callCount += 1;
     if ((stream.id ?? 0) >= STREAM_ID_MAX) this.retire();

@@ -5,7 +5,7 @@
 // URL comes from a client, which must not reach what only this machine can reach.
 
 import type { OutgoingHttpHeaders } from 'node:http2';
-import { isMetadataText, withoutDnsScheme } from '../transaction/index.ts';
+import { isMetadataText, parseEtcdUrl, withoutDnsScheme } from '../transaction/index.ts';
 import { outsideContainer, ParseCache } from './call-url.ts';
 import { srvServiceOf } from './dns.ts';
 import type { BranchCall } from './types.ts';
@@ -13,8 +13,8 @@ import type { BranchCall } from './types.ts';
 export interface GrpcUrl {
   /** Whom to connect to. Limits, circuit breaker and channel belong to it. */
   readonly target: string;
-  /** The name that the service is told. */
-  readonly authority: string;
+  /** The name that the service is told. Undefined: that of the instance, as its connection has it. */
+  readonly authority: string | undefined;
   /** With its leading slash. */
   readonly method: string;
   /** For the egress policy. */
@@ -26,6 +26,12 @@ const METHOD = /^\/[!-~]+$/;
 
 /** A string instead of a URL says why there is none. */
 export function parseGrpcUrl(given: string, dockerHost: boolean): GrpcUrl | string {
+  const listed = parseEtcdUrl(given);
+  if (listed !== undefined && listed.method !== '') {
+    const { target, method } = listed;
+    // With the name of the service as authority, a client could choose any host behind a proxy that the egress policy allows.
+    return { target, authority: undefined, method, url: new URL(`etcd:${method}`) };
+  }
   const text = withoutDnsScheme(given);
   if (text.includes('://')) {
     return 'invalid gRPC url: this kind of service discovery is not served';

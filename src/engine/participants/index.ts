@@ -1,7 +1,7 @@
 // The door of calling participants.
 
 export { isCallOfNode } from './call-headers.ts';
-export { parseCallUrl } from './call-url.ts';
+export { outsideContainer, parseCallUrl } from './call-url.ts';
 export { ProtocolCaller, type Transports } from './caller.ts';
 export { DEFAULT_PARTICIPANTS_CONFIG, type ParticipantsConfig } from './config.ts';
 export type { Directory, Instance } from './directory.ts';

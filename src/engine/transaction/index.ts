@@ -1,6 +1,7 @@
 // The door: what transactions are, for patterns, machine, scheduler and server.
 
 export * from './calls.ts';
+export { type EtcdUrl, type Framework, parseEtcdMembers, parseEtcdUrl } from './etcd-url.ts';
 export * from './header-options.ts';
 export * from './payloads.ts';
 export * from './target-name.ts';

@@ -3,6 +3,8 @@
 // Invariant: URLs that lead to the same host and port have the same name, however they are spelled. Otherwise a
 // client could get past a pause. A name has no user, password, path or query, so it can be shown to everybody.
 
+import { parseEtcdUrl } from './etcd-url.ts';
+
 /** Stands for all URLs that cannot be read, and so are never dialled. */
 export const INVALID_TARGET = 'invalid';
 
@@ -34,7 +36,7 @@ function readName(url: string): string {
   // Without a port, gRPC is called at that of HTTPS.
   const address = isHttp ? url : `https://${url}`;
   const isOdd = !isHttp && (url === INVALID_TARGET || url.includes('://'));
-  if (isOdd) return INVALID_TARGET;
+  if (isOdd) return parseEtcdUrl(url)?.target ?? INVALID_TARGET;
   let parsed: URL;
   try {
     parsed = new URL(address);

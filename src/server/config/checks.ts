@@ -4,6 +4,7 @@ import { isIP } from 'node:net';
 import { addressText, parseAddress, splitAddresses } from '../addresses.ts';
 import { egressProblems } from '../egress/rules.ts';
 import { accessProblems } from './access-lists.ts';
+import { etcdProblems } from './etcd.ts';
 import type { Config } from './schema.ts';
 import { exposedApiProblems, exposedPeerProblems, tlsProblems } from './tls-checks.ts';
 import { tracingProblems } from './tracing.ts';
@@ -176,6 +177,7 @@ export function configProblems(config: Config): readonly string[] {
     ...transactionProblems(config),
     ...nameServerProblems(config),
     ...egressProblems(config.egress),
+    ...etcdProblems(config),
     ...clusterProblems(config),
     ...joiningProblems(config),
     ...listenProblems(config),

@@ -28,7 +28,6 @@ export type DtmKey = { readonly key: string } & (
 
 const builtIn = 'the nodes store everything themselves; see node.dataDir and cluster.peers';
 const unused = 'dtm does not use it either';
-const discovery = 'services are called by their URLs; there is no service discovery';
 
 function sets(key: string, path: string, scale: DtmScale = 'same'): DtmKey {
   return { kind: 'sets', key, path, scale };
@@ -55,6 +54,9 @@ export const DTM_KEYS: readonly DtmKey[] = [
   sets('AlertRetryLimit', 'alerts.retryLimit'),
   sets('Store.FinishedDataExpire', 'retention.finishedMs', 'secondsToMsRaised'),
   sets('TimeZoneOffset', 'api.timeZoneOffset'),
+  sets('MicroService.Driver', 'etcd.driver'),
+  sets('MicroService.Target', 'etcd.target'),
+  sets('MicroService.EndPoint', 'etcd.endpoint'),
   ...ignored(
     builtIn,
     'Store.Driver',
@@ -91,7 +93,6 @@ export const DTM_KEYS: readonly DtmKey[] = [
     'Log.RotationConfigJSON',
   ),
   ...ignored('the web console is always under /', 'AdminBasePath'),
-  ...ignored(discovery, 'MicroService.Driver', 'MicroService.Target', 'MicroService.EndPoint'),
   ...ignored(
     unused,
     'JsonRpcPort',

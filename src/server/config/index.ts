@@ -8,12 +8,14 @@
 
 import { configProblems } from './checks.ts';
 import { DTM_KEYS } from './dtm-keys.ts';
+import { etcdWarnings } from './etcd.ts';
 import { type Config, SCHEMA, SETTINGS } from './schema.ts';
 import { type Assignment, type Findings, readEnvironment, readFlags, readYaml } from './sources.ts';
 import { readOtelEnvironment } from './tracing.ts';
 import type { SettingValue } from './values.ts';
 import { parseSetting } from './values.ts';
 
+export { type EtcdSettings, etcdSettingsOf } from './etcd.ts';
 export { LiveSettings } from './live-settings.ts';
 export type { Config } from './schema.ts';
 export { readPairs } from './tracing.ts';
@@ -135,5 +137,5 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
     !unread.some((path) => problem.includes(path)) && !hasUnreadSources;
   findings.problems.push(...configProblems(config).filter(isKnown));
   if (findings.problems.length > 0) throw new ConfigError(findings.problems);
-  return { config, origins, warnings: findings.warnings };
+  return { config, origins, warnings: [...findings.warnings, ...etcdWarnings(config)] };
 }

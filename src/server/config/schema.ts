@@ -6,6 +6,7 @@
 
 import { CLUSTER_SECTIONS } from './sections/cluster.ts';
 import { EGRESS_SECTIONS } from './sections/egress.ts';
+import { ETCD_SECTIONS } from './sections/etcd.ts';
 import { SECURITY_SECTIONS } from './sections/security.ts';
 import { SERVING_SECTIONS } from './sections/serving.ts';
 import { TLS_SECTIONS } from './sections/tls.ts';
@@ -17,6 +18,7 @@ export const SCHEMA = {
   ...CLUSTER_SECTIONS,
   ...TRANSACTION_SECTIONS,
   ...EGRESS_SECTIONS,
+  ...ETCD_SECTIONS,
   ...SERVING_SECTIONS,
   ...TLS_SECTIONS,
   ...SECURITY_SECTIONS,

@@ -12,13 +12,14 @@ import {
   isHttpUrl,
   type NamePorts,
   parseCallUrl,
+  parseEtcdUrl,
   parseGrpcUrl,
   serviceNames,
   srvServiceOf,
 } from '../../engine/index.ts';
 import type { Cancel, Clock, Logger } from '../../raft/index.ts';
 import { addressText, splitAddresses } from '../addresses.ts';
-import type { LiveSettings } from '../config/index.ts';
+import { etcdSettingsOf, type LiveSettings } from '../config/index.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { Whereabouts } from '../peer/index.ts';
 import { clusterPorts } from './cluster-ports.ts';
@@ -57,6 +58,7 @@ const REFRESH_MS = 30_000;
 const WARN_EVERY_MS = 1_000;
 /** Programs disagree about the host of such a URL. */
 const AMBIGUOUS_HOST = /^https?:\/\/[^/?#]*[\\\s]/i;
+const NO_ETCD = wrongForm('it is looked up in the etcd of etcd.target, and this node has none');
 
 export class Egress implements EgressPolicy {
   /** It is not guarded. All callers share it, because its limits protect the threads of this process. */
@@ -88,10 +90,7 @@ export class Egress implements EgressPolicy {
   refusalOfText(text: string): string | undefined {
     let objection = this.#byText.get(text);
     if (objection === undefined) {
-      const url = this.#urlOf(text);
-      // What is no URL, such as an empty action or a topic, is never dialled.
-      objection =
-        typeof url === 'string' ? null : (this.#flawOf(text, url) ?? this.#objectionTo(url, ''));
+      objection = this.#objectionToText(text);
       remember(this.#byText, text, objection);
     }
     const refusal = this.#tell(objection, 'registration');
@@ -110,6 +109,8 @@ export class Egress implements EgressPolicy {
   refusal(url: URL, address = ''): string | undefined {
     const passed = this.#passed.get(url);
     if (passed === address || (passed !== undefined && address === '')) return undefined;
+    // It names no place. etcd and each instance are judged when they are dialled.
+    if (address === '' && url.protocol === 'etcd:') return undefined;
     const objection = this.#objectionTo(url, address);
     if (objection === null) this.#passed.set(url, address);
     // A call that goes on is asked about again with its address, and is counted then.
@@ -143,6 +144,12 @@ export class Egress implements EgressPolicy {
 
   /** Takes the steps of a registration and of a call, without counting them. */
   async explain(text: string): Promise<Explanation> {
+    const members = this.#etcdOf(text);
+    if (members !== undefined) {
+      const all = await Promise.all(members.map((member) => this.explain(member)));
+      const steps = all.length === 0 ? [NO_ETCD] : all.flatMap((one) => one.steps);
+      return { addresses: all.flatMap((one) => one.addresses), steps };
+    }
     const url = this.#urlOf(text);
     if (typeof url === 'string') return { addresses: [], steps: [wrongForm(url)] };
     const flaw = this.#flawOf(text, url);
@@ -231,6 +238,26 @@ export class Egress implements EgressPolicy {
         resolve(answers.slice(0, ADDRESSES_MAX).map(({ address }) => address));
       });
     });
+  }
+
+  #objectionToText(text: string): Objection {
+    const ofEtcd = this.#etcdOf(text)?.map((member) => this.#objectionToText(member));
+    if (ofEtcd?.length === 0) return NO_ETCD;
+    if (ofEtcd !== undefined) {
+      return ofEtcd.find((one) => one?.result === 'denied') ?? ofEtcd.find(Boolean) ?? null;
+    }
+    const url = this.#urlOf(text);
+    // What is no URL, such as an empty action or a topic, is never dialled.
+    return typeof url === 'string' ? null : (this.#flawOf(text, url) ?? this.#objectionTo(url, ''));
+  }
+
+  /** The URLs of the members of etcd, if the text names a service that is listed there. */
+  #etcdOf(text: string): readonly string[] | undefined {
+    const named = parseEtcdUrl(text)?.members;
+    if (named === undefined) return undefined;
+    const members =
+      named.length > 0 ? named : etcdSettingsOf(this.#parts.settings.current)?.members;
+    return (members ?? []).map((member) => `http://${member}`);
   }
 
   /** As the callers will read it. A string says why they cannot. */

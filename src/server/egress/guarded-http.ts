@@ -2,6 +2,7 @@
 //
 // These requests are few. So each has a connection of its own, and none outlives a change of the policy.
 
+import type { ConnectionOptions } from 'node:tls';
 import { buildConnector, Client } from 'undici';
 import type { Egress } from './egress.ts';
 
@@ -13,9 +14,10 @@ export function guardedConnections(
   egress: Egress,
   url: URL,
   timeoutMs: number,
+  tls: Pick<ConnectionOptions, 'ca' | 'cert' | 'key'> = {},
 ): { readonly connect: buildConnector.connector; readonly pipelining: 0 } {
   const lookup = egress.guard(egress.lookup, url.origin);
-  const dial = buildConnector({ timeout: timeoutMs, lookup });
+  const dial = buildConnector({ ...tls, timeout: timeoutMs, lookup });
   const connect: buildConnector.connector = (options, done) => {
     const early = egress.refusal(url);
     if (early !== undefined) {

@@ -11,6 +11,7 @@ import { getHeapStatistics } from 'node:v8';
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { TRANSACTION_TYPES } from '../../engine/index.ts';
 import type { NodeStatusSource } from '../replica/status-source.ts';
+import { EtcdFigures } from './etcd-figures.ts';
 import {
   API_SECONDS,
   CALL_SECONDS,
@@ -74,6 +75,7 @@ const EVENT_LOOP_SAMPLE_MS = 100;
 
 export class Metrics {
   readonly registry = new Registry();
+  readonly etcd = new EtcdFigures(this.registry);
   readonly logLines = new LogFigures(this.registry);
   readonly tls = new TlsFigures(this.registry);
   readonly spans = new Counter({

@@ -1,7 +1,7 @@
 // The replica of a node, as the server needs it: the seam between the composition of the server
 // (node.ts) and that of the engine.
 
-import type { Coordinator, LocalReplica, Rescue } from '../../engine/index.ts';
+import type { Coordinator, Directory, LocalReplica, Rescue } from '../../engine/index.ts';
 import type { Fatal } from '../../raft/index.ts';
 import type { Cluster } from '../api/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
@@ -22,6 +22,7 @@ export interface ReplicaPorts {
   readonly metrics: Metrics;
   readonly tracing?: Tracing | undefined;
   readonly egress: Egress;
+  readonly etcd?: Directory;
   readonly version: string;
   readonly fatal: Fatal;
   /** This node is no member any more, and should stop. */

@@ -347,6 +347,7 @@ function checkPeersSetting(
 function participantCaller({
   config,
   egress,
+  etcd,
   certificates,
   metrics,
 }: ReplicaPorts): ParticipantCaller {
@@ -355,6 +356,7 @@ function participantCaller({
     random: systemRandom,
     egress,
     ...egress.services,
+    directories: egress.services.directories.concat(etcd ?? []),
     noticed: metrics.discoveryNoticed.bind(metrics),
   };
   const settings = participantsConfig(config, certificates);

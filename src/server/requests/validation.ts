@@ -87,6 +87,11 @@ export function checkBranchUrl(url: string, protocol: Protocol | undefined, fiel
   if (protocol === 'http') refuse('must be empty or an http:// or https:// URL');
   // As it will be dialled: what the caller could not read would be retried for ever.
   if (typeof parseGrpcUrl(url, false) === 'string') {
+    if (/^(?:etcd|discov|discovery):\/\//.test(url)) {
+      refuse(
+        'must be like etcd://host1:2379,host2:2379/name/package.Service/Method, with up to seven hosts and no user or query',
+      );
+    }
     refuse('must be empty, an http:// or https:// URL, or host:port/package.Service/Method');
   }
 }

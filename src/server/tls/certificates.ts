@@ -4,7 +4,7 @@
 
 import type { Cancel, Clock, Logger } from '../../raft/index.ts';
 import { splitAddresses } from '../addresses.ts';
-import { type Config, ConfigError } from '../config/index.ts';
+import { type Config, ConfigError, etcdSettingsOf } from '../config/index.ts';
 import { usesTls } from '../config/tls-checks.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { PortTls } from './handshakes.ts';
@@ -33,6 +33,7 @@ export class Certificates {
   readonly grpc: PortTls | undefined;
   readonly peer: PortTls | undefined;
   readonly participants: Keyring | undefined;
+  readonly etcd: Keyring | undefined;
 
   /** @throws ConfigError */
   constructor(config: Config, parts: CertificatesParts) {
@@ -58,6 +59,9 @@ export class Certificates {
     }
     if (config.participants.grpcTls) {
       this.participants = this.#open('participants', { files: files.participants });
+    }
+    if (etcdSettingsOf(config)?.tls !== undefined) {
+      this.etcd = this.#open('etcd', { files: files.etcd });
     }
     this.#report();
   }
@@ -113,7 +117,9 @@ export class Certificates {
   }
 }
 
-function filesOf({ tls, peerTls, participants }: Config): Readonly<Record<Use, Files>> {
+function filesOf(config: Config): Readonly<Record<Use, Files>> {
+  const { tls, peerTls, participants } = config;
+  const etcd = etcdSettingsOf(config)?.tls;
   return {
     api: {
       certificates: ['tls.certificatesFile', tls.certificatesFile],
@@ -129,6 +135,11 @@ function filesOf({ tls, peerTls, participants }: Config): Readonly<Record<Use, F
       certificates: ['participants.grpcTlsCertificatesFile', participants.grpcTlsCertificatesFile],
       privateKey: ['participants.grpcTlsPrivateKeyFile', participants.grpcTlsPrivateKeyFile],
       authorities: ['participants.grpcTlsAuthoritiesFile', participants.grpcTlsAuthoritiesFile],
+    },
+    etcd: {
+      certificates: ['certPath in etcd.target', etcd?.certPath ?? ''],
+      privateKey: ['certKeyPath in etcd.target', etcd?.certKeyPath ?? ''],
+      authorities: ['caPath in etcd.target', etcd?.caPath ?? ''],
     },
   };
 }

@@ -18,7 +18,7 @@ import {
   UnusableFilesError,
 } from './material.ts';
 
-export type Use = 'api' | 'peer' | 'participants';
+export type Use = 'api' | 'peer' | 'participants' | 'etcd';
 
 export interface KeyringParts {
   readonly files: Files;

@@ -111,6 +111,10 @@ export const ALERT_CASES: Readonly<Record<string, Readonly<Record<string, Values
     assent_heap_limit_bytes: '100',
   },
   AssentOpenFilesNearLimit: { process_open_fds: ['90', '70'], process_max_fds: '100' },
+  AssentEtcdFailing: {
+    'assent_etcd_operations_total{outcome="failed"}': ['0+30', '0 0 30'],
+    'assent_etcd_operations_total{outcome="ok"}': '0+30',
+  },
   AssentCertificateExpiring: { assent_tls_expiry_timestamp_seconds: ['1700000', '1900000'] },
   AssentCertificateAboutToExpire: {
     assent_tls_expiry_timestamp_seconds: ['200000', '200000 9000000'],

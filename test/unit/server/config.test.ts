@@ -189,7 +189,9 @@ TimeZoneOffset: '+8'
       const fromFile = load({ yaml });
       const fromEnvironment = load({ environment: { [dtmEnvironmentName(key)]: value } });
       for (const { origins, warnings } of [fromFile, fromEnvironment]) {
-        expect([key, origins.size + warnings.length]).toEqual([key, 1]);
+        // A target without its driver is taken, and warned of as well.
+        const count = key === 'MicroService.Target' ? 2 : 1;
+        expect([key, origins.size + warnings.length]).toEqual([key, count]);
       }
     }
     expect(DTM_KEYS.map(({ key }) => key).filter((key) => !REFERENCE_KEYS.includes(key))).toEqual([

@@ -13,6 +13,7 @@ import { freePort, freePorts } from '../../helpers/free-ports.ts';
 import { nameServer } from '../../helpers/name-server.ts';
 import { ACCESS_PROOFS } from './access/setting-proofs.ts';
 import { type Composition, compose, differences } from './composition.ts';
+import { ETCD_PROOFS } from './etcd/setting-proofs.ts';
 import { certificatesWith, configWith, saga, testApi, testEgress, transaction } from './fakes.ts';
 import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
 import {
@@ -404,6 +405,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'retention.purgeBatchMax': number(501, 'replica.scheduler.purgeBatchMax'),
   'compat.strictResubmit': transactionDefault(true, 'strictResubmit'),
   ...ACCESS_PROOFS,
+  ...ETCD_PROOFS,
   ...TRACING_PROOFS,
   'security.insecurePeers': {
     shows: () => {

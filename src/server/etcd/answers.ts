@@ -1,0 +1,96 @@
+// Reads what the JSON gateway of etcd answers. Pure.
+//
+// Invariant: no error quotes an answer. A client can name any host as its etcd, and would read there through our errors.
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+export interface Entry {
+  readonly key: string;
+  readonly value: string;
+  /** It has 64 bits, so it stays a text. Empty: the entry has no lease. */
+  readonly lease: string;
+}
+
+const WORDS = {
+  ETCD_WRONG_PASSWORD: 'refuses the user or the password of etcd.target',
+  ETCD_NOT_SIGNED_IN: 'wants a user and a password, which only the etcd of etcd.target gets',
+  ETCD_NO_USERS: 'has no users',
+  ETCD_FORBIDDEN: 'does not let the user of etcd.target use these keys',
+  ETCD_COMMON_NAME: 'takes no client certificate with a common name at its JSON gateway',
+  ETCD_LEASE_GONE: 'has lost the lease',
+  ETCD_FULL: 'is out of space',
+  ETCD_NO_LEADER: 'has no leader, or is overloaded',
+} as const;
+type Refusal = keyof typeof WORDS;
+
+/** The codes of gRPC that come with them are too coarse, so etcd's own client goes by these texts as well. */
+const TEXTS: readonly (readonly [RegExp, Refusal])[] = [
+  [/authentication failed/, 'ETCD_WRONG_PASSWORD'],
+  [/user name is empty|invalid auth token|revision .{1,20} is old/, 'ETCD_NOT_SIGNED_IN'],
+  [/authentication is not enabled/, 'ETCD_NO_USERS'],
+  [/: permission denied/, 'ETCD_FORBIDDEN'],
+  [/CommonName of client/, 'ETCD_COMMON_NAME'],
+  [/requested lease not found/, 'ETCD_LEASE_GONE'],
+  [/database space exceeded/, 'ETCD_FULL'],
+  [/etcdserver: (?:no leader|leader changed|request timed out|too many)/, 'ETCD_NO_LEADER'],
+];
+
+export class EtcdError extends Error {
+  override readonly name = 'EtcdError';
+  readonly code: Refusal | 'ETCD_UNAVAILABLE';
+
+  constructor(message: string, code: EtcdError['code'] = 'ETCD_UNAVAILABLE') {
+    super(message);
+    this.code = code;
+  }
+}
+
+export function hasCode(error: unknown, ...codes: readonly Refusal[]): boolean {
+  return error instanceof EtcdError && codes.some((code) => code === error.code);
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+export function fieldsOf(value: unknown): Fields {
+  return typeof value === 'object' && value !== null ? (value as Fields) : {};
+}
+
+export function fieldsIn(json: string): Fields {
+  try {
+    return fieldsOf(JSON.parse(json));
+  } catch {
+    return {};
+  }
+}
+
+export function textOf(value: unknown): string {
+  return typeof value === 'string' ? value : '';
+}
+
+/** @throws EtcdError */
+export function readAnswer(member: string, status: number, body: string): Fields {
+  const whole = fieldsIn(body);
+  // The answer of a streaming method is wrapped.
+  const answer = fieldsOf(whole['result'] ?? whole);
+  // Without this look at the header, any web server would say that a service has no instances.
+  if (status === 200 && answer['header'] !== undefined) return answer;
+  const code = TEXTS.find(([text]) => text.test(body))?.[1];
+  const words =
+    code === undefined
+      ? `answered ${status}, and not as the JSON gateway of etcd 3.4 or later does (enable-grpc-gateway)`
+      : WORDS[code];
+  throw new EtcdError(`etcd at ${member} ${words}`, code);
+}
+
+export function entriesOf({ kvs }: Fields, countMax: number): readonly Entry[] {
+  const decoded = (base64: unknown): string => Buffer.from(textOf(base64), 'base64').toString();
+  return (Array.isArray(kvs) ? kvs.slice(0, countMax) : [])
+    .map(fieldsOf)
+    .map(({ key, value, lease }) => ({
+      key: decoded(key),
+      value: decoded(value),
+      lease: lease === '0' ? '' : textOf(lease),
+    }));
+}

@@ -1,0 +1,33 @@
+// The metrics of etcd: whether this node is listed there, and whether etcd answers.
+
+import { Counter, Gauge, type Registry } from 'prom-client';
+
+const PURPOSES = ['register', 'lookup'] as const;
+
+export class EtcdFigures {
+  readonly #registered: Gauge;
+  readonly #operations: Counter<'purpose' | 'outcome'>;
+
+  constructor(registry: Registry) {
+    this.#registered = new Gauge({
+      name: 'assent_etcd_registered',
+      help: '1 while etcd confirms that this node is listed there.',
+      registers: [registry],
+    });
+    this.#operations = new Counter({
+      name: 'assent_etcd_operations_total',
+      help: 'Renewals of the registration of this node, and lookups of services, in etcd.',
+      labelNames: ['purpose', 'outcome'],
+      registers: [registry],
+    });
+    for (const purpose of PURPOSES) this.#operations.inc({ purpose, outcome: 'failed' }, 0);
+  }
+
+  registered(isListed: boolean): void {
+    this.#registered.set(Number(isListed));
+  }
+
+  asked(purpose: (typeof PURPOSES)[number], hasWorked: boolean): void {
+    this.#operations.inc({ purpose, outcome: hasWorked ? 'ok' : 'failed' });
+  }
+}
