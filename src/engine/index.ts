@@ -151,6 +151,7 @@ export {
   JsonRpcCaller,
   NameLookups,
   type NamePorts,
+  outsideContainer,
   type ParticipantCaller,
   type ParticipantsConfig,
   ProtocolCaller,
@@ -192,6 +193,8 @@ export {
 } from './targets/index.ts';
 export {
   awaitsOperator,
+  type EtcdUrl,
+  type Framework,
   INVALID_TARGET,
   isFinal,
   isHttpUrl,
@@ -199,6 +202,8 @@ export {
   isMetadataText,
   type OperationResult,
   type Protocol,
+  parseEtcdMembers,
+  parseEtcdUrl,
   payloadBytes,
   REASON_BYTES_MAX,
   type Registration,

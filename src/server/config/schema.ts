@@ -6,6 +6,7 @@
 
 import { CLUSTER_SECTIONS } from './sections/cluster.ts';
 import { EGRESS_SECTIONS } from './sections/egress.ts';
+import { ETCD_SECTIONS } from './sections/etcd.ts';
 import { SAFEKEEPING_SECTIONS } from './sections/safekeeping.ts';
 import { SECURITY_SECTIONS } from './sections/security.ts';
 import { SERVING_SECTIONS } from './sections/serving.ts';
@@ -18,6 +19,7 @@ export const SCHEMA = {
   ...CLUSTER_SECTIONS,
   ...TRANSACTION_SECTIONS,
   ...EGRESS_SECTIONS,
+  ...ETCD_SECTIONS,
   ...SERVING_SECTIONS,
   ...TLS_SECTIONS,
   ...SECURITY_SECTIONS,
