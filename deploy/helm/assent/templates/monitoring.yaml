@@ -1,7 +1,7 @@
-{{- /* files/ has links to deploy/prometheus and deploy/grafana. `helm package` puts their content in. */}}
+{{- /* files/ has links to deploy/prometheus and deploy/grafana. `helm package` and `npm pack` put their content in. */}}
 {{- $monitoring := .Values.monitoring }}
 {{- if and (or $monitoring.rules.enabled $monitoring.dashboards.enabled) (not (.Files.Get "files/assent.rules.yml" | contains "groups:")) }}
-{{- fail "this copy of the chart has lost its links, as in the npm package: copy deploy/prometheus/assent.rules.yml and deploy/grafana/*.json into its folder files/" }}
+{{- fail "this copy of the chart has lost its links: copy deploy/prometheus/assent.rules.yml and deploy/grafana/*.json into its folder files/" }}
 {{- end }}
 {{- if $monitoring.serviceMonitor.enabled }}
 ---
