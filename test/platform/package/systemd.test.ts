@@ -53,6 +53,11 @@ describe('the systemd unit', () => {
     expect(unitValue('RestartPreventExitStatus')).toBe(codes.join(' '));
   });
 
+  it('is restarted if the signal of a reload has ended it', () => {
+    const signal = /kill -(\w+)/.exec(unitValue('ExecReload'))![1]!;
+    expect(unitValue('RestartForceExitStatus')).toBe(`SIG${signal}`);
+  });
+
   it('gives the sample settings their folder, enough files, and the time to stop', () => {
     const config = sample({ ASSENT_SECURITY__INSECURE_PEERS: 'true' });
     expect(config.node.dataDir).toBe(`/var/lib/${unitValue('StateDirectory')}/data`);
