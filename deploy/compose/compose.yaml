@@ -13,6 +13,8 @@ x-node: &node
   image: assent:local
   pull_policy: never
   read_only: true
+  # `assent-node data` needs it to read a data directory.
+  tmpfs: [/tmp]
   stop_grace_period: 60s
   ulimits: { nofile: 65536 }
   extra_hosts: ["host.docker.internal:host-gateway"]
