@@ -182,7 +182,6 @@ spec:
   serviceName: assent-peers
   # No pod is ready without a majority, so none may wait for the one before it.
   podManagementPolicy: Parallel
-  minReadySeconds: 35
   updateStrategy:
     type: RollingUpdate
     rollingUpdate: { partition: 0 }
@@ -212,7 +211,7 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 80
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -273,9 +272,10 @@ spec:
             periodSeconds: 3
             timeoutSeconds: 2
             failureThreshold: 2
-          # New connections go on arriving for a while after a pod was deleted.
+          # New connections go on arriving for a while after a pod was deleted. This is also the pause between two restarts,
+          # because evictions ignore minReadySeconds, and so do the rollouts of a Parallel set in many versions of Kubernetes.
           lifecycle:
-            preStop: { sleep: { seconds: 10 } }
+            preStop: { sleep: { seconds: 30 } }
           resources:
             limits:
               memory: 2Gi

@@ -13,6 +13,8 @@ allowEvenReplicas: false
 unsafeScaleDown: false
 # Whether the pods found a cluster when all of them are empty. Turn it off once the cluster runs.
 founding: true
+# Stops the cluster: the pods keep their volumes, but run no node. See "Restore or recover" in README.md.
+maintenance: false
 
 # The members know each other by names that contain this domain and the peer port, so these two cannot be changed later.
 clusterDomain: cluster.local
@@ -51,11 +53,10 @@ resources:
   limits: { memory: 2Gi }
 
 updateStrategy: { type: RollingUpdate, partition: 0 }
-# CoreDNS gives out the old address of a pod for up to 30 s. All nodes must know the new one before the next pod stops.
-minReadySeconds: 35
-# How long your proxies and load balancers may take to stop sending new connections to a pod.
-preStopSeconds: 10
-terminationGracePeriodSeconds: 60
+# How long a deleted pod goes on serving. Your proxies must learn that it leaves, and all nodes must learn the new address of the pod
+# that was restarted before it. CoreDNS gives out the old one for up to 30 s.
+preStopSeconds: 30
+terminationGracePeriodSeconds: 80
 
 # Each is "required" or "preferred".
 spread: { machines: required, zones: preferred }

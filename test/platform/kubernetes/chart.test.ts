@@ -21,7 +21,8 @@ it.each([
   [{ replicas: 1 }, /replicas.*minimum/],
   [{ replicas: 4 }, /use an odd number/],
   [{ replicaCount: 5 }, /replicaCount/],
-  [{ terminationGracePeriodSeconds: 30 }, /more than the 37000 ms/],
+  [{ terminationGracePeriodSeconds: 30 }, /more than the 57000 ms/],
+  [{ maintenance: true }, /needs founding: false/],
   [{ networkPolicy: { enabled: false } }, /nothing protects the peer port/],
   [{ settings: { cluster: { expect: 2 } } }, /use replicas, founding and ports/],
   [{ settings: { security: { adminToken: 'x' } } }, /use adminToken.secretName/],
@@ -39,6 +40,18 @@ it('new settings restart the pods, but more pods and the end of the founding do 
     join: true,
   });
   expect(podOf(new Manifests({ settings: { api: { console: false } } }))).not.toEqual(usual);
+});
+
+it('a deleted pod serves for as long as CoreDNS may keep the old address of the pod before it', () => {
+  const [{ lifecycle }] = new Manifests().get('StatefulSet').spec.template.spec.containers;
+  expect(lifecycle?.preStop.sleep.seconds).toBeGreaterThanOrEqual(30);
+});
+
+it('in maintenance the pods run no node, and have no probe that would kill them', () => {
+  const made = new Manifests({ maintenance: true, founding: false });
+  const [container] = made.get('StatefulSet').spec.template.spec.containers;
+  expect(container.command).toEqual(['sleep', 'infinity']);
+  expect(Object.keys(container).join()).not.toMatch(/Probe|lifecycle/);
 });
 
 it('an empty list of clients opens the APIs to nobody', () => {

@@ -33,7 +33,7 @@ export class Kubelet {
   /** The newest pod of each ordinal. */
   readonly pods: Pod[] = [];
   readonly #folder = mkdtempSync(join(tmpdir(), 'assent-kubelet-'));
-  readonly #manifests: Manifests;
+  #manifests: Manifests;
   readonly #spec: PodSpec;
   readonly #secrets: Readonly<Record<string, Texts>>;
   #addresses = 1;
@@ -44,6 +44,11 @@ export class Kubelet {
     this.#secrets = secrets;
     const entryPoints = [join(ROOT, 'test/platform/kubernetes/cluster-dns.ts')];
     buildSync({ entryPoints, format: 'cjs', outfile: join(this.#folder, 'dns.cjs') });
+  }
+
+  /** Pods that start from now on get the ConfigMap of these manifests. */
+  configure(manifests: Manifests): void {
+    this.#manifests = manifests;
   }
 
   start(ordinal: number): Pod {
@@ -82,9 +87,10 @@ export class Kubelet {
     return answer?.ok === true;
   }
 
-  async exec({ env }: Pod, ...command: string[]): Promise<string> {
-    return (await promisify(execFile)(process.execPath, this.#argumentsOf(command), { env }))
-      .stdout;
+  async exec({ name, env }: Pod, ...command: string[]): Promise<string> {
+    const args = this.#argumentsOf(command.map((word) => this.#moved(name, word)));
+    // All pods have the same working folder, which stands in for `kubectl cp`.
+    return (await promisify(execFile)(process.execPath, args, { env, cwd: this.#folder })).stdout;
   }
 
   async delete(pod: Pod, sleep: (seconds: number) => Promise<void>): Promise<unknown[]> {
@@ -103,6 +109,7 @@ export class Kubelet {
 
   loseVolume({ name }: Pod): void {
     rmSync(join(this.#folder, name), { recursive: true });
+    this.#mount(name);
   }
 
   async close(): Promise<void> {

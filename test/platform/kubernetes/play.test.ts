@@ -2,13 +2,14 @@
 
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { connect as connectHttp2, type IncomingHttpHeaders } from 'node:http2';
 import { connect } from 'node:net';
 import { afterAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { freePortRange } from '../../helpers/free-ports.ts';
 import { newAuthority } from '../../integration/lib/authority.ts';
 import { Participant } from '../../integration/lib/participant.ts';
-import { Manifests, type ProbeName } from './chart.ts';
+import { CHART, Manifests, type ProbeName } from './chart.ts';
 import { Kubelet, type Pod } from './kubelet.ts';
 import { SUBMIT, startService, Traffic } from './traffic.ts';
 
@@ -18,8 +19,10 @@ const PATIENTLY = { timeout: 120_000, interval: 100 };
 
 const first = await freePortRange(4);
 const ports = { http: first, grpc: first + 1, peers: first + 2, monitoring: first + 3 };
-const manifests = new Manifests({
+const values = {
   ports,
+  // The played DNS keeps no old answers.
+  preStopSeconds: 10,
   adminToken: { secretName: 'admin' },
   tls: { peers: { secretName: 'peers' } },
   settings: {
@@ -30,7 +33,8 @@ const manifests = new Manifests({
     transactions: { requestTimeoutMs: '60s' },
     shutdown: { handOverTimeoutMs: 20_000 },
   },
-});
+};
+const manifests = new Manifests(values);
 const { replicas } = manifests.get('StatefulSet').spec;
 const { ca, cert, key } = newAuthority().peer;
 const kubelet = new Kubelet(manifests, {
@@ -166,6 +170,8 @@ it('a pod that has lost its volume founds nothing, and has all sagas once it is 
   await expect.poll(replace, PATIENTLY).toContain('1, 3, 4');
   await passed(pod, 'readinessProbe');
   await expect.poll(() => succeeded(pod), PATIENTLY).toEqual(traffic.gids.toSorted());
+  const save = () => kubelet.exec(pod, 'assent', 'backup', 'save', 'monday.backup');
+  await expect.poll(save, PATIENTLY).toContain('Saved');
 });
 
 it('two empty pods found nothing beside a third with data, and no probe kills any of them', async () => {
@@ -174,4 +180,22 @@ it('two empty pods found nothing beside a third with data, and no probe kills an
   for (let ordinal = 0; ordinal < replicas; ordinal += 1) kubelet.publish(kubelet.start(ordinal));
   for (const pod of pods.slice(0, 2)) await waits(pod, 'belongs to a cluster already');
   await waits(pods[2]!, 'the replica is open');
+});
+
+it('a backup that is restored in one pod reaches an empty pod once that is admitted', async () => {
+  await Promise.all(pods.map((pod) => kubelet.kill(pod)));
+  kubelet.configure(new Manifests({ ...values, founding: false }));
+  for (const pod of pods) kubelet.loseVolume(pod);
+  const restore = /assent-node data restore .*/.exec(
+    readFileSync(`${CHART}/README.md`, 'utf8'),
+  )![0];
+  await kubelet.exec(pods[0]!, ...restore.split(' '));
+  const [restored, empty] = [kubelet.start(0), kubelet.start(1)];
+  for (const pod of [restored, empty]) kubelet.publish(pod);
+  await passed(restored, 'readinessProbe');
+  const address = empty.env['ASSENT_LISTEN__ADVERTISED_ADDRESS']!;
+  const admit = () => kubelet.exec(restored, 'assent', 'member', 'add', address, '--yes');
+  await expect.poll(admit, PATIENTLY).toContain('1, 2');
+  await passed(empty, 'readinessProbe');
+  await expect.poll(() => succeeded(empty), PATIENTLY).toEqual(traffic.gids.toSorted());
 });

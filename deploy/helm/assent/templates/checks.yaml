@@ -23,6 +23,10 @@
 {{- fail "settings.security.profile is strict, which needs tls.api and tls.peers" }}
 {{- end }}
 
+{{- if and .Values.maintenance (or .Values.founding .Values.updateStrategy.partition) }}
+{{- fail "maintenance needs founding: false and updateStrategy.partition: 0, so that no empty cluster is founded and no old node runs" }}
+{{- end }}
+
 {{- /* A node waits first for requests, and then as long again for its own calls. */}}
 {{- $stop := $settings.shutdown }}
 {{- $stopMs := add (mul .Values.preStopSeconds 1000) $stop.drainDelayMs $stop.handOverTimeoutMs (mul 2 $stop.drainTimeoutMs) }}

@@ -9,7 +9,6 @@ spec:
   serviceName: {{ include "assent.name" . }}-peers
   # No pod is ready without a majority, so none may wait for the one before it.
   podManagementPolicy: Parallel
-  minReadySeconds: {{ .Values.minReadySeconds }}
   updateStrategy:
     type: {{ .Values.updateStrategy.type }}
     {{- if eq .Values.updateStrategy.type "RollingUpdate" }}
@@ -27,7 +26,7 @@ spec:
         {{- merge (dict "checksum/settings" (include "assent.settings" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "assent.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ .Values.maintenance | ternary 1 .Values.terminationGracePeriodSeconds }}
       affinity:
         {{- with .Values.nodeAffinity }}
         nodeAffinity:
@@ -46,7 +45,11 @@ spec:
       containers:
         - name: assent
           {{- include "assent.container" . | nindent 10 }}
+          {{- if .Values.maintenance }}
+          command: [sleep, infinity]
+          {{- else }}
           command: [assent-node, --config, /etc/assent/node.yaml]
+          {{- end }}
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -78,6 +81,7 @@ spec:
             {{- range $name, $port := .Values.ports }}
             - { name: {{ $name }}, containerPort: {{ $port }} }
             {{- end }}
+          {{- if not .Values.maintenance }}
           # With /startupz, a node would be killed while it waits for the other pods, or to be admitted.
           startupProbe:
             httpGet: { path: /livez, port: monitoring }
@@ -95,9 +99,11 @@ spec:
             timeoutSeconds: 2
             failureThreshold: 2
           {{- with .Values.preStopSeconds }}
-          # New connections go on arriving for a while after a pod was deleted.
+          # New connections go on arriving for a while after a pod was deleted. This is also the pause between two restarts,
+          # because evictions ignore minReadySeconds, and so do the rollouts of a Parallel set in many versions of Kubernetes.
           lifecycle:
             preStop: { sleep: { seconds: {{ . }} } }
+          {{- end }}
           {{- end }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
