@@ -196,10 +196,13 @@ const PROCESSES = [
     graph('Time since the start', 's', {
       '{{instance}}': `time() - process_start_time_seconds{${NODES}}`,
     }),
-    graph('Requests to etcd', 'ops', rate('assent_etcd_operations_total', 'purpose, outcome')),
     graph('Time until certificates expire', 's', {
       '{{instance}} {{use}} {{kind}}': `assent_tls_expiry_timestamp_seconds{${NODES}} - time()`,
     }),
+  ],
+  [
+    graph('Requests to etcd', 'ops', rate('assent_etcd_operations_total', 'purpose, outcome')),
+    graph('Registered in etcd', 'none', { '{{instance}}': `assent_etcd_registered{${NODES}}` }),
   ],
 ];
 
