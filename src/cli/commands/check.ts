@@ -4,7 +4,6 @@ import type { OutputOf } from '../../contract/command.ts';
 import type { AnswerOf } from '../../contract/index.ts';
 import { type Cluster, type FromNode, problemAt } from '../cluster.ts';
 import { command } from '../definition.ts';
-import { Failure } from '../failure.ts';
 import { duration, orElse, text } from '../parameters.ts';
 import { counted, durationText, sentenceOf, timeText } from '../text.ts';
 import { leaderText, toleranceText } from './members.ts';
@@ -17,6 +16,8 @@ type Certified = FromNode<AnswerOf<'GET /v1/certificates'>>;
 const DAY_MS = 86_400_000;
 const EXPIRY_WARNING_MS = 21 * DAY_MS;
 const EXPIRY_PROBLEM_MS = 3 * DAY_MS;
+/** Below this cluster version, a node may be too old to be asked about the archive and scheduled backups. */
+const SAFEKEEPING_VERSION = 4;
 
 const NEXT = {
   endpoints: 'raft status',
@@ -90,17 +91,13 @@ function ofTargets({ targets }: AnswerOf<'GET /v1/targets'>): Finding {
 }
 
 async function ofSafekeeping(cluster: Cluster): Promise<readonly Finding[]> {
-  try {
-    const status = await cluster.call('GET /v1/backup/status', {});
-    return (['archive', 'backup'] as const).flatMap((name) => {
-      const condition = conditionOf(status, name);
-      return condition === undefined ? [] : { name, ...condition };
-    });
-  } catch (error) {
-    // A node of 0.7 has neither.
-    if (error instanceof Failure && error.code === 'NOT_FOUND') return [];
-    throw error;
-  }
+  const { clusterVersion } = await cluster.call('GET /v1/node', {});
+  if ((clusterVersion ?? 0) < SAFEKEEPING_VERSION) return [];
+  const status = await cluster.call('GET /v1/backup/status', {});
+  return (['archive', 'backup'] as const).flatMap((name) => {
+    const condition = conditionOf(status, name);
+    return condition === undefined ? [] : { name, ...condition };
+  });
 }
 
 function ofCertificates(nodes: readonly Certified[], nowMs: number): Finding {
