@@ -110,6 +110,21 @@ const OVERVIEW = [
       '{{event}}': `sum by (event) (increase(assent_discovery_events_total{${CLUSTER}}[5m]))`,
     }),
   ],
+  [
+    graph(
+      'Deliveries to web hooks',
+      'ops',
+      rate('assent_webhook_attempts_total', 'result', CLUSTER),
+    ),
+    graph('Events of web hooks', 'short', {
+      '{{hook}} waiting': `max by (hook) (assent_webhook_waiting_events{${CLUSTER}})`,
+      '{{hook}} dead': `max by (hook) (assent_webhook_dead_letters{${CLUSTER}})`,
+      '{{hook}} dropped': `max by (hook) (assent_webhook_dropped_events{${CLUSTER}})`,
+    }),
+    graph('Age of the oldest waiting event', 's', {
+      '{{hook}}': `max by (hook) (assent_webhook_oldest_age_seconds{${CLUSTER}})`,
+    }),
+  ],
 ];
 
 const RAFT = [

@@ -257,6 +257,36 @@ groups:
           summary: "{{ $labels.assent_cluster }}: Look-ups fail, so services are called at old addresses."
           runbook: docs/operations/monitoring.md#assentaddressesstale
 
+      - alert: AssentWebhookBehind
+        expr: max by (assent_cluster, hook) (assent_webhook_oldest_age_seconds) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The web hook {{ $labels.hook }} has events that have waited for a quarter of an hour."
+          runbook: docs/operations/monitoring.md#assentwebhookbehind
+
+      - alert: AssentWebhookFillingUp
+        expr: max by (assent_cluster, hook) (assent_webhook_waiting_events / assent_webhook_events_max) > 0.5
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The web hook {{ $labels.hook }} is half full, and will lose events when it is full."
+          runbook: docs/operations/monitoring.md#assentwebhookfillingup
+
+      - alert: AssentWebhookDeadLetters
+        expr: max by (assent_cluster, hook) (assent_webhook_dead_letters) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The web hook {{ $labels.hook }} has dead letters."
+          runbook: docs/operations/monitoring.md#assentwebhookdeadletters
+
+      - alert: AssentWebhookDropsEvents
+        expr: max by (assent_cluster, hook) (delta(assent_webhook_dropped_events[30m])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.assent_cluster }}: The web hook {{ $labels.hook }} is full, and has lost events."
+          runbook: docs/operations/monitoring.md#assentwebhookdropsevents
+
       - alert: AssentEgressDenied
         expr: sum by (assent_cluster) (increase(assent_egress_refusals_total{result="denied"}[30m])) > 0
         labels: { severity: warning }

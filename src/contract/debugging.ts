@@ -15,6 +15,7 @@ const logModule = z.enum([
   'storage',
   'jobs',
   'alerts',
+  'webhooks',
   'egress',
   'etcd',
   'tls',

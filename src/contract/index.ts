@@ -17,6 +17,7 @@ import { SETTINGS_ENDPOINTS } from './settings.ts';
 import { TARGET_ENDPOINTS } from './targets.ts';
 import { TOPIC_ENDPOINTS } from './topics.ts';
 import { TRANSACTION_ENDPOINTS } from './transactions.ts';
+import { WEBHOOK_ENDPOINTS } from './webhooks.ts';
 
 export type { LogLevel, LogModule } from './debugging.ts';
 export type { Endpoint } from './endpoint.ts';
@@ -28,6 +29,7 @@ export const ENDPOINTS = {
   ...TRANSACTION_ENDPOINTS,
   ...OVERVIEW_ENDPOINTS,
   ...TOPIC_ENDPOINTS,
+  ...WEBHOOK_ENDPOINTS,
   ...RESCUE_ENDPOINTS,
   ...EGRESS_ENDPOINTS,
   ...CERTIFICATES_ENDPOINTS,

@@ -45,6 +45,7 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
   'from',
   'generation',
   'gid',
+  'hook',
   'id',
   'index',
   'key',

@@ -179,6 +179,7 @@ export class Node {
   #opened(engine: LocalReplica): void {
     const { logger, origins, version } = this.#parts;
     this.#gate.opened(engine);
+    this.#metrics.webhooks.opened(engine);
     answerDebugging(engine, {
       logger,
       origins,

@@ -39,6 +39,7 @@ const PLANS: Readonly<Record<(typeof CONSOLE_PAGES)[number], Plan>> = {
   '/target': { query: 'name=TARGET', dialogs: ['Pause', 'Limits'] },
   '/alerts': {},
   '/topics': { dialogs: ['New topic', 'Unsubscribe', 'Delete'] },
+  '/webhooks': { dialogs: ['Discard all'] },
   '/cluster': { dialogs: ['Add a node', 'Make leader', 'Replace', 'Download a backup'] },
   '/settings': { query: IS_THOROUGH ? '' : 'q=security', dialogs: [/^Edit /] },
   '/audit': { query: IS_THOROUGH ? '' : `subject=${PREFIX}`, dialogs: [/^Record \d/] },
@@ -54,6 +55,15 @@ beforeAll(async () => {
   await stage.v1('POST /v1/tokens', { name: PREFIX, role: 'viewer' });
   await stage.v1('POST /v1/jobs', { id: PREFIX, action: 'retry', target: shop.payments.url });
   await shop.raiseAlert();
+  const name = PREFIX;
+  await stage.v1('POST /v1/webhooks', {
+    name,
+    url: shop.payments.url,
+    gidPrefix: `${name}told`,
+    attemptsMax: 1,
+    eventsMax: 1,
+  });
+  await stage.seed.saga(`${name}told`, [shop.steps[0]!]);
   visited = await stage.visit('/');
   await settled(visited.page);
   await goTo(visited.page, '/nowhere');

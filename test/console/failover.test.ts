@@ -90,6 +90,10 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
           ({ url }) => url,
         ),
     },
+    '/webhooks': {
+      selector: '.card h2',
+      truth: async () => (await v1('GET /v1/webhooks')).webhooks.map((hook) => having(hook.name)),
+    },
     '/cluster': {
       selector: `${stat('Voters that work')}, ${stat('Leader')}`,
       truth: async () => ['2 / 3', `Node ${(await v1('GET /v1/members')).leaderId!}`],
@@ -119,6 +123,7 @@ async function change(name: string, shop: Awaited<ReturnType<typeof seedShop>>):
   await stage.seed.sagas(`${name}late`, 3, shop.steps);
   await v1('POST /v1/transactions/{gid}/force-stop', { gid: `${name}order-1`, reason: name });
   await v1('POST /v1/topics/{name}/subscribe', { name: `${name}order-paid`, url: shop.steps[0]! });
+  await v1('POST /v1/webhooks', { name, url: shop.steps[0]!, gidPrefix: `${name}told` });
   await v1('POST /v1/tokens', { name, role: 'viewer' });
   for (const value of [123_000, null])
     await v1('POST /v1/settings', { values: { [SETTING]: value } });

@@ -176,6 +176,12 @@ it.each(['people', 'scripts'])(
     await step('topic show a/b', /debit +bank/);
     await step(`topic unsubscribe a/b ${action} --yes`, /now has 0 subscribers/);
     await step('topic delete a/b --yes', /is deleted/);
+    const events = bank.on('events', { status: 500 }, { status: 500 }, {});
+    await step(
+      `webhook add ledger ${events} --gid-prefix t- --attempts 1`,
+      /only this once.*whsec_/s,
+    );
+    await step('webhook rotate ledger', /former secret until.*whsec_/s);
     await step('config set logging.level=loud --yes', /logging.level must be/, 2);
     await step(
       'config set logging.level=warn --yes --reason noise',
@@ -209,6 +215,17 @@ it.each(['people', 'scripts'])(
     }
     await step('archive status', /There is no archive/);
     await step('backup status', /No backups are scheduled/);
+    const hasHook = (figures: object) =>
+      expect
+        .poll(() => node.v1('GET /v1/webhooks', {}), { timeout: 30_000 })
+        .toMatchObject({ webhooks: [figures] });
+    await hasHook({ deadLetters: 2 });
+    await step('webhook list', /ledger +sending +0 +0 +2 .*status 500/s);
+    await step('webhook dead-letters ledger', /t-1 +prepared .*status 500/);
+    await step('webhook discard ledger --numbers 1 --yes', /1 dead letter discarded, 1 left/);
+    await step('webhook redeliver ledger --yes', /1 dead letter queued again, 0 left/);
+    await step('webhook test ledger', /has taken/);
+    await hasHook({ delivered: 1 });
     await step(`backup save ${folder}/backup`, /Saved .*is whole/s);
     await step('upgrade status', /The cluster version is \d/);
     await step('upgrade finalize --yes', /The cluster version is \d/);
@@ -232,7 +249,11 @@ it.each(['people', 'scripts'])(
     await step('audit verify', /The chain is whole/);
     await step('quarantine submit t-1 --yes', /t-1 is submitted/);
     await step('quarantine abort t-2 --yes', /t-2 is aborting/);
+    await step('webhook test ledger', /in quarantine/, 7);
+    expect(bank.callsOf('events')).toHaveLength(4);
     await step('quarantine release --yes', /is released/);
+    await bank.called('events', 6);
+    await step('webhook remove ledger --yes', /is removed/);
 
     expect([...walked].sort()).toEqual(COMMANDS.map(({ name }) => name).sort());
   },

@@ -16,7 +16,7 @@ import { type RealNode, startCluster, until } from '../unit/server/real-nodes.ts
 import { ERROR, FAILURE, Participant } from './lib/participant.ts';
 
 /** Also in base64, at each of the three places in which it can begin. */
-const CANARY = /canary|Y2FuYXJ5|NhbmFye|jYW5hcn/i;
+const CANARY = /canary|whsec_[\w+/]|Y2FuYXJ5|NhbmFye|jYW5hcn/i;
 
 interface Manifest {
   readonly missing: OutputOf<'bundle'>['missing'];
@@ -184,6 +184,7 @@ it('no secret and no payload is in the debug lines, or in the bundle of an admin
     's3.sessionToken': 'canary',
     'backup.destination': 's3://bucket',
     'alerts.webHook': 'http://a:canary@127.0.0.1:8/canary',
+    'alerts.signingSecret': `whsec_${'canary'.repeat(6)}`,
     'tracing.endpoint': 'http://127.0.0.1:1/canary-collector',
     'tracing.headers': 'x-key=canary-tracing',
     'alerts.retryLimit': '1',
@@ -211,6 +212,7 @@ it('no secret and no payload is in the debug lines, or in the bundle of an admin
     ...[200, 307, 409, 425, 500].map(url),
     'http://canary:canary@127.0.0.1:8/?canary',
   ];
+  await node.v1('POST /v1/webhooks', { name: 'ledger', url: url(500) }, ADMIN);
   for (const [at, action] of actions.entries()) await post('submit', saga(`g${at}`, action));
   await post('submit', { ...saga('grpc', '127.0.0.1:8/a.B/C?canary'), protocol: 'grpc' });
   await post('submit', {

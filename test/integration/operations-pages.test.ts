@@ -13,6 +13,7 @@ const PAGES = [
   'debugging.md',
   'egress.md',
   'targets.md',
+  'webhooks.md',
   'discovery.md',
   'access.md',
   'etcd.md',

@@ -42,6 +42,7 @@ export interface ReplicaWorld {
   applied(host: ReplicaHost, entry: AppliedEntry): void;
   executed(entry: CommandEntry, applied: AppliedEntry): void;
   opened(host: ReplicaHost): void;
+  receiverOf?(host: ReplicaHost): ReplicaPorts['receiverOf'];
   fail(error: Error): void;
 }
 
@@ -229,6 +230,7 @@ export class ReplicaHost {
       fatal: (error, context) => this.#fatal(life, error, context),
       logger: this.#logger(),
       caller: this.#world.participants.callerFor(process),
+      receiverOf: this.#world.receiverOf?.(this),
       connect: () => {
         this.transport = new SimTransport(
           this.#world.transport,

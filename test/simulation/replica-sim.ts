@@ -37,6 +37,7 @@ import { Participants } from './sim-participants.ts';
 import { Trace } from './trace.ts';
 import { InvariantViolated } from './violation.ts';
 import { VirtualTime } from './virtual-time.ts';
+import { WebhookWatch } from './webhook-watch.ts';
 import { Workload } from './workload.ts';
 
 const LIVENESS_MS = 240_000;
@@ -44,6 +45,7 @@ const DRAW_OPTIONS = {
   replica: drawReplicaOptions,
   cluster: drawClusterOptions,
   repair: drawRepairOptions,
+  webhook: drawRepairOptions,
 };
 type Level = keyof typeof DRAW_OPTIONS;
 
@@ -63,6 +65,7 @@ class ReplicaSimulation {
   readonly #faults: ReplicaFaults;
   readonly #operator: ClusterOperator | undefined;
   readonly #repairer: Repairer | undefined;
+  readonly #webhook: WebhookWatch | undefined;
   #failure: Error | undefined;
 
   constructor(request: RunRequest, level: Level, trace: Trace) {
@@ -102,6 +105,7 @@ class ReplicaSimulation {
     );
     this.#operator = options.operator && this.#makeOperator(options.operator);
     this.#repairer = options.repair && this.#makeRepairer(options.repair);
+    this.#webhook = level === 'webhook' ? this.#makeWebhookWatch() : undefined;
   }
 
   get stats(): Record<string, number> {
@@ -111,6 +115,7 @@ class ReplicaSimulation {
       ...this.#faults.counts,
       ...this.#operator?.stats,
       ...this.#repairer?.watch.stats,
+      ...this.#webhook?.stats,
     };
   }
 
@@ -126,6 +131,7 @@ class ReplicaSimulation {
     this.#faults.start();
     this.#operator?.start();
     this.#repairer?.start();
+    this.#webhook?.start();
     this.#workload.start();
     await this.#runFor(this.options.durationMs);
     this.#heal();
@@ -204,6 +210,18 @@ class ReplicaSimulation {
     );
   }
 
+  #makeWebhookWatch(): WebhookWatch {
+    return new WebhookWatch(
+      {
+        time: this.time,
+        hosts: this.#hosts,
+        participants: this.#participants,
+        fail: (error) => this.fail(error),
+      },
+      this.#random.split('webhook'),
+    );
+  }
+
   #host(nodeId: number): ReplicaHost | undefined {
     return this.#hosts.find((host) => host.nodeId === nodeId);
   }
@@ -259,6 +277,7 @@ class ReplicaSimulation {
           this.#guard(() => this.#applied(at, this.#reference.applied(entry))),
         executed: (entry, applied) => this.#reference.executed(entry, applied),
         opened: (at) => this.#opened(at),
+        receiverOf: (at) => this.#webhook?.receiverAt.bind(this.#webhook, at),
         fail: (error) => this.fail(error),
       },
       process,
@@ -281,6 +300,7 @@ class ReplicaSimulation {
     }
     this.#oracle.applied(host.nodeId, entry);
     this.#repairer?.watch.applied(entry);
+    this.#webhook?.applied(entry);
   }
 
   #opened(host: ReplicaHost): void {
@@ -333,7 +353,7 @@ class ReplicaSimulation {
     }
     const overdue = this.#oracle.overdue(this.#faults.leader()?.replica?.raft.logTimeNowMs() ?? 0);
     if (overdue.length > 0) return `kept beyond their retention: ${overdue.join(', ')}`;
-    const undone = this.#operator?.missing();
+    const undone = this.#operator?.missing() ?? this.#webhook?.missing();
     if (undone !== undefined) return undone;
     const replicas = this.#hosts.map((host) => host.replica);
     const first = replicas[0];

@@ -11,6 +11,7 @@ export const GATE_SEEDS: Readonly<Record<Level, number>> = {
   replica: 500,
   cluster: 200,
   repair: 40,
+  webhook: 12,
 };
 /** Every mistake must be found within this many seeds. */
 export const SEARCH_SEEDS = 200;

@@ -1,7 +1,7 @@
 // What a run is asked, and what it answers: the contract between the simulations and their callers.
 
 /** Cores of consensus alone; whole replicas; with operators who change and upgrade them; or who repair transactions. */
-export const LEVELS = ['raft', 'replica', 'cluster', 'repair'] as const;
+export const LEVELS = ['raft', 'replica', 'cluster', 'repair', 'webhook'] as const;
 export type Level = (typeof LEVELS)[number];
 
 export interface RunRequest {

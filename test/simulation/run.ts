@@ -19,6 +19,7 @@ const USAGE = `Runs a cluster in a simulated world, from a seed.
   --level LEVEL     replica: whole nodes; raft: cores of consensus alone;    (replica)
                     cluster: whole nodes that are added, removed, wiped and upgraded
                     repair: whole nodes whose transactions an operator repairs
+                    webhook: the same, with a web hook whose receiver is unreliable
   --nodes N         instead of the number that the seed would draw
   --plant NAME      with a mistake planted in a copy of the program: reports the first seed that
                     finds it; with --seed, that one run in full

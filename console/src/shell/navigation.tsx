@@ -10,6 +10,7 @@ import {
   Server,
   SlidersHorizontal,
   TriangleAlert,
+  Webhook,
 } from 'lucide-react';
 import { useId } from 'react';
 import { useLocation } from 'wouter';
@@ -28,6 +29,7 @@ const GROUPS = [
     { name: 'targets', key: 'r', icon: Server },
     { name: 'alerts', key: 'a', icon: Bell },
     { name: 'topics', key: 'p', icon: Radio },
+    { name: 'webhooks', key: 'w', icon: Webhook },
   ],
   [
     { name: 'cluster', key: 'c', icon: Network },

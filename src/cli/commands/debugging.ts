@@ -32,6 +32,7 @@ const MODULES = Object.values({
   storage: 'storage',
   jobs: 'jobs',
   alerts: 'alerts',
+  webhooks: 'webhooks',
   egress: 'egress',
   etcd: 'etcd',
   tls: 'tls',

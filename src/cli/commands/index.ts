@@ -20,6 +20,7 @@ import { TARGET_COMMANDS } from './targets.ts';
 import { TOP_COMMAND } from './top.ts';
 import { TOPIC_COMMANDS } from './topics.ts';
 import { TRANSACTION_COMMANDS } from './transactions.ts';
+import { WEBHOOK_COMMANDS } from './webhooks.ts';
 
 export const GROUPS: Readonly<Record<string, string>> = {
   txn: 'Finds, explains and repairs transactions.',
@@ -27,6 +28,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   target: 'Shows, pauses and limits the services that are called.',
   alert: 'Shows the alerts.',
   topic: 'Shows and changes topics and their subscribers.',
+  webhook: 'Shows and changes web hooks and their dead letters.',
   member: 'Shows and changes the nodes of the cluster.',
   raft: 'Shows the replicated log, and chooses the leader.',
   upgrade: 'Shows and finalizes an upgrade.',
@@ -66,6 +68,7 @@ export const COMMANDS: readonly Definition[] = [
   ...JOB_COMMANDS,
   ...TARGET_COMMANDS,
   ...TOPIC_COMMANDS,
+  ...WEBHOOK_COMMANDS,
   ...MEMBER_COMMANDS,
   ...RAFT_COMMANDS,
   ...SAFEKEEPING_COMMANDS,

@@ -61,6 +61,14 @@ export {
   PLATFORM_VERSION,
   type Role,
 } from './directives/types.ts';
+export {
+  ABANDONED_OUTBOXES,
+  type DeliveryResult,
+  EVENTS_AT_ONCE_MAX,
+  objectionToWebhook,
+  planDeadLetters,
+  shownWebhook,
+} from './directives/webhooks.ts';
 export type { ReadableState } from './documents.ts';
 export { errorKindOf, isUnreached } from './error-kind.ts';
 export { matches, type TransactionFilter } from './filter.ts';
@@ -121,6 +129,14 @@ export {
 } from './obstacles.ts';
 export { gidsOf } from './operations.ts';
 export { decodeOrigin, encodeOrigin, type Origin, originOf } from './origin.ts';
+export {
+  DEAD_QUEUE,
+  NEW_QUEUE,
+  Outbox,
+  type StatusEvent,
+  WEBHOOKS,
+  type Webhook,
+} from './outbox.ts';
 export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.ts';
 export { isParked, parkedUntilMs } from './parking.ts';
 export { decodePayloadPart, isInParts } from './parts-codec.ts';

@@ -27,6 +27,7 @@
 //   0x0d                                  where a restored cluster comes from, and its quarantine
 //   0x0e catalog [00 name]                the names in a catalog, and its documents (documents.ts)
 //   0x0f journal [00 seq]                 the bounds of a journal, and its records (documents.ts)
+//   0x10 hook 00 (part | queue number)    the outbox of a web hook: its figures, and its events (outbox.ts)
 //
 // A transaction that ends soon costs four keys in the end: definition, state, listing, expiry.
 
@@ -56,6 +57,7 @@ const PAYLOAD = '\x0c';
 export const ORIGIN_KEY: Key = '\x0d';
 const CATALOG = '\x0e';
 const JOURNAL = '\x0f';
+const OUTBOX = '\x10';
 const END = '\xff';
 
 /** Times and counters in keys are below this: 48 bits, some 8,900 years in milliseconds. */
@@ -322,6 +324,16 @@ export function collectionOfKey(key: Key): string | undefined {
   if (key[0] !== CATALOG && key[0] !== JOURNAL) return undefined;
   const end = key.indexOf('\x00');
   return key.slice(1, end < 0 ? undefined : end);
+}
+
+// ------------------------------------------------------------------------------------ outboxes
+
+export function outboxKey(hookId: string, part: 'head' | 'report'): Key {
+  return `${OUTBOX}${hookId}\x00${part}`;
+}
+
+export function outboxEventKey(hookId: string, queue: number, number: number): Key {
+  return `${OUTBOX}${hookId}\x00${String.fromCharCode(queue)}${u48(number)}`;
 }
 
 // --------------------------------------------------------------------------------------- parts

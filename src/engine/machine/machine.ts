@@ -17,6 +17,7 @@ import { advance, PURGED_PARTS_MAX, park, postpone, purge } from './advance.ts';
 import { runIfAllowed } from './authority.ts';
 import { hasArchive } from './directives/safekeeping.ts';
 import { gidsOf } from './operations.ts';
+import { Announcer } from './outbox.ts';
 import { guardPatterns, PatternFault, parkedUntilMs } from './parking.ts';
 import { Sessions } from './sessions.ts';
 import { TopicTable } from './topics.ts';
@@ -48,12 +49,14 @@ export class Machine {
       isLarge: options.isLarge ?? isLarge,
       remembered: new RememberedParts(),
       running: new RunningTransactions(),
+      announcer: new Announcer(),
     };
   }
 
   /** Another leader executes from now on, so nothing needs to be kept in memory for the next command. */
   forget(): void {
     this.#basis.running.clear();
+    this.#basis.announcer.forget();
   }
 
   /** Executes commands one after the other, as those of the entry at `position`. */
@@ -175,6 +178,7 @@ export class Execution {
     const context = { state, table, topics, patterns, timeMs, term, index, opId };
     const run = (): OperationResult => runIfAllowed(context, request);
     const result = this.#try(gidsOf(request)[0] ?? '', run) ?? this.#unchanged();
+    if (request.kind === 'directive') this.#basis.announcer.forget();
     this.#sessions.remember(opId, result);
     this.#operations.push({ opId, result });
   }

@@ -26,6 +26,7 @@ import {
   stuckIndex,
   targetOf,
 } from './keyspace.ts';
+import type { Announcer } from './outbox.ts';
 import { settled } from './parking.ts';
 import { isInParts } from './parts-codec.ts';
 import { decodeTransaction, encodeDefinition, encodeState } from './record-codec.ts';
@@ -38,6 +39,7 @@ export interface TableBasis {
   readonly isLarge: IsLarge;
   readonly remembered: RememberedParts;
   readonly running: RunningTransactions;
+  readonly announcer: Announcer;
 }
 
 interface Records {
@@ -187,6 +189,7 @@ export class TransactionTable {
     const saved = dueMs === decided.state.dueMs ? decided : withDue(decided, dueMs);
     const stored = this.#write(before, saved);
     this.#writeIndexes(before, saved);
+    this.#basis.announcer.announce(this.#state, before?.state.status, saved.state, this.#timeMs);
     // Listeners get the payloads that came with the command, even if these are stored apart.
     this.#report(before, saved, by.opId);
     return stored;

@@ -37,6 +37,7 @@ import {
   hasArchive,
   Machine,
   sizeOfCommand,
+  type Webhook,
 } from '../machine/index.ts';
 import { Members } from '../members/index.ts';
 import {
@@ -63,6 +64,7 @@ import {
 } from '../scheduler/index.ts';
 import { isStateLost, type Store } from '../store/index.ts';
 import { Targets } from '../targets/index.ts';
+import { WebhookDispatcher, type WebhookReceiver } from '../webhooks/index.ts';
 import { diskFigures, keepRoom } from './disk-room.ts';
 import { LeaderExecution } from './leader-execution.ts';
 import {
@@ -85,7 +87,7 @@ export interface ReplicaSelf {
   readonly bootId: number;
 }
 
-type LoggingPart = 'raft' | 'txn' | 'jobs' | 'alerts';
+type LoggingPart = 'raft' | 'txn' | 'jobs' | 'alerts' | 'webhooks';
 
 export interface ReplicaPorts extends StoragePorts, Pick<SchedulerPorts, 'withContext'> {
   readonly random: Random;
@@ -97,6 +99,8 @@ export interface ReplicaPorts extends StoragePorts, Pick<SchedulerPorts, 'withCo
   readonly caller: ParticipantCaller;
   /** Absent: alerts are only recorded. */
   readonly alerts?: AlertSender;
+  /** Absent: the events of web hooks only gather. */
+  readonly receiverOf?: ((hook: Webhook) => WebhookReceiver) | undefined;
   /** Told of every call that was sent. */
   readonly callEnded?: (ended: EndedCall) => void;
   /** Told when the gate of a target does not let a call start. Must not throw. */
@@ -148,6 +152,7 @@ export class LocalReplica {
   readonly #execution: LeaderExecution;
   readonly #remoteWaits: RemoteWaits;
   readonly #jobs: JobRunner;
+  readonly #webhooks: WebhookDispatcher;
   /** The term in which this node leads, by the last role change. */
   #leadingTerm: Term | undefined;
   #compactedTo: LogIndex = 0;
@@ -224,6 +229,7 @@ export class LocalReplica {
     this.members = this.#makeMembers();
     this.coordinator = this.#makeCoordinator(forward);
     this.#jobs = this.#makeJobRunner(fatal);
+    this.#webhooks = this.#makeWebhookDispatcher(fatal);
     this.#followConsensus();
   }
 
@@ -255,6 +261,7 @@ export class LocalReplica {
     this.#stopping ??= (async () => {
       this.scheduler.close();
       this.#jobs.close();
+      this.#webhooks.close();
       this.coordinator.stop();
       this.comparison.stop();
       this.members.stop();
@@ -311,6 +318,7 @@ export class LocalReplica {
         this.insight.applied(entry);
         this.coordinator.applied(entry);
         this.comparison.applied(entry);
+        this.#webhooks.look();
         this.#ports.onApplied?.(entry);
       },
       onReindexed: (name, before, after, timeMs) =>
@@ -321,6 +329,7 @@ export class LocalReplica {
         this.#execution.lead(term);
         this.quarantine.lead(term);
         this.#jobs.lead();
+        this.#webhooks.lead();
       },
     });
   }
@@ -376,6 +385,18 @@ export class LocalReplica {
     const reader = () => this.store.reader;
     const nowMs = () => this.raft.logTimeNowMs();
     return new JobRunner({ directives: this.directives, reader, clock, nowMs, fatal, logger });
+  }
+
+  #makeWebhookDispatcher(fatal: Fatal): WebhookDispatcher {
+    return new WebhookDispatcher({
+      clock: this.#ports.clock,
+      nowMs: () => this.raft.logTimeNowMs(),
+      directives: this.directives,
+      receiverOf: this.#ports.receiverOf,
+      isQuarantined: () => this.quarantine.isActive,
+      logger: this.#loggerOf('webhooks'),
+      fatal,
+    });
   }
 
   #makeInsight(): Insight {
@@ -510,6 +531,7 @@ export class LocalReplica {
       this.scheduler.stopLeading();
       this.quarantine.stopLeading();
       this.#jobs.stopLeading();
+      this.#webhooks.stopLeading();
       this.#remoteWaits.clear();
     }
     this.coordinator.leadershipChanged();

@@ -36,6 +36,15 @@ const V1: Readonly<Record<EndpointName, Rule> & Record<string, Rule>> = {
   'POST /v1/targets/{target}/resume': closed('txn:operate'),
   'POST /v1/targets/{target}/limits': closed('txn:operate'),
 
+  'GET /v1/webhooks': closed('txn:read'),
+  'POST /v1/webhooks': closed('security:admin'),
+  'POST /v1/webhooks/{name}/rotate': closed('security:admin'),
+  'DELETE /v1/webhooks/{name}': closed('security:admin'),
+  'POST /v1/webhooks/{name}/test': closed('txn:operate'),
+  'GET /v1/webhooks/{name}/dead-letters': closed('txn:read'),
+  'POST /v1/webhooks/{name}/redeliver': closed('txn:operate'),
+  'POST /v1/webhooks/{name}/discard': closed('txn:operate'),
+
   'GET /v1/certificates': closed('status:read'),
   'POST /v1/certificates/reload': closed('cluster:operate'),
 
@@ -110,6 +119,7 @@ export const CONSOLE_PAGES = [
   '/target',
   '/alerts',
   '/topics',
+  '/webhooks',
   '/cluster',
   '/settings',
   '/audit',

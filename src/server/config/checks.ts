@@ -153,15 +153,29 @@ function textProblems(config: Config): readonly string[] {
   return problems;
 }
 
-function alertProblems({ alerts }: Config): readonly string[] {
-  if (alerts.webHook === '') return [];
-  const url = URL.canParse(alerts.webHook) ? new URL(alerts.webHook) : undefined;
+const SIGNING_SECRET = /^whsec_(?=.{32,88}$)(?=(.{4})+$)[A-Za-z0-9+/]{32,}={0,2}$/;
+
+function alertProblems({ alerts: { webHook, signingSecret } }: Config): readonly string[] {
+  const problems: string[] = [];
+  if (webHook !== '' && !isPostableUrl(webHook)) {
+    problems.push(
+      'alerts.webHook must be an http or https URL; it is not shown here, because it may have a secret',
+    );
+  }
+  const secrets = signingSecret === '' ? [] : signingSecret.split(',');
+  if (secrets.length > 2 || !secrets.every((secret) => SIGNING_SECRET.test(secret))) {
+    problems.push(
+      'alerts.signingSecret must be whsec_ and 24 to 64 bytes in base64, or two of these with a comma between them',
+    );
+  }
+  return problems;
+}
+
+/** Whether a web hook can have this URL. */
+export function isPostableUrl(text: string): boolean {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
   const isHttp = url?.protocol === 'http:' || url?.protocol === 'https:';
-  return isHttp && isDecodable(url.username) && isDecodable(url.password)
-    ? []
-    : [
-        'alerts.webHook must be an http or https URL; it is not shown here, because it may have a secret',
-      ];
+  return isHttp && isDecodable(url.username) && isDecodable(url.password);
 }
 
 function isDecodable(text: string): boolean {

@@ -16,6 +16,7 @@ import { readOtelEnvironment } from './tracing.ts';
 import type { SettingValue } from './values.ts';
 import { parseSetting } from './values.ts';
 
+export { isPostableUrl } from './checks.ts';
 export { type EtcdSettings, etcdSettingsOf } from './etcd.ts';
 export { LiveSettings } from './live-settings.ts';
 export type { Config } from './schema.ts';

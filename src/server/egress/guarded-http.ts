@@ -1,6 +1,7 @@
 // HTTP under the egress policy for what a node asks in its own name: alerts, and the keys of an identity provider.
 //
-// These requests are few. So each has a connection of its own, and none outlives a change of the policy.
+// These requests are few. So each has a connection of its own, and none outlives a change of the policy. Only web hooks keep
+// their connections, and ask the policy again themselves (webhooks/signed-poster.ts).
 
 import type { ConnectionOptions } from 'node:tls';
 import { buildConnector, Client } from 'undici';

@@ -26,6 +26,7 @@ import { SafekeepingFigures } from './safekeeping-figures.ts';
 import { TargetFigures } from './target-figures.ts';
 import { TlsFigures } from './tls-figures.ts';
 import { TransactionFigures } from './transaction-figures.ts';
+import { WebhookFigures } from './webhook-figures.ts';
 
 /** One answered request. `api` comes from the table of routes. */
 export interface ApiObservation {
@@ -80,6 +81,7 @@ export class Metrics {
   readonly logLines = new LogFigures(this.registry);
   readonly safekeeping = new SafekeepingFigures(this.registry);
   readonly tls = new TlsFigures(this.registry);
+  readonly webhooks = new WebhookFigures(this.registry);
   readonly spans = new Counter({
     name: 'assent_tracing_spans_total',
     help: 'Spans that were exported, dropped because the queue was full, or rejected by the collector.',

@@ -1,25 +1,13 @@
 // The messages of alerts: a POST of JSON to the web hook, with the fields of dtm and more (docs/protocol.md §9).
 //
-// Owns: the payload, the connections, the limit of one attempt. Which alerts, how often and how many
-// at once is the engine's (src/engine/alerts). What the hook answers does not matter but for its
-// status: 2xx is delivered, even if the rest of the answer never comes. Redirects are not followed.
+// Owns: the payload. Which alerts, how often and how many at once is the engine's (src/engine/alerts).
 
-import { Pool } from 'undici';
 import type { Alert, AlertOutcome, AlertSender } from '../../engine/index.ts';
 import { jsonText } from '../api/index.ts';
 import type { Config } from '../config/index.ts';
-import { type Egress, guardedConnections } from '../egress/index.ts';
+import type { Egress } from '../egress/index.ts';
 import { RESULT_HINT } from '../requests/index.ts';
-
-const ANSWER_BYTES_MAX = 64 * 1024;
-const REASON_LENGTH_MAX = 200;
-
-export interface WebHookOptions {
-  readonly url: string;
-  /** From the start of an attempt to the last byte of its answer. */
-  readonly timeoutMs: number;
-  readonly connectionsMax: number;
-}
+import { type PosterOptions, SignedPoster } from '../webhooks/index.ts';
 
 /** dtm's keys come first, in the order in which dtm writes them. */
 export function alertBody(alert: Alert): string {
@@ -45,61 +33,32 @@ export function alertBody(alert: Alert): string {
 }
 
 export class AlertWebHook implements AlertSender {
-  readonly #pool: Pool;
-  readonly #path: string;
-  readonly #headers: Readonly<Record<string, string>>;
-  readonly #timeoutMs: number;
+  readonly #poster: SignedPoster;
+  readonly #secrets: readonly string[];
 
-  constructor({ url, timeoutMs, connectionsMax }: WebHookOptions, egress: Egress) {
-    const { origin, pathname, search, username, password } = new URL(url);
-    this.#pool = new Pool(origin, {
-      connections: connectionsMax,
-      ...guardedConnections(egress, new URL(url), timeoutMs),
-    });
-    this.#path = pathname + search;
-    this.#timeoutMs = timeoutMs;
-    const credentials = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`;
-    this.#headers = {
-      'content-type': 'application/json',
-      ...(username === '' && password === ''
-        ? {}
-        : { authorization: `Basic ${Buffer.from(credentials).toString('base64')}` }),
-    };
+  constructor(options: PosterOptions, egress: Egress, secrets: readonly string[] = []) {
+    this.#poster = new SignedPoster(options, egress);
+    this.#secrets = secrets;
   }
 
   send(alert: Alert, done: (outcome: AlertOutcome) => void): void {
-    this.#post(alertBody(alert)).then(
-      (status) => {
-        const delivered = status >= 200 && status < 300;
-        done(delivered ? { delivered } : { delivered, reason: `status ${status}` });
-      },
-      (error: unknown) => {
-        const reason = error instanceof Error ? error.message : String(error);
-        done({ delivered: false, reason: reason.slice(0, REASON_LENGTH_MAX) });
-      },
+    const id = `alert_${alert.id}_${alert.message.sequence}`;
+    this.#poster.post({ id, body: alertBody(alert), secrets: this.#secrets }, (reason) =>
+      done(reason === undefined ? { delivered: true } : { delivered: false, reason }),
     );
   }
 
   /** Ends what is under way. */
   close(): Promise<void> {
-    return this.#pool.destroy();
-  }
-
-  async #post(body: string): Promise<number> {
-    const answer = await this.#pool.request({
-      method: 'POST',
-      path: this.#path,
-      headers: this.#headers,
-      body,
-      signal: AbortSignal.timeout(this.#timeoutMs),
-    });
-    await answer.body.dump({ limit: ANSWER_BYTES_MAX });
-    return answer.statusCode;
+    return this.#poster.close();
   }
 }
 
 /** Undefined where no web hook is set. */
 export function alertWebHook({ alerts }: Config, egress: Egress): AlertWebHook | undefined {
   const { webHook: url, timeoutMs, inflightMax: connectionsMax } = alerts;
-  return url === '' ? undefined : new AlertWebHook({ url, timeoutMs, connectionsMax }, egress);
+  const secrets = alerts.signingSecret.split(',').filter((secret) => secret !== '');
+  return url === ''
+    ? undefined
+    : new AlertWebHook({ url, timeoutMs, connectionsMax }, egress, secrets);
 }

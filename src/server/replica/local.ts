@@ -49,6 +49,7 @@ import {
 } from '../peer/index.ts';
 import { Safekeeping } from '../safekeeping/index.ts';
 import { systemClock, systemRandom, withFlushDelay } from '../system-ports.ts';
+import { receiverOf } from '../webhooks/index.ts';
 import { type AlertWebHook, alertWebHook } from './alert-web-hook.ts';
 import { liveReplicaConfig, participantsConfig } from './config.ts';
 import { DataDirectoryClaim } from './data-directory-claim.ts';
@@ -134,6 +135,7 @@ class ProcessReplica implements Replica {
         caller: story.ofCalls(this.#caller),
         heldBack: (gid, target) => story.heldBack(gid, target),
         ...(this.#webHook === undefined ? {} : { alerts: this.#webHook }),
+        receiverOf: (hook) => receiverOf(hook, this.#ports.egress, metrics.webhooks.attempts),
         withContext: spans?.withContext.bind(spans),
         callEnded: (ended) => {
           spans?.callEnded(ended);

@@ -86,6 +86,13 @@ export const ALERT_CASES: Readonly<Record<string, Readonly<Record<string, Values
     'assent_discovery_events_total{event="stale"}': ['0+12', '0 0 1'],
     'assent_discovery_events_total{event="unreachable"}': '0+1',
   },
+  AssentWebhookBehind: { 'assent_webhook_oldest_age_seconds{hook="h"}': ['1000', '1000 1000 5'] },
+  AssentWebhookFillingUp: {
+    'assent_webhook_waiting_events{hook="h"}': ['60', '40'],
+    'assent_webhook_events_max{hook="h"}': '100',
+  },
+  AssentWebhookDeadLetters: { 'assent_webhook_dead_letters{hook="h"}': ['1', '1 0'] },
+  AssentWebhookDropsEvents: { 'assent_webhook_dropped_events{hook="h"}': ['0 0 1', '1'] },
   AssentEgressDenied: {
     'assent_egress_refusals_total{result="denied"}': ['0 0 1', '0'],
     'assent_egress_refusals_total{result="audited"}': '0+1',

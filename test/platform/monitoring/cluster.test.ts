@@ -7,6 +7,7 @@ import { LocalCluster, type LocalNode, until } from '../../../bench/lib/local-cl
 import { DASHBOARDS } from '../../../deploy/grafana/dashboards.ts';
 import { freePort } from '../../helpers/free-ports.ts';
 import { ROOT } from '../../helpers/pattern-pages.ts';
+import { v1At } from '../../helpers/v1.ts';
 import { ERROR, Participant } from '../../integration/lib/participant.ts';
 import { type Labels, type Prometheus, startPrometheus } from './prometheus.ts';
 import { replayed, type Scene, STEP_SECONDS } from './replay.ts';
@@ -39,6 +40,11 @@ beforeAll(async () => {
   }
   prometheus = await startPrometheus(cluster.directory, cluster.nodes.map(monitored));
   await cluster.startAll();
+  await v1At(cluster.node(1).url)('POST /v1/webhooks', {
+    name: 'ledger',
+    url: participant.url('events'),
+    statuses: ['succeed'],
+  });
 });
 
 afterAll(async () => {

@@ -12,6 +12,7 @@ import { STORAGE_MISTAKES } from './storage.ts';
 import { TRANSACTION_MISTAKES } from './transactions.ts';
 import type { Mistake, Variation } from './types.ts';
 import { VARIATIONS } from './variations.ts';
+import { WEBHOOK_MISTAKES } from './webhooks.ts';
 
 export type { Mistake } from './types.ts';
 
@@ -22,6 +23,7 @@ export const MISTAKES: readonly Mistake[] = [
   ...TRANSACTION_MISTAKES,
   ...OPERATING_MISTAKES,
   ...REPAIR_MISTAKES,
+  ...WEBHOOK_MISTAKES,
 ];
 
 export const EVERYTHING_PLANTED: readonly Variation[] = [...MISTAKES, ...VARIATIONS];

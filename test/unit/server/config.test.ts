@@ -336,6 +336,10 @@ describe('rules between settings', () => {
       'alerts.webHook must be an http or https URL; it is not shown here, because it may have a secret',
     ],
     [
+      { 'alerts.signingSecret': 'whsec_c2hvcnQ=' },
+      'alerts.signingSecret must be whsec_ and 24 to 64 bytes in base64, or two of these with a comma between them',
+    ],
+    [
       { 'alerts.webHook': 'ftp://hook' },
       'alerts.webHook must be an http or https URL; it is not shown here, because it may have a secret',
     ],

@@ -185,8 +185,10 @@ export function reflectionStatus(flags: Flags): Promise<string> {
 /** Sends one alert to a web hook that takes it and never answers. */
 export async function alertOf(flags: Flags) {
   let path: string | undefined;
+  let headers = {};
   const hook = createServer((request) => {
     path = request.url;
+    headers = request.headers;
   });
   await new Promise<void>((done) => hook.listen(0, '127.0.0.1', done));
   const { port } = hook.address() as AddressInfo;
@@ -206,7 +208,7 @@ export async function alertOf(flags: Flags) {
   await sender?.close();
   hook.closeAllConnections();
   hook.close();
-  return { path, outcome, durationMs };
+  return { path, headers, outcome, durationMs };
 }
 
 /** The levels of the records that a node's log wrote into the file it was told to use. */

@@ -7,8 +7,11 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { Webhook } from 'standardwebhooks';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type SCHEMA, SETTINGS } from '../../../src/server/config/schema.ts';
+import { alertBody } from '../../../src/server/replica/alert-web-hook.ts';
+import { ALERT } from '../../helpers/alert.ts';
 import { freePort, freePorts } from '../../helpers/free-ports.ts';
 import { nameServer } from '../../helpers/name-server.ts';
 import { ACCESS_PROOFS } from './access/setting-proofs.ts';
@@ -251,6 +254,18 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'alerts.webHook': {
     // On a busy machine the time of an alert can be over before it is sent.
     shows: () => expect.poll(async () => (await alertOf({})).path).toBe('/hook?a=1'),
+  },
+  'alerts.signingSecret': {
+    shows: async () => {
+      const secrets = ['a', 'b'].map((letter) => `whsec_${btoa(letter.repeat(32))}`);
+      const verified = async () => {
+        const { headers } = await alertOf({ 'alerts.signingSecret': secrets.join() });
+        return secrets.map((secret) => new Webhook(secret).verify(alertBody(ALERT), headers));
+      };
+      await expect
+        .poll(verified, { timeout: 20_000 })
+        .toMatchObject([{ id: ALERT.id }, { id: ALERT.id }]);
+    },
   },
   'alerts.retryLimit': number(4, 'replica.alerts.retryLimit'),
   'alerts.timeoutMs': {

@@ -15,6 +15,14 @@ import { purgeArchived, recordSafekeeping } from './safekeeping.ts';
 import { changeSettings } from './settings.ts';
 import { changeTarget, recordReaches } from './targets.ts';
 import { type DirectiveOutcome, refuse } from './types.ts';
+import {
+  addWebhook,
+  recordDeliveries,
+  removeWebhook,
+  rotateWebhook,
+  settleDeadLetters,
+  sweepOutbox,
+} from './webhooks.ts';
 
 type Run = (context: DirectiveContext, input: never) => DirectiveOutcome<unknown>;
 
@@ -24,6 +32,12 @@ const DIRECTIVES = {
   logIn,
   logOut,
   changeTarget,
+  addWebhook,
+  rotateWebhook,
+  removeWebhook,
+  settleDeadLetters,
+  recordDeliveries,
+  sweepOutbox,
   note,
   repairTransaction,
   startJob,

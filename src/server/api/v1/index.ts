@@ -25,6 +25,7 @@ import { targetHandlers } from './targets.ts';
 import { tokenHandlers } from './tokens.ts';
 import { topicHandlers } from './topics.ts';
 import { transactionHandlers } from './transactions.ts';
+import { webhookHandlers } from './webhooks.ts';
 
 export type { V1Parts } from './call.ts';
 
@@ -35,6 +36,7 @@ export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[
   const handlers: Handlers = {
     ...loginHandlers(),
     ...tokenHandlers,
+    ...webhookHandlers,
     ...auditHandlers,
     ...clusterHandlers(),
     ...transactionHandlers(),

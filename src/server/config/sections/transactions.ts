@@ -157,6 +157,12 @@ export const TRANSACTION_SECTIONS = {
         'URL to which alerts about calls that keep failing are sent. If it is empty, they are only listed and logged.',
       ),
     ),
+    signingSecret: secret(
+      text(
+        '',
+        'Signs the messages to alerts.webHook. It is whsec_ and 24 to 64 random bytes in base64. During a rotation, give two with a comma between them.',
+      ),
+    ),
     retryLimit: count(
       3,
       0,

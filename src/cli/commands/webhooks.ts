@@ -1,0 +1,250 @@
+// assent webhook: who is told when the status of a transaction changes.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { command } from '../definition.ts';
+import {
+  CHANGE_OPTIONS,
+  choice,
+  duration,
+  integer,
+  list,
+  optional,
+  orElse,
+  text,
+} from '../parameters.ts';
+import type { Session } from '../session.ts';
+import { counted, timeText } from '../text.ts';
+
+type Issued = AnswerOf<'POST /v1/webhooks'>;
+type Webhook = Issued['webhook'];
+
+const args = { name: text('name', 'The name of the web hook.') };
+
+function filterText({ statuses, types, gidPrefix }: Webhook): string {
+  return (
+    [statuses?.join(), types?.join(), gidPrefix && `${gidPrefix}*`].filter(Boolean).join(' ') ||
+    'all'
+  );
+}
+
+function troubleOf({ name, failing, waiting, deadLetters, lastFailure, lastDroppedMs }: Webhook) {
+  return [
+    lastFailure !== null &&
+      (failing || waiting + deadLetters > 0) &&
+      `${name} last failed at ${timeText(lastFailure.atMs)}: ${lastFailure.reason}`,
+    lastDroppedMs !== null &&
+      `${name} was full, and last dropped an event at ${timeText(lastDroppedMs)}.`,
+  ];
+}
+
+/** Only the secret goes to the standard output, so that it can be put into a file or a variable. */
+function announced(issued: Issued, session: Session): Issued {
+  const { webhook, secret } = issued;
+  if (secret === null) return issued;
+  if (webhook.previousExpiresAtMs !== null)
+    session.note(
+      `Events are also signed with the former secret until ${timeText(webhook.previousExpiresAtMs)}.`,
+    );
+  session.note(`Give this secret to the receiver at ${webhook.url}. It is shown only this once.`);
+  return issued;
+}
+
+function showIssued({ webhook, secret }: Issued): string {
+  return (
+    secret ??
+    `The web hook ${webhook.name} would send its events (${filterText(webhook)}) to ${webhook.url}, signed with a new secret.`
+  );
+}
+
+function showRemoved({ webhook, index }: AnswerOf<'DELETE /v1/webhooks/{name}'>): string {
+  return `The web hook ${webhook.name} ${index === null ? 'would be' : 'is'} removed, with ${counted(webhook.waiting, 'waiting event')} and ${counted(webhook.deadLetters, 'dead letter')}.`;
+}
+
+function settling(action: 'redeliver' | 'discard', summary: string, participle: string) {
+  const endpoint = `POST /v1/webhooks/{name}/${action}` as const;
+  const show = ({ count, left, index }: AnswerOf<typeof endpoint>): string =>
+    `${counted(count, 'dead letter')} ${index === null ? 'would be ' : ''}${participle}, ${left} left.`;
+  return command({
+    name: `webhook ${action}`,
+    summary,
+    example: 'ledger --numbers 7,8',
+    args,
+    options: {
+      numbers: optional(list(integer('Only these dead letters. Without this, all.'))),
+      ...CHANGE_OPTIONS,
+    },
+    prints: [endpoint],
+    run({ name, numbers, reason }, session) {
+      // What is given up after the preview stays, so this ends even if the receiver still fails.
+      let through: number | undefined;
+      return session.previewed(async (dryRun) => {
+        let count = 0;
+        for (;;) {
+          const answer = await session.cluster.call(endpoint, {
+            name,
+            numbers,
+            through,
+            reason,
+            dryRun,
+          });
+          through = answer.through;
+          count += answer.count;
+          if (!answer.more) return { ...answer, count };
+          if (dryRun) return { ...answer, count: count + answer.left, left: 0, more: false };
+        }
+      }, show);
+    },
+    show,
+  });
+}
+
+export const WEBHOOK_COMMANDS = [
+  command({
+    name: 'webhook list',
+    summary: 'Lists the web hooks with their backlogs.',
+    prints: ['GET /v1/webhooks'],
+    run: (_input, { cluster }) => cluster.call('GET /v1/webhooks', {}),
+    show: ({ webhooks }, view) => [
+      webhooks.length === 0 && 'There are no web hooks.',
+      view.table(webhooks, {
+        name: ({ name }) => name,
+        state: ({ failing }) => view.state(failing ? 'failing' : 'sending'),
+        waiting: ({ waiting }) => waiting,
+        delivered: ({ delivered }) => delivered,
+        dead: ({ deadLetters }) => deadLetters,
+        dropped: ({ dropped }) => dropped,
+        oldest: ({ oldestMs }) => view.when(oldestMs),
+        events: filterText,
+        url: ({ url }) => url,
+      }),
+      view.section(webhooks.flatMap(troubleOf).filter((line) => line !== false)),
+      view.next({
+        'See what was given up': webhooks
+          .filter(({ deadLetters }) => deadLetters > 0)
+          .map(({ name }) => `webhook dead-letters ${name}`)[0],
+      }),
+    ],
+  }),
+  command({
+    name: 'webhook add',
+    summary: 'Adds a web hook, and prints the secret of its signatures.',
+    example: 'ledger https://ledger.example/events --status succeed,failed',
+    args: { ...args, url: text('url', 'Where its events are posted.') },
+    options: {
+      status: optional(
+        list(
+          choice('status', 'Only changes to these statuses.', [
+            'prepared',
+            'submitted',
+            'aborting',
+            'succeed',
+            'failed',
+          ]),
+        ),
+      ),
+      type: optional(
+        list(choice('type', 'Only these types.', ['saga', 'tcc', 'xa', 'msg', 'workflow'])),
+      ),
+      gidPrefix: optional(text('prefix', 'Only the gids that begin so.')),
+      attempts: orElse('10', integer('After so many failures, an event is a dead letter.', 1, 20)),
+      concurrency: orElse('64', integer('How many requests the receiver gets at once.', 1, 512)),
+      capacity: orElse(
+        '1000000',
+        integer('How many events can wait, and how many can be dead letters.', 1, 10_000_000),
+      ),
+      ...CHANGE_OPTIONS,
+    },
+    prints: ['POST /v1/webhooks'],
+    async run({ name, url, gidPrefix, reason, dryRun, ...more }, session) {
+      const issued = await session.cluster.call('POST /v1/webhooks', {
+        name,
+        url,
+        statuses: more.status,
+        types: more.type,
+        gidPrefix,
+        attemptsMax: more.attempts,
+        inflightMax: more.concurrency,
+        eventsMax: more.capacity,
+        reason,
+        dryRun,
+      });
+      return announced(issued, session);
+    },
+    show: showIssued,
+  }),
+  command({
+    name: 'webhook test',
+    summary: 'Sends a signed test event, and says whether the receiver has taken it.',
+    example: 'ledger',
+    args,
+    prints: ['POST /v1/webhooks/{name}/test'],
+    run: ({ name }, { cluster }) => cluster.call('POST /v1/webhooks/{name}/test', { name }),
+    show: ({ problem }) =>
+      problem === null
+        ? 'The receiver has taken the test event.'
+        : `The test event was not delivered: ${problem}`,
+    exit: ({ delivered }) => (delivered ? 'ok' : 'unhealthy'),
+  }),
+  command({
+    name: 'webhook rotate',
+    summary: 'Gives a web hook a new secret, and prints it.',
+    example: 'ledger --grace 2h',
+    args,
+    options: {
+      grace: orElse('1d', duration('How long events are also signed with the present secret.')),
+      ...CHANGE_OPTIONS,
+    },
+    prints: ['POST /v1/webhooks/{name}/rotate'],
+    async run({ name, grace: graceMs, reason, dryRun }, session) {
+      const input = { name, graceMs, reason, dryRun };
+      return announced(
+        await session.cluster.call('POST /v1/webhooks/{name}/rotate', input),
+        session,
+      );
+    },
+    show: showIssued,
+  }),
+  command({
+    name: 'webhook remove',
+    summary: 'Removes a web hook, with its waiting events and its dead letters.',
+    example: 'ledger',
+    args,
+    options: CHANGE_OPTIONS,
+    prints: ['DELETE /v1/webhooks/{name}'],
+    run: ({ name, reason }, session) =>
+      session.previewed(
+        (dryRun) => session.cluster.call('DELETE /v1/webhooks/{name}', { name, reason, dryRun }),
+        showRemoved,
+      ),
+    show: showRemoved,
+  }),
+  command({
+    name: 'webhook dead-letters',
+    summary: 'Lists the events that were given up, the oldest first.',
+    example: 'ledger',
+    args,
+    options: {
+      from: optional(integer('The lowest number.')),
+      limit: orElse('50', integer('How many are shown at most.', 1, 1_000)),
+    },
+    prints: ['GET /v1/webhooks/{name}/dead-letters'],
+    run: ({ name, from, limit }, { cluster }) =>
+      cluster.call('GET /v1/webhooks/{name}/dead-letters', { name, from, limit }),
+    show: ({ deadLetters, next }, view, { name }) => [
+      deadLetters.length === 0 && next === null && 'There are no dead letters.',
+      view.table(deadLetters, {
+        number: ({ number }) => String(number),
+        gid: ({ gid }) => gid,
+        status: ({ status }) => view.state(status),
+        changed: ({ timeMs }) => timeText(timeMs),
+        'last failure': ({ failure }) => failure?.reason,
+      }),
+      view.next({
+        'See more': next === null ? undefined : `webhook dead-letters ${name} --from ${next}`,
+        'Send them again': deadLetters[0] && `webhook redeliver ${name}`,
+      }),
+    ],
+  }),
+  settling('redeliver', 'Gives dead letters all their attempts again.', 'queued again'),
+  settling('discard', 'Deletes dead letters.', 'discarded'),
+];

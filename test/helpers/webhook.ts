@@ -1,0 +1,17 @@
+// A web hook without filters, as the state keeps it.
+
+import type { Webhook } from '../../src/engine/index.ts';
+
+export const WEBHOOK: Webhook = {
+  id: 'id',
+  name: 'ledger',
+  url: 'http://ledger/events',
+  statuses: null,
+  types: null,
+  gidPrefix: null,
+  attemptsMax: 3,
+  inflightMax: 4,
+  eventsMax: 100_000,
+  secret: '',
+  previous: null,
+};

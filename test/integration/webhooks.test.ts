@@ -1,0 +1,173 @@
+// Web hooks on real nodes. The library of Standard Webhooks checks the signatures.
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { Webhook } from 'standardwebhooks';
+import { expect, it, onTestFinished } from 'vitest';
+import { LocalCluster, until } from '../../bench/lib/local-cluster.ts';
+import { v1At } from '../helpers/v1.ts';
+import { startCluster } from '../unit/server/real-nodes.ts';
+import { NO_CALLS, saga } from './lib/client.ts';
+import { ERROR, FAILURE, Participant, type ReceivedCall } from './lib/participant.ts';
+
+const PATIENT = { timeout: 60_000, interval: 50 };
+const PACE_MS = 20;
+const name = 'ledger';
+
+function verified(secret: string | null, { body, headers }: ReceivedCall) {
+  return new Webhook(secret!).verify(body, headers as Record<string, string>) as {
+    id: string;
+    data: { gid: string; status: string };
+  };
+}
+
+async function service(): Promise<Participant> {
+  const participant = await Participant.start();
+  onTestFinished(() => participant.stop());
+  return participant;
+}
+
+async function oneNode() {
+  const [cluster, receiver] = await Promise.all([
+    startCluster([1], { 'logging.level': 'debug' }),
+    service(),
+  ]);
+  onTestFinished(cluster.close);
+  const node = cluster.nodes[0]!;
+  const becomes = (figures: object) =>
+    expect
+      .poll(() => node.v1('GET /v1/webhooks', {}), PATIENT)
+      .toMatchObject({ webhooks: [figures] });
+  return { node, receiver, becomes };
+}
+
+it('every change of status arrives with a valid signature, although the leader is killed under load', async () => {
+  const [cluster, bank, receiver] = await Promise.all([
+    LocalCluster.create({ nodes: 3 }),
+    service(),
+    service(),
+  ]);
+  onTestFinished(() => cluster.destroy());
+  await cluster.startAll();
+  const leader = await cluster.leader();
+  const { url } = cluster.nodes.find((node) => node !== leader)!;
+  const v1 = v1At(url);
+  const { secret } = await v1('POST /v1/webhooks', { name, url: receiver.url('events') });
+  const owed: string[] = [];
+  const loaded = new AbortController();
+  onTestFinished(() => loaded.abort());
+  const clients = Array.from({ length: 8 }, async (_, client) => {
+    const fails = client % 2 === 0;
+    const steps = [
+      { action: fails ? bank.on('no', FAILURE) : bank.url('yes'), compensate: bank.url('undo') },
+    ];
+    for (let at = 0; !loaded.signal.aborted; at += 1) {
+      const gid = `g${client}-${at}`;
+      for (const status of ['submitted', ...(fails ? ['aborting', 'failed'] : ['succeed'])])
+        owed.push(`${gid} ${status}`);
+      await until(`${gid} is accepted`, PATIENT.timeout, async () => {
+        const answer = await fetch(`${url}/api/dtmsvr/submit`, {
+          method: 'POST',
+          body: JSON.stringify(saga(gid, steps)),
+        });
+        return /SUCCESS|FAILURE/.test(await answer.text()) || undefined;
+      });
+      await pause(PACE_MS);
+    }
+  });
+  await receiver.called('events', 300, PATIENT.timeout);
+  // The requests that the leader has open at its death do not count as arrived.
+  receiver.on('events', { hang: true });
+  const hungFrom = receiver.calls.length;
+  await receiver.called('events', hungFrom + 20, PATIENT.timeout);
+  cluster.signal(leader.id, 'SIGKILL');
+  const hung = receiver.calls.splice(hungFrom);
+  receiver.on('events', {});
+  await receiver.called('events', hungFrom + 500, PATIENT.timeout);
+  loaded.abort();
+  await Promise.all(clients);
+
+  await expect
+    .poll(() => v1('GET /v1/webhooks', {}).catch(() => undefined), PATIENT)
+    .toMatchObject({
+      webhooks: [{ waiting: 0, delivered: owed.length, deadLetters: 0, dropped: 0 }],
+    });
+  const events = receiver.calls.map((call) => verified(secret, call));
+  const byId = new Map(events.map(({ id, data }) => [id, `${data.gid} ${data.status}`]));
+  expect([...byId.values()].sort()).toEqual(owed.sort());
+  const bodies = new Set(receiver.calls.map(({ body }) => body));
+  expect(hung.filter(({ body }) => !bodies.has(body))).toEqual([]);
+}, 180_000);
+
+it('a dead letter comes again with its id and with both secrets of a rotation, and no secret is shown twice', async () => {
+  const { node, receiver, becomes } = await oneNode();
+  const url = `${receiver.on('events', { ...ERROR, body: 'canary' }, {}).replace('//', '//a:canary@')}?key=canary`;
+  const first = await node.v1('POST /v1/webhooks', {
+    name,
+    url,
+    statuses: ['succeed'],
+    attemptsMax: 1,
+  });
+  await node.submit(saga('g', [NO_CALLS], { payloads: ['"canary"'] }));
+  await becomes({ deadLetters: 1, lastFailure: { reason: 'status 500' } });
+  expect(await node.metric('assent_webhook_dead_letters{hook="ledger"}')).toBe(1);
+  const { deadLetters } = await node.v1('GET /v1/webhooks/{name}/dead-letters', { name });
+  const second = await node.v1('POST /v1/webhooks/{name}/rotate', { name });
+  await node.v1('POST /v1/webhooks/{name}/redeliver', { name });
+  await becomes({ deadLetters: 0, delivered: 1 });
+  const time: unknown = expect.stringMatching(/^\d{4}-.*Z$/);
+  for (const { secret } of [first, second]) {
+    expect(verified(secret, receiver.calls[1]!)).toEqual({
+      id: deadLetters[0]!.id,
+      type: 'transaction.succeed',
+      timestamp: time,
+      data: {
+        gid: 'g',
+        type: 'saga',
+        status: 'succeed',
+        previousStatus: 'submitted',
+        forced: false,
+        createdAt: time,
+      },
+    });
+  }
+
+  const third = await node.v1('POST /v1/webhooks/{name}/rotate', { name, graceMs: 1 });
+  await expect.poll(() => Date.now()).toBeGreaterThan(third.webhook.previousExpiresAtMs!);
+  await node.v1('POST /v1/webhooks/{name}/test', { name });
+  expect(verified(third.secret, receiver.calls[2]!)).toMatchObject({ type: 'webhook.test' });
+  expect(() => verified(second.secret, receiver.calls[2]!)).toThrow('No matching signature');
+
+  const seen = JSON.stringify([
+    deadLetters,
+    await node.v1('POST /v1/webhooks', { name: 'b', url: 'ftp://canary' }).catch(String),
+    await node.v1('GET /v1/webhooks', {}),
+    await node.v1('DELETE /v1/webhooks/{name}', { name }),
+    await node.v1('GET /v1/audit', {}),
+    node.logger.records,
+  ]);
+  for (const action of ['add', 'rotate', 'redeliver', 'test', 'remove'])
+    expect(seen).toContain(`"webhook.${action}"`);
+  expect(seen).not.toMatch(/canary|whsec_/);
+}, 120_000);
+
+it('the egress policy holds when a hook is added, and for a connection that is open already', async () => {
+  const { node, receiver, becomes } = await oneNode();
+  await expect(
+    node.v1('POST /v1/webhooks', { name, url: 'http://169.254.169.254/' }),
+  ).rejects.toThrow('egress');
+  await node.v1('POST /v1/webhooks', {
+    name,
+    url: receiver.url('events'),
+    attemptsMax: 1,
+    inflightMax: 1,
+  });
+  await node.submit(saga('before', [NO_CALLS]));
+  await becomes({ delivered: 2 });
+  await node.v1('POST /v1/settings', { values: { 'egress.deny': '127.0.0.0/8' } });
+  await node.submit(saga('after', [NO_CALLS]));
+  await becomes({
+    deadLetters: 2,
+    lastFailure: { reason: expect.stringContaining('egress') as unknown },
+  });
+  expect(receiver.calls).toHaveLength(2);
+}, 120_000);

@@ -1,0 +1,13 @@
+// Mistakes by which a web hook would miss an event.
+
+import type { Mistake } from './types.ts';
+
+export const WEBHOOK_MISTAKES: readonly Mistake[] = [
+  {
+    name: 'outboxPassesEventInFlight',
+    level: 'webhook',
+    what: 'the recorded progress of a web hook passes an event that is still on its way',
+    knownSeed: 2,
+    edits: [{ file: 'engine/webhooks/queue-reader.ts', replace: ', ...this.#open)', by: ')' }],
+  },
+];

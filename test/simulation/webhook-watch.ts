@@ -1,0 +1,119 @@
+// A web hook whose receiver is unreliable, and an operator who redelivers its dead letters.
+//
+// It judges by the changes of transactions, and not by the outbox: each committed change of status arrives, and nothing else does.
+
+import type { WebhookReceiver } from '../../src/engine/index.ts';
+import {
+  type AppliedEntry,
+  CLUSTER_ACTOR,
+  shownWebhook,
+  type Webhook,
+} from '../../src/engine/machine/index.ts';
+import { WEBHOOK } from '../helpers/webhook.ts';
+import type { Prng } from './prng.ts';
+import type { ReplicaHost } from './replica-host.ts';
+import { InvariantViolated } from './violation.ts';
+import type { VirtualTime } from './virtual-time.ts';
+
+interface World {
+  readonly time: VirtualTime;
+  readonly hosts: readonly ReplicaHost[];
+  readonly participants: { readonly faulty: boolean };
+  fail(error: unknown): void;
+}
+
+const BY = { actor: CLUSTER_ACTOR };
+
+export class WebhookWatch {
+  readonly stats = { 'webhook.owed': 0, 'webhook.arrived': 0, 'webhook.failed': 0 };
+  readonly #world: World;
+  readonly #random: Prng;
+  readonly #hook: Webhook;
+  readonly #failProbability: number;
+  readonly #committed = new Set<string>();
+  readonly #owed = new Set<string>();
+  #isAdded = false;
+  #lastIndex = 0;
+
+  constructor(world: World, random: Prng) {
+    this.#world = world;
+    this.#random = random;
+    this.#hook = {
+      ...WEBHOOK,
+      attemptsMax: random.pick([1, 3]),
+      inflightMax: random.pick([2, 64]),
+    };
+    this.#failProbability = random.pick([0.05, 0.3, 0.9]);
+  }
+
+  start(): void {
+    this.#world.time.after(this.#isAdded ? 3_000 : 200, () => {
+      if (!this.#world.participants.faulty) return;
+      const { replica, process } = this.#random.pick(this.#world.hosts);
+      if (replica !== undefined && !process.paused) this.#operate(replica);
+      this.start();
+    });
+  }
+
+  applied({ index, changes }: AppliedEntry): void {
+    if (index <= this.#lastIndex) return;
+    this.#lastIndex = index;
+    for (const { gid, before, after } of changes) {
+      if (after === undefined || after.state.status === before) continue;
+      const change = `${gid} ${Math.floor(after.state.createTimeMs)} ${after.state.status}`;
+      if (this.#committed.has(change))
+        this.#fail(`${change} happens twice, so two events have one id`);
+      this.#committed.add(change);
+      if (!this.#isAdded) continue;
+      this.#owed.add(change);
+      this.stats['webhook.owed'] += 1;
+    }
+  }
+
+  receiverAt({ process }: ReplicaHost): WebhookReceiver {
+    const random = this.#random;
+    return {
+      close: () => undefined,
+      send: (_hook, { gid, createdMs, status }, done) => {
+        const change = `${gid} ${createdMs} ${status}`;
+        if (!this.#committed.has(change)) this.#fail(`${change} is sent, but was never committed`);
+        const { faulty } = this.#world.participants;
+        // A request dies with its process.
+        process.afterTrue(random.exponential(faulty ? random.pick([2, 2, 400]) : 2), () => {
+          const fails = faulty && random.chance(this.#failProbability);
+          this.stats[fails ? 'webhook.failed' : 'webhook.arrived'] += 1;
+          if (!fails) this.#owed.delete(change);
+          done(fails ? 'status 500' : undefined);
+        });
+      },
+    };
+  }
+
+  /** What is still to be done when the faults are over. */
+  missing(): string | undefined {
+    const replica = this.#world.hosts[0]?.replica;
+    if (replica === undefined) return 'the first node is down';
+    const { waiting, deadLetters } = shownWebhook(replica.directives.state, this.#hook);
+    if (deadLetters > 0) this.#operate(replica);
+    if (this.#owed.size > 0)
+      return `events that have not arrived: ${[...this.#owed].slice(0, 5).join(', ')}`;
+    return waiting === 0 && deadLetters === 0
+      ? undefined
+      : `${waiting} events wait, and ${deadLetters} are dead`;
+  }
+
+  #operate({ directives }: NonNullable<ReplicaHost['replica']>): void {
+    const { id, name } = this.#hook;
+    if (this.#isAdded) {
+      void directives.give('settleDeadLetters', { id, name, action: 'redeliver' }, BY);
+      return;
+    }
+    void directives.give('addWebhook', this.#hook, BY).then((given) => {
+      this.#isAdded ||= given.kind === 'done' || given.message.endsWith('already');
+    });
+  }
+
+  #fail(message: string): void {
+    this.#world.fail(new InvariantViolated('WEBHOOK', message));
+  }
+}
