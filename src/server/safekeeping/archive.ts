@@ -16,7 +16,7 @@ const FILE_TRANSACTIONS_MAX = 50_000;
 const FILE_LENGTH_MAX = 128 * 1_024 * 1_024;
 /** So much text is compressed at a time, by another thread. A gzip file may consist of any number of such members. */
 const MEMBER_LENGTH = 512 * 1_024;
-const PURGE_LENGTH_MAX = 256;
+const PURGE_LENGTH_MAX = 1_000;
 const compress = promisify(gzip);
 
 /** Resolves to the time until the next look. `isDoubted`: the destination is new to this leader, or has failed. */
@@ -33,9 +33,10 @@ export async function archiveIfDue(shift: Shift, isDoubted: boolean): Promise<nu
   const name = `${stamp.slice(0, 10)}/${stamp}-${randomBytes(4).toString('hex')}.ndjson.gz`;
   const archived: Archived[] = [];
   await shift.succeeded(await shift.write(name, content(shift, nowMs, archived)), nowMs);
+  const length = Math.min(config.retention.purgeBatchMax, PURGE_LENGTH_MAX);
   for (let at = 0; at < archived.length; ) {
     at += await shift.give('purgeArchived', {
-      archived: archived.slice(at, at + PURGE_LENGTH_MAX),
+      archived: archived.slice(at, at + length),
     });
   }
   return 0;

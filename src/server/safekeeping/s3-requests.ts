@@ -70,7 +70,7 @@ export function s3Requests(config: Config['s3'], bucket: string, egress: Egress)
   };
 }
 
-/** The store refuses a body that does not fit them. A bucket with Object Lock insists on the MD5. */
+/** The store refuses a body that does not fit them. A bucket with Object Lock insists on `content-md5`. */
 async function checksumsOf(body: Uint8Array): Promise<Record<string, string>> {
   const sha256 = createHash('sha256');
   const md5 = createHash('md5');

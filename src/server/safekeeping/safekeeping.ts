@@ -60,7 +60,7 @@ export class Safekeeping {
     for (const use of ['archive', 'backup'] as const) {
       const before = this.#running.get(use);
       const isWanted = isLeader && !this.#isStopped && config[use].destination !== '';
-      const basis = JSON.stringify([term, config[use]]);
+      const basis = JSON.stringify([term, config[use], config.retention.purgeBatchMax]);
       if (isWanted && before?.basis === basis && !before.end.signal.aborted) continue;
       before?.end.abort();
       if (!isWanted) continue;

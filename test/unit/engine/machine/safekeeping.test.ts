@@ -24,7 +24,7 @@ function expire(replica: Replica) {
   return { archived: [['g', hashPayload(replica.state.get(stateKey('g'))!)]] };
 }
 
-it('F1: retention deletes nothing while the cluster has an archive', () => {
+it('retention deletes nothing while the cluster has an archive', () => {
   const replica = new Replica();
   expire(replica);
   give(replica, 'changeSettings', ARCHIVE_ON);
@@ -35,7 +35,7 @@ it('F1: retention deletes nothing while the cluster has an archive', () => {
   expect(replica.find('g')).toBeUndefined();
 });
 
-it('F2: a gid that was used again is not deleted for the file of its first use', () => {
+it('a gid that was used again is not deleted for the file of its first use', () => {
   const replica = new Replica();
   give(replica, 'changeSettings', ARCHIVE_ON);
   const first = expire(replica);
