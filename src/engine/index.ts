@@ -161,6 +161,7 @@ export {
   NameLookups,
   type NamePorts,
   outsideContainer,
+  PacedReading,
   type ParticipantCaller,
   type ParticipantsConfig,
   ProtocolCaller,

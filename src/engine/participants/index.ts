@@ -6,6 +6,7 @@ export { ProtocolCaller, type Transports } from './caller.ts';
 export { DEFAULT_PARTICIPANTS_CONFIG, type ParticipantsConfig } from './config.ts';
 export type { Directory, Instance } from './directory.ts';
 export { serviceNames, srvServiceOf } from './dns.ts';
+export { PacedReading } from './fair-turns.ts';
 export { GrpcCaller, type GrpcCallerPorts } from './grpc-caller.ts';
 export { parseGrpcUrl } from './grpc-request.ts';
 export { HttpCaller, type HttpCallerPorts } from './http-caller.ts';

@@ -35,6 +35,9 @@ const TEXTS: readonly (readonly [RegExp, Refusal])[] = [
   [/etcdserver: (?:no leader|leader changed|request timed out|too many)/, 'ETCD_NO_LEADER'],
 ];
 
+/** The longest list has half as many. To parse a megabyte of brackets would take a tenth of a second. */
+const VALUES_MAX = 4_096;
+
 export class EtcdError extends Error {
   override readonly name = 'EtcdError';
   readonly code: Refusal | 'ETCD_UNAVAILABLE';
@@ -58,6 +61,7 @@ export function fieldsOf(value: unknown): Fields {
 }
 
 export function fieldsIn(json: string): Fields {
+  if (json.split(/[[{,]/, VALUES_MAX).length === VALUES_MAX) return {};
   try {
     return fieldsOf(JSON.parse(json));
   } catch {

@@ -4,6 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { parseGrpcUrl, targetNameOf } from '../../../../src/engine/index.ts';
 import { etcdSettingsOf, loadConfig } from '../../../../src/server/config/index.ts';
 import { entryOf, instancesOf } from '../../../../src/server/etcd/layouts.ts';
+import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { REAL_CLOCK } from '../../../helpers/real-clock.ts';
 import { testEgress } from '../fakes.ts';
 import { until } from '../real-nodes.ts';
 import { testEtcd, webServer } from './parts.ts';
@@ -132,10 +134,39 @@ describe('a lookup', () => {
   it.each([
     ['not as the JSON gateway', '{"message":"canary"}'],
     ['sent more than', 'canary'.repeat(200_000)],
+    ['answered 200, and not as', `{"header":${'['.repeat(5_000)}${']'.repeat(5_000)}}`],
+    ['4096 pieces', '{"header":{}}'.padEnd(5_000).split('')],
   ])('at another server says "%s", and quotes nothing', async (words, answer) => {
     const { address } = await webServer(() => answer);
     const found = testEtcd('').etcd.find(`etcd://${address}/k`);
     await expect(found).rejects.toThrow(new RegExp(`^(?!.*canary).*${words}`));
+  });
+
+  it('reads the longest list, and lets others have their turns meanwhile', async () => {
+    const kvs = Array.from({ length: 256 }, (_, at) => ({
+      ...{ key: btoa(`k/${at}`), value: btoa(`n${at}:1`), lease: '7' },
+      ...{ create_revision: '1', mod_revision: '1', version: '1' },
+    }));
+    const { address } = await webServer(() => JSON.stringify({ header: {}, kvs }));
+    let nowMs = 0;
+    let turnCount = 0;
+    const slow = Object.assign(new ManualClock(), {
+      monotonicMs: () => ++nowMs,
+      defer: (run: () => void) => {
+        turnCount += 1;
+        REAL_CLOCK.defer(run);
+      },
+    });
+    expect(await testEtcd('', {}, slow).etcd.find(`etcd://${address}/k`)).toHaveLength(256);
+    expect(turnCount).toBeGreaterThan(3);
+  });
+
+  it('signs in again after that was forbidden once', async () => {
+    const answers = ['dial unix etcd.sock: permission denied'];
+    const { address } = await webServer(() => answers.pop() ?? '{"header":{}}');
+    const { etcd } = testEtcd(`etcd://${address}?user=u&password=p`);
+    await expect(etcd.find('etcd:///k')).rejects.toMatchObject({ code: 'ETCD_FORBIDDEN' });
+    expect(await etcd.find('etcd:///k')).toEqual([]);
   });
 
   it('does not reach a host that the policy forbids', async () => {

@@ -40,15 +40,24 @@ export function testEtcd(
   return { ...parts, etcd };
 }
 
-/** It stays silent where `answer` gives nothing. */
-export async function webServer(answer: () => string | undefined) {
+/** It stays silent where `answer` gives nothing, and sends a list in chunks. */
+export async function webServer(answer: () => string | readonly string[] | undefined) {
   const seen: { path: string | undefined; token: string | undefined; body: string }[] = [];
   const server = createServer((request, response) => {
     void text(request).then(
       (body) => {
         seen.push({ path: request.url, token: request.headers.authorization, body });
         const given = answer();
-        if (given !== undefined) response.end(given);
+        if (given === undefined) return;
+        if (typeof given === 'string') {
+          response.end(given);
+          return;
+        }
+        // Node would join them.
+        const chunks = [...given, ''].map((one) => `${one.length.toString(16)}\r\n${one}\r\n`);
+        request.socket.end(
+          `HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n${chunks.join('')}`,
+        );
       },
       () => undefined,
     );
