@@ -251,6 +251,27 @@ it('a call finds a service whose only address has changed since the last look-up
   expect([await call(`http://pay.test:${port}/in`), hosts.length]).toEqual(['success', 1]);
 });
 
+it('a reserve that has come back is found behind several addresses that stay away', async () => {
+  const { one, offer, call } = await scene('http');
+  const at = (number: number) => ({ ...one, address: `127.0.0.${number}` });
+  offer([4, 5, 6, 7].map((number) => [at(number), number, 1]));
+  expect(await call()).not.toBe('success');
+  await instance('http', 7, one.port);
+  expect([await call(), await call()]).toContain('success');
+});
+
+it('an address at which nobody listens does not hide the bad certificate of another', async () => {
+  const { one, offer, call } = await scene('https');
+  offer(
+    [
+      [one, 0, 1],
+      [{ ...one, address: '127.0.0.4' }, 1, 1],
+    ],
+    'pay.test',
+  );
+  expect(await call()).toBe('tls');
+});
+
 it('a call that has gone elsewhere is not written to an address that connects late', async () => {
   const { one, point, succeed } = await scene('https');
   const slow = await listening(createTcpServer({ pauseOnConnect: true }), '127.0.0.4', one.port);

@@ -40,6 +40,7 @@ export class Endpoint {
   missedCount = 0;
   /** Grows by its weight while others are chosen. */
   credit = 0;
+  triedAtMs = -Infinity;
   #failureCount = 0;
   #probeCount = 0;
   #probeAtMs = 0;
@@ -65,6 +66,7 @@ export class Endpoint {
 
   /** If this is a probe, the next pause begins now, so that there is only one, whatever becomes of it. */
   tried(nowMs: number): void {
+    this.triedAtMs = nowMs;
     if (this.health === 'healthy' || this.isLeftOut(nowMs)) return;
     this.#probeCount += 1;
     this.#probeAtMs = nowMs + this.#pauseMs * 2 ** Math.min(this.#probeCount, DOUBLINGS_MAX);

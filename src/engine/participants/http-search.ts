@@ -87,7 +87,10 @@ export class HttpSearch {
     const untried = endpoints.list.filter(
       (one) => !this.#tried.includes(one) && (hasHope || one.health !== 'unreachable'),
     );
-    const endpoint = choose(untried, clock.monotonicMs());
+    const endpoint = choose(
+      this.#hopelessCount === 0 ? untried : afterProbe(untried),
+      clock.monotonicMs(),
+    );
     if (endpoint === undefined) return false;
     if (endpoint.health === 'unreachable') this.#hopelessCount += 1;
     this.#tried.push(endpoint);
@@ -132,7 +135,8 @@ export class HttpSearch {
     this.#runningCount -= 1;
     route.ended(isOurs(error) ? undefined : 'unreachable');
     if (this.#isOver) return;
-    this.#error = error;
+    if (this.#error === undefined || progressOf(error) >= progressOf(this.#error))
+      this.#error = error;
     if (isOurs(error)) this.#fail(error);
     else this.goOn();
   }
@@ -148,4 +152,21 @@ export class HttpSearch {
     if (this.#deadline !== undefined) this.#owner.deadlines.remove(this.#deadline);
     this.#deadline = undefined;
   }
+}
+
+/**
+ * Those for a call that has tried an unreachable address already. If it went by rank, rare calls would use up their tries on the same
+ * few of the first priority, and never come to one that works.
+ */
+function afterProbe(untried: readonly Endpoint[]): readonly Endpoint[] {
+  const hopeful = untried.filter(({ health }) => health !== 'unreachable');
+  if (hopeful.length > 0) return hopeful;
+  const oldestMs = Math.min(...untried.map(({ triedAtMs }) => triedAtMs));
+  return untried.filter(({ triedAtMs }) => triedAtMs === oldestMs);
+}
+
+/** How far a connection came. That nobody listens on IPv6 must not hide a bad certificate on IPv4. */
+function progressOf({ message }: Error): number {
+  if (/ENETUNREACH|EADDRNOTAVAIL|EAFNOSUPPORT/.test(message)) return 0;
+  return /ECONNREFUSED|EHOSTUNREACH/.test(message) ? 1 : 2;
 }

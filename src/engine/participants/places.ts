@@ -3,6 +3,7 @@
 // Invariant: "there is no such name" is an answer, because its old addresses may belong to another service by now. Every other
 // error of a look-up says nothing, and what was known of that host stays.
 
+import { ADDRCONFIG } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
 import type { Directory, Instance } from './directory.ts';
 import { hostAndPort, type Place } from './endpoint.ts';
@@ -47,22 +48,38 @@ export async function findPlaces(
   known: readonly Place[],
 ): Promise<Found> {
   try {
-    const instances = (await directoryOf(ports, target)?.find(target)) ?? [instanceOf(target)];
+    const listed = await directoryOf(ports, target)?.find(target);
+    const instances = listed ?? [instanceOf(target)];
+    const protocol = protocolOf(target);
+    // As Node's own `connect` asks. A policy that was written for a machine without IPv6 would forbid the other addresses.
+    const hints = protocol === 'http:' ? ADDRCONFIG : 0;
+    const lookup: LookupFunction = (name, options, done) =>
+      ports.lookup(name, { ...options, hints }, done);
     const each = await Promise.all(
       instances
         .filter(({ name, port }) => port > 0 && URL.canParse(`grpc://${hostAndPort(name, port)}`))
         // Name servers shuffle their answers, and of too many the same should be taken each time.
         .sort((a, b) => a.priority - b.priority || a.host.localeCompare(b.host) || a.port - b.port)
         .slice(0, PLACES_MAX)
-        .map((instance) => placesOf(instance, ports.lookup, known, instances.length > 1)),
+        .map((instance) => placesOf(instance, lookup, known, instances.length > 1)),
     );
+    const all = each.flatMap(({ places }) => places);
     return {
-      places: each.flatMap(({ places }) => places),
+      places: listed === undefined && protocol !== 'grpc:' ? byFamily(all) : all,
       error: each.find(({ error }) => error !== undefined)?.error,
     };
   } catch (error) {
     return { places: known, error: error instanceof Error ? error : new Error(String(error)) };
   }
+}
+
+/**
+ * The family that comes second is a reserve, as for other clients of HTTP. So nobody may have noticed that another program listens
+ * there, or that the service does not admit this machine's other address.
+ */
+function byFamily(places: readonly Place[]): readonly Place[] {
+  const family = isIP(places[0]?.address ?? '');
+  return places.map((one) => (isIP(one.address) === family ? one : { ...one, priority: 1 }));
 }
 
 /** Among others, an instance must not get more calls because it has more addresses. */

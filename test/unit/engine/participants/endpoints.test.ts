@@ -1,11 +1,16 @@
 // Which address of a target is called, and when the addresses are looked up.
 
-import { lookup } from 'node:dns';
+import { ADDRCONFIG, lookup } from 'node:dns';
+import { isIP, type LookupFunction } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { choose } from '../../../../src/engine/participants/endpoint.ts';
 import { Endpoints } from '../../../../src/engine/participants/endpoints.ts';
-import { type Instance, srvServiceOf } from '../../../../src/engine/participants/index.ts';
+import {
+  findPlaces,
+  type Instance,
+  srvServiceOf,
+} from '../../../../src/engine/participants/index.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
 
@@ -92,6 +97,22 @@ it('of too many addresses the same stay in use, until one does not work', async 
   refuses(3);
   await answer(...all);
   expect(turns(4)).toBe('2451');
+});
+
+it.each([
+  ['http://pay.test', ['127.0.0.1 0', '127.0.0.2 0']],
+  ['https://pay.test', ['127.0.0.1 0', '127.0.0.2 0', '::1 1']],
+  ['pay.test:9000', ['127.0.0.1 0', '127.0.0.2 0', '::1 0']],
+])('on a machine without IPv6, %s has the addresses and priorities %j', async (target, wanted) => {
+  const system: LookupFunction = (_name, { hints }, done) => {
+    const addresses = ['127.0.0.1', '127.0.0.2', ...(hints === ADDRCONFIG ? [] : ['::1'])];
+    done(
+      null,
+      addresses.map((address) => ({ address, family: isIP(address) })),
+    );
+  };
+  const { places } = await findPlaces({ lookup: system }, target, []);
+  expect(places.map(({ address, priority }) => `${address} ${priority}`)).toEqual(wanted);
 });
 
 it.each([

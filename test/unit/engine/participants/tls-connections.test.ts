@@ -99,6 +99,22 @@ it('calls a service again and again over the same connection', async () => {
   expect(connectionCount).toBe(1);
 });
 
+it('keeps its other connections when the system refuses an address at once', async () => {
+  const { origin } = await service();
+  const { port } = new URL(origin);
+  const tls = connections(fixture('authority.pem'));
+  const other = await connectedTo(port, tls);
+  // TCP cannot connect to a multicast address, and this one never leaves the machine.
+  const noRoute: LookupFunction = (_name, _options, done) =>
+    done(null, [{ address: 'ff01::1', family: 6 }]);
+  const error = await new Promise<Error | null>((resolve) => {
+    tls.connect({ hostname: 'localhost', port, protocol: 'https:' }, noRoute, (...result) =>
+      resolve(result[0]),
+    );
+  });
+  expect([error?.message, other.destroyed]).toEqual([expect.stringContaining('ff01::1'), false]);
+});
+
 it('carries long bodies in both directions, and changes nothing in them', async () => {
   const { origin } = await service((request, response) => void request.pipe(response));
   const body = Buffer.alloc(5_000_000);
