@@ -173,8 +173,7 @@ class ProcessReplica implements Replica {
     const peer = { host: peerHost, port: peerPort, keys: PEER_KEYS };
     await listening(peer, () => network.listen(), logger);
     replica.start();
-    this.engine = replica;
-    this.#keepSafe(replica);
+    this.#started(replica);
     this.status.phase('running');
     return story.ofRequests(replica.coordinator);
   }
@@ -202,9 +201,10 @@ class ProcessReplica implements Replica {
     );
   }
 
-  #keepSafe(replica: LocalReplica): void {
+  #started(replica: LocalReplica): void {
     const rescue = new Rescue(replica);
     const logger = this.#ports.logger.of('storage');
+    this.engine = replica;
     this.rescue = rescue;
     this.#safekeeping = new Safekeeping({ ...this.#ports, replica, rescue, logger });
   }
