@@ -115,6 +115,13 @@ it('URLs that 0.7 cannot read are refused until the upgrade is finalized, also b
   }
 });
 
+it('a web hook is refused until the upgrade is finalized, because a leader of 0.7 would write no events', async () => {
+  const { node } = await openRecorded('0.6.0');
+  const body = JSON.stringify({ name: 'ledger', url: 'http://127.0.0.1:4/' });
+  const answer = await fetch(`${node.node(1).url}/v1/webhooks`, { method: 'POST', body });
+  expect(await answer.text()).toContain('web hooks need cluster version 4');
+});
+
 describe.each(VERSIONS)('the data directory of version %s', (version) => {
   it('opens, and every member, document, transaction and branch is as it was', async () => {
     const { node, client, answers, members, documents } = await openRecorded(version);
