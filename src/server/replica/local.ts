@@ -110,11 +110,7 @@ class ProcessReplica implements Replica {
     const { config, logger, fatal, metrics, version } = this.#ports;
     const addresses = addressesOf(config);
     const settings = { ...liveReplicaConfig(this.#ports.settings), addresses, version };
-    if (this.#joining !== undefined) {
-      const { nodeId, clusterId } = await this.#joining.run();
-      this.status.nodeId = nodeId;
-      logger.info({ clusterId }, 'this node has become a member of a cluster');
-    }
+    if (this.#joining !== undefined) await this.#join(this.#joining);
     this.status.phase('auditingLog');
     const spans = this.#ports.tracing?.transactions;
     const stuck = new StuckTransactions(systemClock, logger.of('txn'));
@@ -207,6 +203,12 @@ class ProcessReplica implements Replica {
     this.engine = replica;
     this.rescue = rescue;
     this.#safekeeping = new Safekeeping({ ...this.#ports, replica, rescue, logger });
+  }
+
+  async #join(joining: Joining): Promise<void> {
+    const { nodeId, clusterId } = await joining.run();
+    this.status.nodeId = nodeId;
+    this.#ports.logger.info({ clusterId }, 'this node has become a member of a cluster');
   }
 
   #followSettings({ directives }: LocalReplica): void {
