@@ -11,8 +11,7 @@ import {
   NameLookups,
   PLATFORM_VERSION,
 } from '../engine/index.ts';
-import type { Fatal } from '../raft/index.ts';
-import { clusterVersionOf } from '../raft/index.ts';
+import { clusterVersionOf, type Fatal } from '../raft/index.ts';
 import { Gate } from './access/index.ts';
 import {
   type ApiServer,
@@ -173,7 +172,7 @@ export class Node {
     this.#coordinator = await this.#replica.open();
     if (this.#replica.engine !== undefined) this.#opened(this.#replica.engine);
     logger.info({}, 'the replica is open');
-    await this.#etcd.register(() => this.#health.readiness().every(({ ok }) => ok));
+    await this.#etcd.register(() => this.isReady);
   }
 
   #opened(engine: LocalReplica): void {
