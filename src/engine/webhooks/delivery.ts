@@ -115,10 +115,10 @@ export class Delivery {
     const outbox = new Outbox(directives.state, this.hook.id);
     for (let queue = NEW_QUEUE + 1 + this.#retries.length; queue < outbox.queueCount; queue += 1)
       this.#retries.push(new QueueReader(queue));
-    this.#warnOfLosses(outbox);
+    const warnMs = this.#warnOfLosses(outbox);
     const pauseMs = Math.min(PROBE_MS_MIN * 2 ** this.#probeCount, PROBE_MS_MAX);
     const restMs = this.#isFailing ? this.#failedAtMs + pauseMs - clock.monotonicMs() : 0;
-    const sleepMs = restMs > 0 ? restMs : this.#sendDue(outbox, nowMs());
+    const sleepMs = Math.min(warnMs, restMs > 0 ? restMs : this.#sendDue(outbox, nowMs()));
     this.#cancelSleep?.();
     this.#cancelSleep = Number.isFinite(sleepMs)
       ? clock.after(Math.min(Math.max(1, sleepMs), SLEEP_MS_MAX), () => this.wake())
@@ -206,16 +206,18 @@ export class Delivery {
     }, fail);
   }
 
-  #warnOfLosses(outbox: Outbox): void {
+  /** Returns how soon a warning is due that it has put off. */
+  #warnOfLosses(outbox: Outbox): number {
     const { logger, clock } = this.#ports;
     const [dead, dropped, before] = [
       outbox.bounds(DEAD_QUEUE).last,
       outbox.dropped.count,
       this.#warned,
     ];
-    if (dead === before.dead && dropped === before.dropped) return;
+    if (dead === before.dead && dropped === before.dropped) return Number.POSITIVE_INFINITY;
     const atMs = clock.monotonicMs();
-    if (atMs - before.atMs < WARN_EVERY_MS) return;
+    const restMs = before.atMs + WARN_EVERY_MS - atMs;
+    if (restMs > 0) return restMs;
     this.#warned = { atMs, dead, dropped };
     const hook = this.hook.name;
     if (dead > before.dead)
@@ -225,5 +227,6 @@ export class Delivery {
         { hook, count: dropped - before.dropped },
         'a web hook is full, so events were dropped',
       );
+    return Number.POSITIVE_INFINITY;
   }
 }

@@ -150,7 +150,7 @@ interface DeadLetterChoice {
   readonly through?: number | undefined;
 }
 
-/** What one command would do. `first` is where the dead letters begin afterwards. */
+/** What one command would do. No dead letter is below `first` afterwards. */
 export function planDeadLetters(outbox: Outbox, hook: Webhook, choice: DeadLetterChoice) {
   const { first, last, count } = outbox.bounds(DEAD_QUEUE);
   const { action, numbers } = choice;
@@ -195,7 +195,9 @@ export function settleDeadLetters(
     outbox.delete(DEAD_QUEUE, number);
     if (choice.action === 'redeliver') outbox.append(NEW_QUEUE, { event });
   }
-  outbox.beginAt(DEAD_QUEUE, first);
+  // Those that were chosen by their numbers leave a gap, which would grow until the first pages are empty.
+  const rest = outbox.page(DEAD_QUEUE, first, 1, EVENTS_AT_ONCE_MAX);
+  outbox.beginAt(DEAD_QUEUE, rest.letters[0]?.number ?? rest.next);
   outbox.save();
   const deed = {
     action: `webhook.${choice.action}`,

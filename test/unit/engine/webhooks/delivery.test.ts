@@ -3,9 +3,11 @@
 import { describe, expect, it } from 'vitest';
 import {
   CLUSTER_ACTOR,
+  DEAD_QUEUE,
   type DirectiveInput,
   type DirectiveName,
   Machine,
+  Outbox,
   type StatusEvent,
   shownWebhook,
   type Webhook,
@@ -23,11 +25,12 @@ class Leader extends Replica {
   readonly sent: (StatusEvent & { readonly atMs: number })[] = [];
   answer: (event: StatusEvent, hook: Webhook) => 'takes' | 'fails' | 'hangs' = () => 'takes';
   isQuarantined = false;
+  readonly warnings: object[] = [];
   readonly #watchers: (() => void)[] = [];
   readonly dispatcher = new WebhookDispatcher({
     clock: this.clock,
     nowMs: () => START_MS + this.clock.monotonicMs(),
-    logger: SILENT,
+    logger: { ...SILENT, warn: (fields) => void this.warnings.push(fields) },
     fatal: (error) => expect.fail(error.stack),
     isQuarantined: () => this.isQuarantined,
     directives: {
@@ -127,6 +130,18 @@ describe('an outbox', () => {
     expect(await leader.after(100)).toMatchObject({ waiting: 0, deadLetters: 2, dropped: 3 });
   });
 
+  it('begins its dead letters behind those that were settled by their numbers', async () => {
+    const leader = new Leader({ attemptsMax: 1 });
+    leader.answer = () => 'fails';
+    leader.sagas('a', 6);
+    await leader.after(100);
+    const firsts = [[2], [1, 4], [3]].map((numbers) => {
+      leader.direct('settleDeadLetters', { ...NAMED, action: 'discard', numbers });
+      return new Outbox(leader.state, WEBHOOK.id).bounds(DEAD_QUEUE).first;
+    });
+    expect(firsts).toEqual([1, 3, 5]);
+  });
+
   it('gives up its dead letters in pieces, and leaves no key when its hook is removed', async () => {
     const leader = new Leader({ attemptsMax: 1 });
     leader.sagas('a', 1_003);
@@ -197,6 +212,17 @@ describe('the delivery', () => {
     leader.sagas('a', 20);
     expect(await leader.after(200)).toMatchObject({ delivered: 20 });
     expect(leader.sent).toHaveLength(20 + WEBHOOK.inflightMax);
+  });
+
+  it('logs the last losses of a burst, although nothing happens after them', async () => {
+    const leader = new Leader({ eventsMax: 1 });
+    leader.sagas('a', 2);
+    await leader.after(100);
+    leader.sagas('b', 6);
+    await leader.after(100);
+    expect(leader.warnings).toMatchObject([{ count: 1 }]);
+    await leader.after(60_000);
+    expect(leader.warnings).toMatchObject([{ count: 1 }, { count: 5 }]);
   });
 
   it('waits for the end of a quarantine', async () => {
