@@ -55,6 +55,7 @@ export const OUTPUTS = {
           'targets',
           'archive',
           'backup',
+          'webhooks',
           'certificates',
         ]),
         state: z.enum(['ok', 'warning', 'problem']),

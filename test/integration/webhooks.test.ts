@@ -4,6 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Webhook } from 'standardwebhooks';
 import { expect, it, onTestFinished } from 'vitest';
 import { LocalCluster, until } from '../../bench/lib/local-cluster.ts';
+import { assent } from '../helpers/command.ts';
 import { v1At } from '../helpers/v1.ts';
 import { startCluster } from '../unit/server/real-nodes.ts';
 import { NO_CALLS, saga } from './lib/client.ts';
@@ -148,6 +149,29 @@ it('a dead letter comes again with its id and with both secrets of a rotation, a
   for (const action of ['add', 'rotate', 'redeliver', 'test', 'remove'])
     expect(seen).toContain(`"webhook.${action}"`);
   expect(seen).not.toMatch(/canary|whsec_/);
+}, 120_000);
+
+it('the command check warns of dead letters, and fails when a hook has lost an event', async () => {
+  const { node, receiver, becomes } = await oneNode();
+  const check = async () => {
+    const ASSENT_ENDPOINTS = `http://127.0.0.1:${node.config.listen.httpPort}`;
+    const { code, stdout } = await assent('check', { ASSENT_ENDPOINTS });
+    return `${code} ${stdout}`;
+  };
+  await node.v1('POST /v1/webhooks', {
+    name,
+    url: receiver.on('events', ERROR),
+    statuses: ['succeed'],
+    attemptsMax: 1,
+    eventsMax: 1,
+  });
+  expect(await check()).toMatch(/ok +webhooks/);
+  await node.submit(saga('dead', [NO_CALLS]));
+  await becomes({ deadLetters: 1 });
+  expect(await check()).toMatch(/warning +webhooks +ledger has 1 dead letter/);
+  await node.submit(saga('lost', [NO_CALLS]));
+  await becomes({ dropped: 1 });
+  expect(await check()).toMatch(/^5 .*problem +webhooks +ledger has lost 1 event.*webhook list/s);
 }, 120_000);
 
 it('the egress policy holds when a hook is added, and for a connection that is open already', async () => {

@@ -16,8 +16,10 @@ type Certified = FromNode<AnswerOf<'GET /v1/certificates'>>;
 const DAY_MS = 86_400_000;
 const EXPIRY_WARNING_MS = 21 * DAY_MS;
 const EXPIRY_PROBLEM_MS = 3 * DAY_MS;
-/** Below this cluster version, a node may be too old to be asked about the archive and scheduled backups. */
-const SAFEKEEPING_VERSION = 4;
+/** Nobody can reset the count of lost events, so a loss is a problem only for this long. */
+const LOSS_PROBLEM_MS = 3_600_000;
+/** Below this cluster version, a node may be too old to be asked about the archive, scheduled backups and web hooks. */
+const PLATFORM_VERSION = 4;
 
 const NEXT = {
   endpoints: 'raft status',
@@ -26,6 +28,7 @@ const NEXT = {
   targets: 'target list',
   archive: 'archive status',
   backup: 'backup status',
+  webhooks: 'webhook list',
   certificates: 'cert show',
 };
 
@@ -90,10 +93,33 @@ function ofTargets({ targets }: AnswerOf<'GET /v1/targets'>): Finding {
   );
 }
 
-async function ofSafekeeping(cluster: Cluster): Promise<readonly Finding[]> {
+function ofWebhooks({ webhooks }: AnswerOf<'GET /v1/webhooks'>, nowMs: number): readonly Finding[] {
+  if (webhooks.length === 0) return [];
+  const problems: string[] = [];
+  const warnings: string[] = [];
+  for (const hook of webhooks) {
+    const { name, waiting, deadLetters, lastDroppedMs } = hook;
+    if (lastDroppedMs !== null) {
+      const loss = `${name} has lost ${counted(hook.dropped, 'event')}, the last at ${timeText(lastDroppedMs)}.`;
+      (nowMs - lastDroppedMs < LOSS_PROBLEM_MS ? problems : warnings).push(loss);
+    }
+    if (2 * waiting > hook.eventsMax) problems.push(`${name} is more than half full.`);
+    if (hook.failing && waiting > 0) warnings.push(`${name} is failing.`);
+    if (deadLetters > 0) warnings.push(`${name} has ${counted(deadLetters, 'dead letter')}.`);
+  }
+  return [finding('webhooks', 'None is failing or has lost an event.', problems, warnings)];
+}
+
+async function ofPlatform(cluster: Cluster, nowMs: number): Promise<readonly Finding[]> {
   const { clusterVersion } = await cluster.call('GET /v1/node', {});
-  if ((clusterVersion ?? 0) < SAFEKEEPING_VERSION) return [];
-  const status = await cluster.call('GET /v1/backup/status', {});
+  if ((clusterVersion ?? 0) < PLATFORM_VERSION) return [];
+  return [
+    ...ofSafekeeping(await cluster.call('GET /v1/backup/status', {})),
+    ...ofWebhooks(await cluster.call('GET /v1/webhooks', {}), nowMs),
+  ];
+}
+
+function ofSafekeeping(status: AnswerOf<'GET /v1/backup/status'>): readonly Finding[] {
   return (['archive', 'backup'] as const).flatMap((name) => {
     const condition = conditionOf(status, name);
     return condition === undefined ? [] : { name, ...condition };
@@ -132,7 +158,7 @@ const check = command({
   name: 'check',
   summary: 'Says whether all is well, and ends with code 5 if it is not.',
   details:
-    'It looks at the endpoints, the members, the transactions, the targets, the archive, the scheduled backups and the certificates. A warning does not change the exit code.',
+    'It looks at the endpoints, the members, the transactions, the targets, the archive, the scheduled backups, the web hooks and the certificates. A warning does not change the exit code.',
   options: {
     patience: orElse(
       '5m',
@@ -151,7 +177,7 @@ const check = command({
         : [
             ofTransactions(overview, patience),
             ofTargets(await cluster.call('GET /v1/targets', { limit: 5 })),
-            ...(await ofSafekeeping(cluster)),
+            ...(await ofPlatform(cluster, terminal.nowMs())),
           ]),
       ofCertificates(nodes, terminal.nowMs()),
     ];
