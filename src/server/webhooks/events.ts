@@ -30,8 +30,20 @@ function messageOf(
   };
 }
 
-function posterOf({ url, inflightMax }: Webhook, egress: Egress): SignedPoster {
-  return new SignedPoster({ url, timeoutMs: TIMEOUT_MS, connectionsMax: inflightMax }, egress);
+function posterOf(
+  { url, inflightMax }: Webhook,
+  egress: Egress,
+): Pick<SignedPoster, 'post' | 'close'> {
+  try {
+    return new SignedPoster({ url, timeoutMs: TIMEOUT_MS, connectionsMax: inflightMax }, egress);
+  } catch {
+    // Versions of Node.js disagree about hosts such as xn--a. An error would end every leader, and nobody could remove the hook.
+    return {
+      post: (_message, done) =>
+        process.nextTick(done, 'this version of Node.js cannot use the URL'),
+      close: () => Promise.resolve(),
+    };
+  }
 }
 
 export function receiverOf(
