@@ -71,6 +71,7 @@ it('following a gid tells its whole story across a change of leader, and nothing
   const { nodes } = cluster;
   const first = await cluster.leader();
   const other = nodes.find((node) => node !== first)!;
+  expect((await run('log level debug --gid g', other)).code).toBe(2);
   await until(async () => (await run('log level --gid g --reason lost', other)).code === 0);
   const steps = [{ action: bank.on('debit', ERROR), compensate: bank.url('undo') }];
   for (const gid of ['g', 'quiet'])

@@ -104,6 +104,13 @@ const change = command({
   },
   prints: ['POST /v1/log/levels'],
   plan({ levels = [], gid, for: forMs }) {
+    // It reads as "debug for this gid", but would slow a busy cluster down, and push the lines of the gid out of memory.
+    if (gid !== undefined && levels.some(({ module }) => module === 'all')) {
+      throw usageFailure(
+        'a level without a module is for all transactions, so it cannot be given with --gid',
+        'Leave the level out: --gid alone logs everything about this transaction.',
+      );
+    }
     const wanted = levels.map(({ module, level }) => `${module} at ${level}`);
     if (gid !== undefined) wanted.push(`everything about ${gid}`);
     if (wanted.length > 0)
