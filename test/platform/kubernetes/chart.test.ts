@@ -26,6 +26,7 @@ it.each([
   [{ networkPolicy: { enabled: false } }, /nothing protects the peer port/],
   [{ settings: { cluster: { expect: 2 } } }, /use replicas, founding and ports/],
   [{ settings: { security: { adminToken: 'x' } } }, /use adminToken.secretName/],
+  [{ settings: { archive: { destination: 's3://a/b' } } }, /assent config set/],
   [{ settings: { security: { profile: 'strict' } } }, /needs tls.api and tls.peers/],
 ])('the values %j are refused', (values, message) => {
   expect(() => new Manifests(values)).toThrow(message);

@@ -19,6 +19,10 @@
 {{- fail "settings.security.adminToken would be kept in a ConfigMap: use adminToken.secretName" }}
 {{- end }}
 
+{{- if dig "archive" "destination" "" $settings }}
+{{- fail "no node starts with settings.archive.destination: set it for the cluster with `assent config set`" }}
+{{- end }}
+
 {{- if and (eq (dig "security" "profile" "" $settings) "strict") (lt (include "assent.tlsSecrets" . | fromYaml | len) 2) }}
 {{- fail "settings.security.profile is strict, which needs tls.api and tls.peers" }}
 {{- end }}
