@@ -61,6 +61,9 @@ function read(config: Config): EtcdSettings | string | undefined {
   const options = readOptions(new URLSearchParams(query));
   if (typeof options === 'string') return options;
   const endpoint = config.etcd.endpoint || ownEndpoint(config);
+  if (service !== '' && endpoint === '') {
+    return `etcd.endpoint must be set, because neither listen.advertisedAddress nor cluster.peers names the host of this node; for clients on this machine, that is 127.0.0.1:${config.listen.grpcPort}`;
+  }
   if (service !== '' && !isEndpoint(endpoint, framework)) {
     return `etcd.endpoint must be the host:port at which clients reach the gRPC API of this node, not "${endpoint.slice(0, 80)}"`;
   }

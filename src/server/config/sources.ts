@@ -215,7 +215,9 @@ export function readFlags(flags: ReadonlyMap<string, string>, findings: Findings
     const origin = `flag --${name}`;
     if (!record(findings, { rank: 'flag', name, origin }, value)) {
       const known = [...SETTINGS.keys(), ...DTM_BY_KEY.keys()];
-      findings.problems.push(`${origin}: unknown flag${suggestion(name, known)}`);
+      findings.problems.push(
+        `${origin}: unknown flag${withSection(name, known) ?? suggestion(name, known)}`,
+      );
     }
   }
 }
@@ -281,6 +283,14 @@ function suggestion(unknown: string, known: Iterable<string>, section?: string):
     }
   }
   return best === undefined ? '' : ` (did you mean "${best}"?)`;
+}
+
+/** Other programs have flags such as `--port` and `--data-dir`, which are only the end of a name here. */
+function withSection(flag: string, known: readonly string[]): string | undefined {
+  const end = flag.replaceAll('-', '').toLowerCase();
+  const names = known.filter((name) => /^[a-z].*\./.test(name) && name.toLowerCase().endsWith(end));
+  if (names.length === 0 || names.length > 4) return undefined;
+  return ` (did you mean "${names.join('" or "')}"?)`;
 }
 
 /** `raft.electionTimeoutMs` → `ASSENT_RAFT__ELECTION_TIMEOUT_MS`. */

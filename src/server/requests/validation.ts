@@ -84,7 +84,8 @@ export function checkBranchUrl(url: string, protocol: Protocol | undefined, fiel
   if (url.length > URL_LENGTH_MAX) refuse(`must be at most ${URL_LENGTH_MAX} characters`);
   if (CONTROL.test(url)) refuse('must not contain control characters');
   if (isHttpUrl(url) && URL.canParse(url)) return;
-  if (protocol === 'http') refuse('must be empty or an http:// or https:// URL');
+  if (protocol === 'http')
+    refuse('must be empty or an http:// or https:// URL (a gRPC service needs "protocol": "grpc")');
   // As it will be dialled: what the caller could not read would be retried for ever.
   if (typeof parseGrpcUrl(url, false) === 'string') {
     if (/^(?:etcd|discov|discovery):\/\//.test(url)) {

@@ -296,6 +296,8 @@ describe('62: what is refused, with its place', () => {
     expect(problems({ environment: { ASSENT_RAFT__ELECTION_TIMEOUT: '5' } })).toEqual([
       'environment ASSENT_RAFT__ELECTION_TIMEOUT: unknown variable (did you mean "ASSENT_RAFT__ELECTION_TIMEOUT_MS"?)',
     ]);
+    expect(problems({ flags: { port: '5' } })[0]).toContain('mean "listen.httpPort" or');
+    expect(problems({ flags: { 'data-dir': 'd' } })[0]).toContain('mean "node.dataDir"?');
     expect(problems({ flags: { 'node.ID': '5' } })).toEqual([
       'flag --node.ID: unknown flag (did you mean "node.id"?)',
     ]);

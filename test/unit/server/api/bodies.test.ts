@@ -243,7 +243,9 @@ describe('what only some types and protocols have', () => {
 
   it('12.13: query_prepared must be callable where it is called', async () => {
     const msg = { gid: 'm', trans_type: 'msg', query_prepared: 'nowhere' };
-    expect(await refused(msg)).toMatch(/^query_prepared must be empty or an http/);
+    expect(await refused(msg)).toMatch(
+      /^query_prepared must be empty or an http.*needs "protocol": "grpc"/,
+    );
     expect(await refused({ ...msg, protocol: 'grpc' })).toMatch(
       /^query_prepared must be empty, an/,
     );

@@ -83,7 +83,10 @@ describe("dtm's keys", () => {
   );
 
   it('must say where clients reach a node that registers', () => {
-    expect(() => load('gozero', 'etcd://e/d', '')).toThrow('etcd.endpoint must be');
+    expect(() => load('gozero', 'etcd://e/d', '')).toThrow(/etcd.endpoint must be set.*:36790/);
+    expect(() => load('gozero', 'etcd://e/d', 'a b')).toThrow(
+      'etcd.endpoint must be the host:port',
+    );
   });
 });
 
