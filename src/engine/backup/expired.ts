@@ -15,7 +15,7 @@ import {
   stateKey,
   timeOfExpiryKey,
 } from '../machine/index.ts';
-import { readTransaction } from '../store/index.ts';
+import { readTransaction, StoreError } from '../store/index.ts';
 import { hashPayload, type Transaction } from '../transaction/index.ts';
 
 const PAGE_LENGTH = 256;
@@ -34,19 +34,22 @@ export async function firstExpiryMs(reader: StateReader, nowMs: number): Promise
   return first === undefined ? null : timeOfExpiryKey(first[0]);
 }
 
-/** In the order in which they have expired. */
-export async function* readExpired(reader: StateReader, nowMs: number): AsyncGenerator<Expired> {
+/** In the order in which they have expired. One that lacks records, as after the restore of damaged data, goes to `onDamaged`. */
+export async function* readExpired(
+  reader: StateReader,
+  nowMs: number,
+  onDamaged: (gid: string) => void,
+): AsyncGenerator<Expired> {
   let range = expiryRange(nowMs);
   for (;;) {
     const pairs = await reader.range({ ...range, limit: PAGE_LENGTH });
     const page = await Promise.all(pairs.map(([key]) => recordsOf(reader, gidOfExpiryKey(key))));
     for (const { gid, state, definition } of page) {
-      if (state === undefined) continue;
-      const transaction =
-        definition === undefined
-          ? await readTransaction(reader, gid, 'withoutPayloads')
-          : decodeTransaction(definition, state);
-      if (transaction === undefined) continue;
+      const transaction = state && (await wholeOf(reader, gid, state, definition));
+      if (state === undefined || transaction === undefined) {
+        onDamaged(gid);
+        continue;
+      }
       const payload = (part: number) => payloadOf(reader, gid, part);
       yield { transaction, stateHash: hashPayload(state), payload };
     }
@@ -60,6 +63,26 @@ async function recordsOf(reader: StateReader, gid: string) {
   const state = await reader.get(stateKey(gid));
   const isSmall = state !== undefined && !isInParts(state);
   return { gid, state, definition: isSmall ? await reader.get(definitionKey(gid)) : undefined };
+}
+
+async function wholeOf(
+  reader: StateReader,
+  gid: string,
+  state: Uint8Array,
+  definition: Uint8Array | undefined,
+): Promise<Transaction | undefined> {
+  try {
+    if (definition !== undefined) return decodeTransaction(definition, state);
+    const transaction = await readTransaction(reader, gid, 'withoutPayloads');
+    // They are read twice, because half a line cannot be taken out of a file again.
+    for (const stored of transaction?.definition.payloads ?? []) {
+      if (!(stored instanceof Uint8Array)) await payloadOf(reader, gid, stored.part);
+    }
+    return transaction;
+  } catch (error) {
+    if (error instanceof StoreError) throw error;
+    return undefined;
+  }
 }
 
 async function payloadOf(reader: StateReader, gid: string, part: number): Promise<Uint8Array> {

@@ -55,7 +55,7 @@ function headOf({ definition, state }: Transaction, isKept: (header: string) => 
     rollbackReason: withoutUsers(state.rollbackReason),
     result: state.result,
     customData: definition.customData,
-    queryPrepared: withoutUsers(definition.queryPrepared),
+    queryPrepared: withoutUser(definition.queryPrepared),
     headers: Object.fromEntries(headers),
     concurrent: definition.concurrent,
     timeoutMs: definition.timeoutMs,
@@ -66,8 +66,8 @@ function headOf({ definition, state }: Transaction, isKept: (header: string) => 
     forced: state.forced,
     repairs: state.repairs ?? [],
     steps: definition.steps.map(({ action, compensate }) => ({
-      action: withoutUsers(action),
-      compensate: withoutUsers(compensate),
+      action: withoutUser(action),
+      compensate: withoutUser(compensate),
     })),
   };
 }
@@ -80,7 +80,7 @@ function rowOf({ definition, state }: Transaction, row: number) {
   return {
     branchId: branch.branchId,
     op: branch.op,
-    url: withoutUsers(branch.url),
+    url: withoutUser(branch.url),
     payload: branch.payload,
     status: progress.status,
     wanted: progress.wanted,
@@ -102,6 +102,11 @@ function payloadOf(bytes: Uint8Array) {
   const encoding = isUtf8(bytes) ? 'utf8' : 'base64';
   const data = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(encoding);
   return { encoding, data };
+}
+
+/** In a text that is one URL, a password can also have blanks and quotes. */
+function withoutUser(url: string): string {
+  return withoutUsers(url.replace(/^([a-z][\w+.-]*:[/\\]+)(?![/\\])[^/?#]*@/i, `$1${HIDDEN}@`));
 }
 
 /** Reasons and answers can quote a URL, too. */

@@ -19,6 +19,13 @@ const MEMBER_LENGTH = 512 * 1_024;
 const PURGE_LENGTH_MAX = 1_000;
 const compress = promisify(gzip);
 
+/** What has been found while a file was written. */
+interface Found {
+  readonly archived: Archived[];
+  isFull: boolean;
+  damage?: Error;
+}
+
 /** Resolves to the time until the next look. `isDoubted`: the destination is new to this leader, or has failed. */
 export async function archiveIfDue(shift: Shift, isDoubted: boolean): Promise<number> {
   const { replica, config } = shift.parts;
@@ -31,28 +38,30 @@ export async function archiveIfDue(shift: Shift, isDoubted: boolean): Promise<nu
   }
   const stamp = stampOf(nowMs);
   const name = `${stamp.slice(0, 10)}/${stamp}-${randomBytes(4).toString('hex')}.ndjson.gz`;
-  const archived: Archived[] = [];
-  await shift.succeeded(await shift.write(name, content(shift, nowMs, archived)), nowMs);
+  const found: Found = { archived: [], isFull: false };
+  await shift.succeeded(await shift.write(name, content(shift, nowMs, found)), nowMs);
   const length = Math.min(config.retention.purgeBatchMax, PURGE_LENGTH_MAX);
-  for (let at = 0; at < archived.length; ) {
-    at += await shift.give('purgeArchived', {
-      archived: archived.slice(at, at + length),
-    });
+  for (let at = 0; at < found.archived.length; ) {
+    const archived = found.archived.slice(at, at + length);
+    at += await shift.give('purgeArchived', { archived });
   }
+  // A damaged one stays due. Without the pause after a failure, tiny files would follow each other.
+  if (found.damage !== undefined && !found.isFull) throw found.damage;
   return 0;
 }
 
-/** Adds to `archived` what it has given out. */
-async function* content(
-  shift: Shift,
-  nowMs: number,
-  archived: Archived[],
-): AsyncGenerator<Uint8Array> {
+async function* content(shift: Shift, nowMs: number, found: Found): AsyncGenerator<Uint8Array> {
   const { replica, config } = shift.parts;
   const isKept = headerRule(config.archive.keptHeaders);
+  const { archived } = found;
+  const onDamaged = (gid: string): void => {
+    found.damage ??= new Error(
+      `transaction ${JSON.stringify(gid)} is damaged, so it is neither archived nor deleted`,
+    );
+  };
   let text = '';
   let length = 0;
-  for await (const expired of readExpired(replica.store.reader, nowMs)) {
+  for await (const expired of readExpired(replica.store.reader, nowMs, onDamaged)) {
     for await (const piece of archiveLine(expired, isKept)) {
       text += piece;
       length += piece.length;
@@ -62,8 +71,10 @@ async function* content(
       text = '';
     }
     archived.push([expired.transaction.state.gid, expired.stateHash]);
-    if (archived.length >= FILE_TRANSACTIONS_MAX || length >= FILE_LENGTH_MAX) break;
+    found.isFull = archived.length >= FILE_TRANSACTIONS_MAX || length >= FILE_LENGTH_MAX;
+    if (found.isFull) break;
   }
-  if (archived.length === 0) throw new Error('the expired transactions could not be read');
+  if (archived.length === 0)
+    throw found.damage ?? new Error('the expired transactions could not be read');
   yield await compress(text);
 }
