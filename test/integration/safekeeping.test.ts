@@ -82,10 +82,10 @@ it('expired transactions stay while the archive fails, and then go there whole a
 it('a cluster makes one backup in each period whoever leads, and deletes only its own old ones', async () => {
   const folder = destinationFolder();
   const foreign = [
-    `${folder}/c/backup/0-by-hand.backup`,
+    `${folder}/c-2d61bc28/backup/0-by-hand.backup`,
     `${folder}/d/backup/2020-01-01T00-00-00.000Z.backup`,
   ];
-  for (const id of ['c', 'd']) mkdirSync(`${folder}/${id}/backup`, { recursive: true });
+  for (const id of ['c-2d61bc28', 'd']) mkdirSync(`${folder}/${id}/backup`, { recursive: true });
   for (const file of foreign) writeFileSync(file, '');
   const own = () => filesIn(folder, '.backup').filter((file) => !foreign.includes(file));
   const cluster = await startCluster([1, 2, 3], {
@@ -112,4 +112,26 @@ it('a cluster makes one backup in each period whoever leads, and deletes only it
       .poll(() => metric('assent_safekeeping_age_seconds{use="backup"}'), PATIENT)
       .toBeDefined();
   }
+}, 180_000);
+
+it('a new destination gets a backup at once, and keeps that of another cluster with the same id', async () => {
+  const [shared, former] = [destinationFolder(), destinationFolder()];
+  const flags = { 'backup.schedule': '0 0 29 2 *', 'backup.keep': '1' };
+  const lastAt = async ({ v1 }: RealNode) => (await v1('GET /v1/backup/status')).backup?.last?.file;
+  async function backedUp(id: number, folder: string): Promise<RealNode> {
+    const cluster = await startCluster([id], { ...flags, 'backup.destination': folder });
+    onTestFinished(cluster.close);
+    const node = await cluster.leader();
+    await expect.poll(() => lastAt(node), PATIENT).toContain(folder);
+    return node;
+  }
+  const foreign = await lastAt(await backedUp(1, shared));
+  const node = await backedUp(2, former);
+  await node.v1('POST /v1/settings', { values: { 'backup.destination': shared } });
+  await expect.poll(() => lastAt(node), PATIENT).toContain(shared);
+
+  const first = await lastAt(node);
+  await node.v1('POST /v1/settings', { values: { 'backup.schedule': '1s' } });
+  await expect.poll(() => filesIn(shared, '.backup'), PATIENT).not.toContain(first);
+  expect(filesIn(shared, '.backup')).toContain(foreign);
 }, 180_000);

@@ -14,7 +14,9 @@ export async function backUpIfDue(shift: Shift, isDoubted: boolean): Promise<num
   const { replica, config } = shift.parts;
   const nowMs = replica.raft.logTimeNowMs();
   const { last, begun, problem } = shift.recorded;
-  const waitMs = last === null ? 0 : backupDueMs(config, last.timeMs) - nowMs;
+  // After a restore or a change of the destination, the last one is elsewhere, and may be lost.
+  const isHere = last?.file.startsWith(shift.destination.place) === true;
+  const waitMs = isHere ? backupDueMs(config, last.timeMs) - nowMs : 0;
   if (waitMs > 0) {
     if (isDoubted) await (problem === null ? shift.destination.list() : deleteOld(shift));
     return waitMs;

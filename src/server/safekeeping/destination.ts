@@ -2,6 +2,9 @@
 //
 // Each is for one use by one cluster, so only its leader writes there. It is made with a signal that ends its work.
 
+import { createHash } from 'node:crypto';
+import type { LocalReplica } from '../../engine/index.ts';
+
 export interface StoredFile {
   readonly name: string;
   readonly bytes: number;
@@ -30,6 +33,19 @@ export class DestinationError extends Error {
     super(message);
     this.code = code;
   }
+}
+
+/**
+ * People choose the id of a cluster, and choose it again for the next one, which must not delete the backups of the first.
+ * So the name also depends on the random birth ids of the founders, which every member knows.
+ */
+export function folderOfCluster({
+  clusterId,
+  voters,
+}: Pick<LocalReplica['identity'], 'clusterId' | 'voters'>): string {
+  const id = clusterId.replace(/[^a-z\d-]/gi, (odd) => `_${odd.charCodeAt(0)}_`);
+  const births = voters.map(({ birthId }) => birthId).sort();
+  return `${id}-${createHash('sha256').update(births.join()).digest('hex').slice(0, 8)}`;
 }
 
 /** A time for the name of a file, such as 2026-12-25T10-49-31.123Z. Not every file system allows colons. */

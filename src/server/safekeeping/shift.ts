@@ -16,7 +16,7 @@ import type { Logger } from '../../raft/index.ts';
 import type { Config } from '../config/index.ts';
 import type { Egress } from '../egress/index.ts';
 import { Bucket } from './bucket.ts';
-import type { Destination, StoredFile } from './destination.ts';
+import { type Destination, folderOfCluster, type StoredFile } from './destination.ts';
 import { Folder } from './folder.ts';
 
 /** Work that has run for this long lets the transactions go on. */
@@ -96,10 +96,7 @@ export class Shift {
 
 function destinationOf({ use, config, replica, egress, signal }: ShiftParts): Destination {
   const root = config[use].destination;
-  const cluster = replica.identity.clusterId.replace(
-    /[^a-z\d-]/gi,
-    (odd) => `_${odd.charCodeAt(0)}_`,
-  );
+  const cluster = folderOfCluster(replica.identity);
   return root.startsWith('s3://')
     ? new Bucket(`${root.replace(/\/$/, '')}/${cluster}/${use}/`, config.s3, egress, signal)
     : new Folder(root, `${cluster}/${use}`, signal);

@@ -27,8 +27,8 @@ async function writesFiles(): Promise<void> {
   });
   const { archive, nowMs } = await v1('GET /v1/backup/status');
   expect((nowMs - archive!.dueMs!) / 3_600_000).toBeCloseTo(23, 0);
-  mkdirSync(`${folder}/c/backup`, { recursive: true });
-  const old = `${folder}/c/backup/2020-01-01T00-00-00.000Z.backup`;
+  mkdirSync(`${folder}/c-5372b6d2/backup`, { recursive: true });
+  const old = `${folder}/c-5372b6d2/backup/2020-01-01T00-00-00.000Z.backup`;
   writeFileSync(old, '');
   const values = {
     'archive.destination': folder,
