@@ -179,6 +179,17 @@ describe('a lookup', () => {
     expect(seen).toEqual([]);
   });
 
+  it('is refused while too many are under way, and those that fail give their places back', async () => {
+    const { address } = await webServer(() => '{"header":{}}');
+    const { etcd } = testEtcd('', { 'egress.deny': '127.0.0.1:4' });
+    const reasons = await Promise.all(
+      Array.from({ length: 129 }, () => etcd.find('etcd://127.0.0.1:4/k').catch(String)),
+    );
+    expect(reasons.at(-2)).toContain('refused by the egress policy');
+    expect(reasons.at(-1)).toContain('under way already');
+    expect(await etcd.find(`etcd://${address}/k`)).toEqual([]);
+  });
+
   it('gives up on a silent member, and stays with the one that answers', async () => {
     let count = 0;
     const answer = () => (++count === 1 ? undefined : '{"header":{}}');
