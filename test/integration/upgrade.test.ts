@@ -6,6 +6,8 @@ import { dirname, join, relative } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it } from 'vitest';
 import { LocalCluster } from '../../bench/lib/local-cluster.ts';
+import { destinationFolder, filesIn, quickSaga } from '../helpers/safekeeping.ts';
+import { v1At } from '../helpers/v1.ts';
 import { type BranchView, Client, type QueryView, type TransactionView } from './lib/client.ts';
 
 const FIXTURES = join(import.meta.dirname, '../fixtures');
@@ -34,7 +36,10 @@ function unpack(from: string, to: string): void {
 }
 
 /** A node that finds the recorded directory in place of its own. */
-async function openRecorded(version: string): Promise<{
+async function openRecorded(
+  version: string,
+  moreConfig: readonly string[] = [],
+): Promise<{
   readonly node: LocalCluster;
   readonly client: Client;
   readonly answers: ReadonlyMap<string, QueryView>;
@@ -42,7 +47,10 @@ async function openRecorded(version: string): Promise<{
   readonly documents: object;
 }> {
   const fixture = join(FIXTURES, `data-${version}`);
-  cluster = await LocalCluster.create({ nodes: 1, extraConfig: CONFIG });
+  cluster = await LocalCluster.create({
+    nodes: 1,
+    extraConfig: [CONFIG, ...moreConfig].join('\n'),
+  });
   const data = join(cluster.node(1).directory, 'data');
   rmSync(data, { recursive: true });
   unpack(fixture, data);
@@ -120,6 +128,28 @@ it('a web hook is refused until the upgrade is finalized, because a leader of 0.
   const body = JSON.stringify({ name: 'ledger', url: 'http://127.0.0.1:4/' });
   const answer = await fetch(`${node.node(1).url}/v1/webhooks`, { method: 'POST', body });
   expect(await answer.text()).toContain('web hooks need cluster version 4');
+});
+
+it('scheduled backups and tracing wait until the upgrade is finalized, and then begin by themselves', async () => {
+  const folder = destinationFolder();
+  const { node, client } = await openRecorded('0.6.0', [
+    `backup: { destination: "${folder}" }`,
+    'tracing: { endpoint: "http://127.0.0.1:4/v1/traces" }',
+  ]);
+  const v1 = v1At(node.node(1).url);
+  const isTraced = async (gid: string) => {
+    await client.post('submit', quickSaga(gid));
+    return (await v1('GET /v1/transactions/{gid}', { gid })).traceId !== undefined;
+  };
+  expect({
+    isTraced: await isTraced('before-finalizing'),
+    hold: (await v1('GET /v1/backup/status')).hold,
+    files: readdirSync(folder),
+  }).toEqual({ isTraced: false, hold: 'upgrade', files: [] });
+
+  await v1('POST /v1/upgrade/finalize', {});
+  await expect.poll(() => filesIn(folder, '.backup')).not.toEqual([]);
+  expect(await isTraced('after-finalizing')).toBe(true);
 });
 
 describe.each(VERSIONS)('the data directory of version %s', (version) => {
