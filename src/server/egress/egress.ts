@@ -11,6 +11,7 @@ import {
   findPlaces,
   isHttpUrl,
   type NamePorts,
+  PacedReading,
   parseCallUrl,
   parseEtcdUrl,
   parseGrpcUrl,
@@ -65,6 +66,8 @@ export class Egress implements EgressPolicy {
   readonly lookup: LookupFunction;
   /** How the services of transactions are found. */
   readonly services: Required<NamePorts>;
+  /** All that this node asks in its own name shares the time for reading answers (guarded-http.ts). */
+  readonly reading: PacedReading;
   readonly #parts: EgressParts;
   #policy: Policy;
   #members: readonly Whereabouts[] = [];
@@ -80,6 +83,7 @@ export class Egress implements EgressPolicy {
   constructor(parts: EgressParts) {
     this.#parts = parts;
     this.lookup = parts.lookup;
+    this.reading = new PacedReading(parts.clock);
     const { nameServers, addressRefreshMs } = parts.settings.current.participants;
     this.services = serviceNames(splitAddresses(nameServers), parts.lookup, addressRefreshMs);
     this.#policy = this.#currentPolicy();

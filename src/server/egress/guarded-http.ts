@@ -3,11 +3,14 @@
 // These requests are few. So each has a connection of its own, and none outlives a change of the policy. Only web hooks keep
 // their connections, and ask the policy again themselves (webhooks/signed-poster.ts).
 
+import type { Readable } from 'node:stream';
+import { finished } from 'node:stream/promises';
 import type { ConnectionOptions } from 'node:tls';
 import { buildConnector, Client } from 'undici';
 import type { Egress } from './egress.ts';
 
 const ANSWER_BYTES_MAX = 1_024 * 1_024;
+const PIECES_MAX = 4_096;
 const FETCH_TIMEOUT_MS = 10_000;
 
 /** Options for a pool or a client of undici that asks for nothing but `url`. */
@@ -28,6 +31,8 @@ export function guardedConnections(
     dial(options, (...result) => {
       const refusal = result[0] === null ? egress.refusal(url, result[1].remoteAddress) : undefined;
       if (refusal === undefined) {
+        // Otherwise a few answers with endless headers would hold up a leader until it is deposed.
+        if (result[0] === null) egress.reading.pace(result[1], url.origin);
         done(...result);
         return;
       }
@@ -36,6 +41,20 @@ export function guardedConnections(
     });
   };
   return { connect, pipelining: 0 };
+}
+
+/** Each piece of a body costs time and memory, even if it has a single byte. So a limit of bytes is not enough. */
+export async function wholeBody(
+  body: Readable,
+  piecesMax = PIECES_MAX,
+): Promise<Buffer<ArrayBuffer>> {
+  const pieces: Buffer[] = [];
+  body.on('data', (piece: Buffer) => {
+    if (pieces.push(piece) === piecesMax + 1)
+      body.destroy(new Error(`it sent more than ${piecesMax} pieces`));
+  });
+  await finished(body);
+  return Buffer.concat(pieces);
 }
 
 type Fetch = (
@@ -59,7 +78,7 @@ export function guardedFetch(egress: Egress): Fetch {
         body: body ?? null,
         signal: signal ?? AbortSignal.timeout(FETCH_TIMEOUT_MS),
       });
-      const bytes = await answer.body.arrayBuffer();
+      const bytes = await wholeBody(answer.body);
       return new Response(bytes.byteLength === 0 ? null : bytes, { status: answer.statusCode });
     } finally {
       await client.destroy();

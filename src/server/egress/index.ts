@@ -2,4 +2,4 @@
 
 export { listenersOf } from './cluster-ports.ts';
 export { Egress } from './egress.ts';
-export { guardedConnections, guardedFetch } from './guarded-http.ts';
+export { guardedConnections, guardedFetch, wholeBody } from './guarded-http.ts';

@@ -3,14 +3,12 @@
 // Owns: going on to the next member, and signing in. Every request here may be made twice without harm.
 // Invariant: the password, the token and the certificate go to the given members only. No redirect is followed.
 
-import type { Readable } from 'node:stream';
-import { finished } from 'node:stream/promises';
 import type { ConnectionOptions } from 'node:tls';
 import { Client } from 'undici';
-import { EGRESS_REFUSAL, type PacedReading } from '../../engine/index.ts';
+import { EGRESS_REFUSAL } from '../../engine/index.ts';
 import type { Clock } from '../../raft/index.ts';
 import type { EtcdSettings } from '../config/index.ts';
-import { type Egress, guardedConnections } from '../egress/index.ts';
+import { type Egress, guardedConnections, wholeBody } from '../egress/index.ts';
 import {
   type Entry,
   EtcdError,
@@ -27,8 +25,6 @@ interface ClientParts {
   readonly egress: Egress;
   readonly clock: Clock;
   readonly members: readonly string[];
-  /** For hosts that a client has chosen. What they send must not hold up the leader. */
-  readonly reading?: PacedReading;
   readonly account?: EtcdSettings['account'];
   /** It is asked for each connection, because the files may be replaced. */
   readonly tls?: (() => Pick<ConnectionOptions, 'ca' | 'cert' | 'key'>) | undefined;
@@ -40,8 +36,6 @@ const TIMEOUT_MS = 2_000;
 const SIGN_IN_TIMEOUT_MS = 5_000;
 const SIGN_IN = 'auth/authenticate';
 const ANSWER_BYTES_MAX = 1_024 * 1_024;
-/** Each costs time and memory, even if it has a single byte. */
-const PIECES_MAX = 4_096;
 const ENTRIES_MAX = 256;
 
 const encoded = (text: string): string => Buffer.from(text).toString('base64');
@@ -155,17 +149,11 @@ export class EtcdClient {
 
   async #post(member: string, path: string, request: object, token: string): Promise<Fields> {
     if (this.#isClosed) throw new EtcdError(`etcd at ${member} is not asked any more`);
-    const { egress, clock, tls, reading } = this.#parts;
+    const { egress, clock, tls } = this.#parts;
     const url = new URL(`${tls === undefined ? 'http' : 'https'}://${member}/v3/${path}`);
     const timeoutMs = path === SIGN_IN ? SIGN_IN_TIMEOUT_MS : TIMEOUT_MS;
-    const guarded = guardedConnections(egress, url, timeoutMs, tls?.());
     const connection = new Client(url.origin, {
-      ...guarded,
-      connect: (options, done) =>
-        guarded.connect(options, (...result) => {
-          if (result[0] === null) reading?.pace(result[1], member);
-          done(...result);
-        }),
+      ...guardedConnections(egress, url, timeoutMs, tls?.()),
       maxResponseSize: ANSWER_BYTES_MAX,
     });
     this.#connections.add(connection);
@@ -181,7 +169,7 @@ export class EtcdClient {
         headers: token === '' ? {} : { authorization: token },
         body: JSON.stringify(request),
       });
-      return readAnswer(member, statusCode, await textFrom(member, body));
+      return readAnswer(member, statusCode, (await wholeBody(body)).toString());
     } catch (error) {
       throw error instanceof EtcdError
         ? error
@@ -192,16 +180,6 @@ export class EtcdClient {
       void connection.destroy();
     }
   }
-}
-
-async function textFrom(member: string, body: Readable): Promise<string> {
-  const pieces: Buffer[] = [];
-  body.on('data', (piece: Buffer) => {
-    if (pieces.push(piece) !== PIECES_MAX + 1) return;
-    body.destroy(new EtcdError(`etcd at ${member} sent more than ${PIECES_MAX} pieces`));
-  });
-  await finished(body);
-  return Buffer.concat(pieces).toString();
 }
 
 function wordsFor(error: unknown): string {

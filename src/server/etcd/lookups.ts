@@ -4,7 +4,7 @@
 // Invariant: a URL that names one member of this node's own etcd is looked up there, and its other hosts are not asked. So a
 // client cannot put a host of its own beside it to get the password.
 
-import { type EtcdUrl, type Instance, outsideContainer, PacedReading } from '../../engine/index.ts';
+import { type EtcdUrl, type Instance, outsideContainer } from '../../engine/index.ts';
 import type { Clock, Logger } from '../../raft/index.ts';
 import type { Egress } from '../egress/index.ts';
 import type { Metrics } from '../metrics/index.ts';
@@ -32,13 +32,11 @@ export class Lookups {
   /** By their members. The one that was used last comes last. */
   readonly #others = new Map<string, EtcdClient>();
   readonly #running = { own: 0, others: 0 };
-  readonly #reading: PacedReading;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: LookupParts, own: EtcdClient | undefined) {
     this.#parts = parts;
     this.#own = own;
-    this.#reading = new PacedReading(parts.clock);
   }
 
   /** @throws EtcdError */
@@ -89,8 +87,7 @@ export class Lookups {
     const { egress, clock, dockerHost } = this.#parts;
     const key = named.join();
     const members = dockerHost ? named.map(outsideContainer) : named;
-    const client =
-      this.#others.get(key) ?? new EtcdClient({ egress, clock, members, reading: this.#reading });
+    const client = this.#others.get(key) ?? new EtcdClient({ egress, clock, members });
     this.#others.delete(key);
     this.#others.set(key, client);
     const [oldest = key] = this.#others.keys();

@@ -8,6 +8,8 @@ import { type AskS3, elementsOf, s3Requests } from './s3-requests.ts';
 /** S3 takes 10,000 parts, so a file can have 156 GiB. */
 const PART_BYTES = 16 * 1_024 * 1_024;
 const LIST_PAGES_MAX = 100;
+/** A name keeps its whole page in memory. */
+const LIST_LENGTH_MAX = 64 * 1_024 * 1_024;
 const ABORT_TIMEOUT_MS = 2_000;
 const ONLY_IF_NEW = { 'if-none-match': '*' };
 
@@ -67,11 +69,13 @@ export class Bucket implements Destination {
       delimiter: '/',
     };
     const result = 'ListBucketResult';
-    for (let page = 0; page < LIST_PAGES_MAX; page += 1) {
+    let length = 0;
+    for (let page = 0; page < LIST_PAGES_MAX && length < LIST_LENGTH_MAX; page += 1) {
       const { xml } = await this.#ask({ method: 'GET', key: '', query, result }, this.#signal);
+      length += xml.length;
       for (const item of elementsOf(xml, 'Contents')) {
         const name = elementsOf(item, 'Key').join('').slice(this.#prefix.length);
-        found.push({ name, bytes: Number(elementsOf(item, 'Size')[0] ?? 0) });
+        found.push({ name, bytes: Number(/<Size>(\d{1,15})</.exec(item)?.[1] ?? 0) });
       }
       const [token = ''] = elementsOf(xml, 'NextContinuationToken');
       if (token === '') return found;

@@ -8,13 +8,16 @@ import { AwsV4Signer } from 'aws4fetch';
 import { Client } from 'undici';
 import type { Config } from '../config/index.ts';
 import { s3Problems } from '../config/safekeeping.ts';
-import { type Egress, guardedConnections } from '../egress/index.ts';
+import { type Egress, guardedConnections, wholeBody } from '../egress/index.ts';
 import { DestinationError } from './destination.ts';
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const REQUEST_TIMEOUT_MS = 120_000;
 const RETRY_DELAYS_MS = [200, 1_000];
 const ANSWER_BYTES_MAX = 4 * 1_024 * 1_024;
+/** A page of a list has 1,000 files, and a store may send each by itself. */
+const ELEMENTS_MAX = 10_000;
+const PIECES_MAX = 16_384;
 const HASHED_BYTES_MAX = 512 * 1_024;
 
 interface S3Request {
@@ -36,10 +39,13 @@ export type AskS3 = (request: S3Request, signal: AbortSignal) => Promise<S3Answe
 
 /** The contents of the elements of this name. Nothing is unescaped, because our keys and the ids of uploads need no escapes. */
 export function elementsOf(xml: string, name: string): readonly string[] {
-  return xml
-    .split(`<${name}>`)
-    .slice(1)
-    .map((rest) => rest.split(`</${name}>`, 1).join(''));
+  const rests = xml.split(`<${name}>`, ELEMENTS_MAX + 2).slice(1);
+  if (rests.length > ELEMENTS_MAX)
+    throw new DestinationError(
+      'REFUSED',
+      `the store has answered with more than ${ELEMENTS_MAX} elements ${name}`,
+    );
+  return rests.map((rest) => rest.split(`</${name}>`, 1).join(''));
 }
 
 export function bucketUrl({ endpoint, region }: Config['s3'], bucket: string): string {
@@ -99,7 +105,8 @@ async function send(
   signal.addEventListener('abort', giveUp);
   try {
     const sent = await client.request({ method, path: url.pathname + url.search, headers, body });
-    const answer = { xml: await sent.body.text(), etag: String(sent.headers['etag'] ?? '') };
+    const xml = (await wholeBody(sent.body, PIECES_MAX)).toString();
+    const answer = { xml, etag: String(sent.headers['etag'] ?? '') };
     return failureOf(request, sent.statusCode, answer) ?? answer;
   } catch (error) {
     const { message, code = '' } = error as NodeJS.ErrnoException;

@@ -248,14 +248,17 @@ export function configWith(flags: Readonly<Record<string, string>> = {}): Config
     .config;
 }
 
-export function testEgress(flags: Readonly<Record<string, string>> = {}): Egress {
+export function testEgress(
+  flags: Readonly<Record<string, string>> = {},
+  clock = REAL_CLOCK,
+): Egress {
   // Without ports of its own, because the system may give the default ones to a service of a test.
   const ports = { 'listen.httpPort': '0', 'listen.grpcPort': '0', 'listen.peerPort': '0' };
   return new Egress({
     settings: new LiveSettings(configWith({ ...ports, ...flags })),
     lookup,
     dockerHost: false,
-    clock: REAL_CLOCK,
+    clock,
     metrics: { egressRefused: () => undefined },
     logger: new RecordingLog(),
   });

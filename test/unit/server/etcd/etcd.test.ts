@@ -160,7 +160,7 @@ describe('a lookup', () => {
         REAL_CLOCK.defer(run);
       },
     });
-    expect(await testEtcd('', {}, slow).etcd.find(`etcd://${address}/k`)).toHaveLength(256);
+    expect(await testEtcd('', {}, slow, slow).etcd.find(`etcd://${address}/k`)).toHaveLength(256);
     expect(turnCount).toBeGreaterThan(3);
   });
 

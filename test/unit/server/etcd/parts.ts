@@ -15,6 +15,7 @@ export function testEtcd(
   target: string,
   more: Record<string, string> = {},
   clock = new ManualClock(),
+  readingClock?: ManualClock,
 ) {
   const flags = {
     'etcd.driver': 'dtm-driver-gozero',
@@ -29,7 +30,7 @@ export function testEtcd(
     clock,
     logger: new RecordingLog(),
     metrics: new Metrics('v0'),
-    egress: testEgress(flags),
+    egress: testEgress(flags, readingClock),
   };
   const etcd = new Etcd(config, {
     ...parts,
