@@ -72,6 +72,8 @@ async function addCluster({ files, missing }: Contents, cluster: Cluster): Promi
     targets: cluster.call('GET /v1/targets', ALL),
     alerts: cluster.call('GET /v1/alerts', ALL),
     jobs: cluster.call('GET /v1/jobs', {}),
+    webhooks: cluster.call('GET /v1/webhooks', {}).then(withoutPaths),
+    'archive-and-backups': cluster.call('GET /v1/backup/status', {}),
   };
   await Promise.allSettled(Object.values(asked));
   for (const [name, answer] of Object.entries(asked)) {
@@ -82,6 +84,11 @@ async function addCluster({ files, missing }: Contents, cluster: Cluster): Promi
       missing.push({ part: `cluster/${name}`, problem: error.message });
     }
   }
+}
+
+/** Some receivers have their secret in the path, and a bundle is handed to others. */
+function withoutPaths({ webhooks }: AnswerOf<'GET /v1/webhooks'>) {
+  return { webhooks: webhooks.map((hook) => ({ ...hook, url: hook.url.split('/', 3).join('/') })) };
 }
 
 function json(value: unknown): string {

@@ -115,6 +115,8 @@ function adviceOn(message: string, parser: Command): string | undefined {
   if (message.startsWith("unknown option '--token'"))
     return 'Put the token into ASSENT_TOKEN, or use --token-file, because others can see a command line.';
   const [, word] = /^unknown command '([^']*)'/.exec(message) ?? [];
+  if (word === 'restore' && (parser.parent === null || parser.name() === 'backup'))
+    return 'A backup is restored into a new cluster: run "assent-node data restore FILE" on the machine of its first node.';
   if (word === undefined || parser.parent !== null) return undefined;
   const meant = ['status', 'health'].includes(word)
     ? ['check', 'top', 'member list']

@@ -93,8 +93,10 @@ function makeTemporary(directory: string): void {
   process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
 }
 
-function withAdvice(error: unknown): never {
+export function withAdvice(error: unknown): never {
   if (!(error instanceof ListenError) || error.code !== 'ADDRESS_IN_USE') throw error;
+  // The advice is for the ports that are open by default. The message already names this one.
+  if (error.message.endsWith('listen.monitoringPort')) throw error;
   const advice = `Perhaps another node, or dtm, runs on this machine. To run beside it, choose three other ports:
   assent-node --dev --listen.httpPort 26789 --listen.grpcPort 26790 --listen.peerPort 26791`;
   throw new ListenError(error.code, `${error.message}\n${advice}`, error);

@@ -9,8 +9,8 @@ import { seedsAt } from './lib/seed.ts';
 
 const MARKUP = '<img src=x onerror=alert(1)>';
 
-async function startAlone() {
-  const cluster = await startCluster([1], { 'alerts.retryLimit': '1' });
+async function startAlone(flags: Readonly<Record<string, string>> = {}) {
+  const cluster = await startCluster([1], { 'alerts.retryLimit': '1', ...flags });
   onTestFinished(cluster.close);
   const node = cluster.nodes[0]!;
   const base = `http://127.0.0.1:${node.config.listen.httpPort}`;
@@ -19,6 +19,18 @@ async function startAlone() {
   const jam = (count: number) => seedsAt(base).sagas(MARKUP, count, [`${service.url}/pay`]);
   return { cluster, node, base, service, jam };
 }
+
+it('the cluster is not called well while backups fail or a web hook loses events', async () => {
+  const { node, base, service, jam } = await startAlone({
+    'backup.destination': '/dev/null/backups',
+  });
+  await node.v1('POST /v1/webhooks', { name: 'small', url: service.url, eventsMax: 1 });
+  await jam(3);
+  const page = await open('/', { base });
+  await page.getByText('Scheduled backups fail.').waitFor();
+  await page.getByText('It was full, and has lost 2 events.').waitFor();
+  await page.getByText('The cluster works, but needs attention.').waitFor();
+});
 
 it('an incident appears by itself with its cause, and is ended by keyboard', async () => {
   const { node, base, service, jam } = await startAlone();

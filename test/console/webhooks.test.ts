@@ -11,10 +11,15 @@ it('an operator discards one dead letter, and redelivers the other', async () =>
     await stage.v1('DELETE /v1/webhooks/{name}', { name });
   });
   await stage.seed.saga(name + MARKUP, [`${bank.url}/pay`]);
-  const page = await open('/webhooks', { as: 'operator' });
+  const page = await open('/', { as: 'operator' });
+  const notice = page.locator('.notice', { hasText: `The web hook ${name} ` });
+  await notice.getByText('It has 2 dead letters.').waitFor();
+  await notice.getByRole('link').click();
   const card = page.getByRole('region', { name, exact: true });
   await expect.poll(() => card.locator('tbody tr', { hasText: MARKUP }).count()).toBe(2);
   await shows(card, 'status 503');
+  await card.getByRole('heading', { name: 'events that were not delivered' }).waitFor();
+  await shows(card, 'The transaction became "Succeeded"');
 
   await button(card, 'Discard').first().click();
   expect(await confirmAndClose(page, 'Discard')).toEqual([

@@ -222,6 +222,7 @@ it.each(['people', 'scripts'])(
     await hasHook({ deadLetters: 2 });
     await step('webhook list', /ledger +sending +0 +0 +2 .*status 500/s);
     await step('webhook dead-letters ledger', /t-1 +prepared .*status 500/);
+    await step('webhook redeliver ledger --numbers 1,99 --yes', /has no dead letter 99/, 6);
     await step('webhook discard ledger --numbers 1 --yes', /1 dead letter discarded, 1 left/);
     await step('webhook redeliver ledger --yes', /1 dead letter queued again, 0 left/);
     await step('webhook test ledger', /has taken/);

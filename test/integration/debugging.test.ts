@@ -269,9 +269,12 @@ it('no secret and no payload is in the debug lines, or in the bundle of an admin
   for (const gid of called)
     expect((await send(node, `GET /api/dtmsvr/query?gid=${gid}`, ADMIN)).text, gid).toMatch(CANARY);
 
+  await node.v1('POST /v1/webhooks', { name: 'chat', url: 'http://127.0.0.1:4/canary' }, ADMIN);
   const { code, names, read } = await bundleAt(node, '--profile 20ms');
   expect(code).toBe(0);
   expect(read('cluster/stuck.json')).toContain('http_500');
+  expect(read('cluster/webhooks.json')).toContain('"url": "http://127.0.0.1:4"');
+  expect(read('cluster/archive-and-backups.json')).toContain('s3://bucket');
   expect(JSON.parse(read('node-1/cpu.cpuprofile'))).toHaveProperty('samples');
   expect(read('node-1/log.jsonl')).not.toContain('droppedFields');
   for (const module of ['api', 'access', 'txn', 'raft', 'storage', 'egress', 'alerts'])

@@ -8,7 +8,7 @@ import { isRefusal, queryClient } from './reads.ts';
 export type ClusterEvent = AnswerOf<'GET /v1/events'>;
 
 const APART_FROM_TRANSACTIONS =
-  /^GET \/v1\/(node|members|settings|tokens|audit|topics|alerts|jobs|certificates|egress)/;
+  /^GET \/v1\/(node|members|settings|tokens|audit|topics|alerts|jobs|certificates|egress|backup)/;
 
 const cache = queryClient.getQueryCache();
 const pacers = new WeakMap<object, Pacer>();

@@ -145,7 +145,7 @@ function failingWait({ state }: Transaction, call: string, obstacle: Obstacle): 
       unblock: 'its turn comes within the limits of the target ("assent target show")',
     };
   }
-  const { what, cure } = errorWords(errorKind);
+  const { what, cure } = errorWords(errorKind, obstacle.target);
   return {
     cause: 'failing',
     waitsFor: `${call}, which ${what} at attempt ${attemptCount}`,

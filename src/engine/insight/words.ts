@@ -1,6 +1,6 @@
 // The phrases of which explanations are made.
 
-import type { BranchDefinition, TransactionType } from '../transaction/index.ts';
+import { type BranchDefinition, parseEtcdUrl, type TransactionType } from '../transaction/index.ts';
 
 export const TYPE_NAMES: Readonly<Record<TransactionType, string>> = {
   saga: 'saga',
@@ -42,7 +42,16 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
   ],
 };
 
-export function errorWords(errorKind: string): { readonly what: string; readonly cure: string } {
+export function errorWords(
+  errorKind: string,
+  target: string,
+): { readonly what: string; readonly cure: string } {
+  if (errorKind === 'dns' && parseEtcdUrl(target) !== undefined) {
+    return {
+      what: 'had no known instance',
+      cure: 'the nodes find an instance of the service in etcd ("assent target show")',
+    };
+  }
   if (errorKind.startsWith('http_'))
     return { what: `answered ${errorKind.slice(5)}`, cure: 'the service answers 200' };
   if (errorKind.startsWith('grpc_'))

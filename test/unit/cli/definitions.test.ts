@@ -47,6 +47,8 @@ it.each([
   ['txn lsit', 'Did you mean list?'],
   ['status', 'Did you mean "assent check" or'],
   ['explain a', 'Did you mean "assent txn explain"?'],
+  ['backup restore a', 'assent-node data restore FILE'],
+  ['restore a', 'assent-node data restore FILE'],
   ['stuck --token a', 'Put the token into ASSENT_TOKEN'],
   ['txn show', "missing required argument 'gid'"],
   [

@@ -5,7 +5,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { loadConfig } from '../../../src/server/config/index.ts';
-import { devDefaults, prepareDevData, requireAloneOnLoopback } from '../../../src/server/dev.ts';
+import {
+  devDefaults,
+  prepareDevData,
+  requireAloneOnLoopback,
+  withAdvice,
+} from '../../../src/server/dev.ts';
+import { ListenError } from '../../../src/server/listening.ts';
 import { format } from '../../../src/server/replica/format.ts';
 
 function load(environment: Record<string, string>) {
@@ -49,4 +55,12 @@ describe('a node for development', () => {
       expect(files()).toEqual(before);
     },
   );
+});
+
+it.each([
+  ['listen.httpPort', /choose three other ports/],
+  ['listen.monitoringPort', /change listen.monitoringPort$/],
+])('the advice for a taken %s is about that port', (key, advice) => {
+  const error = new ListenError('ADDRESS_IN_USE', `stop it, or change ${key}`, undefined);
+  expect(() => withAdvice(error)).toThrow(advice);
 });

@@ -17,6 +17,7 @@ import {
 import { useFormat } from '../../words/index.ts';
 import { Activity } from './activity.tsx';
 import { Causes } from './causes.tsx';
+import { useTroubles } from './troubles.tsx';
 import { useWords } from './words.ts';
 import './overview.css';
 
@@ -29,23 +30,29 @@ const FLOWS = [
   { name: 'failed', tone: 'bad', statuses: ['failed'] },
 ] as const;
 
-function Verdict({ cluster, stuck, complete, isOld }: Overview & { isOld: boolean }) {
+function Verdict({ isOld, ...overview }: Overview & { isOld: boolean }) {
+  const { cluster, stuck, complete } = overview;
+  const troubles = useTroubles(overview);
   const [words, format] = [useWords(), useFormat()];
   if (isOld) return <Notice tone="neutral" title={words.isOld} />;
+  const health = cluster.health === 'well' && troubles.length > 0 ? 'degraded' : cluster.health;
   const isCalm = stuck.count === 0 && complete;
   const tone = ({ well: isCalm ? 'good' : 'warn', degraded: 'warn', unavailable: 'bad' } as const)[
-    cluster.health
+    health
   ];
   const title = (
     <>
-      {words.health[cluster.health]} {isCalm && words.noneStuck}
+      {words.health[health]} {isCalm && words.noneStuck}
       {stuck.count > 0 && words.stuckCount(format.number(stuck.count))}
     </>
   );
   return (
-    <Notice tone={tone} title={title}>
-      {!complete && words.incomplete}
-    </Notice>
+    <>
+      <Notice tone={tone} title={title}>
+        {!complete && words.incomplete}
+      </Notice>
+      {troubles}
+    </>
   );
 }
 

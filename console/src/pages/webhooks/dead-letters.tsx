@@ -11,10 +11,10 @@ import {
   Foreign,
   GidLink,
   QueryState,
-  Status,
   Table,
   Time,
 } from '../../ui/index.ts';
+import { useTerms } from '../../words/index.ts';
 import { useWords } from './words.ts';
 
 type DeadLetter = AnswerOf<'GET /v1/webhooks/{name}/dead-letters'>['deadLetters'][number];
@@ -35,12 +35,13 @@ export function DeadLetters({
   name: string;
   onChoose: (choice: Choice) => void;
 }) {
-  const words = useWords();
+  const [words, terms] = [useWords(), useTerms()];
   const [from, setFrom] = useState(1);
   const query = useRead('GET /v1/webhooks/{name}/dead-letters', { name, from, limit: 20 });
   const columns: Column<DeadLetter>[] = [
     { header: words.transaction, cell: ({ gid }) => <GidLink gid={gid} /> },
-    { header: words.status, cell: ({ status }) => <Status value={status} /> },
+    // A green badge would read as if the event had been delivered.
+    { header: words.event, cell: ({ status }) => words.became(terms.status(status)) },
     { header: words.changed, hideBelow: 'md', cell: ({ timeMs }) => <Time ms={timeMs} /> },
     {
       header: words.lastFailure,
@@ -68,6 +69,7 @@ export function DeadLetters({
     <QueryState query={query}>
       {({ deadLetters, next }) => (
         <>
+          <h3>{words.undelivered}</h3>
           <Table
             label={`${words.deadLetters}: ${name}`}
             rows={deadLetters}

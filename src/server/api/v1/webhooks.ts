@@ -115,9 +115,17 @@ async function settle(
   call: Call,
 ) {
   const hook = await existing(chosen.name, call);
+  const outbox = outboxOf(hook, call);
+  const absent = chosen.numbers?.find((number) => outbox.get(DEAD_QUEUE, number) === undefined);
+  if (absent !== undefined) {
+    throw new ApiError(
+      'NO_SUCH_THING',
+      `the web hook ${hook.name} has no dead letter ${absent}, so nothing was changed`,
+    );
+  }
   const choice = { ...chosen, action, id: hook.id };
   if (dryRun) {
-    const { objection, answer } = planDeadLetters(outboxOf(hook, call), hook, choice);
+    const { objection, answer } = planDeadLetters(outbox, hook, choice);
     if (objection !== undefined) throw new ApiError('NOT_POSSIBLE', objection);
     return { ...answer, index: null };
   }

@@ -74,6 +74,17 @@ describe('the kind of an error', () => {
 });
 
 describe('an explanation', () => {
+  it.each([
+    ['discovery:///pay/a.B/C', 'find an instance of the service in etcd'],
+    ['pay:80/a.B/C', 'the name of the host can be resolved'],
+  ])('says where the address of %s is missing', (action, cure) => {
+    const steps = [{ ...sagaInput('g', 1).steps![0]!, action }];
+    const replica = begun('submit', { steps, protocol: 'grpc' });
+    const detail = `a.B/C ${brokenOff('ENOTFOUND')}`;
+    replica.advance('g', 'submitted', [result(1, 'unknown', { detail })]);
+    expect(said(replica)).toContain(cure);
+  });
+
   it('follows a saga from its first call to the end of its rollback', () => {
     const replica = begun('submit');
     expect(said(replica)).toBe(

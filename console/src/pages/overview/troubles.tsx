@@ -1,0 +1,69 @@
+// What fails beside the transactions: the archive, the scheduled backups and the web hooks.
+
+import type { ReactNode } from 'react';
+import { type AnswerOf, useDenial, useRead } from '../../data/index.ts';
+import { ButtonLink, Notice, ServerText, Time } from '../../ui/index.ts';
+import { useFormat } from '../../words/index.ts';
+import { useWords } from './words.ts';
+
+type Overview = AnswerOf<'GET /v1/overview'>;
+
+/** Below this cluster version none of them runs, and a node may be too old to be asked. */
+const PLATFORM_VERSION = 4;
+/** The alert rules allow as much. */
+const OVERDUE_MS_MAX = 3_600_000;
+/** Nobody can reset the count of lost events, so the notice has to end by itself. */
+const LOSS_SHOWN_MS = 7 * 86_400_000;
+
+function useSafekeepingNotices(canAsk: boolean): readonly ReactNode[] {
+  const words = useWords();
+  const enabled = useDenial('status:read') === undefined && canAsk;
+  const { data } = useRead('GET /v1/backup/status', {}, { enabled });
+  if (data?.hold !== null) return [];
+  return (['archive', 'backup'] as const).flatMap((use) => {
+    const { problem = null, dueMs = null } = data[use] ?? {};
+    const isLate = dueMs !== null && data.nowMs - dueMs > OVERDUE_MS_MAX;
+    if (problem === null && !isLate) return [];
+    return (
+      <Notice key={use} tone="bad" title={(problem ? words.failing : words.late)[use]}>
+        {problem && (
+          <p>
+            {words.node(problem.nodeId)}: <ServerText text={`${problem.message}.`} />
+          </p>
+        )}
+        {words.began} <Time ms={problem?.sinceMs ?? dueMs} /> · <code>assent {use} status</code>
+      </Notice>
+    );
+  });
+}
+
+function useHookNotices(canAsk: boolean, nowMs: number): readonly ReactNode[] {
+  const [words, format] = [useWords(), useFormat()];
+  const enabled = useDenial('txn:read') === undefined && canAsk;
+  const { data } = useRead('GET /v1/webhooks', {}, { enabled });
+  return (data?.webhooks ?? []).flatMap((hook) => {
+    const hasLost = hook.lastDroppedMs !== null && nowMs - hook.lastDroppedMs < LOSS_SHOWN_MS;
+    const sentences = [
+      hasLost && words.lost(format.number(hook.dropped)),
+      hook.deadLetters > 0 && words.deadLetters(format.number(hook.deadLetters)),
+      hook.failing && hook.waiting > 0 && words.receiverFails,
+    ].filter((sentence) => sentence !== false);
+    if (sentences.length === 0) return [];
+    return (
+      <Notice
+        key={`hook ${hook.name}`}
+        tone={hasLost ? 'bad' : 'warn'}
+        title={words.hook(hook.name)}
+        action={<ButtonLink href="/webhooks">{words.allHooks}</ButtonLink>}
+      >
+        {sentences.join(' ')}
+      </Notice>
+    );
+  });
+}
+
+/** One notice for each. What the role may not read is not asked for, because a denial goes into the audit log. */
+export function useTroubles({ cluster, stale, nowMs }: Overview): readonly ReactNode[] {
+  const canAsk = !stale && cluster.clusterVersion >= PLATFORM_VERSION;
+  return [...useSafekeepingNotices(canAsk), ...useHookNotices(canAsk, nowMs)];
+}
