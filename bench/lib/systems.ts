@@ -39,12 +39,13 @@ export interface AssentOptions {
   readonly isSpread?: boolean;
   /** The program of another version. */
   readonly main?: string;
+  /** Settings other than the defaults, in YAML. */
+  readonly extraConfig?: string;
 }
 
-/** With default settings. */
 export async function startAssent(options: AssentOptions = {}): Promise<RunningSystem> {
-  const { nodes = 3, isSpread = false, main } = options;
-  const cluster = await LocalCluster.create({ nodes, ...(main !== undefined && { main }) });
+  const { nodes = 3, isSpread = false, ...others } = options;
+  const cluster = await LocalCluster.create({ nodes, ...others });
   try {
     await cluster.startAll();
   } catch (error) {
@@ -67,6 +68,19 @@ export async function startAssent(options: AssentOptions = {}): Promise<RunningS
     },
     stop: () => cluster.destroy(),
   };
+}
+
+/** Records one transaction in a hundred. The program of the participants stands in for the collector, because it takes everything. */
+async function startTraced(): Promise<RunningSystem> {
+  const { child, port } = await startListener(join(import.meta.dirname, 'participants.ts'), []);
+  const extraConfig = `tracing: { endpoint: "http://127.0.0.1:${port}/v1/traces", sampleRatio: 0.01 }`;
+  try {
+    const system = await startAssent({ extraConfig });
+    return { ...system, stop: () => system.stop().finally(() => stopProcess(child)) };
+  } catch (error) {
+    await stopProcess(child);
+    throw error;
+  }
 }
 
 export async function startFloor(processes = 3): Promise<RunningSystem> {
@@ -130,6 +144,7 @@ export interface System {
 /** By the names of --systems, in the order of the table. */
 export const SYSTEMS: ReadonlyMap<string, System> = new Map([
   ['assent', { start: () => startAssent(), isOptional: false }],
+  ['assent-traced', { start: startTraced, isOptional: false }],
   ['floor', { start: startFloor, isOptional: false }],
   ['dtm-bolt', { start: () => startDtmOn('bolt'), isOptional: true }],
   ['dtm-redis', { start: () => startDtmOn('redis'), isOptional: true }],
