@@ -3,6 +3,7 @@
 // Invariant: a change is sent again only if it is certain that nothing was done, or if its caller says that a second one
 // does no harm. Once its outcome is unknown, no later refusal is reported as if nothing had been done.
 
+import { setMaxListeners } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { AnswerOf, EndpointName, InputOf } from '../contract/index.ts';
@@ -41,6 +42,8 @@ export class Cluster {
     this.endpoints = [...new Set(endpoints)];
     this.#order = this.endpoints;
     this.#link = link;
+    // Each request listens to it. A debug bundle has more than ten at once, of which Node 20 would warn.
+    setMaxListeners(0, link.signal);
   }
 
   /** The same nodes, for requests that end with `signal`. */
