@@ -17,7 +17,13 @@ afterEach(() => cluster.close());
 async function monitored() {
   const port = await freePort();
   const statuses = (...paths: string[]) =>
-    Promise.all(paths.map(async (path) => (await fetch(`http://127.0.0.1:${port}${path}`)).status));
+    Promise.all(
+      paths.map(async (path) => {
+        const answer = await fetch(`http://127.0.0.1:${port}${path}`);
+        await answer.text();
+        return answer.status;
+      }),
+    );
   return { port, statuses, flags: { 'listen.monitoringPort': String(port) } };
 }
 

@@ -1,4 +1,4 @@
-// HTTP under the egress policy for what a node asks in its own name: alerts, and the keys of an identity provider.
+// HTTP under the egress policy for what a node asks in its own name: of an identity provider, a collector, etcd, S3 or a web hook.
 //
 // These requests are few. So each has a connection of its own, and none outlives a change of the policy. Only web hooks keep
 // their connections, and ask the policy again themselves (webhooks/signed-poster.ts).

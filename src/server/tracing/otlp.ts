@@ -7,7 +7,7 @@ import { JsonTraceSerializer, ProtobufTraceSerializer } from '@opentelemetry/otl
 import { type Resource, resourceFromAttributes } from '@opentelemetry/resources';
 import { Client } from 'undici';
 import { type Config, readPairs } from '../config/index.ts';
-import { type Egress, guardedConnections } from '../egress/index.ts';
+import { type Egress, guardedConnections, wholeBody } from '../egress/index.ts';
 import type { Attributes, Span } from './span.ts';
 import type { Collector } from './span-queue.ts';
 
@@ -52,7 +52,7 @@ export function otlpCollector(
           signal: AbortSignal.timeout(TIMEOUT_MS),
         });
         // The status counts, also if the rest of the answer is too long or never comes.
-        const answer = await body.bytes().catch(() => new Uint8Array());
+        const answer = await wholeBody(body).catch(() => new Uint8Array());
         if (statusCode < 300)
           return { kind: 'taken', rejectedCount: rejectedIn(answer, serializer) };
         return {
