@@ -2,6 +2,7 @@
 
 import { join } from 'node:path';
 import { createConnection } from 'mysql2/promise';
+import { until } from '../../bench/lib/local-cluster.ts';
 import { freePort } from '../helpers/free-ports.ts';
 import {
   findBinary,
@@ -18,7 +19,10 @@ const DATABASE = 'bank';
 
 /** A database `bank` and a user `assent` with every right, XA recovery among them. */
 async function createUser(socketPath: string, owner: string): Promise<void> {
-  const connection = await createConnection({ socketPath, user: owner });
+  // The server opens its port a moment before this socket.
+  const connection = await until('MariaDB takes connections on its socket', 60_000, () =>
+    createConnection({ socketPath, user: owner }).catch(() => undefined),
+  );
   await connection.query(`CREATE DATABASE ${DATABASE}`);
   await connection.query(`CREATE USER '${USER}'@'%' IDENTIFIED BY '${PASSWORD}'`);
   await connection.query(`GRANT ALL PRIVILEGES ON *.* TO '${USER}'@'%' WITH GRANT OPTION`);

@@ -5,12 +5,9 @@ import { createServer } from 'node:net';
 
 /**
  * Linux gives higher ones to outgoing connections, and to servers that take any. Such a port could be gone before the
- * server that it is meant for listens. A suite that runs beside another one has a range of its own, so that it does not take
- * the port of a node that is being restarted. `fetch` and browsers refuse some lower ports, of which 10080 is the highest.
+ * server that it is meant for listens. `fetch` and browsers refuse some lower ports, of which 10080 is the highest.
  */
-const PORTS = process.env['ASSENT_TEST_BESIDE']
-  ? { from: 28_000, to: 32_000 }
-  : { from: 10_100, to: 28_000 };
+const PORTS = { from: 10_100, to: 32_000 };
 /** Processes that run at the same time begin so far apart. */
 const DISTANCE = 100;
 
