@@ -94,12 +94,13 @@ groups:
           summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} cannot carry out entries as fast as they come."
           runbook: docs/operations/monitoring.md#assentapplylagging
 
+      # Only the leader compares clocks, and it hands over at once if its own is wrong.
       - alert: AssentClockSkew
-        expr: assent_raft_clock_suspect == 1
+        expr: max by (assent_cluster, peer) (abs(assent_raft_peer_clock_offset_seconds)) > 0.5
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: The clock of {{ $labels.instance }} differs from the others."
+          summary: "{{ $labels.assent_cluster }}: The clock of node {{ $labels.peer }} differs from that of the leader."
           runbook: docs/operations/monitoring.md#assentclockskew
 
       - alert: AssentTimeAdrift
@@ -168,8 +169,9 @@ groups:
           summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} waits long for a majority, and so does every client."
           runbook: docs/operations/monitoring.md#assentcommitsslow
 
+      # By default a node checks 30 wrong credentials of one address in a minute. Further ones get RATE_LIMITED.
       - alert: AssentAccessRefused
-        expr: sum by (assent_cluster) (rate(assent_api_rejected_total{code=~"UNAUTHENTICATED|FORBIDDEN"}[5m])) > 1
+        expr: sum by (assent_cluster) (rate(assent_api_rejected_total{code=~"UNAUTHENTICATED|FORBIDDEN"}[5m])) > 0.25
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -7,11 +7,11 @@
 //
 // Sources: docs/protocol.md §8; docs/metrics.md is tested against this registry.
 
-import { getHeapStatistics } from 'node:v8';
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { TRANSACTION_TYPES } from '../../engine/index.ts';
 import type { NodeStatusSource } from '../replica/status-source.ts';
 import { EtcdFigures } from './etcd-figures.ts';
+import { heapLimitBytes } from './heap-limit.ts';
 import {
   API_SECONDS,
   CALL_SECONDS,
@@ -374,10 +374,8 @@ export class Metrics {
 
   #registerInfo(version: string): void {
     const registers = [this.registry];
-    this.#gauge(
-      'assent_heap_limit_bytes',
-      'The size of the heap at which the process ends.',
-      () => getHeapStatistics().heap_size_limit,
+    this.#gauge('assent_heap_limit_bytes', 'The size of the heap at which the process ends.', () =>
+      heapLimitBytes(process),
     );
     new Gauge({
       name: 'dtm_server_info',

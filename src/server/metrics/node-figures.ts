@@ -88,7 +88,7 @@ const RAFT: readonly Figure<RaftStatus>[] = [
   ),
   figure(
     'raft_clock_suspect',
-    '1 when the clock of this node differs from the others.',
+    '1 on a leader whose clock differs from the others, until it has handed over.',
     (raft) => +raft.clockSuspect,
   ),
   figure(
@@ -341,6 +341,18 @@ function raftPeers(registry: Registry, source: NodeStatusSource): void {
       if (raft?.role !== 'leader') return;
       for (const { nodeId, matchIndex } of raft.peers) {
         this.set({ peer: nodeId }, Math.max(0, raft.lastIndex - matchIndex));
+      }
+    },
+  });
+  new Gauge({
+    name: 'assent_raft_peer_clock_offset_seconds',
+    help: 'How far the clock of another node is ahead, or behind if negative. Only on the leader.',
+    labelNames: ['peer'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const { nodeId, clockOffsetMs } of source.raft()?.peers ?? []) {
+        if (clockOffsetMs !== undefined) this.set({ peer: nodeId }, clockOffsetMs / 1_000);
       }
     },
   });

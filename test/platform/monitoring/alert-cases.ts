@@ -33,7 +33,7 @@ export const ALERT_CASES: Readonly<Record<string, Readonly<Record<string, Values
     assent_raft_commit_index: '9000',
     assent_raft_applied_index: ['1000', '8990'],
   },
-  AssentClockSkew: { assent_raft_clock_suspect: ['1', '0'] },
+  AssentClockSkew: { 'assent_raft_peer_clock_offset_seconds{peer="2"}': ['-2', '0.2'] },
   AssentTimeAdrift: { assent_raft_time_adrift: ['1', '0'] },
   AssentVersionSkew: {
     'assent_build_info{version="1"}': ['1', '1 1 0 stale'],
@@ -55,7 +55,7 @@ export const ALERT_CASES: Readonly<Record<string, Readonly<Record<string, Values
     'assent_raft_commit_duration_seconds_bucket{le="0.512"}': '0+100',
     'assent_raft_commit_duration_seconds_bucket{le="+Inf"}': '0+100',
   },
-  AssentAccessRefused: { 'assent_api_rejected_total{code="FORBIDDEN"}': ['0+100', '0+10'] },
+  AssentAccessRefused: { 'assent_api_rejected_total{code="UNAUTHENTICATED"}': ['0+30', '0+10'] },
   AssentTransactionsOverdue: {
     assent_raft_has_leader: ['1', '0'],
     assent_transactions_longest_overdue_seconds: '90',

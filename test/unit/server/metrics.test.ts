@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
+import { getHeapStatistics } from 'node:v8';
 import { describe, expect, it } from 'vitest';
 import type { ParticipantCaller } from '../../../src/engine/index.ts';
+import { heapLimitBytes } from '../../../src/server/metrics/heap-limit.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import { LastResult } from '../../../src/server/metrics/last-result.ts';
 import { ObservedCaller } from '../../../src/server/metrics/observed-caller.ts';
@@ -128,6 +130,26 @@ describe('metrics', () => {
     expect(text).not.toContain('role="leader"');
     expect(text).not.toContain('assent_raft_peer_lag_entries{');
     expect(text).toContain('assent_raft_is_leader 0\n');
+  });
+
+  it('shows how far the other clocks are off, where that is known', async () => {
+    const peers = [-1_500, undefined].map((clockOffsetMs, at) => ({
+      ...raftStatus({}).peers[0]!,
+      nodeId: at + 2,
+      clockOffsetMs,
+    }));
+    const metrics = new Metrics('v0');
+    metrics.observeNode(statusSource({ raft: () => raftStatus({ peers }) }));
+    expect((await metrics.text()).match(/(?<=^assent_raft_peer_clock_offset_seconds).*/gm)).toEqual(
+      ['{peer="2"} -1.5'],
+    );
+  });
+
+  it('takes the limit of the heap from the last option that sets it', () => {
+    const env = { NODE_OPTIONS: '--max-old-space-size=32 --max_old_space_size=64' };
+    expect(heapLimitBytes({ env, execArgv: [] })).toBe(64 * 2 ** 20);
+    expect(heapLimitBytes({ env, execArgv: ['--max-old-space-size=96'] })).toBe(96 * 2 ** 20);
+    expect(heapLimitBytes({ env: {}, execArgv: [] })).toBe(getHeapStatistics().heap_size_limit);
   });
 
   it('a part that is not open exports nothing', async () => {

@@ -1,0 +1,15 @@
+// How much a process can keep in its heap.
+//
+// The limit that V8 tells includes up to 192 MiB for new objects, in which nothing can stay. By default that is a small share.
+// But it does not shrink with --max-old-space-size, so a process with this option can end far below that limit.
+
+import { getHeapStatistics } from 'node:v8';
+
+export function heapLimitBytes({
+  env,
+  execArgv,
+}: Pick<NodeJS.Process, 'env' | 'execArgv'>): number {
+  const options = [env['NODE_OPTIONS'] ?? '', ...execArgv].join(' ');
+  const mebibytes = Number(options.match(/(?<=--max[-_]old[-_]space[-_]size=)\d+/g)?.at(-1) ?? 0);
+  return mebibytes > 0 ? mebibytes * 2 ** 20 : getHeapStatistics().heap_size_limit;
+}
