@@ -78,6 +78,18 @@ export default defineConfig({
         },
       },
       {
+        // Needs a build, Prometheus and root. Drills mostly wait, so all files run at once, and after other projects.
+        test: {
+          name: 'drills',
+          include: ['test/drills/**/*.test.ts'],
+          ...STEADY,
+          expect: { poll: { timeout: 2 * HANGS_AFTER_MS, interval: 250 } },
+          testTimeout: 5 * HANGS_AFTER_MS,
+          maxWorkers: 6,
+          sequence: { groupOrder: 1 },
+        },
+      },
+      {
         test: {
           name: 'abuse',
           include: ['test/hostile/abuse/**/*.test.ts'],

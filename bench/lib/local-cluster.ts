@@ -157,9 +157,10 @@ export class LocalCluster {
     return node;
   }
 
-  async start(id: number): Promise<void> {
+  /** `flags` are for Node.js, and for this start only. */
+  async start(id: number, flags: readonly string[] = []): Promise<void> {
     const node = this.node(id);
-    const child = this.#spawn(node, []);
+    const child = this.#spawn(node, [], flags);
     node.child = child;
     const ended = new Promise<never>((_resolve, reject) => {
       child.once('exit', (code, signal) => {
@@ -274,13 +275,14 @@ export class LocalCluster {
     return node;
   }
 
-  #spawn(node: LocalNode, args: readonly string[]): ChildProcess {
+  #spawn(node: LocalNode, args: readonly string[], flags: readonly string[] = []): ChildProcess {
     const config = [
       `--config=${join(node.directory, 'node.yaml')}`,
       ...Object.entries(node.settings).map(([path, value]) => `--${path}=${value}`),
     ];
     const log = openSync(join(node.directory, 'node.log'), 'a');
-    const child = spawn(process.execPath, [...this.#nodeFlags, node.main, ...config, ...args], {
+    const words = [...this.#nodeFlags, ...flags, node.main, ...config, ...args];
+    const child = spawn(process.execPath, words, {
       stdio: ['ignore', log, log],
       env: { ...process.env, UV_THREADPOOL_SIZE: process.env['UV_THREADPOOL_SIZE'] ?? '16' },
     });

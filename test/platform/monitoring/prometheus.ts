@@ -16,13 +16,15 @@ export interface Prometheus {
   stop(): Promise<void>;
 }
 
+const withoutWaiting = (rules: string): string =>
+  rules.replace(/^ +for: .*\n/gm, '').replace(/\) > 300$/gm, ') > 0');
+
 export async function startPrometheus(
   folder: string,
   targets: readonly string[],
+  hasten = withoutWaiting,
 ): Promise<Prometheus> {
-  const rules = readFileSync(RULES_FILE, 'utf8')
-    .replace(/^ +for: .*\n/gm, '')
-    .replace(/\) > 300$/gm, ') > 0');
+  const rules = hasten(readFileSync(RULES_FILE, 'utf8'));
   const config = readFileSync(CONFIG_FILE, 'utf8')
     .replaceAll('15s', '1s')
     .replace(/targets: .*/, `targets: ${JSON.stringify(targets)}`);

@@ -1,0 +1,60 @@
+// Data that are no longer what the node wrote.
+
+import { Level } from 'level';
+import { expect, it } from 'vitest';
+import { restOfKind } from '../../src/engine/machine/index.ts';
+import { seal, toBytes } from '../../src/engine/store/layout.ts';
+import { flipBit, stateDirectory, usedSegments } from '../chaos/lib/surgery.ts';
+import { Site } from './site.ts';
+
+/** Replaces the definition of a transaction, in the first range that a leader compares after its start. */
+async function overwrite(data: string, valueFor: (key: Uint8Array) => Uint8Array): Promise<void> {
+  const state = new Level<Uint8Array, Uint8Array>(stateDirectory(data), {
+    keyEncoding: 'view',
+    valueEncoding: 'view',
+  });
+  const { gte, lt } = restOfKind('');
+  const [key] = await state.keys({ gte: toBytes(gte), lt: toBytes(lt), limit: 1 }).all();
+  await state.put(key!, valueFor(key!));
+  await state.close();
+}
+
+const NONSENSE = Buffer.from('nonsense');
+
+it('a damaged state, states that differ and a damaged log raise alerts', async () => {
+  const site = await Site.create(3);
+  const { cluster } = site;
+  await site.open();
+  await expect.poll(() => site.write()).toContain('SUCCESS');
+  await cluster.whole();
+
+  await site.raises(['AssentDataDamaged'], async () => {
+    await cluster.stop(3);
+    await overwrite(site.data(3), () => NONSENSE);
+    // It ends when it finds the damage, perhaps before it has answered anybody.
+    await cluster.start(3).catch(() => undefined);
+    await expect.poll(() => cluster.node(3).child === undefined).toBe(true);
+    await cluster.start(3);
+  });
+
+  await site.raises(
+    ['AssentStatesDiffer', 'AssentStatesDifferUndecided', 'AssentTransactionsNotCounted'],
+    async () => {
+      await cluster.stop(2);
+      // Node 2 lacks this entry, so it cannot be elected.
+      await expect.poll(() => site.write()).toContain('SUCCESS');
+      await Promise.all([cluster.stop(1), cluster.stop(3)]);
+      // Bad memory can spoil a value before it gets its checksum.
+      await overwrite(site.data(2), (key) => seal(key, NONSENSE));
+      await cluster.start(2);
+      await cluster.start(1);
+    },
+  );
+
+  await site.raises(['AssentNodeRecovering'], async () => {
+    // A leader would repair it at once.
+    for (const id of [1, 2]) cluster.signal(id, 'SIGKILL');
+    flipBit(usedSegments(site.data(3))[0]!.path, 80);
+    await cluster.start(3);
+  });
+});

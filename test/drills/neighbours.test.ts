@@ -1,0 +1,90 @@
+// Trouble with what is around a node: services, receivers, name servers, etcd, certificates and the place of its backups.
+
+import { mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { it, onTestFinished } from 'vitest';
+import { freePort } from '../helpers/free-ports.ts';
+import { nameServer } from '../helpers/name-server.ts';
+import { newAuthority, PemFiles } from '../integration/lib/authority.ts';
+import { ERROR, FAILURE, ONGOING, Participant } from '../integration/lib/participant.ts';
+import { clockAhead, Site } from './site.ts';
+
+it('neighbours that fail raise alerts, and more of them when hours have passed', async () => {
+  const service = await Participant.start();
+  onTestFinished(() => service.stop());
+  const broken = service.on('broken', ERROR);
+  const names = await nameServer();
+  const pems = new PemFiles('tls', newAuthority().api);
+  const site = await Site.create(1, {
+    ...pems.flags,
+    'tls.apis': 'grpc',
+    'participants.nameServers': names.address,
+    'backup.schedule': '1h',
+  });
+  const { cluster, v1 } = site;
+  const backups = join(cluster.directory, 'backups');
+  const setBackups = (folder: string) =>
+    v1('POST /v1/settings', { values: { 'backup.destination': folder } });
+  await site.open();
+
+  await Promise.all([
+    site.raises(['AssentEgressDenied'], () => site.saga('http://169.254.169.254/latest')),
+    site.raises(['AssentTargetFailing'], () => site.saga(service.on('refuses', FAILURE), broken)),
+    site.raises(['AssentTargetPausedLong'], () =>
+      v1('POST /v1/targets/{target}/pause', {
+        target: 'http://127.0.0.2:8080',
+        reason: 'a drill',
+        force: true,
+      }),
+    ),
+    site.raises(['AssentAddressesStale'], async () => {
+      names.hosts.set('shop.test', ['127.0.0.1']);
+      await site.saga(service.on('busy', ONGOING).replace('127.0.0.1', 'shop.test'));
+      await service.called('busy');
+      names.isBroken = true;
+    }),
+    site.raises(['AssentWebhookDeadLetters'], async () => {
+      await v1('POST /v1/webhooks', { name: 'hasty', url: broken, attemptsMax: 1 });
+      await site.write();
+    }),
+    site.raises(['AssentDestinationFailing', 'AssentBackupMissing'], () =>
+      setBackups(join(cluster.directory, 'missing')),
+    ),
+  ]);
+
+  await v1('POST /v1/webhooks', { name: 'small', url: broken, types: ['tcc'], eventsMax: 3 });
+  await site.shows('assent_webhook_dropped_events{hook="small"}');
+  const writeTwo = () => Promise.all([site.write(), site.write()]);
+  await site.raises(['AssentWebhookFillingUp'], writeTwo);
+  await site.raises(['AssentWebhookDropsEvents'], writeTwo);
+
+  await site.raises(['AssentCertificateExpiring'], () => pems.write(newAuthority(20).api));
+  await site.raises(['AssentCertificateAboutToExpire'], () => pems.write(newAuthority(2).api));
+
+  mkdirSync(backups);
+  await setBackups(backups);
+  await site.shows('assent_safekeeping_age_seconds{use="backup"}');
+  await site.raises(
+    [
+      'AssentTransactionsStuck',
+      'AssentRollbackStuck',
+      'AssentWebhookBehind',
+      'AssentDestinationOverdue',
+      'AssentEtcdFailing',
+    ],
+    async () => {
+      rmSync(backups, { recursive: true });
+      Object.assign(cluster.node(1).settings, {
+        'etcd.driver': 'dtm-driver-gozero',
+        'etcd.target': `etcd://127.0.0.1:${await freePort()}/dtmservice`,
+        'etcd.endpoint': cluster.node(1).grpcAddress,
+      });
+      // For the node, this is an outage of three hours.
+      await site.restart(1, [clockAhead(3 * 3_600)]);
+    },
+  );
+
+  await site.raises(['AssentCertificateUnusable'], () =>
+    pems.write({ key: newAuthority().api.key }),
+  );
+});
