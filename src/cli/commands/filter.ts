@@ -15,6 +15,9 @@ import {
 } from '../parameters.ts';
 import type { Session } from '../session.ts';
 
+export const STATUSES = ['prepared', 'submitted', 'aborting', 'succeed', 'failed'] as const;
+export const TYPES = ['saga', 'tcc', 'xa', 'msg', 'workflow'] as const;
+
 export const GID = text('gid', 'The id of the transaction.');
 
 export const FILTER_OPTIONS = {
@@ -26,20 +29,8 @@ export const FILTER_OPTIONS = {
   error: optional(
     text('kind', 'Only those that are stuck on this error, as "assent stuck" names it.'),
   ),
-  status: optional(
-    list(
-      choice('status', 'Only those with one of these.', [
-        'prepared',
-        'submitted',
-        'aborting',
-        'succeed',
-        'failed',
-      ]),
-    ),
-  ),
-  type: optional(
-    choice('type', 'Only those of this pattern.', ['saga', 'tcc', 'xa', 'msg', 'workflow']),
-  ),
+  status: optional(list(choice('status', 'Only those with one of these.', STATUSES))),
+  type: optional(choice('type', 'Only those of this pattern.', TYPES)),
   gidPrefix: optional(text('prefix', 'Only those whose gid begins so.')),
   attempts: optional(integer('Only those with a step that was called at least so often.')),
   olderThan: optional(duration('Only those that were created at least so long ago.')),

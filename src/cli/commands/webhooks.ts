@@ -14,6 +14,7 @@ import {
 } from '../parameters.ts';
 import type { Session } from '../session.ts';
 import { counted, timeText } from '../text.ts';
+import { STATUSES, TYPES } from './filter.ts';
 
 type Issued = AnswerOf<'POST /v1/webhooks'>;
 type Webhook = Issued['webhook'];
@@ -131,20 +132,8 @@ export const WEBHOOK_COMMANDS = [
     example: 'ledger https://ledger.example/events --status succeed,failed',
     args: { ...args, url: text('url', 'Where its events are posted.') },
     options: {
-      status: optional(
-        list(
-          choice('status', 'Only changes to these statuses.', [
-            'prepared',
-            'submitted',
-            'aborting',
-            'succeed',
-            'failed',
-          ]),
-        ),
-      ),
-      type: optional(
-        list(choice('type', 'Only these types.', ['saga', 'tcc', 'xa', 'msg', 'workflow'])),
-      ),
+      status: optional(list(choice('status', 'Only changes to these statuses.', STATUSES))),
+      type: optional(list(choice('type', 'Only these types.', TYPES))),
       gidPrefix: optional(text('prefix', 'Only the gids that begin so.')),
       attempts: orElse('10', integer('After so many failures, an event is a dead letter.', 1, 20)),
       concurrency: orElse('64', integer('How many requests the receiver gets at once.', 1, 512)),
