@@ -71,6 +71,7 @@ export {
   EVENTS_AT_ONCE_MAX,
   errorKindOf,
   gidsOf,
+  INTEGRITY_VERSION,
   isOwnGid,
   isUnreached,
   JOB_FAILURES,

@@ -58,6 +58,7 @@ export {
   type Deed,
   DIRECTIVES_VERSION,
   type DirectiveRefusal,
+  INTEGRITY_VERSION,
   PLATFORM_VERSION,
   type Role,
 } from './directives/types.ts';

@@ -18,8 +18,9 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *   2  release 0.5: addresses in the configuration, changes of members, the quarantine
  *   3  releases 0.6 and 0.7: directives, and what they keep: the audit log, settings, tokens, targets, alerts and jobs
  *   4  release 0.8: the trace of a transaction, and what is kept for web hooks, archives and scheduled backups
+ *   5  release 0.9: checks on what a leader has read, the identity of a start, and time that only elapses
  */
-export const CLUSTER_VERSION_MAX = 4;
+export const CLUSTER_VERSION_MAX = 5;
 
 export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
   return version;

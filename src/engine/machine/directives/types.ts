@@ -4,6 +4,8 @@
 export const DIRECTIVES_VERSION = 3;
 /** From this cluster version on, what 0.8 has added may be stored, such as the trace of a transaction. */
 export const PLATFORM_VERSION = 4;
+/** From this cluster version on, what 0.9 has added may be stored and replicated. */
+export const INTEGRITY_VERSION = 5;
 
 export type Role = 'viewer' | 'service' | 'operator' | 'admin';
 
