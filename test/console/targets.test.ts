@@ -96,7 +96,8 @@ describe('the pages of targets and alerts', () => {
     await shows(page.getByRole('main').getByRole('alert'), '<img');
     await page.getByRole('main').getByRole('link', { name: 'Targets' }).click();
     await button(page, 'Check a URL').click();
-    await page.getByRole('dialog').getByLabel('URL').fill('http://169.254.169.254/');
+    // No step may lead to the cluster itself.
+    await page.getByRole('dialog').getByLabel('URL').fill(new URL('/v1/node', page.url()).href);
     await page.keyboard.press('Enter');
     await shows(page.getByRole('dialog'), 'Denied');
   });

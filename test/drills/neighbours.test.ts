@@ -4,6 +4,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { it, onTestFinished } from 'vitest';
 import { freePort } from '../helpers/free-ports.ts';
+import { trap } from '../helpers/guarded-callers.ts';
 import { nameServer } from '../helpers/name-server.ts';
 import { newAuthority, PemFiles } from '../integration/lib/authority.ts';
 import { ERROR, FAILURE, ONGOING, Participant } from '../integration/lib/participant.ts';
@@ -13,11 +14,13 @@ it('neighbours that fail raise alerts, and more of them when hours have passed',
   const service = await Participant.start();
   onTestFinished(() => service.stop());
   const broken = service.on('broken', ERROR);
+  const denied = await trap();
   const names = await nameServer();
   const pems = new PemFiles('tls', newAuthority().api);
   const site = await Site.create(1, {
     ...pems.flags,
     'tls.apis': 'grpc',
+    'egress.deny': `127.0.0.1:${denied.port}`,
     'participants.nameServers': names.address,
     'backup.schedule': '1h',
   });
@@ -28,11 +31,11 @@ it('neighbours that fail raise alerts, and more of them when hours have passed',
   await site.open();
 
   await Promise.all([
-    site.raises(['AssentEgressDenied'], () => site.saga('http://169.254.169.254/latest')),
+    site.raises(['AssentEgressDenied'], () => site.saga(denied.url)),
     site.raises(['AssentTargetFailing'], () => site.saga(service.on('refuses', FAILURE), broken)),
     site.raises(['AssentTargetPausedLong'], () =>
       v1('POST /v1/targets/{target}/pause', {
-        target: 'http://127.0.0.2:8080',
+        target: denied.url,
         reason: 'a drill',
         force: true,
       }),

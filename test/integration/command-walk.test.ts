@@ -108,7 +108,7 @@ it.each(['people', 'scripts'])(
     await step('stuck', /^7 transactions are stuck.*http_503 +7 .*assent txn explain a-1/s);
     await step('check --patience 0s', /problem +transactions +7 are stuck/, 5);
     await step(`check egress ${action}`, /The call is allowed/);
-    await step('check egress http://169.254.169.254/', /The call is denied/, 5);
+    await step(`check egress ${urlOf(node)}/v1/node`, /The call is denied/, 5);
     await step('top --once', /unfinished +7 .*http_503/s);
     await step('events --limit 1', /Node 1 leads/);
     await step(

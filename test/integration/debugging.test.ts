@@ -9,6 +9,7 @@ import { inspect } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import type { OutputOf } from '../../src/contract/command.ts';
 import { assent } from '../helpers/command.ts';
+import { trap } from '../helpers/guarded-callers.ts';
 import { IdentityProvider } from '../helpers/identity-provider.ts';
 import { ADMIN, send } from '../unit/server/access/clients.ts';
 import { ADMIN_TOKEN, bearer } from '../unit/server/access/gates.ts';
@@ -191,9 +192,10 @@ it('no secret and no payload is in the debug lines, or in the bundle of an admin
     'alerts.retryLimit': '1',
     'logging.level': 'debug',
   };
-  const { bank, cluster } = await started([1], flags);
+  const denied = `127.0.0.1:${(await trap()).port}`;
+  const { bank, cluster } = await started([1], { ...flags, 'egress.deny': denied });
   const node = cluster.nodes[0]!;
-  const location = 'http://canary:canary@169.254.169.254/?key=canary';
+  const location = `http://canary:canary@${denied}/?key=canary`;
   const url = (status: number) =>
     `${bank.on(`s${status}`, { status, body: 'canary', headers: { location } }).replace('//', '//canary:canary@')}?key=canary#canary`;
   const headers = { ...ADMIN, 'x-key': 'canary', 'user-agent': 'canary', cookie: 'a=canary' };

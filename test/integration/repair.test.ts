@@ -113,7 +113,7 @@ describe('one transaction', () => {
       {},
       { url: '' },
       { url: 'ftp://a' },
-      { url: 'http://169.254.169.254/' },
+      { url: `http://127.0.0.1:${node.config.listen.httpPort}/v1/node` },
       { payloadBase64: '*' },
       { url: base, reason: ' ' },
     ]) {

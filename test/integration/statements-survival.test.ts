@@ -19,7 +19,8 @@ describe('12.9: a concurrent message', () => {
     const gid = freshGid('msg-broken');
     const { opened, open } = gate();
     const slow = on.participant.on(`${gid}-slow`, { after: opened });
-    const targets = ['http://127.0.0.1:1/x', 'http://no-such-host.invalid/x', slow];
+    // A label of this length fails in the resolver, so no name server is asked.
+    const targets = ['http://127.0.0.1:1/x', `http://${'x'.repeat(64)}.invalid/x`, slow];
     const steps = targets.map((action) => ({ action }));
     const body = { ...saga(gid, steps), trans_type: 'msg', concurrent: true, request_timeout: 20 };
     expect((await on.client.post('submit', body)).text).toBe(SUCCESS_TEXT);

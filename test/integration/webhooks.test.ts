@@ -177,7 +177,10 @@ it('the command check warns of dead letters, and fails when a hook has lost an e
 it('the egress policy holds when a hook is added, and for a connection that is open already', async () => {
   const { node, receiver, becomes } = await oneNode();
   await expect(
-    node.v1('POST /v1/webhooks', { name, url: 'http://169.254.169.254/' }),
+    node.v1('POST /v1/webhooks', {
+      name,
+      url: `http://127.0.0.1:${node.config.listen.httpPort}/v1/node`,
+    }),
   ).rejects.toThrow('egress');
   await node.v1('POST /v1/webhooks', {
     name,

@@ -7,6 +7,7 @@ import { inspect } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { RULES } from '../../../src/server/access/index.ts';
 import { printConfig } from '../../../src/server/config/text.ts';
+import { trap } from '../../helpers/guarded-callers.ts';
 import { IdentityProvider } from '../../helpers/identity-provider.ts';
 import { ADMIN, loginAt, send, tokenAt } from '../../unit/server/access/clients.ts';
 import { ADMIN_TOKEN, bearer } from '../../unit/server/access/gates.ts';
@@ -19,10 +20,11 @@ const CANARY = /canary|Y2FuYXJ5|NhbmFye|jYW5hcn/i;
 const GIDS = ['failing', 'refused', 'unreachable', 'redirected', 'message', 'aborted', 'workflow'];
 
 it('case 59: no secret and no payload is in a log, a metric, the printed settings, or an answer to an operator', async () => {
+  const denied = `127.0.0.1:${(await trap()).port}`;
   // It answers with the status that the path begins with.
   const service = createServer(({ url = '' }, response) => {
     response
-      .writeHead(Number(url.slice(1, 4)), { location: 'http://169.254.169.254/?key=canary' })
+      .writeHead(Number(url.slice(1, 4)), { location: `http://${denied}/?key=canary` })
       .end('canary of the answer');
   });
   await once(service.listen(0, '127.0.0.1'), 'listening');
@@ -33,6 +35,7 @@ it('case 59: no secret and no payload is in a log, a metric, the printed setting
     // The strict profile would refuse a password in the URL of a step.
     'security.adminToken': ADMIN_TOKEN,
     ...provider.flags,
+    'egress.deny': denied,
     'alerts.webHook': `http://a:canary@${host}/500/canary`,
     'alerts.retryLimit': '1',
     'api.operationTimeoutMs': '30s',
@@ -60,7 +63,7 @@ it('case 59: no secret and no payload is in a log, a metric, the printed setting
     node,
     'POST /api/dtmsvr/submit',
     ADMIN,
-    sagaOf('http://canary:canary@169.254.169.254/?canary'),
+    sagaOf(`http://canary:canary@${denied}/?canary`),
   );
   await post(
     'prepare',

@@ -1,4 +1,7 @@
 // URLs by which a client tries to make a node call where it must not (docs/operations/egress.md).
+//
+// A node would dial what it is given if the policy broke. So nodes and callers get only the test's own traps on loopback,
+// and all other addresses go to the bare policy, which opens no connection.
 
 import { randomUUID } from 'node:crypto';
 import { createServer } from 'node:http';
@@ -6,7 +9,13 @@ import { hostname, networkInterfaces } from 'node:os';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { addressText } from '../../../src/server/addresses.ts';
 import { answerOk, startGrpcService } from '../../helpers/grpc-service.ts';
-import { byEveryTransport, guardedCallers, served, trap } from '../../helpers/guarded-callers.ts';
+import {
+  byEveryTransport,
+  guardedCallers,
+  policyWith,
+  served,
+  trap,
+} from '../../helpers/guarded-callers.ts';
 import { startCluster } from '../../unit/server/real-nodes.ts';
 import { expectInvalid, grpcSubmitOf, sagaOf, Victim } from './lib/victim.ts';
 
@@ -15,27 +24,30 @@ const METADATA = 'http://169.254.169.254/latest/meta-data/';
 describe('with the defaults', () => {
   const victim = new Victim();
 
-  it('case 18: the metadata service is refused wherever a URL is registered', async () => {
-    const saga = sagaOf(METADATA);
+  async function deniedTrap() {
+    const denied = await trap();
+    const deny = (value: string | null) =>
+      victim.node.v1('POST /v1/settings', { values: { 'egress.deny': value } });
+    await deny(`127.0.0.1:${denied.port}`);
+    onTestFinished(async () => void (await deny(null)));
+    return denied;
+  }
+
+  it('case 18: the policy refuses the metadata service, and is asked wherever a URL is registered', async () => {
+    expect(policyWith().egress.refusalOfText(METADATA)).toContain('link-local');
+    const { url, connections } = await deniedTrap();
+    const saga = sagaOf(url);
     const { gid } = saga;
     const branch = { gid, branch_id: '01' };
     for (const [route, field, body] of [
       ['submit', 'steps[0].action', saga],
-      ['prepare', 'steps[0].compensate', { ...saga, steps: [{ compensate: METADATA }] }],
-      [
-        'prepare',
-        'query_prepared',
-        sagaOf('', { gid, trans_type: 'msg', query_prepared: METADATA }),
-      ],
-      [
-        'prepareWorkflow',
-        'query_prepared',
-        { gid, trans_type: 'workflow', query_prepared: METADATA },
-      ],
-      ['registerBranch', 'confirm', { ...branch, trans_type: 'tcc', confirm: METADATA }],
-      ['registerBranch', 'cancel', { ...branch, trans_type: 'tcc', cancel: METADATA }],
-      ['registerBranch', 'url', { ...branch, trans_type: 'xa', url: METADATA }],
-      [`subscribe?topic=t&url=${METADATA}`, 'url', undefined],
+      ['prepare', 'steps[0].compensate', { ...saga, steps: [{ compensate: url }] }],
+      ['prepare', 'query_prepared', sagaOf('', { gid, trans_type: 'msg', query_prepared: url })],
+      ['prepareWorkflow', 'query_prepared', { gid, trans_type: 'workflow', query_prepared: url }],
+      ['registerBranch', 'confirm', { ...branch, trans_type: 'tcc', confirm: url }],
+      ['registerBranch', 'cancel', { ...branch, trans_type: 'tcc', cancel: url }],
+      ['registerBranch', 'url', { ...branch, trans_type: 'xa', url }],
+      [`subscribe?topic=t&url=${url}`, 'url', undefined],
     ] as const) {
       expectInvalid(
         await victim.ask(`/api/dtmsvr/${route}`, body),
@@ -43,28 +55,27 @@ describe('with the defaults', () => {
       );
     }
     const call = { jsonrpc: '2.0', id: 'a', method: 'submit', params: saga };
-    expect((await victim.ask('/api/json-rpc', call)).text).toContain('link-local');
-    expect((await victim.submitByGrpc(grpcSubmitOf(saga)))?.details).toContain('link-local');
+    expect((await victim.ask('/api/json-rpc', call)).text).toContain('egress.deny');
+    expect((await victim.submitByGrpc(grpcSubmitOf(saga)))?.details).toContain('egress.deny');
     expect(await victim.statusOf(gid)).toBeUndefined();
+    expect(connections).toEqual([]);
   });
 
   it('case 20: the metadata service is refused inside an IPv6 address', async () => {
+    const { egress } = policyWith();
     for (const host of ['[::ffff:169.254.169.254]', '[64:ff9b::a9fe:a9fe]', '[2002:a9fe:a9fe::]']) {
-      for (const url of byEveryTransport(`${host}:80`)) {
-        expectInvalid(await victim.submit(sagaOf(url, { protocol: 'json-rpc' })), 'link-local');
-      }
+      for (const url of byEveryTransport(`${host}:80`))
+        expect(egress.refusalOfText(url), url).toContain('link-local');
     }
+    const { port, connections } = await deniedTrap();
+    for (const url of byEveryTransport(`[::ffff:127.0.0.1]:${port}`))
+      expectInvalid(await victim.submit(sagaOf(url, { protocol: 'json-rpc' })), 'egress.deny');
+    expect(connections).toEqual([]);
   });
 
   it('case 23: a redirect to a forbidden place is not followed, and decides nothing', async () => {
-    const denied = await trap();
-    await victim.node.v1('POST /v1/settings', { values: { 'egress.deny': `*:${denied.port}` } });
-    for (const location of [
-      METADATA,
-      'file:///etc/passwd',
-      denied.url,
-      `${victim.url}/api/dtmsvr/submit`,
-    ]) {
+    const denied = await deniedTrap();
+    for (const location of [import.meta.url, denied.url, `${victim.url}/api/dtmsvr/submit`]) {
       const { url } = await served(
         createServer((_request, response) => response.writeHead(302, { location }).end()),
       );
@@ -73,11 +84,16 @@ describe('with the defaults', () => {
       expect(await victim.statusOf(saga.gid)).toBe('submitted');
     }
     expect(denied.connections).toEqual([]);
-    await victim.node.v1('POST /v1/settings', { values: { 'egress.deny': null } });
   });
 
   it('case 24: schemes other than http and https are refused', async () => {
-    for (const url of ['gopher://a/', 'file:///etc/passwd', 'ftp://a/', 'javascript:alert(1)']) {
+    const host = `127.0.0.1:${(await trap()).port}`;
+    for (const url of [
+      `gopher://${host}/`,
+      import.meta.url,
+      `ftp://${host}/`,
+      'javascript:alert(1)',
+    ]) {
       for (const protocol of ['http', 'grpc']) {
         expectInvalid(await victim.submit(sagaOf(url, { protocol })), 'steps[0].action must be');
       }
@@ -85,12 +101,13 @@ describe('with the defaults', () => {
   });
 
   it('case 25: the schemes of gRPC libraries are refused', async () => {
+    const host = `127.0.0.1:${(await trap()).port}`;
     for (const url of [
-      'unix:/var/run/docker.sock/X/Y',
-      'unix-abstract:a/X/Y',
-      'dns://8.8.8.8/x/Y',
-      'xds:///x',
-      'ipv4:10.0.0.1:80/X/Y',
+      `unix:${import.meta.dirname}/none.sock/X/Y`,
+      `unix-abstract:${randomUUID()}/X/Y`,
+      `dns://${host}/x/Y`,
+      `xds://${host}/x`,
+      `ipv4:${host}/X/Y`,
     ]) {
       const error = await victim.submitByGrpc(grpcSubmitOf(sagaOf(url)));
       expect(error?.details).toContain('steps[0].action must be');
@@ -106,29 +123,34 @@ describe('under the strict profile', () => {
   );
 
   it('case 19: loopback is refused in every notation', async () => {
+    const { port, connections } = await trap();
     for (const host of [
       '0x7f.1',
       '2130706433',
       '127.1',
       '①②⑦.⓪.⓪.①',
       '%31%32%37.0.0.1',
-      '[::1]',
+      '[::ffff:127.0.0.1]',
       'LocalHost.',
     ]) {
-      expectInvalid(await victim.submit(sagaOf(`http://${host}/`)), 'is loopback');
+      expectInvalid(await victim.submit(sagaOf(`http://${host}:${port}/`)), 'is loopback');
     }
     expectInvalid(
-      await victim.submit(sagaOf('0x7f.1:80/a.B/C', { protocol: 'grpc' })),
+      await victim.submit(sagaOf(`0x7f.1:${port}/a.B/C`, { protocol: 'grpc' })),
       'is loopback',
     );
+    expect(connections).toEqual([]);
+    const { egress } = policyWith({ 'security.profile': 'strict', 'listen.host': '127.0.0.1' });
+    expect(egress.refusalOfText('http://[::1]/')).toContain('is loopback');
   });
 
   it('case 26: a URL with a password, with port 0 or with an unclear host is refused', async () => {
+    const { port } = await trap();
     for (const [url, words] of Object.entries({
-      'http://user:hunter2@host/': 'no user or password',
-      'http://evil\\@169.254.169.254/': 'backslash',
-      'http://host:0/': 'its port must be',
-      'http://ho\tst/': 'control characters',
+      [`http://user:hunter2@127.0.0.1:${port}/`]: 'no user or password',
+      [`http://localhost:${port}\\@127.0.0.1:${port}/`]: 'backslash',
+      'http://127.0.0.1:0/': 'its port must be',
+      [`http://local\thost:${port}/`]: 'control characters',
     })) {
       const reply = await victim.submit(sagaOf(url));
       expectInvalid(reply, words);
@@ -139,7 +161,10 @@ describe('under the strict profile', () => {
 
 it('case 21: a name that leads to a forbidden address by the time of the call is not dialled', async () => {
   const { port, connections } = await trap();
-  const { egress, names, call } = await guardedCallers({ 'egress.deny': '127.0.0.1' });
+  const flags = { 'egress.deny': '127.0.0.1' };
+  const { egress, names } = policyWith(flags);
+  const callers = await guardedCallers(flags);
+  callers.names.set('rebound.test', ['127.0.0.1']);
   for (const url of byEveryTransport(`rebound.test:${port}`)) {
     names.set('rebound.test', ['203.0.113.7']);
     expect(egress.refusalOfText(url)).toBeUndefined();
@@ -147,10 +172,14 @@ it('case 21: a name that leads to a forbidden address by the time of the call is
       check: 'allow',
       result: 'passed',
     });
-    for (const address of ['127.0.0.1', '169.254.169.254', 'fe80::1%lo']) {
+    for (const address of ['169.254.169.254', 'fe80::1%lo']) {
       names.set('rebound.test', [address]);
-      expect(await call(url), url).toBe('egress_denied');
+      expect((await egress.explain(url)).steps.at(-1)).toMatchObject({
+        check: 'dangerous',
+        result: 'denied',
+      });
     }
+    expect(await callers.call(url), url).toBe('egress_denied');
   }
   expect(connections).toEqual([]);
 });
@@ -171,9 +200,17 @@ it('case 27: no port of any member can be a step, by any name or address', async
   const addresses = interfaces
     .map(({ address }) => address)
     .filter((one) => !one.startsWith('fe80'));
+  const { egress, settings } = policyWith({ 'egress.allow': '*' });
+  const own = settings.current.listen;
+  for (const host of [hostname(), '0x7f.2', ...addresses]) {
+    for (const port of [own.httpPort, own.grpcPort, own.peerPort]) {
+      const url = `http://${addressText({ host, port })}/api/dtmsvr/forceStop`;
+      expect(egress.refusalOfText(url), url).toContain('is a port of this cluster');
+    }
+  }
   const { submit } = nodes[0]!;
   for (const { httpPort, grpcPort, peerPort } of nodes.map(({ config }) => config.listen)) {
-    for (const host of ['localhost', hostname(), '0x7f.2', ...addresses]) {
+    for (const host of ['localhost', '0x7f.1', '127.0.0.1']) {
       for (const port of [httpPort, grpcPort, peerPort]) {
         const { text } = await submit(
           sagaOf(`http://${addressText({ host, port })}/api/dtmsvr/forceStop`),
