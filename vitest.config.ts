@@ -1,13 +1,32 @@
+import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 
 /** Only for tests that hang: on a busy machine a test may take many times as long as on a quiet one. */
 const HANGS_AFTER_MS = 60_000;
 
 /**
- * The tests of a worker share its modules: loading them again for each of some 130 files would take most
+ * The tests of a worker share its modules: loading them again for each of some 200 files would take most
  * of the time. So a test must not leave anything behind in a module, and none of ours has to.
  */
-const SHARED_WORKERS = { isolate: false, maxWorkers: 2 };
+const SHARED_WORKERS = { isolate: false, maxWorkers: Math.max(2, availableParallelism() - 1) };
+
+/** Unit tests with real sockets, threads, processes or LevelDB, and the slowest others. `npm test` leaves them out. */
+const ADAPTERS = [
+  'test/unit/client/{edges,grpc,identity,usage,workflow-recorded}.test.ts',
+  'test/unit/cluster/**/*.test.ts',
+  'test/unit/engine/backup/data-commands.test.ts',
+  'test/unit/engine/log/node-files.test.ts',
+  'test/unit/engine/machine/parts.test.ts',
+  'test/unit/engine/participants/**/*.test.ts',
+  'test/unit/engine/store/{level-kv,range-pages}.test.ts',
+  'test/unit/server/{alert-web-hook,dev,hostile-neighbours,http2-sessions,logger,node}.test.ts',
+  'test/unit/server/{operator-mistakes,replica-local,settings}.test.ts',
+  'test/unit/server/{etcd,grpc,peer}/**/*.test.ts',
+  'test/unit/server/access/table.test.ts',
+  'test/unit/server/api/{bodies,connection-ends,console,large-answers,long-bodies}.test.ts',
+  'test/unit/server/api/{one-connection,refused-bodies,sockets}.test.ts',
+  'test/unit/**/*.adapter.test.ts',
+];
 
 /** What every kind of test has, so that a slow machine does not fail it. */
 const STEADY = {
@@ -23,6 +42,16 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['test/unit/**/*.test.ts'],
+          exclude: ADAPTERS,
+          setupFiles: ['test/helpers/property-seed.ts'],
+          ...STEADY,
+          ...SHARED_WORKERS,
+        },
+      },
+      {
+        test: {
+          name: 'adapters',
+          include: ADAPTERS,
           setupFiles: ['test/helpers/property-seed.ts'],
           ...STEADY,
           ...SHARED_WORKERS,
