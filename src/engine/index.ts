@@ -203,6 +203,7 @@ export {
   viewOfTarget,
 } from './targets/index.ts';
 export {
+  ACCEPTED_BEFORE,
   awaitsOperator,
   type EtcdUrl,
   type Framework,

@@ -365,7 +365,7 @@ describe.concurrent('wait_result', () => {
       request_timeout: 60,
       wait_result: true,
     });
-    expect([reply.status, reply.text]).toEqual([409, notFinishedText()]);
+    expect([reply.status, reply.text]).toEqual([504, expect.not.stringContaining('FAILURE')]);
     expect(performance.now() - started).toBeLessThan(8_000);
     open();
     await on.client.ended(gid, 'succeed');

@@ -10,24 +10,13 @@ type JsonObject = Readonly<Record<string, unknown>>;
 
 /**
  * `unclear`: the record does not show it. dtm on SQL stores keeps neither steps nor payloads, and Assent
- * leaves out what is too long for an answer, and names it in `omitted`.
+ * leaves out what is too long for an answer.
  */
 export type Comparison =
   | { readonly kind: 'same' | 'unclear' }
   | { readonly kind: 'different'; readonly field: string };
 
 const LISTS = ['steps', 'payloads'] as const;
-const SINGLE_FIELDS = [
-  'query_prepared',
-  'protocol',
-  'custom_data',
-  'timeout_to_fail',
-  'request_timeout',
-  'retry_interval',
-  'retry_limit',
-  'branch_headers',
-  'concurrent',
-] as const;
 
 function saysNothing(value: unknown): boolean {
   if (value === undefined || value === null || value === '' || value === 0) return true;
@@ -48,16 +37,7 @@ function areEqual(left: unknown, right: unknown): boolean {
   return JSON.stringify(normal(left)) === JSON.stringify(normal(right));
 }
 
-/** dtm on SQL stores shows the options only as a text of their own. */
-function withOptions(shown: JsonObject): JsonObject {
-  try {
-    const options: unknown = JSON.parse(String(shown['options']));
-    return isJsonObject(options) ? { ...options, ...shown } : shown;
-  } catch {
-    return shown;
-  }
-}
-
+/** Only the work counts. A repeat may have other headers or options, and is still the same payment. */
 export function compareTransaction(sent: JsonObject, shown: JsonObject): Comparison {
   if (sent['trans_type'] !== shown['trans_type']) return { kind: 'different', field: 'type' };
   let kind: 'same' | 'unclear' = 'same';
@@ -66,13 +46,5 @@ export function compareTransaction(sent: JsonObject, shown: JsonObject): Compari
     if (shown[field] === undefined) kind = 'unclear';
     else if (!areEqual(sent[field], shown[field])) return { kind: 'different', field };
   }
-  const fields: JsonObject = { protocol: 'http', ...withOptions(shown) };
-  const omitted = Array.isArray(shown['omitted']) ? (shown['omitted'] as readonly unknown[]) : [];
-  const field = SINGLE_FIELDS.find((name) => {
-    if (saysNothing(sent[name]) || areEqual(sent[name], fields[name])) return false;
-    if (!omitted.includes(name)) return true;
-    kind = 'unclear';
-    return false;
-  });
-  return field === undefined ? { kind } : { kind: 'different', field };
+  return { kind };
 }

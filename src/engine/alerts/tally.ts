@@ -134,7 +134,10 @@ function causesOf(transaction: Transaction, rule: Rule): readonly Cause[] {
     const errorKind = last === undefined ? undefined : errorKindOf(last);
     if (last === undefined || errorKind === undefined || errorKind === 'ongoing') continue;
     const url = definition.branches[row]?.url ?? '';
-    const retryCount = retryCountOf(progress, definition.baseIntervalMs, rule);
+    const retryCount =
+      definition.branches[row]?.op === 'callback'
+        ? callbackErrorsOf(transaction, progress, rule)
+        : progress.unknownCount;
     causes.push({
       target: targetNameOf(url),
       errorKind: parked === undefined ? errorKind : 'parked',
@@ -155,16 +158,20 @@ function causesOf(transaction: Transaction, rule: Rule): readonly Cause[] {
 }
 
 /**
- * dtm counts how often the interval was doubled. Once the interval has reached its longest value
- * (docs/protocol.md §12.16), this number would not grow any more, so the errors of the row are counted
- * instead.
+ * Only the errors since the workflow's last step count. Each has doubled the interval, unless somebody asked for the
+ * attempt early, or the interval has reached its longest value (docs/protocol.md §12.16).
  */
-function retryCountOf(
-  { unknownCount, intervalMs }: BranchProgress,
-  baseIntervalMs: number,
+function callbackErrorsOf(
+  { definition, state }: Transaction,
+  { unknownCount, intervalMs, firstAttempts, lastAttempts }: BranchProgress,
   rule: Rule,
 ): number {
-  const baseMs = Math.max(1, baseIntervalMs);
-  if (intervalMs >= Math.max(rule.intervalMsMax, baseMs)) return unknownCount;
-  return Math.floor(Math.log2(Math.max(1, intervalMs / baseMs)));
+  const baseMs = Math.max(1, definition.baseIntervalMs);
+  const steppedMs = state.branches.at(-1)?.createTimeMs ?? 0;
+  const kept = [...firstAttempts, ...lastAttempts];
+  const since = kept.filter(({ atMs }) => atMs >= steppedMs);
+  if (since.length === kept.length || intervalMs >= Math.max(rule.intervalMsMax, baseMs))
+    return unknownCount;
+  const errors = since.filter(({ outcome }) => outcome === 'unknown' || outcome === 'failure');
+  return Math.max(errors.length, Math.floor(Math.log2(Math.max(1, intervalMs / baseMs))));
 }

@@ -1,10 +1,12 @@
 // What every operation on a transaction needs, and how a transaction that a client sent is checked and
 // created.
 
-import { createPatterns, type Patterns } from '../patterns/index.ts';
+import { createPatterns, type Pattern, type Patterns } from '../patterns/index.ts';
 import {
   error,
   headerOptionsProblem,
+  isJsonPayload,
+  metadataProblem,
   type OperationResult,
   success,
   TRANSACTION_TYPES,
@@ -12,6 +14,7 @@ import {
   type TransactionDefaults,
   type TransactionInput,
   type TransactionTrace,
+  transportOf,
 } from '../transaction/index.ts';
 import type { Actor } from './directives/types.ts';
 import { gidProblem } from './keyspace.ts';
@@ -67,6 +70,34 @@ export function validateInput(
   return unfit === undefined ? pattern.validate(input) : error(`branch_headers: ${unfit}`);
 }
 
+/**
+ * Refuses rows that could only be called in vain. The node that receives a request cannot see all of them: it knows
+ * neither the subscribers of a topic, nor the protocol that was prepared.
+ */
+export function uncallable(
+  transaction: Transaction,
+  pattern: Pattern,
+): OperationResult | undefined {
+  const { protocol, branches, payloads, options } = transaction.definition;
+  if (protocol === 'http') return undefined;
+  const ofHeaders = metadataProblem(options.branchHeaders);
+  if (protocol === 'grpc' && ofHeaders === undefined) return undefined;
+  // All subscribers of a topic share one payload, which is parsed once.
+  const parsed = new Set<unknown>();
+  for (const [row, { url, branchId, payload: at = -1 }] of branches.entries()) {
+    const transport = url === '' ? undefined : transportOf(protocol, url);
+    if (transport === 'grpc' && ofHeaders !== undefined) return error(ofHeaders);
+    if (transport !== 'json-rpc') continue;
+    const payload = pattern.callOf?.(transaction, row).payload ?? payloads[at];
+    // One that is stored apart was checked when it came.
+    if (!(payload instanceof Uint8Array) || parsed.has(payload)) continue;
+    if (!isJsonPayload(payload))
+      return error(`branch ${branchId} is called by JSON-RPC, so its payload must be JSON`);
+    parsed.add(payload);
+  }
+  return undefined;
+}
+
 // ------------------------------------------------------------------------------------------------
 // Makes a new transaction of what a client sent.
 
@@ -91,6 +122,8 @@ export function create(
     submitted,
     subscribersOf: (topic) => subscribers.get(topic),
   });
+  const inVain = uncallable(created, pattern);
+  if (inVain !== undefined) return inVain;
   const saved = input.trace === undefined ? created : traced(created, input.trace, context.term);
   return success(context.table.save(replaced, saved, { opId: context.opId }));
 }

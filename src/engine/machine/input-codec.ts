@@ -149,13 +149,14 @@ function unpackPartialOptions(fields: readonly unknown[]): Partial<TransactionOp
 }
 
 export function packOptions(options: TransactionOptions): readonly unknown[] {
-  return packPartialOptions(options) ?? [];
+  const fields = packPartialOptions(options) ?? [];
+  return options.commitEachResult ? [...fields, true] : fields;
 }
 
 export function unpackOptions(fields: readonly unknown[]): TransactionOptions {
   const [wait, timeout, request, interval, limit, count, headers, concurrent] =
     fields as OptionFields;
-  return {
+  const options = {
     waitResult: wait === true,
     timeoutToFailS: timeout ?? 0,
     requestTimeoutS: request ?? 0,
@@ -165,6 +166,7 @@ export function unpackOptions(fields: readonly unknown[]): TransactionOptions {
     branchHeaders: headers === null ? {} : unflattenRecord(headers),
     concurrent: concurrent === true,
   };
+  return fields[8] === true ? { commitEachResult: true, ...options } : options;
 }
 
 export function packDefaults(defaults: TransactionDefaults): readonly unknown[] {
@@ -175,8 +177,13 @@ export function packDefaults(defaults: TransactionDefaults): readonly unknown[] 
     defaults.retentionMs,
     defaults.preparedExpiryMs,
     defaults.strictResubmit,
-    ...(defaults.rowsMax === undefined ? [] : [defaults.rowsMax]),
+    ...newerDefaults(defaults),
   ];
+}
+
+function newerDefaults({ rowsMax, commitEachResult }: TransactionDefaults): readonly unknown[] {
+  if (commitEachResult) return [rowsMax, true];
+  return rowsMax === undefined ? [] : [rowsMax];
 }
 
 export function unpackDefaults(fields: readonly unknown[]): TransactionDefaults {
@@ -187,7 +194,7 @@ export function unpackDefaults(fields: readonly unknown[]): TransactionDefaults 
     number,
     number,
     boolean,
-    number?,
+    (number | null)?,
   ];
   return {
     timeoutToFailMs: timeout,
@@ -196,6 +203,7 @@ export function unpackDefaults(fields: readonly unknown[]): TransactionDefaults 
     retentionMs: retention,
     preparedExpiryMs: expiry,
     strictResubmit: strict,
-    ...(rowsMax === undefined ? {} : { rowsMax }),
+    ...(typeof rowsMax === 'number' ? { rowsMax } : {}),
+    ...(fields[7] === true ? { commitEachResult: true } : {}),
   };
 }

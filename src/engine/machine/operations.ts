@@ -4,7 +4,7 @@
 // The pattern says what an abort or a new branch means. The rest is here. Each function checks all its
 // conditions itself, and answers in dtm's exact words (docs/protocol.md §1.4). Whoever repeats what was
 // already decided gets a success (P6). Whoever asks for something else gets dtm's 409, with the stored
-// reason. With `strict`, all answers are those of dtm.
+// reason. With `strict`, a repeated submit or abort is answered as dtm answers it.
 
 import {
   type Answer,
@@ -15,6 +15,7 @@ import {
 } from '../patterns/index.ts';
 import {
   type AbortRequest,
+  ACCEPTED_BEFORE,
   error,
   failure,
   isFinal,
@@ -32,11 +33,11 @@ import {
   urlProblem,
   withoutFailure,
 } from '../transaction/index.ts';
-import { create, load, type OperationContext, validateInput } from './creation.ts';
+import { create, load, type OperationContext, uncallable, validateInput } from './creation.ts';
 import { runDirective } from './directives/directives.ts';
 import { releaseQuarantine } from './origin.ts';
 import { forceStopped } from './repairs/giving-up.ts';
-import { differingField, differingWork, mergeSubmit } from './resubmit.ts';
+import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
 import type { OperationRequest } from './types.ts';
 
@@ -103,14 +104,23 @@ function prepare(
 ): OperationResult {
   const stored = load(context, input.gid);
   if (stored === undefined) return create(context, input, defaults, false);
-  if (stored.state.status === 'prepared' && stored.definition.type === input.type) {
-    return success(stored);
+  const differsIn = differingWork(input, stored.definition);
+  if (stored.state.status !== 'prepared' || differsIn !== undefined) {
+    return cannotPrepare(stored, differsIn);
   }
-  const text = `current status '${stored.state.status}', cannot prepare.`;
-  return failure(
-    text,
-    defaults.strictResubmit ? undefined : differingWork(input, stored.definition),
-  );
+  return otherSchedule(input, stored) ?? success(stored);
+}
+
+function cannotPrepare({ state }: Transaction, differsIn: string | undefined): OperationResult {
+  return failure(`current status '${state.status}', cannot prepare.`, differsIn);
+}
+
+/** No success, because the request would be ignored. No failure, because its work is on record and may be done (P7). */
+function otherSchedule(input: TransactionInput, stored: Transaction): OperationResult | undefined {
+  const field = differingSchedule(input, stored);
+  if (field === undefined) return undefined;
+  const message = `this transaction was accepted before with another ${field}, which stands. Its status is ${stored.state.status}. Do not send it again under a new gid`;
+  return { kind: 'error', code: ACCEPTED_BEFORE, message };
 }
 
 function submit(
@@ -130,19 +140,26 @@ function submit(
       return submitPrepared(context, stored, input, defaults);
     case 'submitted': {
       // The rows are the stored ones, never generated again (docs/protocol.md §12.1).
-      const differsIn = strict ? undefined : differingField(input, stored);
-      if (differsIn !== undefined) return cannotSubmit(stored, strict, differsIn);
-      return tryAgain(context, stored);
+      const refused = strict ? undefined : refusalOfRepeat(input, stored);
+      return refused ?? tryAgain(context, stored);
     }
-    case 'succeed': {
-      const differsIn = strict ? undefined : differingField(input, stored);
-      if (strict || differsIn !== undefined) return cannotSubmit(stored, strict, differsIn);
-      return success(stored);
-    }
+    case 'succeed':
+      if (strict) return cannotSubmit(stored, strict);
+      return refusalOfRepeat(input, stored) ?? success(stored);
     case 'aborting':
     case 'failed':
       return cannotSubmit(stored, strict, differingWork(input, stored.definition));
   }
+}
+
+function refusalOfRepeat(
+  input: TransactionInput,
+  stored: Transaction,
+): OperationResult | undefined {
+  const differsIn = differingWork(input, stored.definition);
+  return differsIn === undefined
+    ? otherSchedule(input, stored)
+    : cannotSubmit(stored, false, differsIn);
 }
 
 /**
@@ -183,7 +200,9 @@ function submitPrepared(
       branches: state.branches.map((progress) => ({ ...progress, intervalMs })),
     },
   };
-  return success(context.table.save(stored, after, { opId: context.opId }));
+  return (
+    uncallable(after, pattern) ?? success(context.table.save(stored, after, { opId: context.opId }))
+  );
 }
 
 /**
@@ -240,7 +259,11 @@ function abort(context: OperationContext, request: AbortRequest): OperationResul
   const stored = load(context, request.gid);
   if (stored === undefined) return unknownGid(request.gid);
   const { definition, state } = stored;
-  const answer = context.patterns[definition.type]?.abort?.(stored, request, context.timeMs);
+  // The client of another transaction must not drop a message whose sender may have committed.
+  const isOther = request.type !== '' && request.type !== definition.type;
+  const answer = isOther
+    ? undefined
+    : context.patterns[definition.type]?.abort?.(stored, request, context.timeMs);
   return answer === undefined
     ? failure(`trans type: '${definition.type}' current status '${state.status}', cannot abort.`)
     : carryOut(context, stored, answer);
@@ -276,6 +299,8 @@ function prepareWorkflow(
 ): OperationResult {
   const stored = load(context, input.gid);
   if (stored !== undefined) {
+    const differsIn = differingWork(input, stored.definition);
+    if (differsIn !== undefined) return cannotPrepare(stored, differsIn);
     return carryOut(context, stored, startWorkflow(stored, context.timeMs));
   }
   return input.type === 'workflow'

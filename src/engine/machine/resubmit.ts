@@ -1,10 +1,13 @@
-// Compares a request with the transaction that is stored under its gid: does it ask for the same, for
-// something else, or for more?
+// Compares a request with the transaction that is stored under its gid. Prepare, submit and prepareWorkflow all ask here.
+//
+//   work      the type, steps and payloads, or the name and input of a workflow. Other work is another transaction.
+//   schedule  when and in which order the work is done. A repeat cannot change it, but is the same transaction.
+//   the rest  headers, timeouts and retries. Clients renew these between repeats, so they are not compared.
 //
 // A field that is absent, empty, zero or false is not compared (docs/protocol.md §5.3): after a prepare, the
 // clients for PHP, Python and Node submit only the gid and the type.
 
-import { OWN_CALL_ROW } from '../patterns/index.ts';
+import { OWN_CALL_ROW, parseDelivery, sagaOrderOf, startsSameWorkflow } from '../patterns/index.ts';
 import {
   type StepInput,
   samePayload,
@@ -12,49 +15,24 @@ import {
   type TransactionDefinition,
   type TransactionInput,
   type TransactionOptions,
-  type TransactionType,
+  transportOf,
 } from '../transaction/index.ts';
 
 const NO_BYTES = new Uint8Array();
 
-/** Branches of the other types are registered one by one, so steps in a submit mean nothing. */
-const STATES_ITS_STEPS: ReadonlySet<TransactionType> = new Set(['saga', 'msg']);
-
-/**
- * The name of the first field that differs from the stored one, as requests call it. Undefined: the request
- * asks for the same (P6, docs/protocol.md §12.41). `wait_result` and the reason are not compared, because
- * they are not part of what is to be done.
- */
-export function differingField(input: TransactionInput, stored: Transaction): string | undefined {
-  const { definition } = stored;
-  const differing = differingWork(input, definition);
-  if (differing !== undefined) return differing;
-  if (!agrees(input.queryPrepared, definition.queryPrepared)) return 'query_prepared';
-  if (!agrees(input.protocol, definition.protocol)) return 'protocol';
-  if (!agrees(input.customData, definition.customData) && !submittedByCheckBack(stored)) {
-    return 'custom_data';
-  }
-  return differingOption(input.options, definition.options);
-}
-
-/**
- * Clients give the delay of a message when they submit it. If the check-back was first, the delay comes too
- * late.
- */
-function submittedByCheckBack({ definition, state }: Transaction): boolean {
-  return definition.type === 'msg' && state.branches[OWN_CALL_ROW]?.status === 'succeed';
-}
-
-/**
- * Like `differingField`, but compares only what is to be done: the type, and the steps and payloads if any
- * are given. A submit may replace the other fields that were prepared.
- */
+/** The first field of the work that differs, as requests call it. Undefined: it is the same work (P6, docs/protocol.md §12.41). */
 export function differingWork(
-  { type, steps, payloads }: TransactionInput,
+  { type, steps, payloads, customData }: TransactionInput,
   definition: TransactionDefinition,
 ): string | undefined {
   if (type !== definition.type) return 'trans_type';
-  if (!STATES_ITS_STEPS.has(definition.type)) return undefined;
+  if (type === 'workflow') {
+    return isAbsent(customData) || startsSameWorkflow(customData, definition.customData)
+      ? undefined
+      : 'custom_data';
+  }
+  // Their branches are registered one by one, so steps mean nothing.
+  if (type === 'tcc' || type === 'xa') return undefined;
   if (steps !== undefined && steps.length > 0 && !sameSteps(steps, definition.steps)) {
     return 'steps';
   }
@@ -63,6 +41,52 @@ export function differingWork(
   const sent = definition.payloads.slice(0, definition.steps.length);
   const same = sent.every((stored, at) => samePayload(stored, payloads[at]));
   return same ? undefined : 'payloads';
+}
+
+/** The first field of the schedule that differs, for a request with the same work. */
+export function differingSchedule(
+  input: TransactionInput,
+  stored: Transaction,
+): string | undefined {
+  const { definition, state } = stored;
+  const { type, protocol = definition.protocol, queryPrepared } = input;
+  const isCalledAlike = ({ url }: { readonly url: string }): boolean =>
+    url === '' || transportOf(protocol, url) === transportOf(definition.protocol, url);
+  if (protocol !== definition.protocol && !definition.branches.every(isCalledAlike)) {
+    return 'protocol';
+  }
+  if (!isAbsent(input.customData) && !hasSameCustomData(input, stored)) return 'custom_data';
+  if (type !== 'msg') return undefined;
+  // Another sender would commit its change where the check-back does not look.
+  const asksElsewhere = !isAbsent(queryPrepared) && queryPrepared !== definition.queryPrepared;
+  if (state.status === 'prepared' && asksElsewhere) return 'query_prepared';
+  const isNewlyConcurrent = input.options.concurrent === true && !definition.concurrent;
+  return isNewlyConcurrent && !isSubmittedByCheckBack(stored) ? 'concurrent' : undefined;
+}
+
+/** By its meaning, because clients also keep things of their own in it. */
+function hasSameCustomData(input: TransactionInput, stored: Transaction): boolean {
+  const { customData, concurrent, orders } = stored.definition;
+  if (input.customData === customData) return true;
+  if (input.type === 'saga') {
+    const given = sagaOrderOf(input);
+    if (typeof given === 'string' || given.concurrent !== concurrent) return false;
+    return JSON.stringify([...given.orders]) === JSON.stringify([...orders]);
+  }
+  if (input.type !== 'msg' || isSubmittedByCheckBack(stored)) return true;
+  return (
+    JSON.stringify(parseDelivery(input.customData ?? '')) ===
+    JSON.stringify(parseDelivery(customData))
+  );
+}
+
+/** Clients give the delay of a message when they submit it. If the check-back was first, the delay comes too late. */
+function isSubmittedByCheckBack({ state }: Transaction): boolean {
+  return state.branches[OWN_CALL_ROW]?.status === 'succeed';
+}
+
+function isAbsent(text: string | undefined): text is '' | undefined {
+  return text === undefined || text === '';
 }
 
 /** The stored transaction, with the fields that the submit gives. The steps stay as they were prepared. */
@@ -102,29 +126,8 @@ function mergeOptions(
   };
 }
 
-function differingOption(
-  given: Partial<TransactionOptions>,
-  stored: TransactionOptions,
-): string | undefined {
-  const headers = given.branchHeaders ?? {};
-  if (!agrees(nonZero(given.timeoutToFailS), stored.timeoutToFailS)) return 'timeout_to_fail';
-  if (!agrees(nonZero(given.requestTimeoutS), stored.requestTimeoutS)) return 'request_timeout';
-  if (!agrees(nonZero(given.retryIntervalS), stored.retryIntervalS)) return 'retry_interval';
-  if (!agrees(nonZero(given.retryLimit), stored.retryLimit)) return 'retry_limit';
-  if (!agrees(nonZero(given.retryCount), stored.retryCount)) return 'retry_count';
-  if (given.concurrent === true && !stored.concurrent) return 'concurrent';
-  if (Object.keys(headers).length === 0 || sameHeaders(headers, stored.branchHeaders)) {
-    return undefined;
-  }
-  return 'branch_headers';
-}
-
 function nonZero(value: number | undefined): number | undefined {
   return value === 0 ? undefined : value;
-}
-
-function agrees<T>(given: T | undefined, stored: T): boolean {
-  return given === undefined || given === '' || given === stored;
 }
 
 function sameSteps(given: readonly StepInput[], stored: readonly StepInput[]): boolean {
@@ -134,21 +137,5 @@ function sameSteps(given: readonly StepInput[], stored: readonly StepInput[]): b
       const other = stored[at];
       return other !== undefined && action === other.action && compensate === other.compensate;
     })
-  );
-}
-
-/** A client that repeats a request does so in another span. */
-function comparedNames(headers: Readonly<Record<string, string>>): readonly string[] {
-  return Object.keys(headers).filter((name) => !/^trace(?:parent|state)$/i.test(name));
-}
-
-function sameHeaders(
-  given: Readonly<Record<string, string>>,
-  stored: Readonly<Record<string, string>>,
-): boolean {
-  const names = comparedNames(given);
-  return (
-    names.length === comparedNames(stored).length &&
-    names.every((name) => Object.hasOwn(stored, name) && given[name] === stored[name])
   );
 }

@@ -60,6 +60,8 @@ export interface CoordinatorDeps {
   readonly isQuarantined: () => boolean;
   /** Whether this node has applied the cluster version from which every leader knows the options in headers. */
   readonly knowsHeaderOptions: () => boolean;
+  /** Whether sagas that are submitted here get the option. Only if every leader knows and obeys it. */
+  readonly commitsEachResult?: () => boolean;
   readonly onLateResult: LateResult;
   readonly onAnswer: AnswerHandler;
   readonly onQuestion: ForwardHandler;
@@ -134,7 +136,11 @@ export class LocalCoordinator implements Coordinator {
     if (request.kind === 'forceStop') return this.repair(request, timeoutMs);
     if (usesHeaderOptions(request) && !this.#deps.knowsHeaderOptions())
       return this.#executeIfUpgraded(request, timeoutMs);
-    return this.#operations.execute(request, timeoutMs, this.#deps.isQuarantined);
+    const sent =
+      request.kind === 'submit' && this.#deps.commitsEachResult?.() === true
+        ? { ...request, defaults: { ...request.defaults, commitEachResult: true as const } }
+        : request;
+    return this.#operations.execute(sent, timeoutMs, this.#deps.isQuarantined);
   }
 
   /** An older leader would ignore the options. This node may only be behind, so it catches up before it refuses. */

@@ -49,7 +49,12 @@ export class Directives {
 
   /** False until this node has applied the end of an upgrade. */
   get areKnown(): boolean {
-    return clusterVersionOf(this.#deps.store.apply.configuration) >= DIRECTIVES_VERSION;
+    return this.isAtLeast(DIRECTIVES_VERSION);
+  }
+
+  /** Whether this node has applied that cluster version, which never goes back. */
+  isAtLeast(version: number): boolean {
+    return clusterVersionOf(this.#deps.store.apply.configuration) >= version;
   }
 
   /** The applied state of this node. It must not be kept, because a snapshot replaces it. */

@@ -37,11 +37,10 @@ export type OperationOutcome =
 /** How far a transaction was when the wait for it ended (docs/protocol.md §5.4). */
 export type WaitOutcome =
   | { readonly kind: 'final'; readonly transaction: Transaction }
-  /**
-   * It is not finished: a call has ended without a result and nothing is due at once, or the wait lasted
-   * RequestTimeout + 4 s.
-   */
+  /** It is not finished: a call has ended without a result, and nothing is due at once. */
   | { readonly kind: 'notFinished'; readonly transaction: Transaction }
+  /** The wait has lasted RequestTimeout + 4 s, and a call is still running or was held back. */
+  | { readonly kind: 'timedOut'; readonly transaction: Transaction }
   /** A leader or a quorum was missing meanwhile. */
   | { readonly kind: 'unknown'; readonly message: string };
 

@@ -181,7 +181,7 @@ export class Waits {
         message: 'a leader was missing while the transaction was waited for',
       });
     } else {
-      this.#end(wait, { kind: 'notFinished', transaction: wait.last });
+      this.#end(wait, { kind: 'timedOut', transaction: wait.last });
     }
   }
 

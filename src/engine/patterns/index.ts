@@ -19,12 +19,13 @@ export {
   retryNow,
   rowEnd,
 } from './attempts.ts';
-export { isDelayed, MSG_ROWS_MAX, topicOf } from './msg-input.ts';
+export { isDelayed, MSG_ROWS_MAX, parseDelivery, topicOf } from './msg-input.ts';
 export { rowOrderOf } from './row-order.ts';
 export { compensationsOfAnyLeader, NOTHING_KNOWN } from './saga-compensation.ts';
+export { sagaOrderOf } from './saga-input.ts';
 export { twoPhaseOf } from './two-phase-rows.ts';
 export type * from './types.ts';
-export { workflowDataOf } from './workflow-input.ts';
+export { startsSameWorkflow, workflowDataOf } from './workflow-input.ts';
 export { endWorkflow, startWorkflow } from './workflow-requests.ts';
 
 // ------------------------------------------------------------------------------------------------

@@ -97,7 +97,7 @@ function checkDecision({ state }: Transaction, decision: Decision): Decision | u
 }
 
 /**
- * Possible while it is prepared, whatever type the request states (docs/protocol.md §1.4). Nothing was sent,
+ * Possible while it is prepared, also if the request states no type (docs/protocol.md §1.4). Nothing was sent,
  * so it fails at once; why is stored (docs/protocol.md §12.15).
  */
 function abort(stored: Transaction, request: AbortRequest, timeMs: number): Answer | undefined {

@@ -40,7 +40,9 @@ export function newTransaction(
   at: CreatedAt,
   shape: Shape,
 ): Transaction {
-  const options = resolveOptions(input.options);
+  const given = resolveOptions(input.options);
+  const commitsEach = defaults.commitEachResult === true && input.type === 'saga';
+  const options: TransactionOptions = commitsEach ? { commitEachResult: true, ...given } : given;
   const limits: Limits = resolveLimits(options, defaults);
   const fresh = freshProgress(at.timeMs, limits.baseIntervalMs);
   return {

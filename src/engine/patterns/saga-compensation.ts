@@ -6,7 +6,8 @@
 //   S2. Every action that this leader started is compensated, whatever it answered (docs/protocol.md §12.20).
 //   S3. If another leader may have worked on the saga, we do not know which actions it has started. It can
 //       have started every step whose predecessors have succeeded in the committed state, and the steps that
-//       could start directly after these. It cannot have started more. All of them are compensated.
+//       could start directly after these. It cannot have started more. All of them are compensated. A saga
+//       that was submitted with `commitEachResult` binds every leader, so there only the first of the two sets counts.
 //
 // Without S3, money would be lost after a change of leader. The simulator has a planted mistake that proves
 // it.
@@ -57,7 +58,8 @@ export function compensationsOfAnyLeader(transaction: Transaction): readonly num
 /** S3: steps that a leader before this one may have started without a trace in the log. */
 function startedByEarlierLeader(view: SagaView): ReadonlySet<number> {
   const reached = new Set<number>();
-  for (const level of [0, 1]) {
+  const { commitEachResult } = view.transaction.definition.options;
+  for (const level of commitEachResult ? [0] : [0, 1]) {
     const before = new Set(reached);
     const succeeded = (step: number): boolean =>
       progressOf(view, actionRow(step)).status === 'succeed' || (level > 0 && before.has(step));

@@ -142,7 +142,8 @@ interface Course {
 /** Calls what may be called now, and proposes held results when their time has come. */
 function drive(view: SagaView, nowMs: number, course: Course): NextActions {
   const { knowledge, transaction } = view;
-  const levelsMax = knowledge.commitEachResult ? 0 : 1;
+  const commitsEach = knowledge.commitEachResult || transaction.definition.options.commitEachResult;
+  const levelsMax = commitsEach === true ? 0 : 1;
   const call: number[] = [];
   const times: (number | undefined)[] = [course.deadlineMs];
   const uncommittedLevels = uncommittedLevelsOf(course.adjacency, course.isCommitted);

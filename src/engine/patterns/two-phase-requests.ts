@@ -17,6 +17,7 @@ import {
   error,
   failure,
   isJsonPayload,
+  metadataProblem,
   REASON_BYTES_MAX,
   type RegisterRequest,
   success,
@@ -67,7 +68,10 @@ function problemOf(
 ): string | undefined {
   const { protocol } = definition;
   for (const { url } of rows) {
-    const problem = urlProblem(protocol, url);
+    const isGrpc = url !== '' && transportOf(protocol, url) === 'grpc';
+    const problem = isGrpc
+      ? metadataProblem(definition.options.branchHeaders)
+      : urlProblem(protocol, url);
     if (problem !== undefined) return problem;
   }
   const isJsonRpc = ({ url }: NewRow) => url !== '' && transportOf(protocol, url) === 'json-rpc';

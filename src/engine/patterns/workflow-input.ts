@@ -5,6 +5,7 @@ import {
   error,
   isMetadataText,
   type OperationResult,
+  samePayload,
   type TransactionDefinition,
   type TransactionInput,
   transportOf,
@@ -54,6 +55,16 @@ export function callbackOf(definition: TransactionDefinition): WorkflowCallback 
 export function workflowDataOf(customData: string): Uint8Array | undefined {
   const start = parseWorkflowStart(customData);
   return typeof start === 'string' ? undefined : bytesOfBase64(start.data);
+}
+
+/** Whether two texts of `custom_data` name the same workflow and the same input, however they write them. */
+export function startsSameWorkflow(given: string, stored: string): boolean {
+  if (given === stored) return true;
+  const [left, right] = [parseWorkflowStart(given), parseWorkflowStart(stored)];
+  if (typeof left === 'string' || typeof right === 'string') return false;
+  return (
+    left.name === right.name && samePayload(bytesOfBase64(left.data), bytesOfBase64(right.data))
+  );
 }
 
 /** What the callback is told, or what is wrong with the text. Keys match in any case, as in Go. */

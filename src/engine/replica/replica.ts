@@ -35,6 +35,7 @@ import {
   type Command,
   type CommandEntry,
   hasArchive,
+  INTEGRITY_VERSION,
   Machine,
   sizeOfCommand,
   type Webhook,
@@ -369,6 +370,8 @@ export class LocalReplica {
         reads: new StateQueries(() => this.store.reader, clock),
         clock,
         logTimeNowMs: () => this.raft.logTimeNowMs(),
+        commitsEachResult: () =>
+          this.#config.scheduler.commitEachResult && this.directives.isAtLeast(INTEGRITY_VERSION),
         knowsHeaderOptions: () => this.directives.areKnown,
         isQuarantined: () => this.quarantine.isActive,
         onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),

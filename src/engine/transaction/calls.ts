@@ -26,6 +26,16 @@ export function urlProblem(protocol: Protocol, url: string): string | undefined 
     : `${url} is not called by HTTP, but the protocol of the transaction is http`;
 }
 
+const METADATA_KEY = /^[0-9a-z_.-]+$/i;
+
+/** Why no call of gRPC could be made with these branch headers. */
+export function metadataProblem(headers: Readonly<Record<string, string>>): string | undefined {
+  const odd = Object.keys(headers).find((name) => !METADATA_KEY.test(name));
+  return odd === undefined
+    ? undefined
+    : `branch_headers: ${JSON.stringify(odd.slice(0, 60))} is not a key of metadata, and a branch is called by gRPC`;
+}
+
 /** An empty payload counts: a call of JSON-RPC then has no other params than ours. */
 export function isJsonPayload(payload: Uint8Array): boolean {
   const text = new TextDecoder().decode(payload).trim();

@@ -101,6 +101,9 @@ export function error(text: string): OperationResult {
   return { kind: 'error', message: truncateText(text, REASON_BYTES_MAX) };
 }
 
+/** The code of an error that refuses a repeat, although its transaction exists and goes on. */
+export const ACCEPTED_BEFORE = 'ACCEPTED_BEFORE';
+
 export function unknownGid(gid: string): OperationResult {
   return error(`no TransGlobal with gid: ${gid} found`);
 }

@@ -35,6 +35,8 @@ export interface TransactionOptions {
   readonly branchHeaders: Readonly<Record<string, string>>;
   /** Top-level `concurrent` as sent (msg honours it; saga reads `customData`). */
   readonly concurrent: boolean;
+  /** Of a saga: every leader commits each result before the next step. Never set below cluster version 5. */
+  readonly commitEachResult?: true;
 }
 
 /** Defaults of the node that received the request; they travel with the command (P3). */
@@ -53,6 +55,8 @@ export interface TransactionDefaults {
    * command is of a version in which this was not a setting.
    */
   readonly rowsMax?: number;
+  /** For the option of this name. */
+  readonly commitEachResult?: true;
 }
 
 /** What the headers `traceparent` and `tracestate` say. */
@@ -303,7 +307,7 @@ export type OperationResult =
   | {
       readonly kind: 'error';
       readonly message: string;
-      /** Why a directive was refused. */
+      /** Why it was refused, unless the request is simply invalid. */
       readonly code?: string;
     };
 

@@ -70,7 +70,7 @@ export function textOf(payload: Uint8Array): string {
 
 /**
  * A payload that is no JSON could never be sent (docs/protocol.md §12.13). The subscribers of a topic may be
- * called in another way, so their payload is not checked.
+ * called in another way, so the leader checks their payload.
  */
 function checkParams(
   { action, compensate }: StepInput,

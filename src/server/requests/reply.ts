@@ -3,11 +3,12 @@
 // Business answers (failure, ongoing) come only from what the log says of a transaction; a condition of the
 // cluster is an error with a code and never uses the reserved words (P7; docs/protocol.md §1.2).
 
-import type {
-  OperationOutcome,
-  OperationResult,
-  ReadOutcome,
-  RefusalCode,
+import {
+  ACCEPTED_BEFORE,
+  type OperationOutcome,
+  type OperationResult,
+  type ReadOutcome,
+  type RefusalCode,
 } from '../../engine/index.ts';
 import type { ErrorCode } from './errors.ts';
 
@@ -37,8 +38,8 @@ interface Explained {
 export interface ErrorReply extends Explained {
   readonly kind: 'error';
   /**
-   * Of the catalogue, which also says whether to retry and whether it may have happened. Undefined: a
-   * branch that was waited for gave no result; dtm's plain error, the transaction goes on.
+   * Of the catalogue, which also says whether to retry and whether it may have happened. Undefined: dtm's
+   * plain error, and the transaction goes on, as when a branch that was waited for gave no result.
    */
   readonly code: ErrorCode | undefined;
   readonly message: string;
@@ -106,6 +107,8 @@ function resultReply(result: OperationResult): Reply {
       return differsIn === undefined ? reply : { ...reply, detail: gidTaken(differsIn) };
     }
     case 'error':
+      // Every code of an invalid request tells clients that nothing is on record.
+      if (result.code === ACCEPTED_BEFORE) return errorReply(undefined, result.message);
       return result.code === 'FORBIDDEN' || result.code === 'UNAUTHENTICATED'
         ? errorReply(result.code, result.message)
         : invalidReply(result.message);

@@ -1,9 +1,10 @@
 // What `wait_result` answers once the wait ended: the table of docs/protocol.md §5.4.
 //
-// Where it differs: a message that was accepted for later is a success (docs/protocol.md §12.21), and
-// `detail` says what went wrong last.
+// Where it differs: a message that was accepted for later is a success (docs/protocol.md §12.21), a wait
+// that runs out is unknown (§12.42), and `detail` says what went wrong last.
 
 import {
+  errorKindOf,
   lastError,
   type Transaction,
   unfinishedBecause,
@@ -16,6 +17,8 @@ export const NOT_FINISHED = 'wait result not return success: FAILURE';
 /** dtm's words, which precede what a branch answered. */
 export const RESULT_HINT =
   'your http/grpc result should be specified as in:\nhttps://dtm.pub/summary/arch.html#http\nunkown result will be retried: ';
+
+const STILL_RUNNING = 'the request is on record, but its calls have not ended in time';
 
 /** `waited`: what was asked. */
 export function waitReply(outcome: WaitOutcome, gid: string, waited: 'submit' | 'abort'): Reply {
@@ -30,10 +33,10 @@ export function waitReply(outcome: WaitOutcome, gid: string, waited: 'submit' | 
         : explained(reasonReply(rollbackReason), lastError(outcome.transaction)?.text);
     }
     case 'notFinished':
-      return explained(
-        unfinishedReply(outcome.transaction, waited),
-        whatGoesOn(outcome.transaction),
-      );
+    case 'timedOut': {
+      const reply = unfinishedReply(outcome, waited) ?? unknownReply(gid, STILL_RUNNING);
+      return explained(reply, whatGoesOn(outcome.transaction));
+    }
   }
 }
 
@@ -58,15 +61,24 @@ function whatGoesOn(transaction: Transaction): string | undefined {
   return `${text}; ${goesOn}${next}`;
 }
 
-/** 409 does not mean rolled back: the transaction goes on. */
-function unfinishedReply(transaction: Transaction, waited: 'submit' | 'abort'): Reply {
-  const { type, rollbackReason } = transaction.state;
-  if (type === 'saga' && waited === 'submit') return reasonReply(rollbackReason);
+/**
+ * 409 does not mean rolled back: the transaction goes on. Undefined: no answer of a service has ended the wait. No node
+ * can tell from its state whether a call is slow or held back by a pause, a limit or a backlog, so no business word fits (P7).
+ */
+function unfinishedReply(
+  { kind, transaction }: Extract<WaitOutcome, { readonly kind: 'notFinished' | 'timedOut' }>,
+  waited: 'submit' | 'abort',
+): Reply | undefined {
+  const { type, status, rollbackReason } = transaction.state;
+  const isSaga = type === 'saga' && waited === 'submit';
+  if (isSaga && status === 'aborting') return reasonReply(rollbackReason);
   const because = unfinishedBecause(transaction);
+  if (because.kind === 'delayed') return SUCCESS;
+  if (kind === 'timedOut' || because.kind === 'running') return undefined;
+  const wasDenied =
+    errorKindOf({ outcome: because.kind, detail: because.detail }) === 'egress_denied';
+  if (isSaga && !wasDenied) return reasonReply(rollbackReason);
   switch (because.kind) {
-    case 'delayed':
-      return SUCCESS;
-    case 'running':
     case 'ongoing':
       return type === 'msg' ? failureReply(NOT_FINISHED) : ONGOING;
     case 'unknown':

@@ -145,13 +145,13 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     edits: [
       {
         file: 'engine/machine/operations.ts',
-        replace: '      return tryAgain(context, stored);\n',
-        by: '      return create(context, input, defaults, true, stored);\n',
+        replace: '      return refused ?? tryAgain(context, stored);\n',
+        by: '      return refused ?? create(context, input, defaults, true, stored);\n',
       },
       {
         file: 'engine/machine/operations.ts',
-        replace: 'return cannotSubmit(stored, strict, differsIn);\n      return success(stored);\n',
-        by: 'return cannotSubmit(stored, strict, differsIn);\n      return create(context, input, defaults, true, stored);\n',
+        replace: 'return refusalOfRepeat(input, stored) ?? success(stored);',
+        by: 'return refusalOfRepeat(input, stored) ?? create(context, input, defaults, true, stored);',
       },
     ],
   },

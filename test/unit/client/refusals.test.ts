@@ -73,9 +73,12 @@ describe('a submit that is refused because its gid is in use', () => {
     ['timeout_to_fail', { timeoutToFailSeconds: 60 }],
     ['branch_headers', { branchHeaders: { tenant: '7' } }],
     ['custom_data', { concurrent: true }],
-  ] as const)('throws when only its %s differs', async (field, options) => {
-    await expect(submitTo(taken, options)).rejects.toThrow(`Its ${field} differ`);
-  });
+  ] as const)(
+    'succeeds when only its %s differs, because the payment was made',
+    async (_field, options) => {
+      await expect(submitTo(taken, options)).resolves.toBeUndefined();
+    },
+  );
 
   it('throws when the record has another type, or another URL', async () => {
     const tcc = { gid: 'order-1', trans_type: 'tcc', status: 'succeed' };
@@ -202,7 +205,7 @@ describe('a saga that goes on after its first attempt', () => {
     const omitted = ['payloads', 'custom_data'];
     const succeeded = { ...short, status: 'succeed', omitted };
     const submitted = submitTo(refusing('no', succeeded), { concurrent: true });
-    await expect(submitted).rejects.toMatchObject({ code: 'GID_TAKEN' });
+    await expect(submitted).rejects.toMatchObject({ code: 'REFUSED', outcome: 'unknown' });
     const concurrent = { ...succeeded, concurrent: true };
     await expect(submitTo(refusing('no', concurrent), { concurrent: true })).rejects.toMatchObject({
       code: 'REFUSED',

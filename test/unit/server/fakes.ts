@@ -345,6 +345,28 @@ export function saga(changes: Record<string, unknown> = {}): Record<string, unkn
 
 const CREATED_MS = Date.UTC(2026, 0, 5, 2, 0, 1, 740);
 
+/** Unfinished, and the row that it waits for has answered that it is ongoing. */
+export function ongoing(status: 'submitted' | 'aborting'): Transaction {
+  const { definition, state } = transaction({ status, finishTimeMs: undefined });
+  const attempt = {
+    attempt: 1,
+    term: 1,
+    atMs: CREATED_MS,
+    durationMs: 1,
+    detail: '',
+    retryAtMs: undefined,
+  };
+  const called = {
+    status: 'prepared',
+    wanted: true,
+    attemptCount: 1,
+    firstAttempts: [{ ...attempt, outcome: 'ongoing' }],
+  } as const;
+  const row = status === 'aborting' ? 0 : 1;
+  const branches = state.branches.map((one, at) => (at === row ? { ...one, ...called } : one));
+  return { definition, state: { ...state, branches } };
+}
+
 /** The saga of the example in docs/protocol.md §1.5: it has succeeded. */
 export function transaction(changes: Partial<TransactionState> = {}): Transaction {
   const branch = {

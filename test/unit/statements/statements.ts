@@ -175,4 +175,6 @@ export const STATEMENTS: ReadonlyMap<string, string> = new Map([
   ['12.39', '201, 202 and 204 are retried'],
   ['12.40', 'a gid is new again after its retention, not before'],
   ['12.41', 'a repeated submit of what succeeded is a success'],
+  ['12.42', 'a wait that runs out is unknown'],
+  ['12.43', 'other work under a prepared gid is refused'],
 ]);

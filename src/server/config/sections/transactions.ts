@@ -43,7 +43,7 @@ export const TRANSACTION_SECTIONS = {
     ),
     commitEachResult: flag(
       false,
-      'Records each result on a majority before the next step starts. This is slower, and meant for services without barriers.',
+      'Records each result on a majority before the next step starts. A saga then compensates no step whose turn had not come. It is slower, and services still need barriers: calls are repeated, and a step whose turn had come is compensated even if it never ran.',
     ),
   },
   scheduler: {

@@ -335,3 +335,24 @@ describe('alerts of the leader', () => {
     }
   });
 });
+
+it.each([
+  ['saga', () => saga('g', 1)],
+  ['workflow', () => bare('workflow', { queryPrepared: 'http://s1/resume' })],
+] as const)(
+  'retries by hand of a %s count as errors, although they double no pause',
+  async (type, make) => {
+    const watched = new Watched();
+    watched.run({
+      kind: type === 'saga' ? 'submit' : 'prepareWorkflow',
+      transaction: make(),
+      defaults: NODE_DEFAULTS,
+    });
+    for (let count = 0; count < 4; count += 1) {
+      await watched.node.clock.advance(300);
+      watched.run({ kind: 'resetNextCronTime', gids: ['g'], mustExist: true });
+    }
+    await watched.node.clock.advance(1_000);
+    expect(watched.events).toEqual(['1 open 1']);
+  },
+);

@@ -233,8 +233,8 @@ describe('12.13: what can never be delivered is never accepted', () => {
 });
 
 describe('abort', () => {
-  test('1.4: of a prepared message fails it at once, whatever type is stated', () => {
-    for (const type of ['msg', 'tcc', '']) {
+  test('1.4: of a prepared message fails it at once, also if no type is stated', () => {
+    for (const type of ['msg', '']) {
       const replica = prepared();
       replica.nowMs += 7;
       expect(abort(replica, type, 'stock gone')).toBe('success');

@@ -47,7 +47,7 @@ describe('prepare', () => {
     const replica = new Replica();
     replica.prepare(sagaInput('p1', 2));
     const before = replica.get('p1');
-    expect(message(replica.prepare(sagaInput('p1', 1)))).toBe('success');
+    expect(message(replica.prepare(sagaInput('p1', 2)))).toBe('success');
     expect(replica.get('p1')).toEqual(before);
   });
 
@@ -177,13 +177,6 @@ describe('submit', () => {
   });
 
   test.each([
-    ['custom_data', { customData: '{"concurrent":true}' }],
-    ['timeout_to_fail', { options: { timeoutToFailS: 3 } }],
-    ['branch_headers', { options: { branchHeaders: { a: 'b' } } }],
-    ['retry_limit', { options: { retryLimit: 1 } }],
-    ['concurrent', { options: { concurrent: true } }],
-    ['query_prepared', { queryPrepared: 'http://q' }],
-    ['protocol', { protocol: 'grpc' as const }],
     ['payloads', { payloads: [bytes('{"n":1}')] }],
     ['payloads', { payloads: [bytes('')] }],
     ['steps', { steps: [{ action: 'http://elsewhere', compensate: '' }] }],

@@ -83,14 +83,14 @@ describe('prepareWorkflow', () => {
     expect(definition.payloads).toEqual([]);
   });
 
-  test('5.10.8, 11.23: finds what exists in any status, and whatever its type', () => {
+  test('5.10.8, 11.23: finds a workflow in any status, and nothing of another type', () => {
     const replica = started();
     end(replica, FAILED);
     expect(prepare(replica)).toMatchObject({ kind: 'success', status: 'failed' });
     replica.submit(sagaInput('s', 1));
     expect(prepare(replica, workflow({ gid: 's' }))).toMatchObject({
-      kind: 'success',
-      status: 'submitted',
+      kind: 'failure',
+      differsIn: 'trans_type',
     });
   });
 

@@ -268,13 +268,13 @@ describe('workflow', () => {
     expect(json.transaction).toMatchObject({ status: 'succeed', result: 'b2s=' });
   });
 
-  it('a prepareWorkflow whose read is not confirmed is 503, never an empty transaction', async () => {
+  it('a prepareWorkflow whose read is not confirmed is unknown, because it has taken effect', async () => {
     const { coordinator, post } = testApi();
     const refusal = { message: 'not confirmed', retryAfterMs: 1_000 };
     coordinator.stored = { kind: 'refused', code: 'READ_TIMEOUT', ...refusal };
     expect(await post('prepareWorkflow', WORKFLOW)).toMatchObject({
-      status: 503,
-      json: { code: 'READ_TIMEOUT' },
+      status: 504,
+      json: { code: 'OUTCOME_UNKNOWN' },
     });
   });
 

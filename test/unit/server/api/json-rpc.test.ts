@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { applied, saga, testApi, transaction } from '../fakes.ts';
+import { applied, ongoing, saga, testApi, transaction } from '../fakes.ts';
 
 function call(method: string, params: unknown = {}, id: unknown = '7'): object {
   return { jsonrpc: '2.0', id, method, params };
@@ -116,10 +116,11 @@ describe('errors (docs/protocol.md §2)', () => {
   it('11.21: ongoing is -32603 with the word alone', async () => {
     const { coordinator, rpc } = testApi();
     coordinator.outcome = applied({ waitResult: true });
-    coordinator.wait = { kind: 'notFinished', transaction: transaction({ status: 'aborting' }) };
+    coordinator.wait = { kind: 'notFinished', transaction: ongoing('aborting') };
     expect((await rpc(call('abort', { gid: 'a', trans_type: 'tcc' }))).json.error).toEqual({
       code: -32_603,
       message: 'ONGOING',
+      data: { detail: expect.stringContaining('the rollback goes on') as unknown },
     });
   });
 

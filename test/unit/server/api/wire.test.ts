@@ -1,7 +1,7 @@
 // The wire, statement by statement; numbers are those of docs/protocol.md.
 
 import { describe, expect, it } from 'vitest';
-import { applied, configWith, saga, testApi, transaction } from '../fakes.ts';
+import { applied, configWith, ongoing, saga, testApi, transaction } from '../fakes.ts';
 
 const OK = '{"dtm_result":"SUCCESS"}';
 
@@ -153,13 +153,13 @@ describe('wait_result of a saga (docs/protocol.md §5.4)', () => {
 
   it('11.9: not finished is 409, though it is not rolled back', async () => {
     const { coordinator, post } = testApi();
-    const running = transaction({ status: 'submitted', finishTimeMs: undefined });
+    const running = ongoing('submitted');
     coordinator.wait = { kind: 'notFinished', transaction: running };
     expect(await post('submit', waiting)).toMatchObject({
       status: 409,
       text:
         '{"dtm_result":"FAILURE","message":"wait result not return success: FAILURE",' +
-        '"detail":"the transaction goes on and may still succeed"}',
+        '"detail":"action of branch 01: it answered that it has not finished yet; the transaction goes on and may still succeed"}',
     });
   });
 
@@ -201,10 +201,10 @@ describe('wait_result of a saga (docs/protocol.md §5.4)', () => {
     coordinator.wait = { kind: 'final', transaction: transaction({ status: 'failed' }) };
     expect((await post('abort', { gid: 'pay-7', trans_type: 'tcc' })).status).toBe(200);
     expect(coordinator.waits).toEqual(['pay-7']);
-    coordinator.wait = { kind: 'notFinished', transaction: transaction({ status: 'aborting' }) };
+    coordinator.wait = { kind: 'notFinished', transaction: ongoing('aborting') };
     expect(await post('abort', { gid: 'pay-7', trans_type: 'tcc' })).toMatchObject({
       status: 425,
-      text: '{"dtm_result":"ONGOING","message":"ONGOING"}',
+      text: '{"dtm_result":"ONGOING","message":"ONGOING","detail":"compensate of branch 01: it answered that it has not finished yet; the rollback goes on"}',
     });
   });
 });

@@ -17,18 +17,19 @@ const LONG = new RegExp(
 
 /** A transaction whose one row of the direction has ended so. */
 function stuck(
-  type: 'tcc' | 'xa' | 'msg',
+  type: 'saga' | 'tcc' | 'xa' | 'msg',
   status: 'submitted' | 'aborting',
   outcome: Outcome | undefined,
+  detail = CAUSE,
 ): Transaction {
   const { definition, state } = transaction({ type, status, finishTimeMs: undefined });
-  const forward = { tcc: 'confirm', xa: 'commit', msg: 'action' } as const;
-  const backward = { tcc: 'cancel', xa: 'rollback', msg: 'action' } as const;
+  const forward = { saga: 'action', tcc: 'confirm', xa: 'commit', msg: 'action' } as const;
+  const backward = { saga: 'compensate', tcc: 'cancel', xa: 'rollback', msg: 'action' } as const;
   const op = (status === 'submitted' ? forward : backward)[type];
   const row = state.branches[1];
   if (row === undefined) throw new Error('no row');
   const attempt = { attempt: 1, term: 1, atMs: AT_MS, durationMs: 3, retryAtMs: AT_MS };
-  const called = outcome === undefined ? [] : [{ ...attempt, outcome, detail: CAUSE }];
+  const called = outcome === undefined ? [] : [{ ...attempt, outcome, detail }];
   return {
     definition: {
       ...definition,
@@ -57,11 +58,16 @@ function notFinished(stands: Transaction, waited: 'submit' | 'abort'): Reply {
   return waitReply({ kind: 'notFinished', transaction: stands }, 'pay-7', waited);
 }
 
+function timedOut(stands: Transaction, waited: 'submit' | 'abort'): Reply {
+  return waitReply({ kind: 'timedOut', transaction: stands }, 'pay-7', waited);
+}
+
 function final(changes: Partial<State>, waited: 'submit' | 'abort'): Reply {
   return waitReply({ kind: 'final', transaction: transaction(changes) }, 'pay-7', waited);
 }
 
 const NOT_FINISHED = { kind: 'failure', message: 'wait result not return success: FAILURE' };
+const UNKNOWN = { kind: 'error', code: 'OUTCOME_UNKNOWN', gid: 'pay-7' };
 const ONGOING = { kind: 'ongoing', message: 'ONGOING' };
 const GOES_ON = {
   submitted: 'the transaction goes on and may still succeed',
@@ -83,10 +89,8 @@ describe.each(['tcc', 'xa'] as const)('5.4: waiting for %s', (type) => {
       expect(notFinished(stands, waited)).toEqual({ ...ONGOING, detail });
     });
 
-    it('a branch that is still running when time is up is answered ONGOING', () => {
-      const reply = notFinished(stuck(type, status, undefined), waited);
-      const more = waited === 'submit' ? { detail: GOES_ON.submitted } : {};
-      expect(reply).toEqual({ ...ONGOING, ...more });
+    it('12.42: a branch that is still running when time is up is answered as unknown', () => {
+      expect(timedOut(stuck(type, status, undefined), waited)).toMatchObject(UNKNOWN);
     });
 
     it('5.4.3: an unknown error is a plain error with the cause', () => {
@@ -120,14 +124,10 @@ describe.each(['tcc', 'xa'] as const)('5.4: waiting for %s', (type) => {
 });
 
 describe('5.4: waiting for a message', () => {
-  it('5.4.2: a branch that is ongoing, or still runs, is not finished', () => {
+  it('5.4.2: a branch that is ongoing is not finished', () => {
     const ongoing = notFinished(stuck('msg', 'submitted', 'ongoing'), 'submit');
     const detail = `${notYet('action')}; ${GOES_ON.submitted}; ${NEXT}`;
     expect(ongoing).toEqual({ ...NOT_FINISHED, detail });
-    expect(notFinished(stuck('msg', 'submitted', undefined), 'submit')).toEqual({
-      ...NOT_FINISHED,
-      detail: GOES_ON.submitted,
-    });
   });
 
   it('5.4.3, 5.4.4: an unknown error is a plain error, a failure is FAILURE, both with the cause', () => {
@@ -144,5 +144,26 @@ describe('P7: a wait that lost its leader', () => {
       const reply = waitReply({ kind: 'unknown', message: 'no leader' }, 'pay-7', waited);
       expect(reply).toMatchObject({ kind: 'error', code: 'OUTCOME_UNKNOWN' });
     }
+  });
+});
+
+describe('P7: a wait that no service has ended', () => {
+  describe.each(['saga', 'msg', 'tcc', 'xa'] as const)('of a %s', (type) => {
+    it.each([undefined, 'ongoing', 'unknown', 'failure'] as const)(
+      'is unknown when it runs out, also if an earlier call ended as %s',
+      (outcome) => {
+        expect(timedOut(stuck(type, 'submitted', outcome), 'submit')).toMatchObject(UNKNOWN);
+      },
+    );
+
+    it('is unknown if it was parked before any call, and an error if the egress policy refused the call', () => {
+      expect(notFinished(stuck(type, 'submitted', undefined), 'submit')).toMatchObject(UNKNOWN);
+      const denied = stuck(type, 'submitted', 'unknown', 'refused by the egress policy: no');
+      expect(notFinished(denied, 'submit')).toMatchObject({ kind: 'error', code: undefined });
+    });
+  });
+
+  it('is a failure for a saga whose rollback is decided', () => {
+    expect(timedOut(stuck('saga', 'aborting', undefined), 'submit').kind).toBe('failure');
   });
 });
