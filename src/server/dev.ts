@@ -39,6 +39,8 @@ export function devDefaults(): ReadonlyMap<string, SettingValue> {
     ['node.dataDir', join(tmpdir(), `assent-dev-${randomId()}`)],
     ['listen.host', '127.0.0.1'],
     ['logging.level', 'warn'],
+    // Only Linux tells who owns a connection, and the console of a developer should open everywhere.
+    ['security.localAdmins', process.platform === 'linux' ? 'owner' : 'all'],
     // Two of these files are filled with zeros before the first start.
     ['log.segmentBytes', 16 * MIB],
     // With more, the limit of open files of many shells would cause a warning.

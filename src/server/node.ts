@@ -12,7 +12,7 @@ import {
   PLATFORM_VERSION,
 } from '../engine/index.ts';
 import { clusterVersionOf, type Fatal } from '../raft/index.ts';
-import { Gate } from './access/index.ts';
+import { Gate, SocketOwners } from './access/index.ts';
 import {
   type ApiServer,
   answerDebugging,
@@ -116,6 +116,7 @@ export class Node {
     this.#health = new Health(status, config.raft.electionTimeoutMs);
     this.#gate = new Gate(settings, {
       fetch: guardedFetch(egress),
+      checkOwner: new SocketOwners().check,
       clock: systemClock,
       logger: logger.of('access'),
     });

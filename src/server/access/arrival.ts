@@ -15,7 +15,8 @@ import type { ErrorCode } from '../requests/index.ts';
 export interface Arrival {
   readonly socket: Socket;
   readonly headers: IncomingHttpHeaders;
-  /** Only HTTP/1 has these two. */
+  /** Only HTTP/1 has these three. */
+  readonly httpVersion?: string;
   readonly rawHeaders?: readonly string[];
   readonly url?: string | undefined;
 }
@@ -29,7 +30,15 @@ export interface Refusal {
 /** The server ignores further headers, so those of a proxy could be hidden behind so many. */
 export const HEADERS_MAX = 100;
 
-const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via'] as const;
+const PROXY_HEADERS = [
+  'forwarded',
+  'x-forwarded-for',
+  'x-forwarded-host',
+  'x-real-ip',
+  'via',
+] as const;
+
+const CALL_PARAMETERS = ['gid', 'trans_type', 'branch_id', 'op'] as const;
 
 export function peerOf({ socket }: Arrival): string {
   const address = socket.remoteAddress ?? '';
@@ -91,7 +100,7 @@ export function isOfForeignPage({ headers }: Arrival, mustProve: boolean): boole
   return page !== undefined && !(URL.canParse(page) && new URL(page).host === host);
 }
 
-/** Says why the client does not count as a program on the machine of this node, or undefined if it does. */
+/** Says what shows that a request is not from a program on the machine of this node. Undefined is no proof (locals.ts). */
 export function strangenessOf(arrival: Arrival): string | undefined {
   const { headers } = arrival;
   if (!isLoopback(peerOf(arrival))) return `it came from ${peerOf(arrival)}`;
@@ -99,8 +108,19 @@ export function strangenessOf(arrival: Arrival): string | undefined {
   if (!isLoopback(hostOf(arrival))) return 'its header Host is not localhost or a loopback address';
   const passedOn = PROXY_HEADERS.find((name) => headers[name] !== undefined);
   if (passedOn !== undefined) return `its header ${passedOn} shows that a proxy has passed it on`;
+  if (arrival.httpVersion === '1.0')
+    return 'it uses HTTP/1.0, as nginx does when it passes a request on';
   if (headers.origin !== undefined && headers.origin.replace(/^https?:\/\//, '') !== headers.host) {
     return 'it came from a page on another host';
   }
-  return isCallOfNode(headers) ? 'it is a step of a transaction' : undefined;
+  const isCall = isCallOfNode(headers) || hasQueryOfCall(arrival.url ?? '');
+  return isCall ? 'it is a step of a transaction' : undefined;
+}
+
+/** Whether a request has the query that a node gives its calls. This shows a call also when a proxy has replaced its headers. */
+export function hasQueryOfCall(target: string): boolean {
+  if (!target.includes('branch_id=')) return false;
+  const [path = ''] = target.split('?', 1);
+  const query = new URLSearchParams(target.slice(path.length));
+  return path !== '/api/ping' && CALL_PARAMETERS.every((name) => query.has(name));
 }

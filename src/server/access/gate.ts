@@ -2,7 +2,8 @@
 //
 // Invariants
 //   G1. It needs only the connection and the headers. So a request that is refused takes no place, and its body is not kept.
-//   G2. For an anonymous client and for known credentials it is made at once, from memory.
+//   G2. For an anonymous client and for known credentials it is made at once, from memory. Only on /v1 may the owner of a
+//       loopback connection have to be looked up first.
 //   G3. No live setting can take /v1 away from an admin on the machine of a node, who can therefore take it back.
 
 import {
@@ -23,14 +24,15 @@ import {
   isOfBrowser,
   isOfForeignPage,
   type Refusal,
-  strangenessOf,
 } from './arrival.ts';
 import { Buckets } from './buckets.ts';
 import type { Identity } from './credentials.ts';
 import { ANONYMOUS, type Found, Identities } from './identities.ts';
+import { Locals } from './locals.ts';
 import type { ProviderPorts } from './provider.ts';
 import type { RouteRule } from './route-rules.ts';
 import { derived, hashOf, secretOfCookie } from './secrets.ts';
+import type { OwnerCheck } from './socket-owners.ts';
 import { Witness } from './witness.ts';
 
 export type Verdict = Actor | Refusal;
@@ -61,20 +63,22 @@ export class Gate {
   readonly identities: Identities;
   readonly witness: Witness;
   readonly #ports: ProviderPorts;
+  readonly #locals: Locals;
   readonly #isStrict: boolean;
   readonly #hosts: readonly string[];
   readonly #lists: () => AddressLists;
   readonly #rates: () => ReturnType<typeof ratesOf>;
   #replica: LocalReplica | undefined;
 
-  constructor(settings: LiveSettings, ports: ProviderPorts) {
+  constructor(settings: LiveSettings, ports: ProviderPorts & { readonly checkOwner: OwnerCheck }) {
     const { profile, allowedHosts } = settings.started.security;
     this.#ports = ports;
     this.#isStrict = profile === 'strict';
     this.#hosts = itemsOf(allowedHosts.toLowerCase());
     this.#lists = settings.derive((config) => new AddressLists(config));
     this.#rates = settings.derive(ratesOf);
-    this.identities = new Identities(settings, () => this.#replica, ports);
+    this.#locals = new Locals(settings.started, ports.checkOwner);
+    this.identities = new Identities(settings, () => this.#replica, ports, this.#locals);
     this.witness = new Witness({
       logger: ports.logger,
       nowMs: () => ports.clock.monotonicMs(),
@@ -93,6 +97,10 @@ export class Gate {
   decide(rule: RouteRule, arrival: Arrival): Verdict | Promise<Verdict> {
     const address = this.#lists().clientOf(arrival);
     if (rule.needs === 'probe') return actorAt(address, ANONYMOUS);
+    if (rule.isV1 && this.#dependsOnOwner(rule, arrival, address)) {
+      const looking = this.#locals.lookUp(arrival);
+      if (looking !== undefined) return looking.then(() => this.decide(rule, arrival));
+    }
     const found =
       this.#refusalOfSource(rule, arrival, address) ?? this.#identify(rule, arrival, address);
     if (!(found instanceof Promise)) return this.#judge(rule, arrival, address, found);
@@ -140,12 +148,35 @@ export class Gate {
 
   /** For a stream of /v1: whether its request would still be let in. */
   stillStands(actor: Actor, arrival: Arrival): boolean {
-    return this.identities.credentials.stands(actor) && reachesV1(this.#lists(), arrival);
+    if (!this.identities.credentials.stands(actor)) return false;
+    // A stream that a new list shuts out is ended, unless its owner turns out to be trusted.
+    const lists = this.#lists();
+    return this.#reachesV1(lists, arrival) || this.#locals.lookUp(arrival) !== undefined;
+  }
+
+  /** Says why these settings would refuse the very request that asks for them, or undefined. */
+  async lockOutBy(config: Config, arrival: Arrival): Promise<string | undefined> {
+    const lists = new AddressLists(config);
+    if (!this.#reachesV1(lists, arrival)) await this.#locals.lookUp(arrival);
+    if (this.#reachesV1(lists, arrival)) return undefined;
+    return `this change would lock you out: your address would be ${lists.clientOf(arrival)}, which security.allowedAddresses or security.deniedAddresses would refuse`;
+  }
+
+  #reachesV1(lists: AddressLists, arrival: Arrival): boolean {
+    return lists.admits(lists.clientOf(arrival)) || this.#locals.objectionTo(arrival) === undefined;
+  }
+
+  /** A local client is an admin, and is exempt from the address lists and the rates. */
+  #dependsOnOwner(rule: RouteRule, { headers }: Arrival, address: string): boolean {
+    if (!this.#lists().admits(address)) return true;
+    if (!this.identities.hasLocalAdmins) return false;
+    if (rule.isOpen) return this.#rates() !== undefined;
+    return headers.authorization === undefined || rule.needs === 'nothing';
   }
 
   #refusalOfSource(rule: RouteRule, arrival: Arrival, address: string): Refusal | undefined {
     const lists = this.#lists();
-    if (!(rule.isV1 ? reachesV1(lists, arrival) : lists.admits(address))) {
+    if (!(rule.isV1 ? this.#reachesV1(lists, arrival) : lists.admits(address))) {
       return forbidden(`the address ${address} is not served`);
     }
     // dtm takes a whole URL in the place of a path.
@@ -242,15 +273,4 @@ export class Gate {
       'a change with a cookie must be JSON, and have the csrf of /v1/whoami in the header Assent-Csrf',
     );
   }
-}
-
-function reachesV1(lists: AddressLists, arrival: Arrival): boolean {
-  return lists.admits(lists.clientOf(arrival)) || strangenessOf(arrival) === undefined;
-}
-
-/** Says why these settings would refuse the very request that asks for them, or undefined. */
-export function lockOutBy(config: Config, arrival: Arrival): string | undefined {
-  const lists = new AddressLists(config);
-  if (reachesV1(lists, arrival)) return undefined;
-  return `this change would lock you out: your address would be ${lists.clientOf(arrival)}, which security.allowedAddresses or security.deniedAddresses would refuse`;
 }

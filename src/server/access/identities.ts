@@ -5,10 +5,11 @@
 import { isCallOfNode, type LocalReplica } from '../../engine/index.ts';
 import type { LiveSettings } from '../config/index.ts';
 import { networkOf } from './address-lists.ts';
-import { type Arrival, type Refusal, strangenessOf } from './arrival.ts';
+import type { Arrival, Refusal } from './arrival.ts';
 import { Buckets } from './buckets.ts';
 import { Credentials, type Identity } from './credentials.ts';
 import { Jwts, NOT_VALID } from './jwt.ts';
+import type { Locals } from './locals.ts';
 import type { ProviderPorts } from './provider.ts';
 import { hashOf, secretOfAuthorization, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
 
@@ -25,7 +26,9 @@ const RETRY_MS = 1_000;
 export class Identities {
   readonly credentials: Credentials;
   readonly jwts: Jwts;
-  readonly #isStrict: boolean;
+  readonly #locals: Locals;
+  /** Why nobody is an admin without credentials. */
+  readonly #noLocalAdmins: string | undefined;
   readonly #clock: ProviderPorts['clock'];
   readonly #replica: () => LocalReplica | undefined;
   readonly #failures: () => Buckets;
@@ -36,10 +39,14 @@ export class Identities {
     settings: LiveSettings,
     replica: () => LocalReplica | undefined,
     ports: ProviderPorts,
+    locals: Locals,
   ) {
     this.credentials = new Credentials(settings.started, () => ports.clock.wallMs());
     this.jwts = new Jwts(settings.started, ports);
-    this.#isStrict = settings.started.security.profile === 'strict';
+    const { profile, localAdmins } = settings.started.security;
+    if (profile === 'strict') this.#noLocalAdmins = 'security.profile is strict';
+    else if (localAdmins === 'none') this.#noLocalAdmins = 'security.localAdmins is none';
+    this.#locals = locals;
     this.#clock = ports.clock;
     this.#replica = replica;
     this.#failures = settings.derive(
@@ -47,8 +54,12 @@ export class Identities {
     );
   }
 
+  get hasLocalAdmins(): boolean {
+    return this.#noLocalAdmins === undefined;
+  }
+
   isLocal(arrival: Arrival): boolean {
-    return !this.#isStrict && strangenessOf(arrival) === undefined;
+    return this.hasLocalAdmins && this.#locals.objectionTo(arrival) === undefined;
   }
 
   /**
@@ -79,10 +90,10 @@ export class Identities {
       login() ?? this.#certified(arrival) ?? (this.isLocal(arrival) ? LOCAL : undefined);
     if (found !== undefined) return found;
     if (cookie !== undefined) return this.attempt(address, () => this.#whenCurrent(login));
-    const because = this.#isStrict ? 'security.profile is strict' : (strangenessOf(arrival) ?? '');
+    const because = this.#noLocalAdmins ?? this.#locals.objectionTo(arrival) ?? '';
     return {
       code: 'UNAUTHENTICATED',
-      message: `this request needs a token or other credentials, because ${because}`,
+      message: `this request needs a token or other credentials, because ${because}; use security.adminToken, or have an admin run "assent token create"`,
     };
   }
 

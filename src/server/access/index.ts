@@ -2,9 +2,10 @@
 
 export { actingAs, newGidFor } from './acting.ts';
 export { networkOf } from './address-lists.ts';
-export { type Arrival, HEADERS_MAX, type Refusal } from './arrival.ts';
+export { type Arrival, HEADERS_MAX, hasQueryOfCall, type Refusal } from './arrival.ts';
 export { Buckets } from './buckets.ts';
-export { actorAt, Gate, lockOutBy, type Permit, type Verdict } from './gate.ts';
+export { actorAt, Gate, type Permit, type Verdict } from './gate.ts';
 export { NO_ROUTE, type RouteRule, ruleOf } from './route-rules.ts';
 export { cookieOf, derived, hashOf, newSecret, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
+export { SocketOwners } from './socket-owners.ts';
 export { CONSOLE_PAGES, RULES } from './table.ts';

@@ -12,7 +12,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import Fastify, { type FastifyInstance } from 'fastify';
 import { type Coordinator, hasComeBack } from '../../engine/index.ts';
 import type { Logger } from '../../raft/index.ts';
-import { type Gate, HEADERS_MAX, type Permit, ruleOf } from '../access/index.ts';
+import { type Gate, HEADERS_MAX, hasQueryOfCall, type Permit, ruleOf } from '../access/index.ts';
 import type { Health } from '../health.ts';
 import { Connections } from '../listening.ts';
 import type { Metrics } from '../metrics/index.ts';
@@ -278,7 +278,7 @@ export class ApiServer {
         const answer = overloadedAnswer('too many requests at once on this connection');
         this.#send(new DirectExchange(request, response), answer, true);
         this.#deps.metrics.requestRejected('OVERLOADED');
-      } else if (hasComeBack(request.headers, request.url ?? '')) {
+      } else if (isOwnCall(request)) {
         const answer = errorAnswer('OWN_CALL', ERROR_CODES.OWN_CALL.meaning);
         this.#send(new DirectExchange(request, response), answer);
         this.#deps.metrics.requestRejected('OWN_CALL');
@@ -455,6 +455,10 @@ export class ApiServer {
     admission.leave();
     if (this.#admission.requests === 0) this.#idle?.();
   }
+}
+
+function isOwnCall({ headers, url = '' }: IncomingMessage): boolean {
+  return hasComeBack(headers, url) || hasQueryOfCall(url);
 }
 
 function notOpen(): never {

@@ -264,11 +264,17 @@ export function testEgress(
   });
 }
 
-export function testGate(flags: Readonly<Record<string, string>> = {}, clock = REAL_CLOCK): Gate {
+/** Unless a test says otherwise, the owner of every loopback connection is trusted. */
+export function testGate(
+  flags: Readonly<Record<string, string>> = {},
+  clock = REAL_CLOCK,
+  ownerObjection?: string,
+): Gate {
   const fetch: ReturnType<typeof guardedFetch> = (url, init) =>
     guardedFetch(testEgress(flags))(url, init);
   return new Gate(new LiveSettings(configWith(flags)), {
     fetch,
+    checkOwner: async () => ownerObjection,
     clock,
     logger: new RecordingLog(),
   });

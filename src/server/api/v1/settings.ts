@@ -11,7 +11,6 @@ import {
   settingChanges,
 } from '../../../engine/index.ts';
 import { clusterVersionOf } from '../../../raft/index.ts';
-import { lockOutBy } from '../../access/index.ts';
 import { addressText } from '../../addresses.ts';
 import { configProblems } from '../../config/checks.ts';
 import { type Config, SETTINGS } from '../../config/schema.ts';
@@ -108,7 +107,10 @@ async function change(
   const lack = lackForSettings(call.actor, changes);
   if (lack !== undefined) throw new ApiError('FORBIDDEN', lack);
   requireKnownToAll(call.replica, changes);
-  const lockOut = lockOutBy(call.parts.settings.with(values), call.request.arrival);
+  const lockOut = await call.parts.gate.lockOutBy(
+    call.parts.settings.with(values),
+    call.request.arrival,
+  );
   if (lockOut !== undefined) throw new ApiError('NOT_POSSIBLE', lockOut);
   if (dryRun) return { version, changes, index: null };
   const { answer, index } = await call.direct(

@@ -6,7 +6,12 @@ export const ACCESS_SETTINGS = {
   profile: choice(
     ['open', 'strict'],
     'open',
-    "With open, dtm's routes and the metrics need no credentials, and programs on the machine of the node are admins. With strict, everything but the probes needs credentials.",
+    "With open, dtm's routes and the metrics need no credentials, and security.localAdmins says who is an admin without them. With strict, everything but the probes needs credentials.",
+  ),
+  localAdmins: choice(
+    ['owner', 'all', 'none'],
+    'owner',
+    'Who on the machine of the node is an admin without credentials under the open profile: root and the user of the node (`owner`, which needs Linux), every user and every proxy that does not name itself (`all`), or nobody (`none`).',
   ),
   adminToken: secret(
     text(

@@ -19,9 +19,13 @@ export function bearer(secret: string | null): Texts {
   return { authorization: `Bearer ${secret ?? ''}` };
 }
 
-export function gateWith(flags: Texts = {}) {
+export function gateWith(flags: Texts = {}, ownerObjection?: string) {
   let nowMs = Date.now();
-  const gate = testGate(flags, { ...systemClock, wallMs: () => nowMs, monotonicMs: () => nowMs });
+  const gate = testGate(
+    flags,
+    { ...systemClock, wallMs: () => nowMs, monotonicMs: () => nowMs },
+    ownerObjection,
+  );
   return {
     gate,
     pass: (durationMs: number): void => {

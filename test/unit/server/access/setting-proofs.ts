@@ -61,6 +61,17 @@ function tellsProvider(value: string, field: string) {
 
 export const ACCESS_PROOFS = {
   'security.profile': answers('strict', 'UNAUTHENTICATED'),
+  'security.localAdmins': {
+    shows: async (path: string) => {
+      const ask = (value: string, objection?: string) =>
+        gateWith({ [path]: value }, objection).ask('GET /v1/tokens', {}, '127.0.0.1');
+      expect([await ask('owner'), await ask('none')]).toEqual(['local', 'UNAUTHENTICATED']);
+      expect([await ask('all', 'no'), await ask('owner', 'no')]).toEqual([
+        'local',
+        'UNAUTHENTICATED',
+      ]);
+    },
+  },
   'security.adminToken': answers(
     `${'a'.repeat(32)},${ADMIN_TOKEN}`,
     'bootstrap',

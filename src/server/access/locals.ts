@@ -1,0 +1,43 @@
+// Which clients count as the operator's own programs on the machine of this node.
+//
+// A loopback address proves nothing, because every local user and every local proxy has one. So the owner of the connection
+// is looked up, once, when one of its requests depends on it.
+
+import type { Socket } from 'node:net';
+import type { Config } from '../config/index.ts';
+import { type Arrival, strangenessOf } from './arrival.ts';
+import type { OwnerCheck } from './socket-owners.ts';
+
+export class Locals {
+  readonly #isEverybody: boolean;
+  readonly #check: OwnerCheck;
+  /** Null: its owner is trusted. */
+  readonly #objections = new WeakMap<Socket, Promise<void> | string | null>();
+
+  constructor({ security }: Config, check: OwnerCheck) {
+    this.#isEverybody = security.localAdmins === 'all';
+    this.#check = check;
+  }
+
+  /** Undefined: `objectionTo` has its final answer already. */
+  lookUp(arrival: Arrival): Promise<void> | undefined {
+    const { socket } = arrival;
+    if (this.#isEverybody || strangenessOf(arrival) !== undefined) return undefined;
+    const known = this.#objections.get(socket);
+    if (known !== undefined) return known instanceof Promise ? known : undefined;
+    const looking = this.#check(socket).then((objection) => {
+      this.#objections.set(socket, objection ?? null);
+    });
+    this.#objections.set(socket, looking);
+    return looking;
+  }
+
+  /** Says why the client is not local, or undefined if it is. */
+  objectionTo(arrival: Arrival): string | undefined {
+    const strangeness = strangenessOf(arrival);
+    if (strangeness !== undefined || this.#isEverybody) return strangeness;
+    const known = this.#objections.get(arrival.socket);
+    if (known === null) return undefined;
+    return typeof known === 'string' ? known : 'the owner of its connection is not known';
+  }
+}

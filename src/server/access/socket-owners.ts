@@ -1,0 +1,133 @@
+// Who is at the other end of a loopback connection, according to /proc.
+//
+// Invariants: what cannot be found out counts against the client. One lookup runs at a time and serves all connections that
+// waited for it, so clients can occupy one thread of the pool at most.
+
+import { createReadStream } from 'node:fs';
+import { readdir, readlink } from 'node:fs/promises';
+import type { Socket } from 'node:net';
+import { createInterface } from 'node:readline';
+import { endOf, rowOf, SocketTable } from './socket-table.ts';
+
+/** Says why the program that has opened this connection is not trusted, or undefined if it is. It never rejects. */
+export type OwnerCheck = (socket: Socket) => Promise<string | undefined>;
+
+/** The kernel can skip a row while other connections come and go. */
+const READS_MAX = 3;
+/** Of all processes together, for one lookup. */
+const DESCRIPTORS_MAX = 50_000;
+const NOT_FOUND = 'this node could not find out which user has opened the connection';
+const IS_PROXY = 'it came from a program that serves other machines or users, as a proxy does';
+
+interface Waiting {
+  readonly socket: Socket;
+  readonly done: (objection: string | undefined) => void;
+  readonly reads: number;
+}
+
+export class SocketOwners {
+  readonly #proc: string;
+  readonly #ownUid: number | undefined;
+  #waiting: Waiting[] = [];
+  #isLooking = false;
+
+  constructor(proc = '/proc', ownUid = process.geteuid?.()) {
+    this.#proc = proc;
+    this.#ownUid = ownUid;
+  }
+
+  readonly check: OwnerCheck = (socket) =>
+    new Promise((done) => {
+      this.#waiting.push({ socket, done, reads: 0 });
+      if (!this.#isLooking) void this.#serve();
+    });
+
+  readonly #isTrusted = (uid: number): boolean => uid === 0 || uid === this.#ownUid;
+
+  async #serve(): Promise<void> {
+    this.#isLooking = true;
+    while (this.#waiting.length > 0) {
+      const batch = this.#waiting;
+      this.#waiting = [];
+      await this.#look(batch).catch(() => {
+        const objection = `${NOT_FOUND}, for which it needs ${this.#proc}/net/tcp (see security.localAdmins)`;
+        for (const { done } of batch) done(objection);
+      });
+    }
+    this.#isLooking = false;
+  }
+
+  async #look(batch: readonly Waiting[]): Promise<void> {
+    const table = new SocketTable();
+    await this.#read('tcp', table);
+    // A kernel without IPv6 has no such file.
+    await this.#read('tcp6', table).catch(() => undefined);
+    const trusted = new Map<number, Waiting['done']>();
+    for (const { socket, done, reads } of batch) {
+      const row = clientOf(socket, table);
+      if (row === undefined) {
+        if (socket.destroyed || reads + 1 >= READS_MAX) done(NOT_FOUND);
+        else this.#waiting.push({ socket, done, reads: reads + 1 });
+      } else if (this.#isTrusted(row.uid)) trusted.set(row.inode, done);
+      else done(`it came from the user ${row.uid}, who is neither root nor the user of this node`);
+    }
+    if (trusted.size === 0) return;
+    const ofStrangers = table.acceptedFromStrangers(this.#isTrusted);
+    if (ofStrangers.size > 0) await this.#refuseProxies(trusted, ofStrangers);
+    for (const done of trusted.values()) done(undefined);
+  }
+
+  async #read(name: string, table: SocketTable): Promise<void> {
+    const input = createReadStream(`${this.#proc}/net/${name}`, 'latin1');
+    for await (const line of createInterface({ input })) {
+      const row = rowOf(line);
+      if (row !== undefined) table.add(row);
+    }
+  }
+
+  /** Settles and removes those whose process is found. A process that this user may not inspect goes by its user alone. */
+  async #refuseProxies(
+    clients: Map<number, Waiting['done']>,
+    ofStrangers: ReadonlySet<number>,
+  ): Promise<void> {
+    let left = DESCRIPTORS_MAX;
+    for (const paths of await this.#descriptors()) {
+      left -= paths.length;
+      if (left < 0) {
+        for (const done of clients.values()) done(NOT_FOUND);
+        clients.clear();
+      }
+      if (clients.size === 0) return;
+      const inodes: number[] = [];
+      for (const path of paths) {
+        const target = await readlink(path).catch(() => '');
+        if (target.startsWith('socket:[')) inodes.push(Number(target.slice('socket:['.length, -1)));
+      }
+      const isProxy = inodes.some((inode) => ofStrangers.has(inode));
+      for (const inode of inodes) {
+        clients.get(inode)?.(isProxy ? IS_PROXY : undefined);
+        clients.delete(inode);
+      }
+    }
+  }
+
+  /** By process, the smallest first: a script has few. */
+  async #descriptors(): Promise<readonly (readonly string[])[]> {
+    const all: string[][] = [];
+    for (const pid of await readdir(this.#proc)) {
+      if (!/^\d+$/.test(pid) || Number(pid) === process.pid) continue;
+      const folder = `${this.#proc}/${pid}/fd`;
+      const names = await readdir(folder).catch(() => []);
+      all.push(names.map((name) => `${folder}/${name}`));
+    }
+    return all.sort((left, right) => left.length - right.length);
+  }
+}
+
+function clientOf(socket: Socket, table: SocketTable): ReturnType<SocketTable['find']> {
+  const { remoteAddress, remotePort = 0, localAddress, localPort = 0 } = socket;
+  // Once this end is closed, another program can get the same port.
+  if (socket.destroyed || remoteAddress === undefined || localAddress === undefined)
+    return undefined;
+  return table.find(endOf(remoteAddress, remotePort), endOf(localAddress, localPort));
+}
