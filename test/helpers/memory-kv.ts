@@ -15,6 +15,7 @@
 //   L8. A flipped bit in a stored value is returned as if nothing had happened.
 //   L9. The name of a new directory is durable only after its parent was synced.
 //   L10. A read may have to open a file. If that fails, it says nothing about the file.
+//   L11. A read may return an older version of a key, with a valid checksum.
 //
 // Two logs at most are at risk: rotation waits until the older one's table is on disk.
 
@@ -65,6 +66,8 @@ interface Directory {
   base: Tree;
   /** Oldest first; at most two. */
   wals: Wal[];
+  /** What the last write of each key replaced (L11). */
+  readonly previous: Map<string, Uint8Array>;
   /** The name survives a power cut. */
   nameDurable: boolean;
   open: boolean;
@@ -112,6 +115,7 @@ export class MemoryKvDisk implements Directories {
           directory = {
             base: createSortedMap(),
             wals: [newWal()],
+            previous: new Map(),
             nameDurable: false,
             open: false,
           };
@@ -210,6 +214,18 @@ export class MemoryKvDisk implements Directories {
     if (directory === undefined) return false;
     fold(directory);
     return directory.base.delete(key);
+  }
+
+  /** L11: reads give the version of `key` that the last write replaced. False: it had none. */
+  revertKey(path: string, key: string): boolean {
+    const directory = this.#directories.get(path);
+    const previous = directory?.previous.get(key);
+    if (directory === undefined || previous === undefined) return false;
+    fold(directory);
+    const current = directory.base.get(key);
+    if (current === undefined || Buffer.compare(current, previous) === 0) return false;
+    directory.base.set(key, previous);
+    return true;
   }
 
   /** Everything a reader of an open handle sees in a directory now; for checks. */
@@ -340,6 +356,11 @@ class MemoryKv implements OrderedKv {
     };
   }
 
+  checkpoint(): Promise<KvSnapshot> {
+    const snapshot = this.snapshot();
+    return this.#disk.later(() => snapshot);
+  }
+
   batch(operations: readonly KvOperation[], options: { readonly sync: boolean }): Promise<void> {
     const gone = this.#gone();
     if (gone !== undefined) return gone;
@@ -395,6 +416,11 @@ class MemoryKv implements OrderedKv {
         ready: false,
         finish: () => {
           record.acknowledged = true;
+          for (const { key } of record.operations) {
+            const replaced = this.#current().get(toText(key));
+            if (replaced === undefined) this.#directory.previous.delete(toText(key));
+            else this.#directory.previous.set(toText(key), replaced);
+          }
           applyTo(this.#current(), record.operations);
           if (sync) for (const earlier of recordsUpTo(wal, record)) earlier.synced = true;
           resolve();

@@ -89,10 +89,14 @@ export {
   gidOfExpiryKey,
   gidOfListingOrder,
   gidOfStateKey,
+  isIndexKey,
+  isRecordKey,
   isTopicKey,
   listingOrder,
+  listingRange,
   ORIGIN_KEY,
   payloadKey,
+  recordKeysOf,
   recordRange,
   restOfKind,
   sessionRange,
@@ -141,7 +145,12 @@ export {
 export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.ts';
 export { isParked, parkedUntilMs } from './parking.ts';
 export { decodePayloadPart, isInParts } from './parts-codec.ts';
-export { readingOf, statusOfState, type WithPayloads } from './reading.ts';
+export {
+  IncompleteTransactionError,
+  readingOf,
+  statusOfState,
+  type WithPayloads,
+} from './reading.ts';
 export { decodeTransaction } from './record-codec.ts';
 export { recordedTraceOf } from './recorded-trace.ts';
 export type { Correction, Occasion, RepairRequest } from './repairs/plan.ts';

@@ -63,6 +63,7 @@ const END = '\xff';
 /** Times and counters in keys are below this: 48 bits, some 8,900 years in milliseconds. */
 const U48_MAX = 2 ** 48 - 1;
 const TIME_BYTES = 6;
+const PART_BYTES = 3;
 const LISTING_TIME_AT = 3;
 
 /** Half-open: `gte ≤ key < lt`. */
@@ -147,6 +148,24 @@ export function recordRange(): KeyRange {
   return { gte: DEFINITION, lt: LISTING };
 }
 
+export function isRecordKey(key: Key): boolean {
+  return key >= DEFINITION && key < LISTING;
+}
+
+/** These have no value, and are read only as ranges. */
+export function isIndexKey(key: Key): boolean {
+  return key >= LISTING && key < SESSION;
+}
+
+/** The definition and the state of the transaction to which a record, a part or a listing key belongs. */
+export function recordKeysOf(key: Key): readonly [Key, Key] | undefined {
+  const isPart = key >= ROWS && key < ORIGIN_KEY;
+  if (!isPart && (key < DEFINITION || key >= DUE)) return undefined;
+  const gidAt = isPart ? 1 + PART_BYTES : isRecordKey(key) ? 1 : LISTING_TIME_AT + TIME_BYTES;
+  const gid = key.slice(gidAt);
+  return [DEFINITION + gid, STATE + gid];
+}
+
 /** All definitions, by gid. */
 export function definitionRange(): KeyRange {
   return prefixRange(DEFINITION);
@@ -189,6 +208,10 @@ export function createTimeOfListingKey(key: Key): number | undefined {
 /** Of all prefixes of a transaction, that of the listing comes first. Undefined: it has none, so it does not exist. */
 export function statusOfIndexes(prefixes: readonly string[]): TransactionStatus | undefined {
   return prefixes.length === 0 ? undefined : TRANSACTION_STATUSES[prefixes[0]?.charCodeAt(1) ?? 0];
+}
+
+export function listingRange(): KeyRange {
+  return prefixRange(LISTING);
 }
 
 export function gidOfListingOrder(order: string): string {

@@ -18,6 +18,17 @@ import type { Key } from './types.ts';
 
 export type WithPayloads = 'withPayloads' | 'withoutPayloads';
 
+/** Some records of a transaction exist, and others are missing. This concerns one transaction, and not the node. */
+export class IncompleteTransactionError extends Error {
+  override readonly name = 'IncompleteTransactionError';
+  readonly gid: string;
+
+  constructor(gid: string, missing: string) {
+    super(`transaction ${gid} lacks ${missing}`);
+    this.gid = gid;
+  }
+}
+
 /** A generator that yields keys, gets their values, and returns the transaction in the end. */
 type Reading<T> = Generator<readonly Key[], T, readonly (Uint8Array | undefined)[]>;
 
@@ -37,7 +48,7 @@ export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transac
     if (read !== undefined) return read;
     // If an entry was applied between the reads, we read again. Otherwise a part is missing.
     const { revision } = decodeStateHead(state).extent;
-    if (revision === revisionBefore) throw new Error(`transaction ${gid} lacks one of its parts`);
+    if (revision === revisionBefore) throw new IncompleteTransactionError(gid, 'one of its parts');
     revisionBefore = revision;
   }
 }

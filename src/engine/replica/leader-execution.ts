@@ -15,13 +15,14 @@
 //        much is not applied yet.
 
 import type { BuiltEntry, Clock, EntryBuilder, EntryPosition, Term } from '../../raft/index.ts';
-import type {
-  AppliedEntry,
-  Command,
-  CommandEntry,
-  Key,
-  Machine,
-  MutableState,
+import {
+  type AppliedEntry,
+  type Command,
+  type CommandEntry,
+  IncompleteTransactionError,
+  type Key,
+  type Machine,
+  type MutableState,
 } from '../machine/index.ts';
 import { SlotMap } from '../slot-map.ts';
 import { type Change, encodeEffects, sizeOf } from './effects.ts';
@@ -197,7 +198,7 @@ class LeaderView implements MutableState {
       return this.#applied(key);
     } catch (error) {
       // The machine would take this for the failure of one command, but it is a failure of this node.
-      this.#readFailure ??= { error };
+      if (!(error instanceof IncompleteTransactionError)) this.#readFailure ??= { error };
       throw error;
     }
   }

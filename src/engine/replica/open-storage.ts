@@ -16,6 +16,7 @@ import {
 import {
   generationPath,
   type KvOpener,
+  type LostRecord,
   openStore,
   type Store,
   type StoreConfig,
@@ -47,6 +48,7 @@ export interface StorageOwner {
   durableIndex(): number;
   /** A flush mark is on disk: old log entries may be deleted. */
   flushed(appliedIndex: number): void;
+  lostRecord?(record: LostRecord): void;
 }
 
 export interface Storage extends OpenedSegmentedLog {
@@ -171,6 +173,7 @@ function storePorts(
       await opened().log.flushMark(mark);
       node.flushed(mark.appliedIndex);
     },
+    onLostRecord: (record) => node.lostRecord?.(record),
     onDamage: (key, generation) => {
       if (damaged) return;
       damaged = true;

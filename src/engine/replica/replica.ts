@@ -63,11 +63,12 @@ import {
   StateTransactionSource,
   type TransactionSource,
 } from '../scheduler/index.ts';
-import { isStateLost, type Store } from '../store/index.ts';
+import { isStateLost, type LostRecord, type Store } from '../store/index.ts';
 import { Targets } from '../targets/index.ts';
 import { WebhookDispatcher, type WebhookReceiver } from '../webhooks/index.ts';
 import { diskFigures, keepRoom } from './disk-room.ts';
 import { LeaderExecution } from './leader-execution.ts';
+import { LostRecordCheck } from './lost-record-check.ts';
 import {
   openStorage,
   type StorageConfig,
@@ -152,6 +153,7 @@ export class LocalReplica {
   readonly #config: ReplicaConfig;
   readonly #execution: LeaderExecution;
   readonly #remoteWaits: RemoteWaits;
+  readonly #lostRecords: LostRecordCheck;
   readonly #jobs: JobRunner;
   readonly #webhooks: WebhookDispatcher;
   /** The term in which this node leads, by the last role change. */
@@ -164,11 +166,17 @@ export class LocalReplica {
   /** @throws {LogError, StoreError} what only an operator can decide. */
   static async open(ports: ReplicaPorts, config: ReplicaConfig): Promise<LocalReplica> {
     const running: { replica?: LocalReplica } = {};
+    const lostEarly: LostRecord[] = [];
     const storage = await openStorage(ports, config, {
       durableIndex: () => running.replica?.raft.durableIndex ?? Number.POSITIVE_INFINITY,
       flushed: (appliedIndex) => running.replica?.compactBehind(appliedIndex),
+      lostRecord: (record) => {
+        if (running.replica === undefined) lostEarly.push(record);
+        else running.replica.#lostRecords.check(record);
+      },
     });
     running.replica = new LocalReplica(ports, config, storage);
+    for (const record of lostEarly) running.replica.#lostRecords.check(record);
     return running.replica;
   }
 
@@ -221,6 +229,7 @@ export class LocalReplica {
     });
     const source = new StateTransactionSource(() => store.reader);
     this.questions = this.#makeQuestions(forward);
+    this.#lostRecords = this.#makeLostRecordCheck();
     this.targets = this.#makeTargets();
     this.alerts = this.#makeAlertDesk();
     this.scheduler = this.#makeScheduler(source, forward);
@@ -265,6 +274,7 @@ export class LocalReplica {
       this.#webhooks.close();
       this.coordinator.stop();
       this.comparison.stop();
+      this.#lostRecords.stop();
       this.members.stop();
       await this.raft.stop();
       await this.store.close();
@@ -429,6 +439,19 @@ export class LocalReplica {
       },
       this.#config.store,
     );
+  }
+
+  #makeLostRecordCheck(): LostRecordCheck {
+    const { store, questions } = this;
+    const { clock, logger } = this.#ports;
+    return new LostRecordCheck({
+      nodeId: this.identity.nodeId,
+      store,
+      questions,
+      clock,
+      logger,
+      rebuild: (context) => stopToRebuild(this.#ports, this.#config.directory, context),
+    });
   }
 
   #makeMembers(): Members {

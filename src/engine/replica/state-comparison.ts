@@ -10,8 +10,8 @@
 //   SC1. A node is ordered to rebuild only if it was wrong about the same range twice in a row. A bit that flips while a
 //        checksum is made or judged costs nobody its state.
 //   SC2. An order counts only in the question that directly follows the one on which it rests, and whoever obeys or
-//        recovers answers nothing. As every verdict needs all voters (verdict.ts V2), two of them never rebuild at once because of
-//        it, whoever leads.
+//        recovers answers nothing. As every verdict needs a majority that agrees (verdict.ts V1), a majority never rebuilds
+//        because of it, whoever leads.
 //   SC3. An order counts only for the start of the node and for the state that gave the answer, and only for a short time.
 //        So it is not obeyed again when the log is applied once more, nor when other nodes may have failed since.
 //   SC4. A node reads one range at a time. Questions that come meanwhile get no answer.
@@ -81,6 +81,8 @@ interface Asked {
 const RANGE_BYTES_MAX = 4 * 1024 * 1024;
 /** One interval is for the answers, and one for the order. */
 const ORDER_INTERVALS_MAX = 2;
+/** For this long after an order, a silent voter is probably rebuilding, and the next one waits for it. */
+const REBUILD_INTERVALS = 60;
 
 export class StateComparison {
   readonly #deps: StateComparisonDeps;
@@ -90,6 +92,8 @@ export class StateComparison {
   #next: Key = '';
   #round: Round | undefined;
   #asked: Asked | undefined;
+  /** When the last order to any node was applied here. */
+  #orderedAtMs = Number.NEGATIVE_INFINITY;
   #isProposing = false;
   #isReading = false;
   #isStopped = false;
@@ -126,6 +130,7 @@ export class StateComparison {
       rebuild(context);
       return;
     }
+    if (comparison.rebuild !== undefined) this.#orderedAtMs = clock.monotonicMs();
     const { generation, apply } = store;
     this.#asked = {
       index,
@@ -232,12 +237,20 @@ export class StateComparison {
       { comparedIndex: index, checksums, wrongNodeId: nodeId },
       'the state of a node differs from that of the majority',
     );
+    if (this.#isAnotherRebuilding(answers)) return;
     const bootId = answers.get(nodeId)?.bootId;
     if (nodeId === suspect && bootId !== undefined) {
       this.#ask({ range, rebuild: { nodeId, bootId, index } });
     } else if (suspect === undefined) {
       this.#ask({ range, rebuild: undefined }, nodeId);
     }
+  }
+
+  #isAnotherRebuilding(answers: Round['answers']): boolean {
+    const { clock, store } = this.#deps;
+    const sinceMs = clock.monotonicMs() - this.#orderedAtMs;
+    if (sinceMs > REBUILD_INTERVALS * this.#config.compareIntervalMs) return false;
+    return store.apply.configuration.voters.some((id) => !answers.has(id));
   }
 
   #members(): readonly NodeId[] {

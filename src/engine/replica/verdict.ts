@@ -2,8 +2,8 @@
 //
 // Invariants
 //   V1. A node is wrong only if a majority of all voters agrees on another checksum. The leader counts like any other.
-//   V2. Nobody is named unless every voter has answered. One that is silent may be rebuilding its state. No majority needs a
-//       learner, so a dead one holds up nothing.
+//   V2. A node that is silent holds up nothing. Whoever answers is not rebuilding, so the majority that agrees carries
+//       the cluster meanwhile.
 //   V3. Only one node is named. If the leader is wrong it goes first, because the others would copy its state.
 
 import { type Configuration, memberIds, type NodeId } from '../../raft/index.ts';
@@ -21,12 +21,11 @@ export function judge(answers: Checksums, configuration: Configuration, leaderId
   const checksumOf = (id: NodeId): bigint | undefined => answers.get(id)?.checksum;
   const given = members.map(checksumOf).filter((checksum) => checksum !== undefined);
   if (new Set(given).size <= 1) return { kind: 'equal' };
-  if (!voters.every((id) => answers.has(id))) return undecided('not every node has answered');
   if (outgoing.length > 0) return undecided('the members are changing');
   const agreed = given.find(
     (checksum) => 2 * voters.filter((id) => checksumOf(id) === checksum).length > voters.length,
   );
-  if (agreed === undefined) return undecided('no majority agrees');
+  if (agreed === undefined) return undecided('no majority of the voters agrees');
   const wrong = members.filter((id) => checksumOf(id) !== agreed);
   return { kind: 'wrong', nodeId: wrong.includes(leaderId) ? leaderId : Math.min(...wrong) };
 }

@@ -13,7 +13,8 @@ import type { Configuration } from '../../raft/index.ts';
 import type { Key, MutableState } from '../machine/index.ts';
 import { invariant } from './errors.ts';
 import type { KvLease } from './generation.ts';
-import { type Applied, KEY_BYTES_MAX, KEYS_FROM, KEYS_TO, toBytes } from './layout.ts';
+import { type Applied, KEY_BYTES_MAX, KEYS_FROM, KEYS_TO } from './layout.ts';
+import type { LostRecords } from './lost-records.ts';
 import type { RecordFilter } from './record-filter.ts';
 import type { SealedReader } from './sealed-reader.ts';
 import { StateDigest } from './state-digest.ts';
@@ -57,6 +58,7 @@ export class ApplyState implements ApplyTarget {
   readonly #lease: KvLease;
   readonly #reader: SealedReader;
   readonly #records: Pick<RecordFilter, 'mayHave'>;
+  readonly #lost: LostRecords;
   readonly #overlayBytesMax: number;
   readonly #digest: StateDigest;
   #applied: Omit<Applied, 'digest'>;
@@ -73,6 +75,7 @@ export class ApplyState implements ApplyTarget {
       readonly lease: KvLease;
       readonly reader: SealedReader;
       readonly records: Pick<RecordFilter, 'mayHave'>;
+      readonly lost: LostRecords;
     },
     start: ApplyStart,
     overlayBytesMax: number,
@@ -81,6 +84,7 @@ export class ApplyState implements ApplyTarget {
     this.#lease = parts.lease;
     this.#reader = parts.reader;
     this.#records = parts.records;
+    this.#lost = parts.lost;
     this.#overlayBytesMax = overlayBytesMax;
     this.#applied = start.applied;
     this.#configuration = start.configuration;
@@ -109,11 +113,12 @@ export class ApplyState implements ApplyTarget {
 
   /**
    * Reads LevelDB where memory does not know the key, which takes some microseconds.
-   * @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED}
+   * @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED, IncompleteTransactionError}
    */
   get(key: Key): Uint8Array | undefined {
     const known = this.#layers.lookup(key);
     if (known !== undefined) return known.value;
+    this.#lost.requireNotBlocked(key);
     return this.#records.mayHave(key) ? this.#read(key) : undefined;
   }
 
@@ -194,13 +199,11 @@ export class ApplyState implements ApplyTarget {
 
   #read(key: Key): Uint8Array | undefined {
     this.#diskReadCount += 1;
-    const name = toBytes(key);
     const kv = this.#lease.acquire();
     try {
-      const sealed = kv.getSync(name);
-      if (sealed === undefined) return undefined;
-      const value = this.#reader.open([name, sealed]);
-      this.#layers.remember(key, value);
+      const value = this.#reader.read(kv, key);
+      if (value === undefined) this.#lost.missed(key);
+      else this.#layers.remember(key, value);
       return value;
     } catch (error) {
       throw this.#reader.failure(error, key);

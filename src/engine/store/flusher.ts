@@ -34,6 +34,7 @@ import {
 import type { Ledger } from './ledger.ts';
 import type { Overlay } from './overlay.ts';
 import type { FlushMark, KvOperation } from './ports.ts';
+import type { ShadowSums } from './shadow-sums.ts';
 import type { StateLayers } from './state-layers.ts';
 
 export interface FlusherPorts {
@@ -49,6 +50,7 @@ export interface FlusherParts {
   readonly apply: ApplyState;
   readonly lease: KvLease;
   readonly ledger: Ledger;
+  readonly sums: ShadowSums;
   /** Where the scrub stands, to be written when it has moved; undefined: it has not. */
   readonly takeScrubPosition: () => Uint8Array | undefined;
 }
@@ -245,7 +247,8 @@ export class Flusher {
 
   async #write(applied: Applied, configuration: Configuration, batch: Batch): Promise<void> {
     const { operations, meta } = this.#parts.ledger.next(applied, batch.bytes);
-    const bookkeeping = [...operations, sealedPut(META_KEY, encodeMeta(meta))];
+    const stamp = this.#parts.sums.stamp(meta.ledger);
+    const bookkeeping = [...operations, stamp, sealedPut(META_KEY, encodeMeta(meta))];
     this.#batchInFlight = true;
     await this.#parts.lease.use(async (kv) => {
       await kv.batch([...batch.operations, ...bookkeeping], { sync: true });
@@ -260,11 +263,15 @@ export class Flusher {
 
   async #prepare(frozen: Overlay, configuration: Configuration): Promise<Batch> {
     const operations: KvOperation[] = [];
-    for (const [key, { value }] of frozen.entries()) {
-      operations.push(
-        value === undefined ? { type: 'del', key: toBytes(key) } : sealedPut(toBytes(key), value),
-      );
-      if (operations.length % SLICE_KEYS === 0) await this.#turn();
+    let count = 0;
+    for (const [key, { value, absentBelow }] of frozen.entries()) {
+      const change: KvOperation =
+        value === undefined ? { type: 'del', key: toBytes(key) } : sealedPut(toBytes(key), value);
+      const shadow = this.#parts.sums.changeFor(key, change, absentBelow);
+      operations.push(change);
+      if (shadow !== undefined) operations.push(shadow);
+      count += 1;
+      if (count % SLICE_KEYS === 0) await this.#turn();
     }
     if (configuration !== this.#flushedConfiguration || this.#parts.ledger.last === 0) {
       operations.push(sealedPut(CONFIGURATION_KEY, encodeConfiguration(configuration)));

@@ -9,12 +9,14 @@ import { ApplyState, type ApplyTarget } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
 import { Flusher, type FlusherPorts, type FlushMetrics } from './flusher.ts';
-import { type StateMeta, toKey } from './layout.ts';
+import { KEYS_FROM, type StateMeta, toKey } from './layout.ts';
 import { Ledger } from './ledger.ts';
+import { type LostRecord, LostRecords } from './lost-records.ts';
 import type { OrderedKv } from './ports.ts';
 import { RecordFilter } from './record-filter.ts';
 import { Scrub, type ScrubMetrics } from './scrub.ts';
 import { SealedReader } from './sealed-reader.ts';
+import type { ShadowSums } from './shadow-sums.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 import { StateDigest } from './state-digest.ts';
 import type { StateImage } from './state-image.ts';
@@ -24,11 +26,13 @@ import { LayeredReader } from './state-reader.ts';
 export interface GenerationPorts extends FlusherPorts {
   readonly clock: Clock;
   readonly onDamage: (key: Key) => void;
+  readonly onLostRecord: (record: LostRecord) => void;
 }
 
 export interface GenerationStart {
   readonly number: number;
   readonly kv: OrderedKv;
+  readonly sums: ShadowSums;
   /** Undefined: nothing was ever flushed. */
   readonly meta: StateMeta | undefined;
   readonly configuration: Configuration;
@@ -71,11 +75,14 @@ export class Generation {
     this.#config = config;
     this.#spaceLow = () => ports.spaceLow();
     this.#lease = new KvLease(start.kv);
-    this.#sealed = new SealedReader(ports.onDamage);
+    this.#sealed = new SealedReader(start.sums, ports.onDamage);
     const disk = { lease: this.#lease, reader: this.#sealed };
-    this.#records = new RecordFilter(ports.clock, disk, config);
+    this.#records = new RecordFilter(ports.clock, disk, config, (key) =>
+      lost.checkListed(key, (record) => this.#records.mayHave(record)),
+    );
     this.#layers = new StateLayers(config.readCacheBytesMax, this.#records);
-    const parts = { layers: this.#layers, records: this.#records, ...disk };
+    const lost = new LostRecords(this.#layers, () => this.#lease.peek(), ports.onLostRecord);
+    const parts = { layers: this.#layers, records: this.#records, lost, ...disk };
     this.reader = new LayeredReader(parts, config);
     const meta = start.meta ?? EMPTY_META;
     const { configuration } = start;
@@ -90,6 +97,7 @@ export class Generation {
         apply: this.#apply,
         lease: this.#lease,
         ledger: this.#ledger,
+        sums: start.sums,
         takeScrubPosition: () => this.#scrub.takePosition(),
       },
       { flushed: meta, configuration },
@@ -120,13 +128,18 @@ export class Generation {
     // The snapshot should be new, so a flush is made first. If that has to wait, the last flushed state will
     // do. Old log entries are deleted only behind a flush mark, so the log continues every flushed state.
     if (!this.#spaceLow()) await this.#flusher.flush();
-    return this.#flusher.atFlushed(() => {
+    return this.#flusher.atFlushed(async () => {
       const { index, term, timeMs, digest } = this.#flusher.flushed;
       if (index === 0) throw new StoreError('SNAPSHOT_EMPTY', 'nothing has been applied yet');
       const configuration = this.#flusher.flushedConfiguration;
+      const kv = this.#lease.acquire();
+      const image = await kv.checkpoint().catch((error: unknown) => {
+        this.#lease.release();
+        throw this.#sealed.failure(error, KEYS_FROM);
+      });
       return new SnapshotSender(
         { meta: { index, term, timeMs, configuration }, digest },
-        { kv: this.#lease.acquire(), reader: this.#sealed },
+        { kv, image, reader: this.#sealed },
         this.#config,
         () => this.#lease.release(),
       );
@@ -187,8 +200,14 @@ export class KvLease {
 
   /** The store; `release` must follow exactly once. @throws {STORE_CLOSED} */
   acquire(): OrderedKv {
-    if (this.#retired) throw new StoreError('STORE_CLOSED', 'the state generation is closed');
+    if (this.#retired) throw closed();
     this.#users += 1;
+    return this.#kv;
+  }
+
+  /** For a synchronous read. @throws {STORE_CLOSED} */
+  peek(): OrderedKv {
+    if (this.#retired && this.#users === 0) throw closed();
     return this.#kv;
   }
 
@@ -212,4 +231,8 @@ export class KvLease {
     if (this.#users > 0) await new Promise<void>((resolve) => (this.#idle = resolve));
     await this.#kv.close();
   }
+}
+
+function closed(): StoreError {
+  return new StoreError('STORE_CLOSED', 'the state generation is closed');
 }

@@ -2,7 +2,7 @@
 //
 // Owns: the format version of a generation, `meta` (what the last flush contained), the ledger (one entry for
 // each flush), the configuration at the applied index, and how far the scrub has come.
-// Does not own: keys of the machine, which start with a byte from 0x01 to 0xfe.
+// Does not own: shadow checksums (shadow-sums.ts); keys of the machine, which start with a byte from 0x01 to 0xfe.
 //
 // Every value here is sealed like any other (see `seal` below).
 
@@ -160,7 +160,7 @@ export function batchBytes(operations: readonly KvOperation[]): number {
 // file with a valid checksum. Our checksum includes the key, so a value under a wrong key is noticed as well
 // (docs/architecture.md §Storage).
 
-const CHECKSUM_BYTES = 4;
+export const CHECKSUM_BYTES = 4;
 
 export function seal(key: Uint8Array, value: Uint8Array): Uint8Array {
   const sealed = Buffer.allocUnsafe(value.length + CHECKSUM_BYTES);

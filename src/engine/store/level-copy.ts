@@ -1,27 +1,82 @@
-// A scratch copy of a LevelDB directory, for those who must not change the original.
+// Copies of a LevelDB directory: a scratch copy of a closed one, and a checkpoint of one that is in use.
 //
 // LevelDB cannot only read. When it opens a directory, it rewrites its log, and deletes every table that its
 // manifest does not name. After damage, these may be the last copy of the data.
 
-import { access, constants, copyFile, readdir, symlink } from 'node:fs/promises';
+import {
+  access,
+  constants,
+  copyFile,
+  link,
+  readdir,
+  readFile,
+  stat,
+  symlink,
+  writeFile,
+} from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 
 /** Tables hold about 2 MiB, or one write buffer with the largest flush. */
 export const TABLE_NAME = /^\d+[.](ldb|sst)$/;
+export const LOG_NAME = /^\d+[.]log$/;
 const COPIED_NAME = /^(CURRENT|MANIFEST-\d+|\d+[.]log)$/;
+/** Only the first attempt has many files to link, so the later ones rarely meet a compaction. */
+const CHECKPOINT_ATTEMPTS_MAX = 100;
 
 /** Fills the empty directory `scratch`. Tables are only linked, so it needs little room. */
 export async function copyLevel(original: string, scratch: string): Promise<void> {
   for (const name of await readdir(original)) {
     const from = resolve(original, name);
     if (COPIED_NAME.test(name)) await copyFile(from, join(scratch, name));
-    // LevelDB reads both endings, but writes only .ldb. So it never writes through a link, not even when it
-    // uses the number of a table again that its manifest does not name.
-    else if (TABLE_NAME.test(name))
-      await symlink(from, join(scratch, name.replace('.ldb', '.sst')));
+    else if (TABLE_NAME.test(name)) await symlink(from, join(scratch, linkName(name)));
     // The lock is shared, so that a node which runs on the original is noticed. Nothing is written to it.
     else if (name === 'LOCK' && (await isWritable(from))) await symlink(from, join(scratch, name));
   }
+}
+
+/**
+ * Fills the empty directory `checkpoint` from a LevelDB that takes no writes meanwhile, but may compact. Tables are
+ * hard links, so they outlive their deletion in the original.
+ */
+export async function linkCheckpoint(original: string, checkpoint: string): Promise<void> {
+  const current = await readFile(join(original, 'CURRENT'), 'latin1');
+  const manifestPath = join(original, current.trim());
+  const taken = new Set<string>();
+  for (let attempt = 0; attempt < CHECKPOINT_ATTEMPTS_MAX; attempt += 1) {
+    const manifest = await readFile(manifestPath);
+    const names = (await readdir(original)).filter((name) => !taken.has(name));
+    for (const name of names) taken.add(name);
+    const results = await Promise.allSettled(names.map((name) => take(original, checkpoint, name)));
+    for (const result of results) if (result.status === 'rejected') ifAbsent(0)(result.reason);
+    // LevelDB deletes a file only after the manifest has dropped it. So if that has not grown, nothing is missing.
+    if ((await stat(manifestPath)).size !== manifest.length) continue;
+    await writeFile(join(checkpoint, current.trim()), manifest);
+    await writeFile(join(checkpoint, 'CURRENT'), current);
+    return;
+  }
+  throw new Error('LevelDB did not stop compacting for long enough');
+}
+
+async function take(original: string, checkpoint: string, name: string): Promise<void> {
+  const from = join(original, name);
+  if (LOG_NAME.test(name)) await copyFile(from, join(checkpoint, name));
+  else if (TABLE_NAME.test(name)) await link(from, join(checkpoint, linkName(name)));
+}
+
+/**
+ * LevelDB reads both endings, but writes only .ldb. So it never writes through a link, not even when it uses the
+ * number of a table again that its manifest does not name.
+ */
+function linkName(table: string): string {
+  return table.replace('.ldb', '.sst');
+}
+
+/** For `catch`: a missing file gives `value`. */
+export function ifAbsent<T>(value: T): (error: unknown) => T {
+  return (error) => {
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return value;
+    throw error;
+  };
 }
 
 function isWritable(path: string): Promise<boolean> {

@@ -1,4 +1,4 @@
-// The real key-value store: LevelDB, by the package `level`. No other file uses it.
+// The real key-value store: LevelDB, by the package `level`. Only level-*.ts use it.
 //
 // Owns: how batches are written, and what the errors of LevelDB mean.
 //
@@ -11,8 +11,17 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
+import type { Logger } from '../../raft/index.ts';
 import type { StoreConfig } from './config.ts';
-import { copyLevel, TABLE_NAME } from './level-copy.ts';
+import { copyLevel, ifAbsent, linkCheckpoint, TABLE_NAME } from './level-copy.ts';
+import {
+  hasCrashedSoon,
+  markClosed,
+  markOpen,
+  needsRepair,
+  repair,
+  requireReadableLogs,
+} from './level-repair.ts';
 import type {
   CopyingKvOpener,
   KvErrorCode,
@@ -23,6 +32,7 @@ import type {
   KvSnapshot,
   OrderedKv,
 } from './ports.ts';
+import { SnapshotFence } from './snapshot-fence.ts';
 import { checkTable } from './table-check.ts';
 
 type Bytes = Uint8Array;
@@ -36,6 +46,9 @@ const SLICE_BYTES = 1024 * 1024;
 /** Pairs asked of the native iterator at a time; it returns fewer when they are large. */
 const ITERATOR_PAIRS = 256;
 const ITERATOR_BYTES = 256 * 1024;
+const CHECKPOINT_PREFIX = 'checkpoint-';
+/** A checkpoint is read once, in order, so it needs no cache and few open files. */
+const CHECKPOINT_OPTIONS = { cacheSize: 64 * 1024, maxOpenFiles: 74, createIfMissing: false };
 
 export class LevelKvError extends Error {
   readonly code: KvErrorCode;
@@ -51,12 +64,39 @@ export class LevelKvError extends Error {
 export class LevelKvOpener implements CopyingKvOpener {
   readonly #config: Pick<StoreConfig, 'writeBufferBytes'>;
 
-  constructor(config: Pick<StoreConfig, 'writeBufferBytes'>) {
+  readonly #logger: Pick<Logger, 'info' | 'warn'> | undefined;
+
+  constructor(
+    config: Pick<StoreConfig, 'writeBufferBytes'>,
+    logger?: Pick<Logger, 'info' | 'warn'>,
+  ) {
     this.#config = config;
+    this.#logger = logger;
   }
 
   async open(directory: string): Promise<OrderedKv> {
-    return new LevelKv(await this.#openDb(directory), directory);
+    await translated(requireReadableLogs(directory));
+    const isRepairNeeded = await translated(needsRepair(directory));
+    // A compaction would give damage new checksums, and some damage makes LevelDB abort the process, again and again.
+    if (isRepairNeeded || (await translated(hasCrashedSoon(directory))))
+      await checkTables(directory);
+    const db = await this.#openDb(directory);
+    const kv = new LevelKv(db, directory, {
+      afterClose: () => markClosed(directory),
+      openCheckpoint: () => this.#openCheckpoint(directory),
+    });
+    try {
+      await removeCheckpoints(directory);
+      if (isRepairNeeded) {
+        this.#logger?.info({}, 'compacting a state that another version has written, once');
+        await repair(db);
+      }
+      await markOpen(directory);
+    } catch (error) {
+      await db.close();
+      throw error instanceof LevelKvError ? error : new LevelKvError(classify(error), error);
+    }
+    return kv;
   }
 
   async openCopy(directory: string): Promise<OrderedKv> {
@@ -68,15 +108,39 @@ export class LevelKvOpener implements CopyingKvOpener {
     try {
       await translated(copyLevel(directory, scratch));
       // The original tables are the ones to check: a compaction of the copy gives damage new checksums.
-      return new LevelKv(await this.#openDb(scratch), directory, discard);
+      return new LevelKv(await this.#openDb(scratch), directory, { afterClose: discard });
     } catch (error) {
       await discard();
       throw error;
     }
   }
 
-  async #openDb(directory: string): Promise<Db> {
+  /** Undefined: the disk is full, or has no hard links. */
+  async #openCheckpoint(directory: string): Promise<KvSnapshot | undefined> {
+    let path: string | undefined;
+    const discard = async (): Promise<void> => {
+      if (path !== undefined) await rm(path, { recursive: true, force: true });
+    };
+    try {
+      path = await mkdtemp(join(directory, CHECKPOINT_PREFIX));
+      await linkCheckpoint(directory, path);
+      const db = await this.#openDb(path, CHECKPOINT_OPTIONS);
+      const snapshot = db.snapshot();
+      return {
+        range: (range) => translated(collect(db, range, snapshot)),
+        close: () => translated(db.close().finally(discard)),
+      };
+    } catch (error) {
+      await discard().catch(() => undefined);
+      const message = 'no checkpoint could be made; flushes wait while the state is being copied';
+      this.#logger?.warn({ error: describe(error) }, message);
+      return undefined;
+    }
+  }
+
+  async #openDb(directory: string, options?: typeof CHECKPOINT_OPTIONS): Promise<Db> {
     const db: Db = new Level<Bytes, Bytes>(directory, {
+      ...options,
       keyEncoding: 'view',
       valueEncoding: 'view',
       writeBufferSize: this.#config.writeBufferBytes,
@@ -89,19 +153,34 @@ export class LevelKvOpener implements CopyingKvOpener {
   }
 }
 
+/** Those that a killed process has left. */
+async function removeCheckpoints(directory: string): Promise<void> {
+  for (const name of await readdir(directory)) {
+    if (name.startsWith(CHECKPOINT_PREFIX)) await rm(join(directory, name), { recursive: true });
+  }
+}
+
+interface LevelKvHooks {
+  readonly afterClose?: () => Promise<void>;
+  readonly openCheckpoint?: () => Promise<KvSnapshot | undefined>;
+}
+
 class LevelKv implements OrderedKv {
   readonly #db: Db;
   readonly #directory: string;
-  readonly #afterClose: (() => Promise<void>) | undefined;
+  readonly #hooks: LevelKvHooks;
+  readonly #fence = new SnapshotFence();
 
-  constructor(db: Db, directory: string, afterClose?: () => Promise<void>) {
+  constructor(db: Db, directory: string, hooks: LevelKvHooks) {
     this.#db = db;
     this.#directory = directory;
-    this.#afterClose = afterClose;
+    this.#hooks = hooks;
   }
 
   get(key: Bytes): Promise<Bytes | undefined> {
-    return translated(this.#db.get(key));
+    // The binding takes a snapshot for every asynchronous read.
+    const leave = this.#fence.enter();
+    return translated(this.#db.get(key)).finally(leave);
   }
 
   getSync(key: Bytes): Bytes | undefined {
@@ -113,9 +192,9 @@ class LevelKv implements OrderedKv {
   }
 
   async range(range: KvRange): Promise<readonly KvPair[]> {
-    const snapshot = this.#db.snapshot();
+    const snapshot = this.snapshot();
     try {
-      return await translated(collect(this.#db, range, snapshot));
+      return await snapshot.range(range);
     } finally {
       await snapshot.close();
     }
@@ -123,16 +202,24 @@ class LevelKv implements OrderedKv {
 
   snapshot(): KvSnapshot {
     const snapshot = this.#db.snapshot();
+    const leave = this.#fence.enter();
     return {
       range: (range) => translated(collect(this.#db, range, snapshot)),
-      close: () => snapshot.close(),
+      close: () => snapshot.close().finally(leave),
     };
   }
 
-  async batch(
-    operations: readonly KvOperation[],
-    options: { readonly sync: boolean },
-  ): Promise<void> {
+  checkpoint(): Promise<KvSnapshot> {
+    return this.#fence.betweenWrites(
+      async () => (await this.#hooks.openCheckpoint?.()) ?? this.snapshot(),
+    );
+  }
+
+  batch(operations: readonly KvOperation[], options: { readonly sync: boolean }): Promise<void> {
+    return this.#fence.write(() => this.#write(operations, options.sync));
+  }
+
+  async #write(operations: readonly KvOperation[], sync: boolean): Promise<void> {
     const batch = this.#db.batch();
     let sliceOperations = 0;
     let sliceBytes = 0;
@@ -150,36 +237,36 @@ class LevelKv implements OrderedKv {
       }
       sliceOperations += 1;
     }
-    await translated(batch.write({ sync: options.sync }));
+    await translated(batch.write({ sync }));
   }
 
-  async checkFile(after: string | undefined): Promise<KvFileCheck> {
-    const names = await translated(readdir(this.#directory));
-    const file = names
-      .filter((name) => TABLE_NAME.test(name) && (after === undefined || name > after))
-      .sort()[0];
-    if (file === undefined) return { kind: 'end' };
-    const table = await this.#readTable(file);
-    const problem = table === undefined ? undefined : await checkTable(table, nextTurn);
-    if (problem !== undefined) {
-      throw new LevelKvError('KV_CORRUPT', new Error(`${file} has ${problem}`));
-    }
-    return { kind: 'whole', file };
+  checkFile(after: string | undefined): Promise<KvFileCheck> {
+    return checkNextTable(this.#directory, after);
   }
 
   close(): Promise<void> {
-    return translated(this.#db.close().finally(this.#afterClose));
+    return translated(this.#db.close().finally(this.#hooks.afterClose));
   }
+}
 
-  /** Undefined: LevelDB has replaced the file meanwhile. */
-  async #readTable(file: string): Promise<Buffer | undefined> {
-    try {
-      return await readFile(join(this.#directory, file));
-    } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
-      throw new LevelKvError(classify(error), error);
-    }
+async function checkTables(directory: string): Promise<void> {
+  let checked = await checkNextTable(directory, undefined);
+  while (checked.kind === 'whole') checked = await checkNextTable(directory, checked.file);
+}
+
+async function checkNextTable(directory: string, after: string | undefined): Promise<KvFileCheck> {
+  const names = await translated(readdir(directory));
+  const file = names
+    .filter((name) => TABLE_NAME.test(name) && (after === undefined || name > after))
+    .sort()[0];
+  if (file === undefined) return { kind: 'end' };
+  // LevelDB may have replaced the file meanwhile.
+  const table = await translated(readFile(join(directory, file)).catch(ifAbsent(undefined)));
+  const problem = table === undefined ? undefined : await checkTable(table, nextTurn);
+  if (problem !== undefined) {
+    throw new LevelKvError('KV_CORRUPT', new Error(`${file} has ${problem}`));
   }
+  return { kind: 'whole', file };
 }
 
 async function collect(db: Db, range: KvRange, snapshot: DbSnapshot): Promise<readonly KvPair[]> {

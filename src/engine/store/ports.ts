@@ -30,7 +30,10 @@ export interface OrderedKv {
   /** Sees everything that was confirmed before the call. For whoever executes commands and cannot wait. */
   getSync(key: Uint8Array): Uint8Array | undefined;
   range(range: KvRange): Promise<readonly KvPair[]>;
+  /** For short reads: the second batch after it waits until it is closed (snapshot-fence.ts). */
   snapshot(): KvSnapshot;
+  /** A view that may be held for long. It has the batches that were given before the call, and no later one. */
+  checkpoint(): Promise<KvSnapshot>;
   /** Atomic. `sync`: resolves after it is on stable storage. Errors carry a `KvErrorCode`. */
   batch(operations: readonly KvOperation[], options: { readonly sync: boolean }): Promise<void>;
   /**

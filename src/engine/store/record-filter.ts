@@ -14,13 +14,18 @@
 //   RF3. Nothing can be taken out of a filter. When it is full, a new one is filled in the background.
 
 import type { Clock } from '../../raft/index.ts';
-import { type Key, recordRange } from '../machine/index.ts';
+import {
+  isRecordKey,
+  type Key,
+  type KeyRange,
+  listingRange,
+  recordRange,
+} from '../machine/index.ts';
 import type { StoreConfig } from './config.ts';
 import type { KvLease } from './generation.ts';
 import { toBytes, toKey } from './layout.ts';
 import type { SealedReader } from './sealed-reader.ts';
 
-const RECORDS = recordRange();
 /** After each page this rests for so many times as long as the page took, so that others have the disk. */
 const REST_FACTOR = 4;
 const REST_MS_MIN = 2;
@@ -32,6 +37,7 @@ export class RecordFilter {
   readonly #lease: KvLease;
   readonly #reader: SealedReader;
   readonly #config: Pick<StoreConfig, 'pageKeysMax' | 'pageBytesMax'>;
+  readonly #onListed: ((key: Key) => void) | undefined;
   /** Undefined until everything that LevelDB had at the start has been read. */
   #complete: KeySet | undefined;
   /** How many keys it had when it was complete. */
@@ -40,11 +46,14 @@ export class RecordFilter {
   #cancel: (() => void) | undefined;
   #isStopped = false;
 
+  /** Whenever the filter has been filled, `onListed` is given all listing keys, to check that their records exist. */
   constructor(
     clock: Clock,
     parts: { readonly lease: KvLease; readonly reader: SealedReader },
     config: Pick<StoreConfig, 'pageKeysMax' | 'pageBytesMax'>,
+    onListed?: (key: Key) => void,
   ) {
+    this.#onListed = onListed;
     this.#clock = clock;
     this.#lease = parts.lease;
     this.#reader = parts.reader;
@@ -53,12 +62,12 @@ export class RecordFilter {
 
   /** False: LevelDB does not have the key. */
   mayHave(key: Key): boolean {
-    return this.#complete === undefined || !isRecord(key) || this.#complete.has(key);
+    return this.#complete === undefined || !isRecordKey(key) || this.#complete.has(key);
   }
 
   /** LevelDB has the key now (RF2). */
   add(key: Key): void {
-    if (!isRecord(key)) return;
+    if (!isRecordKey(key)) return;
     this.#filling?.add(key);
     const complete = this.#complete;
     if (complete === undefined) return;
@@ -75,12 +84,14 @@ export class RecordFilter {
     if (this.#filling !== undefined || this.#isStopped) return;
     const filling = new KeySet();
     this.#filling = filling;
-    this.#read(filling).then(
+    this.#scan(recordRange(), (key) => filling.add(key)).then(
       (isWhole) => {
         this.#filling = undefined;
         if (!isWhole) return;
         this.#complete = filling;
         this.#countAtFirst = filling.count;
+        // Damage has been reported, and nothing else depends on this scan.
+        if (this.#onListed) this.#scan(listingRange(), this.#onListed).catch(() => undefined);
       },
       () => {
         // Damage has been reported. Meanwhile LevelDB is asked, or the old set is.
@@ -96,13 +107,13 @@ export class RecordFilter {
   }
 
   /** False: it was stopped. */
-  async #read(filling: KeySet): Promise<boolean> {
-    for (let from = RECORDS.gte; !this.#isStopped; ) {
+  async #scan({ gte, lt }: KeyRange, visit: (key: Key) => void): Promise<boolean> {
+    for (let from = gte; !this.#isStopped; ) {
       const startedMs = this.#clock.monotonicMs();
-      const keys = await this.#readPage(from);
+      const keys = await this.#readPage(from, lt);
       const last = keys.at(-1);
       if (last === undefined) return true;
-      for (const key of keys) filling.add(key);
+      for (const key of keys) visit(key);
       from = `${last}\x00`;
       const tookMs = this.#clock.monotonicMs() - startedMs;
       await new Promise<void>((resolve) => {
@@ -113,9 +124,9 @@ export class RecordFilter {
     return false;
   }
 
-  async #readPage(from: Key): Promise<readonly Key[]> {
+  async #readPage(from: Key, lt: Key): Promise<readonly Key[]> {
     const { pageKeysMax: limit, pageBytesMax: bytesMax } = this.#config;
-    const range = { gte: toBytes(from), lt: toBytes(RECORDS.lt), limit, bytesMax };
+    const range = { gte: toBytes(from), lt: toBytes(lt), limit, bytesMax };
     try {
       const page = await this.#lease.use((kv) => kv.range(range));
       return page.map(([key]) => toKey(key));
@@ -123,10 +134,6 @@ export class RecordFilter {
       throw this.#reader.failure(error, from);
     }
   }
-}
-
-function isRecord(key: Key): boolean {
-  return key >= RECORDS.gte && key < RECORDS.lt;
 }
 
 // ------------------------------------------------------------------------------------------------

@@ -11,7 +11,7 @@ import type { Clock } from '../../raft/index.ts';
 import type { Key } from '../machine/index.ts';
 import type { StoreConfig } from './config.ts';
 import type { KvLease } from './generation.ts';
-import { KEYS_FROM, KEYS_TO, toBytes, toKey } from './layout.ts';
+import { KEYS_FROM, toBytes, toKey } from './layout.ts';
 import type { SealedReader } from './sealed-reader.ts';
 
 export interface ScrubMetrics {
@@ -125,14 +125,11 @@ export class Scrub {
   /** True when no keys are left. */
   async #readKeys(): Promise<boolean> {
     const { scrubKeysMax, scrubBytesMax } = this.#config;
-    const page = await this.#lease.use((kv) =>
-      kv.range({
-        gte: toBytes(this.#position),
-        lt: toBytes(KEYS_TO),
-        limit: scrubKeysMax,
-        bytesMax: scrubBytesMax,
-      }),
-    );
+    const bounds = { limit: scrubKeysMax, bytesMax: scrubBytesMax };
+    const page = await this.#lease.use((kv) => {
+      const snapshot = kv.snapshot();
+      return this.#reader.page(snapshot, this.#position, bounds).finally(() => snapshot.close());
+    });
     for (const pair of page) {
       this.#reader.open(pair);
       this.#passKeyCount += 1;

@@ -6,14 +6,17 @@
 import { apart } from '../apart.ts';
 import type { Key } from '../machine/index.ts';
 import { kvErrorCode, StoreError, unreadable } from './errors.ts';
-import { toKey, unseal } from './layout.ts';
-import type { KvPair } from './ports.ts';
+import { KEYS_TO, toBytes, toKey, unseal } from './layout.ts';
+import type { KvPair, KvRange, KvSnapshot, OrderedKv } from './ports.ts';
+import type { ShadowSums } from './shadow-sums.ts';
 
 export class SealedReader {
   readonly #onDamage: (key: Key) => void;
+  readonly #sums: ShadowSums;
   #damagedCount = 0;
 
-  constructor(onDamage: (key: Key) => void) {
+  constructor(sums: ShadowSums, onDamage: (key: Key) => void) {
+    this.#sums = sums;
     this.#onDamage = onDamage;
   }
 
@@ -26,6 +29,31 @@ export class SealedReader {
     const value = unseal(key, sealed);
     if (value === undefined) throw this.#damaged(toKey(key));
     return value;
+  }
+
+  /** The newest value of a key that no flush is writing. @throws {STATE_DAMAGED}, errors of LevelDB */
+  read(kv: OrderedKv, key: Key): Uint8Array | undefined {
+    const name = toBytes(key);
+    const sealed = kv.getSync(name);
+    const value = sealed && this.open([name, sealed]);
+    if (!this.isCurrent(kv, key, sealed)) throw this.#damaged(key);
+    return value;
+  }
+
+  isCurrent(kv: OrderedKv, key: Key, sealed: Uint8Array | undefined): boolean {
+    return this.#sums.isCurrent(kv, key, sealed);
+  }
+
+  /** The next pairs from `gte` on, none of them stale, and none missing. @throws {STATE_DAMAGED} */
+  async page(
+    snapshot: KvSnapshot,
+    gte: Key,
+    bounds: Pick<KvRange, 'limit' | 'bytesMax'>,
+  ): Promise<readonly KvPair[]> {
+    const page = await snapshot.range({ ...bounds, gte: toBytes(gte), lt: toBytes(KEYS_TO) });
+    const stale = await this.#sums.findStale(snapshot, { gte, lt: KEYS_TO }, page);
+    if (stale !== undefined) throw this.#damaged(stale);
+    return page;
   }
 
   /** What a failed read of `key` means. LevelDB's own checksums may have noticed the damage first. */

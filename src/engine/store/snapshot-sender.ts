@@ -1,12 +1,12 @@
 // A snapshot that is being sent: an image of LevelDB at the flushed index, in chunks with checksums.
 //
-// Meanwhile entries are applied and flushed, because LevelDB keeps the image as it was. Each value is checked
+// Meanwhile entries are applied and flushed, because the image is a checkpoint. Each value is checked
 // when it is read, so that damage does not spread to other nodes.
 
 import type { SnapshotMeta, SnapshotSource } from '../../raft/index.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
-import { KEYS_FROM, KEYS_TO, toBytes, toKey } from './layout.ts';
+import { KEYS_FROM, toKey } from './layout.ts';
 import type { KvPair, KvSnapshot, OrderedKv } from './ports.ts';
 import type { SealedReader } from './sealed-reader.ts';
 import {
@@ -30,13 +30,13 @@ export class SnapshotSender implements SnapshotSource, StateImage {
 
   constructor(
     header: SnapshotHeader,
-    parts: { readonly kv: OrderedKv; readonly reader: SealedReader },
+    parts: { readonly kv: OrderedKv; readonly image: KvSnapshot; readonly reader: SealedReader },
     config: StoreConfig,
     onClose: () => void,
   ) {
     this.#header = header;
     this.#kv = parts.kv;
-    this.#snapshot = parts.kv.snapshot();
+    this.#snapshot = parts.image;
     this.#reader = parts.reader;
     this.#config = config;
     this.#onClose = onClose;
@@ -66,28 +66,25 @@ export class SnapshotSender implements SnapshotSource, StateImage {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    await this.#snapshot.close();
-    this.#onClose();
+    await this.#snapshot.close().finally(this.#onClose);
   }
 
   async *#read<T>(
     shape: (pair: KvPair, value: Uint8Array) => T,
     checks?: AsyncIterator<void>,
   ): AsyncGenerator<T, void> {
-    let from = toBytes(KEYS_FROM);
+    let from = KEYS_FROM;
     try {
       for (;;) {
         // One file for each page, so that the reader of a large state is not left without a byte for minutes.
         const isChecked = checks === undefined || (await checks.next()).done === true;
-        const page = await this.#snapshot.range({
-          gte: from,
-          lt: toBytes(KEYS_TO),
+        const page = await this.#reader.page(this.#snapshot, from, {
           limit: this.#config.pageKeysMax,
           bytesMax: this.#config.pageBytesMax,
         });
         for (const pair of page) yield shape(pair, this.#reader.open(pair));
         const last = page.at(-1);
-        if (last !== undefined) from = Buffer.concat([last[0], Uint8Array.of(0)]);
+        if (last !== undefined) from = `${toKey(last[0])}\x00`;
         else if (isChecked) return;
       }
     } catch (error) {

@@ -54,8 +54,9 @@ export async function openImage(
   const { kv, configuration } = opened;
   const { index = 0, term = 0, timeMs = 0, digest = 0n } = opened.meta ?? {};
   const meta = { index, term, timeMs, configuration };
-  const reader = new SealedReader(() => undefined);
-  const sender = new SnapshotSender({ meta, digest }, { kv, reader }, config, () => undefined);
+  const reader = new SealedReader(opened.sums, () => undefined);
+  const parts = { kv, image: kv.snapshot(), reader };
+  const sender = new SnapshotSender({ meta, digest }, parts, config, () => undefined);
   return {
     kind: 'image',
     meta,

@@ -8,6 +8,8 @@ import type { Transaction } from '../transaction/index.ts';
 import type { StoreConfig } from './config.ts';
 import type { KvLease } from './generation.ts';
 import { KEYS_FROM, KEYS_TO, toBytes } from './layout.ts';
+import type { LostRecords } from './lost-records.ts';
+import type { OrderedKv } from './ports.ts';
 import { type KeyRange, mergeRange } from './range-merge.ts';
 import type { SealedReader } from './sealed-reader.ts';
 import type { StateLayers } from './state-layers.ts';
@@ -16,6 +18,7 @@ export class LayeredReader implements StateReader {
   readonly #layers: StateLayers;
   readonly #lease: KvLease;
   readonly #sealed: SealedReader;
+  readonly #lost: LostRecords;
   readonly #config: StoreConfig;
 
   constructor(
@@ -23,26 +26,37 @@ export class LayeredReader implements StateReader {
       readonly layers: StateLayers;
       readonly lease: KvLease;
       readonly reader: SealedReader;
+      readonly lost: LostRecords;
     },
     config: StoreConfig,
   ) {
     this.#layers = parts.layers;
     this.#lease = parts.lease;
     this.#sealed = parts.reader;
+    this.#lost = parts.lost;
     this.#config = config;
   }
 
-  /** @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED} */
+  /** @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED, IncompleteTransactionError} */
   async get(key: Key): Promise<Uint8Array | undefined> {
     const known = this.#layers.lookup(key);
     if (known !== undefined) return known.value;
-    const name = toBytes(key);
+    this.#lost.requireNotBlocked(key);
     try {
-      const sealed = await this.#lease.use((kv) => kv.get(name));
-      return sealed === undefined ? undefined : this.#sealed.open([name, sealed]);
+      return await this.#lease.use((kv) => this.#read(kv, key));
     } catch (error) {
       throw this.#sealed.failure(error, key);
     }
+  }
+
+  async #read(kv: OrderedKv, key: Key): Promise<Uint8Array | undefined> {
+    const name = toBytes(key);
+    const sealed = await kv.get(name);
+    if (sealed === undefined) this.#lost.missed(key);
+    if (this.#sealed.isCurrent(kv, key, sealed)) return sealed && this.#sealed.open([name, sealed]);
+    // Either it is stale, or it was written meanwhile. A synchronous read tells which.
+    const known = this.#layers.lookup(key);
+    return known === undefined ? this.#sealed.read(kv, key) : known.value;
   }
 
   /** @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED} */

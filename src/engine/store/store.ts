@@ -28,7 +28,9 @@ import type { StoreConfig } from './config.ts';
 import { asError, kvErrorCode, StoreError, unreadable } from './errors.ts';
 import { Generation, type GenerationMetrics } from './generation.ts';
 import { decodeConfiguration } from './layout.ts';
+import type { LostRecord } from './lost-records.ts';
 import type { Directories, FlushMark, KvOpener, OrderedKv } from './ports.ts';
+import { ShadowSums } from './shadow-sums.ts';
 import { receiveSnapshot } from './snapshot-receiver.ts';
 import type { StateImage } from './state-image.ts';
 
@@ -49,6 +51,8 @@ export interface StorePorts {
    * the key, or with an empty key when a file of LevelDB is damaged.
    */
   onDamage(key: Key, generation: number): void;
+  /** A transaction lacks a record here, and perhaps on every node. Called in the middle of a read. */
+  onLostRecord?(record: LostRecord): void;
 }
 
 export type DiskPorts = Pick<StorePorts, 'opener' | 'directories'>;
@@ -280,6 +284,7 @@ async function deleteOthers(location: StoreLocation, directories: Directories): 
 interface OpenedSound {
   readonly kind: 'sound';
   readonly kv: OrderedKv;
+  readonly sums: ShadowSums;
   readonly meta: Sound['meta'];
   readonly configuration: Configuration;
   readonly scrubPosition: Sound['scrubPosition'];
@@ -312,7 +317,8 @@ export async function openSound(
         ? expected.logBase.configuration
         : decodeConfiguration(audit.configuration);
     const { meta, scrubPosition } = audit;
-    return { kind: 'sound', kv: opened, meta, configuration, scrubPosition };
+    const sums = await ShadowSums.open(opened, meta?.ledger ?? 0);
+    return { kind: 'sound', kv: opened, sums, meta, configuration, scrubPosition };
   } catch (error) {
     await opened.close();
     const isDamaged =
@@ -364,5 +370,6 @@ function generationPorts(ports: StorePorts, generation: number) {
     spaceLow: () => ports.spaceLow(),
     recordFlushMark: (mark: FlushMark) => ports.recordFlushMark(mark),
     onDamage: (key: Key) => ports.onDamage(key, generation),
+    onLostRecord: (record: LostRecord) => ports.onLostRecord?.(record),
   };
 }

@@ -118,7 +118,7 @@ class ProcessReplica implements Replica {
     const replica = await LocalReplica.open(
       {
         files: withFlushDelay(new NodeFiles(), config.log.injectedFlushDelayMs),
-        kvOpener: new LevelKvOpener(settings.store),
+        kvOpener: new LevelKvOpener(settings.store, logger.of('storage')),
         clock: systemClock,
         random: systemRandom,
         fatal,

@@ -1,8 +1,9 @@
 // Whole replicas in the simulator's world, some of which have a state that differs in a way that they cannot notice alone.
 
 import { describe, expect, it } from 'vitest';
-import { definitionKey } from '../../../../src/engine/machine/index.ts';
+import { definitionKey, stateKey } from '../../../../src/engine/machine/index.ts';
 import type { ReplicaHost } from '../../../simulation/replica-host.ts';
+import { DEFAULTS, sagaInput } from '../machine/fixtures.ts';
 import { Cluster } from './simulated-cluster.ts';
 
 const LOST_KEY = definitionKey('g7');
@@ -43,4 +44,73 @@ it('of three nodes that all differ none rebuilds, and the leader says so', async
   cluster.spoilDigest(2);
   expect(await cluster.run(3_000)).toEqual([false, false, false]);
   expect(cluster.replica(0).comparison.stats.undecidedCount).toBeGreaterThan(0);
+});
+
+it('a leader that differs from a majority is rebuilt although another node is down', async () => {
+  const cluster = await new Cluster(5).start();
+  const [down] = cluster.hosts.splice(4);
+  down?.retire();
+  cluster.spoilDigest(0);
+  expect(await cluster.run(5_000)).toEqual([true, false, false, false]);
+  expect(cluster.digestCount()).toBe(1);
+});
+
+describe('with the comparison too slow to help, a leader', () => {
+  const submit = { kind: 'submit', transaction: sagaInput('g7', 3), defaults: DEFAULTS } as const;
+
+  /** `harm` is done to the disk of a follower while it is down, and then it becomes the leader. */
+  async function harmedLeader(harm: (kv: ReplicaHost['kv'], path: string) => boolean) {
+    const comparison = { compareIntervalMs: 1e9, compareKeysMax: 1, scrubBytesMax: 0 };
+    const cluster = await new Cluster(3, 1_000, { comparison }).start();
+    const abort = { kind: 'forceStop', gid: 'g7', by: 'test', reason: '' } as const;
+    await cluster.settled(cluster.replica(0).coordinator.execute(abort, 5_000));
+    await cluster.run(1_000);
+    const host = cluster.hosts[1] as ReplicaHost;
+    host.kill(false);
+    expect(host.kv.paths().some((path) => harm(host.kv, path))).toBe(true);
+    host.start();
+    await cluster.pass(3_000);
+    await cluster.settled(cluster.replica(0).handOverLeadership(100, host.nodeId));
+    return cluster;
+  }
+
+  it.each([
+    ['a stale record', (kv, path) => kv.revertKey(path, stateKey('g7'))],
+    ['a record that has vanished', (kv, path) => kv.loseKey(path, definitionKey('g7'))],
+    [
+      'a transaction that has vanished',
+      (kv, path) => kv.loseKey(path, definitionKey('g7')) && kv.loseKey(path, stateKey('g7')),
+    ],
+  ] satisfies [string, Parameters<typeof harmedLeader>[0]][])(
+    'P3: does not act on %s, and is rebuilt',
+    async (_what, harm) => {
+      const cluster = await harmedLeader(harm);
+      const outcome = await cluster.settled(cluster.replica(2).coordinator.execute(submit, 9_000));
+      expect(outcome).toMatchObject({ kind: 'applied', result: { kind: 'failure' } });
+      await cluster.pass(5_000);
+      for (const at of [0, 1, 2]) expect(await cluster.statusOf(at, 'g7')).toBe('failed');
+      expect(cluster.replica(1).wasStateDamaged).toBe(true);
+    },
+  );
+});
+
+it('no node rebuilds for a record that all of them lack', async () => {
+  const cluster = await new Cluster(3).start();
+  await cluster.settled(
+    cluster
+      .replica(0)
+      .coordinator.execute({ kind: 'forceStop', gid: 'g7', by: 'test', reason: '' }, 5_000),
+  );
+  await cluster.run(1_000);
+  for (const host of cluster.hosts) {
+    host.kill(false);
+    expect(host.kv.paths().some((path) => host.kv.loseKey(path, LOST_KEY))).toBe(true);
+    host.start();
+  }
+  await cluster.pass(8_000);
+  expect(cluster.hosts.map(({ replica }) => replica?.wasStateDamaged)).toEqual([
+    false,
+    false,
+    false,
+  ]);
 });

@@ -3,6 +3,7 @@
 import { expect } from 'vitest';
 import type { LocalReplica } from '../../../../src/engine/index.ts';
 import { definitionKey } from '../../../../src/engine/machine/index.ts';
+import { readTransaction } from '../../../../src/engine/store/index.ts';
 import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { drawReplicaOptions, type ReplicaOptions } from '../../../simulation/options.ts';
 import { Prng } from '../../../simulation/prng.ts';
@@ -24,7 +25,7 @@ export class Cluster {
   readonly #time = new VirtualTime();
   readonly #errors: Error[] = [];
 
-  constructor(nodes: number, trailingEntries = 1_000) {
+  constructor(nodes: number, trailingEntries = 1_000, more: Partial<ReplicaOptions> = {}) {
     const random = new Prng('1');
     const world = this.#world(random, {
       ...drawReplicaOptions(random, nodes),
@@ -34,6 +35,7 @@ export class Cluster {
       flushIntervalMs: 200,
       kvMeanMs: 0.1,
       comparison: { compareIntervalMs: 300, compareKeysMax: 30, scrubBytesMax: 1_000_000 },
+      ...more,
     });
     this.network = world.network;
     const voters = Array.from({ length: nodes }, (_, at) => ({
@@ -101,6 +103,26 @@ export class Cluster {
     // The simulator takes every difference for a violation. Here they are made on purpose.
     expect(this.#errors.filter((error) => !(error instanceof InvariantViolated))).toEqual([]);
     return boots.map((bootId, at) => this.replica(at).bootId > bootId);
+  }
+
+  /** Unlike `run`, it lets any node be down. */
+  async pass(durationMs: number, isDone = (): boolean => false): Promise<void> {
+    await this.#time.runUntilAsync(this.#time.nowMs + durationMs, isDone);
+    expect(this.#errors.filter((error) => !(error instanceof InvariantViolated))).toEqual([]);
+  }
+
+  /** Lets time pass until `promise` is settled. */
+  async settled<T>(promise: Promise<T>): Promise<T> {
+    let isSettled = false;
+    const watched = promise.finally(() => (isSettled = true));
+    watched.catch(ignore);
+    await this.pass(60_000, () => isSettled);
+    return isSettled ? watched : expect.fail('it never ended');
+  }
+
+  async statusOf(at: number, gid: string): Promise<string> {
+    const transaction = await this.settled(readTransaction(this.replica(at).store.reader, gid));
+    return transaction?.state.status ?? 'absent';
   }
 
   digestCount(): number {

@@ -262,7 +262,8 @@ describe('the state on LevelDB', () => {
     const [table, whole] = saved.find(([name]) => /[.](ldb|sst)$/.test(name))!;
     const found = new Map<string, number>();
     const count = (how: string): void => void found.set(how, (found.get(how) ?? 0) + 1);
-    for (let position = 3; position < whole.length - 8; position += Math.floor(whole.length / 40)) {
+    // None of these hits the length of a key, on which LevelDB aborts the process (level-stale-reads.adapter.test.ts).
+    for (let position = 5; position < whole.length - 8; position += Math.floor(whole.length / 40)) {
       rmSync(path, { recursive: true });
       mkdirSync(path);
       for (const [name, content] of saved) writeFileSync(join(path, name), content);

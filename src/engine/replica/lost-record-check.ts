@@ -1,0 +1,95 @@
+// Decides whose fault it is that a record of a transaction is missing on this node.
+//
+// No valid state has only a part of a transaction. So if a peer has the record, this node's state is damaged, and is
+// rebuilt before it can mislead anybody. If no peer has it, a rebuild would not help, and all nodes would try it at once.
+
+import { Buffer } from 'node:buffer';
+import { type Cancel, type Clock, type Logger, memberIds, type NodeId } from '../../raft/index.ts';
+import type { Questions } from '../operations/index.ts';
+import { isStateLost, type LostRecord, type Store } from '../store/index.ts';
+
+export interface LostRecordCheckDeps {
+  readonly nodeId: NodeId;
+  readonly store: Store;
+  readonly questions: Questions;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly rebuild: (context: Readonly<Record<string, unknown>>) => void;
+}
+
+const QUESTION = 'holdsKey';
+const ANSWER_MS_MAX = 2_000;
+const RETRY_MS_MIN = 100;
+const RETRY_MS_MAX = 10_000;
+
+export class LostRecordCheck {
+  readonly #deps: LostRecordCheckDeps;
+  readonly #timers = new Set<Cancel>();
+  #isStopped = false;
+
+  constructor(deps: LostRecordCheckDeps) {
+    this.#deps = deps;
+    deps.questions.answer(QUESTION, ({ key }) => this.#answer(key));
+  }
+
+  /** Returns at once: it is called in the middle of a read. */
+  check(record: LostRecord, delayMs = 0): void {
+    if (this.#isStopped) return;
+    const cancel = this.#deps.clock.after(delayMs, () => {
+      this.#timers.delete(cancel);
+      const retryMs = Math.min(Math.max(RETRY_MS_MIN, 2 * delayMs), RETRY_MS_MAX);
+      const { generation } = this.#deps.store;
+      void this.#decide(record)
+        // A failed read of a generation that was replaced ends the matter.
+        .catch((error: unknown) => generation !== this.#deps.store.generation || isFinal(error))
+        .then((isDecided) => isDecided || this.check(record, retryMs));
+    });
+    this.#timers.add(cancel);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const cancel of this.#timers) cancel();
+  }
+
+  /** False: a peer has not answered. */
+  async #decide({ gid, key, isStillLost, release }: LostRecord): Promise<boolean> {
+    const { nodeId, store, questions, logger, rebuild } = this.#deps;
+    const question = { kind: QUESTION, key: Buffer.from(key, 'latin1').toString('hex') };
+    const peers = memberIds(store.apply.configuration).filter((id) => id !== nodeId);
+    const answers = await Promise.all(
+      peers.map((id) => questions.ask(id, question, ANSWER_MS_MAX)),
+    );
+    const holds = answers.map((answer) => (answer as { holds?: unknown } | undefined)?.holds);
+    if (this.#isStopped) return true;
+    if (!isStillLost()) {
+      release();
+      return true;
+    }
+    if (holds.includes(true)) {
+      this.stop();
+      logger.error({ gid }, 'a record has vanished from this node; the state will be rebuilt');
+      rebuild({ gid });
+      return true;
+    }
+    if (!holds.every((answer) => answer === false)) return false;
+    logger.error({ gid }, 'a record of a transaction is missing, and no other node has it');
+    release();
+    return true;
+  }
+
+  async #answer(key: unknown): Promise<object | undefined> {
+    if (typeof key !== 'string') return undefined;
+    // A range, because a single read of a missing record would itself be reported.
+    const gte = Buffer.from(key, 'hex').toString('latin1');
+    const range = { gte, lt: `${gte}\x00`, limit: 1 };
+    return this.#deps.store.reader.range(range).then(
+      (pairs) => ({ holds: pairs.length > 0 }),
+      () => undefined,
+    );
+  }
+}
+
+function isFinal(error: unknown): boolean {
+  return isStateLost(error) || (error as { code?: unknown }).code === 'STORE_CLOSED';
+}

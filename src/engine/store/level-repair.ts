@@ -1,0 +1,95 @@
+// What is done to a LevelDB directory when it is opened, to make up for defects of LevelDB 1.20.
+//
+// A program without the snapshot fence (0.8 and earlier) may have left an old version of a key above the new one. A full
+// compaction merges them by sequence number. A marker file names the manifest of our last open: LevelDB starts a new
+// manifest at every open, so any other name means that another program has used the directory.
+
+import { type FileHandle, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Level } from 'level';
+import { ifAbsent, LOG_NAME } from './level-copy.ts';
+
+type Db = Level<Uint8Array, Uint8Array>;
+
+/** `level` has these on Node, but its types leave them out, because browsers lack them. */
+interface NativeMethods {
+  getProperty(name: string): string;
+  compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
+}
+
+const MARKER_NAME = 'FENCED';
+/** Exists while the directory is open, and so also after a crash. */
+const OPEN_NAME = 'OPEN';
+const SOON_MS = 5 * 60_000;
+/** More than LevelDB has open at once while it recovers. */
+const SPARE_DESCRIPTORS = 16;
+
+/**
+ * LevelDB skips a write-ahead log that it cannot open or read, and then deletes it. So this fails first, while
+ * nothing is lost.
+ */
+export async function requireReadableLogs(directory: string): Promise<void> {
+  const logs = (await readdir(directory).catch(ifAbsent([]))).filter((name) => LOG_NAME.test(name));
+  const handles: FileHandle[] = [];
+  try {
+    for (const name of logs) await readFile(join(directory, name));
+    while (logs.length > 0 && handles.length < SPARE_DESCRIPTORS) {
+      handles.push(await open(directory, 'r'));
+    }
+  } finally {
+    await Promise.all(handles.map((handle) => handle.close()));
+  }
+}
+
+/** To be asked before the directory is opened. */
+export async function needsRepair(directory: string): Promise<boolean> {
+  const read = (name: string): Promise<string> =>
+    readFile(join(directory, name), 'latin1').catch(ifAbsent(''));
+  const current = await read('CURRENT');
+  return current !== '' && current !== (await read(MARKER_NAME));
+}
+
+/** Whether the last process ended without closing the directory, shortly after it had opened it. */
+export async function hasCrashedSoon(directory: string): Promise<boolean> {
+  const opened = await stat(join(directory, OPEN_NAME)).catch(ifAbsent(undefined));
+  return opened !== undefined && Date.now() - opened.mtimeMs < SOON_MS;
+}
+
+export function markClosed(directory: string): Promise<void> {
+  return rm(join(directory, OPEN_NAME), { force: true });
+}
+
+/** Not synced: without the marker, the repair is only repeated. */
+export async function markOpen(directory: string): Promise<void> {
+  await writeFile(join(directory, OPEN_NAME), '');
+  await writeFile(join(directory, MARKER_NAME), await readFile(join(directory, 'CURRENT')));
+}
+
+/** Afterwards `Get` returns the newest version of every key. Safe to interrupt. */
+export async function repair(db: Db): Promise<void> {
+  const native = db as unknown as NativeMethods;
+  // The compaction could itself separate two versions at the end of a table, so these keys are written anew first.
+  // Iterators merge by sequence number, so they read the right one.
+  for (const key of splitKeys(native.getProperty('leveldb.sstables'))) {
+    const [value] = await db.values({ gte: key, lte: key }).all();
+    if (value === undefined) await db.del(key, { sync: true });
+    else await db.put(key, value, { sync: true });
+  }
+  await native.compactRange(Uint8Array.of(0), Uint8Array.of(0xff));
+  // A compaction that has failed says so only to the next write.
+  await db.del(Uint8Array.of(0), { sync: true });
+}
+
+/** The keys with which one table ends and another begins, from lines like ` 7:2113['a' @ 1 : 1 .. 'z' @ 9 : 1]`. */
+function splitKeys(tables: string): readonly Uint8Array[] {
+  const bounds = [...tables.matchAll(/^ \d+:\d+\['(.*)' @ \d+ : \d \.\. '(.*)' @ \d+ : \d\]$/gm)];
+  const firsts = new Set(bounds.map(([, first]) => first));
+  const split = new Set(bounds.map(([, , last = '']) => last).filter((last) => firsts.has(last)));
+  return [...split].map((text) => Buffer.from(unescaped(text), 'latin1'));
+}
+
+function unescaped(text: string): string {
+  return text.replace(/\\x([0-9a-f]{2})/g, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+}

@@ -1,0 +1,91 @@
+// Notices that a record of a transaction has vanished from LevelDB, because another key of the transaction is still there.
+//
+// This alone does not say whose fault it is: a restored backup can lack the record on every node. So it is reported, and
+// the replica asks its peers (replica/lost-record-check.ts).
+//
+// Invariant
+//   LR1. A transaction that has lost both records but is still listed does not read as absent, so its gid is not taken
+//        for a new one.
+
+import { Buffer } from 'node:buffer';
+import { IncompleteTransactionError, type Key, recordKeysOf } from '../machine/index.ts';
+import { toBytes } from './layout.ts';
+import type { OrderedKv } from './ports.ts';
+import type { StateLayers } from './state-layers.ts';
+
+export interface LostRecord {
+  readonly gid: string;
+  readonly key: Key;
+  /** False once the transaction is whole again, or deleted. @throws {STORE_CLOSED}, errors of LevelDB */
+  isStillLost(): boolean;
+  /** No other node has it either. */
+  release(): void;
+}
+
+/** One is enough to have the state rebuilt. More are expected only when all nodes lack them. */
+const REPORTED_MAX = 1_000;
+
+export class LostRecords {
+  readonly #layers: StateLayers;
+  readonly #kv: () => OrderedKv;
+  readonly #onLost: (record: LostRecord) => void;
+  readonly #reported = new Set<string>();
+  /** Both records of the transactions that must not read as absent (LR1). */
+  readonly #blocked = new Map<Key, string>();
+
+  /** `kv` throws once LevelDB is closed. */
+  constructor(layers: StateLayers, kv: () => OrderedKv, onLost: (record: LostRecord) => void) {
+    this.#layers = layers;
+    this.#kv = kv;
+    this.#onLost = onLost;
+  }
+
+  /** @throws {IncompleteTransactionError} */
+  requireNotBlocked(key: Key): void {
+    const gid = this.#blocked.size === 0 ? undefined : this.#blocked.get(key);
+    if (gid !== undefined) throw new IncompleteTransactionError(gid, 'its records');
+  }
+
+  /** LevelDB was asked for `key`, and does not have it. */
+  missed(key: Key): void {
+    const records = recordKeysOf(key);
+    if (records === undefined) return;
+    const [definition, state] = records;
+    const other = key === state ? definition : state;
+    this.#report(state, key, () => this.#has(other) && this.#isMissing(key));
+  }
+
+  /** `mayHave`: the filter over all records on disk. */
+  checkListed(listingKey: Key, mayHave: (key: Key) => boolean): void {
+    const records = recordKeysOf(listingKey);
+    const key = records?.find((record) => !mayHave(record));
+    if (key === undefined) return;
+    this.#report(key, key, () => this.#isMissing(key) && this.#isOnDisk(listingKey), records);
+  }
+
+  #report(record: Key, key: Key, isStillLost: () => boolean, blocks: readonly Key[] = []): void {
+    if (this.#reported.size >= REPORTED_MAX || !isStillLost()) return;
+    const gid = Buffer.from(record.slice(1), 'latin1').toString();
+    if (this.#reported.has(gid)) return;
+    this.#reported.add(gid);
+    for (const blocked of blocks) this.#blocked.set(blocked, gid);
+    const release = (): void => {
+      for (const blocked of blocks) this.#blocked.delete(blocked);
+    };
+    this.#onLost({ gid, key, isStillLost, release });
+  }
+
+  #has(key: Key): boolean {
+    const known = this.#layers.lookup(key);
+    return known === undefined ? this.#isOnDisk(key) : known.value !== undefined;
+  }
+
+  /** Not if memory knows that it was deleted. */
+  #isMissing(key: Key): boolean {
+    return this.#layers.lookup(key) === undefined && !this.#isOnDisk(key);
+  }
+
+  #isOnDisk(key: Key): boolean {
+    return this.#kv().getSync(toBytes(key)) !== undefined;
+  }
+}

@@ -1,0 +1,99 @@
+// Shadow checksums: a second key for each value that was overwritten on disk, with the checksum of its newest version.
+//
+// An old version of a value has a valid checksum of its own, so only another key can show that it is stale. A value
+// that was written once has no older version, and so costs nothing here. The shadows are local: they are not replicated,
+// so a mismatch proves that this node's disk is at fault.
+//
+// Invariants
+//   SS1. A value and its shadow change in the same batch.
+//   SS2. Shadows count only in the epoch in which they were written. A flush by a program that does not keep them
+//        (0.8, after a rollback) begins a new epoch.
+
+import { Buffer } from 'node:buffer';
+import { isIndexKey, isRecordKey, type Key } from '../machine/index.ts';
+import { CHECKSUM_BYTES, sealedPut, toBytes, toKey, unseal } from './layout.ts';
+import type { KvOperation, KvPair, KvSnapshot, OrderedKv } from './ports.ts';
+
+const SHADOW_PREFIX = '\x00sum/';
+const EPOCH_KEY = toBytes('\x00sums');
+const NUMBER_BYTES = 6;
+const SHADOWS_AT_ONCE = 512;
+
+export class ShadowSums {
+  readonly #epoch: number;
+
+  private constructor(epoch: number) {
+    this.#epoch = epoch;
+  }
+
+  /** `ledger`: the number of the last flush in `kv`. */
+  static async open(kv: OrderedKv, ledger: number): Promise<ShadowSums> {
+    const sealed = await kv.get(EPOCH_KEY);
+    const value = sealed && unseal(EPOCH_KEY, sealed);
+    const bytes = value?.length === 2 * NUMBER_BYTES ? Buffer.from(value) : undefined;
+    const isKept = bytes?.readUIntBE(NUMBER_BYTES, NUMBER_BYTES) === ledger;
+    return new ShadowSums(isKept ? bytes.readUIntBE(0, NUMBER_BYTES) : ledger + 1);
+  }
+
+  /** Goes into every flush (SS2). */
+  stamp(ledger: number): KvOperation {
+    const bytes = Buffer.alloc(2 * NUMBER_BYTES);
+    bytes.writeUIntBE(this.#epoch, 0, NUMBER_BYTES);
+    bytes.writeUIntBE(ledger, NUMBER_BYTES, NUMBER_BYTES);
+    return sealedPut(EPOCH_KEY, bytes);
+  }
+
+  /** What must be written together with `change` (SS1). */
+  changeFor(key: Key, change: KvOperation, isNew: boolean): KvOperation | undefined {
+    if (isIndexKey(key) || (isNew && isRecordKey(key))) return undefined;
+    // Other keys are called new without a read, and may replace what a removed transaction has left behind.
+    if (change.type === 'del' || isNew) return { type: 'del', key: shadowKey(key) };
+    const bytes = Buffer.allocUnsafe(NUMBER_BYTES + CHECKSUM_BYTES);
+    bytes.writeUIntBE(this.#epoch, 0, NUMBER_BYTES);
+    bytes.set(change.value.subarray(-CHECKSUM_BYTES), NUMBER_BYTES);
+    return sealedPut(shadowKey(key), bytes);
+  }
+
+  /** Whether `sealed` is the newest version of `key`, or rightly absent. No batch with this key may be under way. */
+  isCurrent(kv: OrderedKv, key: Key, sealed: Uint8Array | undefined): boolean {
+    const name = shadowKey(key);
+    const shadow = kv.getSync(name);
+    return shadow === undefined || this.#agrees([name, shadow], sealed);
+  }
+
+  /** The first key from `gte` up to the end of `page` whose value is stale or missing. An empty page reaches to `lt`. */
+  async findStale(
+    snapshot: KvSnapshot,
+    { gte, lt }: { readonly gte: Key; readonly lt: Key },
+    page: readonly KvPair[],
+  ): Promise<Key | undefined> {
+    const last = page.at(-1);
+    const end = shadowKey(last === undefined ? lt : `${toKey(last[0])}\x00`);
+    let values: Map<Key, Uint8Array> | undefined;
+    for (let from = gte; ; ) {
+      const range = { gte: shadowKey(from), lt: end, limit: SHADOWS_AT_ONCE };
+      const shadows = await snapshot.range(range);
+      for (const shadow of shadows) {
+        const key = toKey(shadow[0]).slice(SHADOW_PREFIX.length);
+        values ??= new Map(page.map(([name, sealed]) => [toKey(name), sealed]));
+        if (!this.#agrees(shadow, values.get(key))) return key;
+        from = `${key}\x00`;
+      }
+      if (shadows.length < SHADOWS_AT_ONCE) return undefined;
+    }
+  }
+
+  #agrees([name, shadow]: KvPair, sealed: Uint8Array | undefined): boolean {
+    const value = unseal(name, shadow);
+    if (value?.length !== NUMBER_BYTES + CHECKSUM_BYTES) return false;
+    const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
+    if (bytes.readUIntBE(0, NUMBER_BYTES) !== this.#epoch) return true;
+    return (
+      sealed !== undefined && bytes.subarray(NUMBER_BYTES).equals(sealed.subarray(-CHECKSUM_BYTES))
+    );
+  }
+}
+
+function shadowKey(key: Key): Uint8Array {
+  return toBytes(SHADOW_PREFIX + key);
+}

@@ -1,0 +1,51 @@
+// Keeps LevelDB 1.20 from returning stale values (google/leveldb#320), by never letting it keep two versions of a key.
+//
+// A compaction keeps an old version only for an open snapshot that predates the new one. It may then end a table between
+// the two and move the newer one down alone, after which `Get` finds the older one. A batch reaches a table only when a
+// later batch begins, so it is enough that no snapshot outlives two batches.
+//
+// Invariants
+//   SF1. A batch begins only when every open snapshot contains all earlier batches. Readers never wait.
+//   SF2. Batches and checkpoints run one at a time, in the order of their calls.
+
+export class SnapshotFence {
+  /** Snapshots opened since the last turn ended, and those opened before that. */
+  #current = 0;
+  #older = 0;
+  #turnCount = 0;
+  #onOlderClosed: (() => void) | undefined;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  /** Call this before a snapshot is taken, also an implicit one, and the result when it is released. */
+  enter(): () => void {
+    const turn = this.#turnCount;
+    let isOpen = true;
+    this.#current += 1;
+    return () => {
+      if (!isOpen) return;
+      isOpen = false;
+      if (turn === this.#turnCount) this.#current -= 1;
+      else this.#older -= 1;
+      if (this.#older === 0) this.#onOlderClosed?.();
+    };
+  }
+
+  write(batch: () => Promise<void>): Promise<void> {
+    return this.betweenWrites(async () => {
+      if (this.#older > 0) await new Promise<void>((resolve) => (this.#onOlderClosed = resolve));
+      try {
+        await batch();
+      } finally {
+        this.#turnCount += 1;
+        this.#older += this.#current;
+        this.#current = 0;
+      }
+    });
+  }
+
+  betweenWrites<T>(run: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(run);
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+}
