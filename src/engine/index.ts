@@ -42,6 +42,7 @@ export {
   type Files,
   FORMATTING_NAME,
   formatDirectory,
+  IDENTITY_NAME,
   type Identity,
   identityOf,
   LogError,
@@ -177,11 +178,14 @@ export {
 } from './participants/index.ts';
 export { isOwnCall, rowOrderOf, workflowDataOf } from './patterns/index.ts';
 export {
+  COPY_MARK,
   changesOf,
+  clearMark,
   LocalReplica,
   type ReplicaConfig,
   type ReplicaPorts,
   type ReplicaSelf,
+  setMark,
 } from './replica/index.ts';
 export {
   DEFAULT_SCHEDULER_CONFIG,
@@ -193,6 +197,7 @@ export { SlotMap } from './slot-map.ts';
 export {
   DEFAULT_STORE_CONFIG,
   LevelKvOpener,
+  lockFile,
   readTransaction,
 } from './store/index.ts';
 export {

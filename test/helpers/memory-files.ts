@@ -108,6 +108,13 @@ export class MemoryFiles implements Files {
     return copy;
   }
 
+  /** The disk is what it was when `copy` was cloned from it. No process may run. */
+  restore(copy: MemoryFiles): void {
+    const own = copy.clone();
+    this.#cachedNames = own.#cachedNames;
+    this.#durableNames = own.#durableNames;
+  }
+
   /** Sectors of a file written since its last sync, ascending. */
   dirtySectors(path: string): readonly number[] {
     return [...this.#inode(path).dirty].sort((a, b) => a - b);

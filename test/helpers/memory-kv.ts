@@ -234,6 +234,19 @@ export class MemoryKvDisk implements Directories {
     return new Map(directory === undefined ? [] : visible(directory).entries());
   }
 
+  /** A snapshot of the disk. The result puts it back, which is possible only while no process runs. */
+  snapshot(): () => void {
+    const saved = [...this.#directories].map(([path, one]) => [path, visible(one)] as const);
+    return () => {
+      this.#directories.clear();
+      this.#removed.clear();
+      for (const [path, tree] of saved) {
+        const rest = { wals: [newWal()], previous: new Map(), nameDurable: true, open: false };
+        this.#directories.set(path, { base: tree.clone(), ...rest });
+      }
+    };
+  }
+
   paths(): readonly string[] {
     return [...this.#directories.keys()].sort();
   }

@@ -15,13 +15,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { FileHandle, Files, Identity } from '../../src/engine/log/index.ts';
 import { formatDirectory, NodeFiles } from '../../src/engine/log/index.ts';
-import {
-  clearRebuildMark,
-  markRebuild,
-  openStorage,
-  type Storage,
-  stopToRebuild,
-} from '../../src/engine/replica/open-storage.ts';
+import { clearMark, REBUILD_MARK, restartWith, setMark } from '../../src/engine/replica/marks.ts';
+import { openStorage, type Storage } from '../../src/engine/replica/open-storage.ts';
 import {
   DEFAULT_STORE_CONFIG,
   LevelKvOpener,
@@ -346,7 +341,9 @@ describe('the note that the state must be rebuilt', () => {
         errors.push(error);
         resolve();
       };
-      stopToRebuild({ files: new NodeFiles(), fatal }, directory, { reason: 'damaged' });
+      restartWith(REBUILD_MARK, { files: new NodeFiles(), fatal }, directory, {
+        reason: 'damaged',
+      });
     });
     expect(errors.map(exitCodeOf)).toEqual([75]);
     expect(readdirSync(directory)).toContain(MARK);
@@ -371,10 +368,14 @@ describe('the note that the state must be rebuilt', () => {
       await expectEveryKey(again, COUNT);
       expect(existsSync(join(directory, MARK))).toBe(false);
     };
-    await killedAtEvery(original, (files) => markRebuild(files, directory), usable);
+    await killedAtEvery(original, (files) => setMark(files, directory, REBUILD_MARK), usable);
     await original.restore();
-    await markRebuild(new NodeFiles(), directory);
-    await killedAtEvery(new Original(), (files) => clearRebuildMark(files, directory), usable);
+    await setMark(new NodeFiles(), directory, REBUILD_MARK);
+    await killedAtEvery(
+      new Original(),
+      (files) => clearMark(files, directory, REBUILD_MARK),
+      usable,
+    );
   });
 });
 
@@ -383,7 +384,7 @@ describe('a node killed at any moment while it rebuilds', () => {
     const first = await openIt();
     await work(first, 1, COUNT);
     await first.close();
-    await markRebuild(new NodeFiles(), directory);
+    await setMark(new NodeFiles(), directory, REBUILD_MARK);
     const moments = await killedAtEvery(
       new Original(),
       (files) => openIt(files),

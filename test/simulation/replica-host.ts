@@ -6,6 +6,7 @@
 
 import {
   type AppliedEntry,
+  COPY_MARK,
   type CommandEntry,
   type Coordinator,
   DEFAULT_SCHEDULER_CONFIG,
@@ -16,6 +17,7 @@ import {
   LocalReplica,
   type ReplicaConfig,
   type ReplicaPorts,
+  setMark,
 } from '../../src/engine/index.ts';
 import { CLUSTER_VERSION_MAX, type Logger, raftNodeConfig } from '../../src/raft/index.ts';
 import { MemoryKvDisk } from '../helpers/memory-kv.ts';
@@ -192,6 +194,22 @@ export class ReplicaHost {
       this.#trace('damage', fault);
     }
     return done;
+  }
+
+  /**
+   * Takes a snapshot of its disk. The result kills the node and restores that. `isNoticed`: file by file, which the
+   * server notices by itself (server/replica/directory-home.ts).
+   */
+  snapshotDisk(): (isNoticed?: boolean) => Promise<void> {
+    const files = this.files.disk.clone();
+    const restoreState = this.kv.snapshot();
+    return async (isNoticed = false) => {
+      this.kill(false);
+      this.#trace('restore', isNoticed ? 'files' : 'disk');
+      this.files.disk.restore(files);
+      restoreState();
+      if (isNoticed) await setMark(this.files.disk, DIRECTORY, COPY_MARK);
+    };
   }
 
   /** Dies, and the newest sector of its log is noise. False: it held nothing yet. */

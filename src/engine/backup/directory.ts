@@ -31,7 +31,7 @@ const FIRST_GENERATION = 1;
 const STATE_NAME = /^state-\d+$/;
 /** Everything that a node puts into its directory. The setting may name a folder that has other things as well. */
 const OWN_NAME =
-  /^(identity(\.new)?|birth|removed|slots|formatting|ballast|rebuild-state|uncertain-gids|(segment-\d+\.log|state-\d+)(\.damaged)?)$/;
+  /^(identity(\.new|\.home)?|birth|removed|slots|formatting|ballast|rebuild-state|unverified-copy|uncertain-gids|(segment-\d+\.log|state-\d+)(\.damaged)?)$/;
 
 async function ownNames({ files }: DataPorts, directory: string): Promise<readonly string[]> {
   return (await files.list(directory)).filter((name) => OWN_NAME.test(name));

@@ -11,7 +11,7 @@
 import type { SnapshotMeta } from '../../raft/index.ts';
 import { type InspectedLog, initialConfiguration, inspectLog } from '../log/index.ts';
 import { gidOfStateKey } from '../machine/index.ts';
-import { applyEffects, isRebuildMarked } from '../replica/index.ts';
+import { applyEffects, hasMark, REBUILD_MARK } from '../replica/index.ts';
 import { openImage, type StoredImage } from '../store/index.ts';
 import { ChangedPairs } from './changed-pairs.ts';
 import { BackupError, type DataPorts, type Source } from './types.ts';
@@ -71,7 +71,7 @@ async function openStored(
   { generation, state }: InspectedLog,
   logBase: SnapshotMeta,
 ): Promise<{ readonly image?: StoredImage; readonly problems: readonly string[] }> {
-  if (await isRebuildMarked(files, directory)) {
+  if (await hasMark(files, directory, REBUILD_MARK)) {
     return { problems: ['The node found its state to be wrong, and was to rebuild it.'] };
   }
   const expected = { lastMark: state?.flushMark, logBase };

@@ -39,6 +39,8 @@ export interface OpenLogOptions {
   readonly logger: Logger;
   /** The state is lost: begin at index 0, `recovering`, keeping identity and HardState. */
   readonly startOver?: boolean;
+  /** By how much the boot id grows. Absent: 1. */
+  readonly bootStep?: number;
 }
 
 export interface OpenedSegmentedLog {
@@ -216,7 +218,7 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
     // A crash may have come between the header of this segment and its place in the slots (log-writer.ts W2).
     activeSegment: active,
     firstSegment,
-    bootId: slots.fields.bootId + 1,
+    bootId: slots.fields.bootId + (options.bootStep ?? 1),
     hardState: newerHardState(state.hardState, slots.fields.hardState),
     generation: state.generation,
   });

@@ -155,5 +155,6 @@ export { decodeTransaction } from './record-codec.ts';
 export { recordedTraceOf } from './recorded-trace.ts';
 export type { Correction, Occasion, RepairRequest } from './repairs/plan.ts';
 export { planRepair, possibleRepairs, repairReport } from './repairs/repair.ts';
+export { sessionBootOf } from './sessions.ts';
 export { REMARK_BYTES_MAX, SUBSCRIBER_URL_BYTES_MAX } from './topics.ts';
 export type * from './types.ts';

@@ -119,13 +119,7 @@ export class Sessions {
 
   #session(nodeId: number): Session | undefined {
     if (this.#open.has(nodeId)) return this.#open.get(nodeId);
-    const bytes = this.#state.get(sessionKey(nodeId));
-    let session: Session | undefined;
-    if (bytes !== undefined) {
-      const fields = unpackVersioned('session', SESSION_VERSION, bytes);
-      const [bootId, lowestOpenSeq, highestSeq] = fields as readonly [number, number, number];
-      session = { bootId, lowestOpenSeq, highestSeq };
-    }
+    const session = readSession(this.#state, nodeId);
     this.#open.set(nodeId, session);
     return session;
   }
@@ -149,6 +143,19 @@ export class Sessions {
       this.#state.delete(key);
     }
   }
+}
+
+/** The boot id of the last start of a node that has opened a session. 0: none has. */
+export function sessionBootOf(state: Pick<MutableState, 'get'>, nodeId: number): number {
+  return readSession(state, nodeId)?.bootId ?? 0;
+}
+
+function readSession(state: Pick<MutableState, 'get'>, nodeId: number): Session | undefined {
+  const bytes = state.get(sessionKey(nodeId));
+  if (bytes === undefined) return undefined;
+  const fields = unpackVersioned('session', SESSION_VERSION, bytes);
+  const [bootId, lowestOpenSeq, highestSeq] = fields as readonly [number, number, number];
+  return { bootId, lowestOpenSeq, highestSeq };
 }
 
 function chunkOf(seq: number): number {

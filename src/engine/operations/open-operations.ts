@@ -60,7 +60,8 @@ export class OpenOperations {
   readonly #config: OperationsConfig;
   readonly #open = new SlotMap<number, OpenOperation>();
   #nextSeq = 1;
-  #session: 'closed' | 'opening' | 'open' | 'ended' = 'closed';
+  /** Before `start`, an entry with this boot id may come from an earlier life of a restored directory. */
+  #session: 'unverified' | 'closed' | 'opening' | 'open' | 'ended' = 'unverified';
   #sessionAttemptAtMs = Number.NEGATIVE_INFINITY;
   #pumpScheduled = false;
   #cancelSweep: Cancel | undefined;
@@ -83,7 +84,9 @@ export class OpenOperations {
     this.#config = config;
   }
 
+  /** Opens the session. The boot id must be known to be unused (replica/start-check.ts). */
   start(): void {
+    this.#session = 'closed';
     this.#pump();
     this.#sweepWhileNeeded();
   }
@@ -151,6 +154,7 @@ export class OpenOperations {
   }
 
   applied(entry: AppliedEntry): void {
+    if (this.#session === 'unverified') return;
     for (const operation of entry.operations) {
       const { opId } = operation;
       if (opId.nodeId !== this.#nodeId || opId.bootId !== this.#bootId) continue;
@@ -164,7 +168,7 @@ export class OpenOperations {
 
   /** The `openSession` command of this boot has been applied here. */
   sessionOpened(nodeId: number, bootId: number): void {
-    if (nodeId !== this.#nodeId) return;
+    if (nodeId !== this.#nodeId || this.#session === 'unverified') return;
     if (bootId > this.#bootId) this.#session = 'ended';
     if (bootId !== this.#bootId || this.#session === 'open') return;
     this.#session = 'open';
@@ -235,7 +239,7 @@ export class OpenOperations {
   }
 
   #openSession(): void {
-    if (this.#session === 'ended') return;
+    if (this.#session === 'ended' || this.#session === 'unverified') return;
     const now = this.#clock.monotonicMs();
     if (now - this.#sessionAttemptAtMs < this.#config.retryMs) return;
     this.#sessionAttemptAtMs = now;

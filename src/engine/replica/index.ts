@@ -2,7 +2,7 @@
 
 export { applyEffects } from './effects.ts';
 export { changesOf } from './log-changes.ts';
-export { isRebuildMarked } from './open-storage.ts';
+export { COPY_MARK, clearMark, hasMark, REBUILD_MARK, setMark } from './marks.ts';
 export {
   LocalReplica,
   type ReplicaConfig,

@@ -24,6 +24,7 @@ import {
   type StorePorts,
 } from '../store/index.ts';
 import { hasRoomToFlush } from './disk-room.ts';
+import { COPY_MARK, clearMark, hasMark, REBUILD_MARK, restartWith, setMark } from './marks.ts';
 
 export interface StoragePorts {
   readonly files: Files;
@@ -55,12 +56,12 @@ export interface Storage extends OpenedSegmentedLog {
   readonly store: Store;
   /** The state on disk was given up, because it was damaged or differed from the majority's. */
   readonly wasStateDamaged: boolean;
+  /** The directory may be an older copy of itself. */
+  readonly isCopy: boolean;
 }
 
-/** Asks the launcher for a restart, in which the state is rebuilt (exit 75). */
-export class RebuildError extends Error {
-  readonly code = 'REBUILD';
-}
+/** A copy may have missed many starts of its original. If it has missed more, it is noticed again. */
+const COPY_BOOT_STEP = 1_000;
 
 /**
  * @param node what only the running node knows; it starts after the storage is open.
@@ -73,6 +74,7 @@ export async function openStorage(
 ): Promise<Storage> {
   const { files, clock, fatal, logger } = ports;
   const { directory } = config;
+  const isCopy = await hasMark(files, directory, COPY_MARK);
   const open = (startOver: boolean): Promise<OpenedSegmentedLog> =>
     openLog({
       files,
@@ -82,9 +84,10 @@ export async function openStorage(
       fatal,
       logger,
       startOver,
+      bootStep: isCopy ? COPY_BOOT_STEP : 1,
     });
   let opened = await open(false);
-  const marked = await isRebuildMarked(files, directory);
+  const marked = await hasMark(files, directory, REBUILD_MARK);
   let result: Awaited<ReturnType<typeof openStore>> | undefined;
   const spaceLow = (): boolean =>
     result?.kind !== 'open' ||
@@ -103,7 +106,7 @@ export async function openStorage(
     const holdsAll = opened.opened.recovered.base.index === 0;
     logger.warn({ ...why, from: holdsAll ? 'log' : 'peer' }, 'the state must be rebuilt');
     // From here on a crash must not open the old state again.
-    await markRebuild(files, directory);
+    await setMark(files, directory, REBUILD_MARK);
     if (!holdsAll) {
       await opened.log.close();
       opened = await open(true);
@@ -113,12 +116,12 @@ export async function openStorage(
     }
     result = await tryStore(true);
     if (result.kind === 'stale') throw new StoreError('STATE_UNREADABLE', result.detail);
-    await clearRebuildMark(files, directory);
+    await clearMark(files, directory, REBUILD_MARK);
   }
   const { store } = result;
   if (opened.opened.recovering === undefined) await dropStateAside(files, directory);
   await liftLog(opened, store, logger);
-  return { ...opened, opened: opened.log.opened(), store, wasStateDamaged };
+  return { ...opened, opened: opened.log.opened(), store, wasStateDamaged, isCopy };
 }
 
 /**
@@ -179,52 +182,13 @@ function storePorts(
       damaged = true;
       const found = { key: hex(key), generation };
       logger.error(found, 'a value of the state is damaged; the state will be rebuilt');
-      stopToRebuild(ports, directory, found);
+      restartWith(REBUILD_MARK, ports, directory, found);
     },
   };
 }
 
-/** Leaves the mark, then ends the process. */
-export function stopToRebuild(
-  ports: Pick<StoragePorts, 'files' | 'fatal'>,
-  directory: string,
-  context: Readonly<Record<string, unknown>>,
-): void {
-  markRebuild(ports.files, directory).then(
-    () => ports.fatal(new RebuildError('the state must be rebuilt'), context),
-    (cause: unknown) =>
-      ports.fatal(new RebuildError('the state must be rebuilt', { cause }), context),
-  );
-}
-
 function hex(key: string): string {
   return Array.from(key, (c) => c.charCodeAt(0).toString(16).padStart(2, '0')).join('');
-}
-
-// ------------------------------------------------------------------------------------------------
-// A note that a replica leaves for its next start: the state must be rebuilt.
-//
-// Owns: one empty file. It is written before the process ends because a value of the state is damaged, or
-// because the state differs from the majority's. It is removed when a new state has been opened.
-
-const MARK_NAME = 'rebuild-state';
-
-export async function isRebuildMarked(files: Files, directory: string): Promise<boolean> {
-  return (await files.list(directory)).includes(MARK_NAME);
-}
-
-export async function markRebuild(files: Files, directory: string): Promise<void> {
-  if (await isRebuildMarked(files, directory)) return;
-  const handle = await files.open(`${directory}/${MARK_NAME}`, 'create');
-  await handle.datasync();
-  await handle.close();
-  await files.syncDirectory(directory);
-}
-
-export async function clearRebuildMark(files: Files, directory: string): Promise<void> {
-  if (!(await isRebuildMarked(files, directory))) return;
-  await files.remove(`${directory}/${MARK_NAME}`);
-  await files.syncDirectory(directory);
 }
 
 // ------------------------------------------------------------------------------------------------

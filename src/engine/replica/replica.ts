@@ -69,14 +69,11 @@ import { WebhookDispatcher, type WebhookReceiver } from '../webhooks/index.ts';
 import { diskFigures, keepRoom } from './disk-room.ts';
 import { LeaderExecution } from './leader-execution.ts';
 import { LostRecordCheck } from './lost-record-check.ts';
-import {
-  openStorage,
-  type StorageConfig,
-  type StoragePorts,
-  stopToRebuild,
-} from './open-storage.ts';
+import { COPY_MARK, clearMark, REBUILD_MARK, restartWith } from './marks.ts';
+import { openStorage, type StorageConfig, type StoragePorts } from './open-storage.ts';
 import { Quarantine } from './quarantine.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
+import { StartCheck } from './start-check.ts';
 import { StateComparison } from './state-comparison.ts';
 import { StateQueries } from './state-queries.ts';
 
@@ -149,6 +146,7 @@ export class LocalReplica {
   readonly comparison: StateComparison;
   readonly members: Members;
   readonly quarantine: Quarantine;
+  readonly startCheck: StartCheck;
   readonly #ports: ReplicaPorts;
   readonly #config: ReplicaConfig;
   readonly #execution: LeaderExecution;
@@ -205,13 +203,15 @@ export class LocalReplica {
         unappliedBytesMax: config.raft.uncommittedBytesMax,
       },
     );
+    this.questions = this.#makeQuestions(forward);
+    this.startCheck = this.#makeStartCheck(storage.isCopy, fatal);
     this.raft = new RaftNode<Command>({
       opened,
       appliedIndex: store.appliedIndex,
       log,
       machine: this.#machine(fatal),
       builder: this.#execution,
-      transport,
+      transport: this.startCheck.guard(transport),
       clock,
       random,
       fatal,
@@ -228,7 +228,6 @@ export class LocalReplica {
       timeoutMs: config.coordinator.waitLeaderMs,
     });
     const source = new StateTransactionSource(() => store.reader);
-    this.questions = this.#makeQuestions(forward);
     this.#lostRecords = this.#makeLostRecordCheck();
     this.targets = this.#makeTargets();
     this.alerts = this.#makeAlertDesk();
@@ -248,7 +247,7 @@ export class LocalReplica {
     this.raft.onInstalled(() => this.quarantine.look());
     keepRoom(this, this.#config.store, (index) => this.raft.compact(index), this.#ports.logger);
     this.raft.start();
-    this.coordinator.start();
+    this.startCheck.start();
     this.comparison.start();
   }
 
@@ -274,6 +273,7 @@ export class LocalReplica {
       this.#webhooks.close();
       this.coordinator.stop();
       this.comparison.stop();
+      this.startCheck.stop();
       this.#lostRecords.stop();
       this.members.stop();
       await this.raft.stop();
@@ -300,8 +300,12 @@ export class LocalReplica {
 
   /** If the state cannot be read, a note to rebuild it is written to disk before the process ends. */
   #fatal(error: Error, context: Readonly<Record<string, unknown>>): void {
-    if (isStateLost(error)) stopToRebuild(this.#ports, this.#config.directory, context);
+    if (isStateLost(error)) this.#rebuild(context);
     else this.#ports.fatal(error, context);
+  }
+
+  #rebuild(context: Readonly<Record<string, unknown>>): void {
+    restartWith(REBUILD_MARK, this.#ports, this.#config.directory, context);
   }
 
   #loggerOf(module: LoggingPart): Logger {
@@ -347,12 +351,12 @@ export class LocalReplica {
 
   /** What operations need of the Raft node. */
   #consensus(): Consensus {
-    const { raft } = this;
     return {
-      propose: (command, lane, done) => raft.propose(command, sizeOfCommand(command), lane, done),
-      readIndex: (timeoutMs) => raft.readIndex(timeoutMs),
-      commitInterest: (peer, index) => raft.commitInterest(peer, index),
-      leadership: () => raft.leadership(),
+      propose: (command, lane, done) =>
+        this.raft.propose(command, sizeOfCommand(command), lane, done),
+      readIndex: (timeoutMs) => this.raft.readIndex(timeoutMs),
+      commitInterest: (peer, index) => this.raft.commitInterest(peer, index),
+      leadership: () => this.raft.leadership(),
     };
   }
 
@@ -435,10 +439,36 @@ export class LocalReplica {
         fatal,
         hasRoom: () => !this.log.isSpaceLow(),
         send: (to, answer) => forwardAnswer(forward, to, answer),
-        rebuild: (context) => stopToRebuild(this.#ports, this.#config.directory, context),
+        rebuild: (context) => this.#rebuild(context),
       },
       this.#config.store,
     );
+  }
+
+  #makeStartCheck(isCopy: boolean, fatal: Fatal): StartCheck {
+    const { store, questions, bootId } = this;
+    const { files, clock, logger } = this.#ports;
+    const { directory } = this.#config;
+    return new StartCheck({
+      nodeId: this.identity.nodeId,
+      bootId,
+      isCopy,
+      store,
+      raft: () => this.raft,
+      questions,
+      clock,
+      logger,
+      fatal,
+      electionTimeoutMs: this.#config.raft.electionTimeoutMs,
+      onVerified: () => {
+        this.coordinator.start();
+        if (!isCopy) return;
+        logger.info({}, 'the copied data directory has caught up');
+        // If the mark stays, the next start is only as careful as this one.
+        clearMark(files, directory, COPY_MARK).catch(() => undefined);
+      },
+      onRolledBack: (context) => restartWith(COPY_MARK, this.#ports, directory, context),
+    });
   }
 
   #makeLostRecordCheck(): LostRecordCheck {
@@ -450,7 +480,7 @@ export class LocalReplica {
       questions,
       clock,
       logger,
-      rebuild: (context) => stopToRebuild(this.#ports, this.#config.directory, context),
+      rebuild: (context) => this.#rebuild(context),
     });
   }
 
@@ -474,7 +504,7 @@ export class LocalReplica {
       nodeId: this.identity.nodeId,
       forward,
       clock: this.#ports.clock,
-      raft: this.raft,
+      raft: this.#consensus(),
       leaderTimeoutMs: this.#config.coordinator.readTimeoutMs,
     });
   }

@@ -4,6 +4,7 @@ export type { Stale, StaleReason } from './audit.ts';
 export { DEFAULT_STORE_CONFIG, type StoreConfig } from './config.ts';
 export { isStateLost, StoreError, type StoreErrorCode, StoreInvariantError } from './errors.ts';
 export { LevelKvOpener } from './level-kv.ts';
+export { lockFile } from './level-lock.ts';
 export type { LostRecord } from './lost-records.ts';
 export type {
   CopyingKvOpener,

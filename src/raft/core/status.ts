@@ -15,6 +15,7 @@ export function statusOf(state: CoreState): RaftStatus {
     leaderId: state.leaderId,
     commitIndex: state.commitIndex,
     lastIndex: trail.lastIndex,
+    lastTerm: state.trail.lastTerm,
     durableIndex: state.writes.durableIndex,
     firstIndex: trail.baseIndex + 1,
     appliedIndex: state.appliedIndex,

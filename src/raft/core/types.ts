@@ -498,6 +498,7 @@ export interface RaftStatus {
   readonly leaderId: NodeId | undefined;
   readonly commitIndex: LogIndex;
   readonly lastIndex: LogIndex;
+  readonly lastTerm: Term;
   readonly durableIndex: LogIndex;
   readonly firstIndex: LogIndex;
   readonly appliedIndex: LogIndex;

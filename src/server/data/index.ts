@@ -63,7 +63,7 @@ class DataWork {
   readonly #config: Config;
   readonly #output: DataOutput;
   readonly #ports: DataPorts;
-  readonly #claims: (DataDirectoryClaim | undefined)[] = [];
+  readonly #claims: DataDirectoryClaim[] = [];
   #source: Source | undefined;
   #describe = (): string => 'opening the data';
 
@@ -95,7 +95,7 @@ class DataWork {
 
   async close(): Promise<void> {
     await this.#source?.close();
-    for (const claim of this.#claims) await claim?.release();
+    for (const claim of this.#claims) await claim.release();
   }
 
   async #verify(command: DataCommand): Promise<void> {
@@ -186,7 +186,7 @@ class DataWork {
   }
 
   async #claim(directory: string): Promise<void> {
-    this.#claims.push(await DataDirectoryClaim.take(directory));
+    this.#claims.push(await DataDirectoryClaim.take(directory, true));
   }
 
   #say(lines: readonly string[]): void {

@@ -256,6 +256,11 @@ function judgeSender(
   return undefined;
 }
 
+/** Both sides can find a boot older. The message, the same in all versions, says whose. */
+export function callsUsOutdated({ code, message }: Refusal, peer: NodeId): boolean {
+  return code === 'olderBoot' && !message.includes(` of node ${peer} `);
+}
+
 function refuse(code: RefusalCode, message: string): { ok: false; refusal: Refusal } {
   return { ok: false, refusal: { code, message } };
 }

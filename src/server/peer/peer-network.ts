@@ -47,6 +47,8 @@ export interface PeerNetworkDeps {
   readonly roster: RosterSettings;
   /** Another node says that this one was removed from the cluster. */
   readonly removed: () => void;
+  /** Another node has seen a later start of this one. */
+  readonly outdated?: () => void;
   /** Is told where the members are, whenever this may have changed. */
   readonly located?: (members: readonly Whereabouts[]) => void;
   readonly listen: { readonly host: string; readonly port: number };
@@ -243,10 +245,11 @@ export class PeerNetwork implements Transport, ForwardTransport {
   }
 
   #addPeer(contact: Contact): void {
-    const { clock, logger, random, removed } = this.#deps;
+    const { clock, logger, random, removed, outdated } = this.#deps;
     const peer = new Peer(contact, {
       self: () => this.#self(),
       removed,
+      outdated,
       clock,
       logger,
       random,

@@ -28,6 +28,7 @@ import { PeerError } from './errors.ts';
 import { ForwardClient } from './forwarding.ts';
 import { FRAME, FRAME_HEADER_BYTES, makeFrame, sealFrame } from './frames.ts';
 import {
+  callsUsOutdated,
   encodeHello,
   type Hello,
   judgeWelcome,
@@ -53,6 +54,8 @@ export interface PeerDeps {
   readonly refused: (peer: NodeId) => void;
   /** The peer says that this node was removed from the cluster. */
   readonly removed: () => void;
+  /** The peer has seen a later start of this node. */
+  readonly outdated?: (() => void) | undefined;
 }
 
 type KeptLane = Exclude<Lane, 'snapshot'>;
@@ -264,13 +267,15 @@ export class Peer {
     }
   }
 
-  #turnedAway({ code, message, newcomer }: Refusal): void {
+  #turnedAway(refusal: Refusal): void {
+    const { code, message, newcomer } = refusal;
     const { observer, logger, removed } = this.#deps;
     // One that has run before and waits again was put back from a copy of its disk. It has forgotten what it promised.
     this.#isWaiting = newcomer?.birthId === this.contact.birthId && this.#bootId === undefined;
     if (this.#isWaiting) return;
     observer.handshakeRefused(code);
     if (code === 'removed') removed();
+    if (callsUsOutdated(refusal, this.contact.nodeId)) this.#deps.outdated?.();
     if (this.#toldRefusals.has(code)) return;
     this.#toldRefusals.add(code);
     const peer = this.contact.nodeId;

@@ -53,6 +53,7 @@ import { receiverOf } from '../webhooks/index.ts';
 import { type AlertWebHook, alertWebHook } from './alert-web-hook.ts';
 import { liveReplicaConfig, participantsConfig } from './config.ts';
 import { DataDirectoryClaim } from './data-directory-claim.ts';
+import { markIfCopied } from './directory-home.ts';
 import { addressesOf, areTheNodesOf, nodesOf } from './format.ts';
 import type { Replica, ReplicaFactory, ReplicaPorts } from './index.ts';
 import {
@@ -112,6 +113,7 @@ class ProcessReplica implements Replica {
     const settings = { ...liveReplicaConfig(this.#ports.settings), addresses, version };
     if (this.#joining !== undefined) await this.#join(this.#joining);
     this.status.phase('auditingLog');
+    await markIfCopied(config.node.dataDir, await identityOf(new NodeFiles(), config.node.dataDir));
     const spans = this.#ports.tracing?.transactions;
     const stuck = new StuckTransactions(systemClock, logger.of('txn'));
     const story = new Story(systemClock, logger.of('txn'), logger.levels);
@@ -296,6 +298,7 @@ class ProcessReplica implements Replica {
       // Longer than the ten election timeouts for which the leader sends a removed node the log.
       limits: { farewellMs: 15 * config.raft.electionTimeoutMs },
       removed: () => this.#calledRemoved(),
+      outdated: () => this.#replica?.startCheck.calledOutdated(),
       located: (members) => this.#ports.egress.followMembers(members),
       listen: { host: config.listen.peerHost, port: config.listen.peerPort },
       clock: systemClock,

@@ -30,8 +30,8 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
       },
       {
         file: 'engine/replica/replica.ts',
-        replace: 'propose: (command, lane, done) => raft',
-        by: 'propose: (command, lane, done) => (this.scheduler.onProposed(command), raft)',
+        replace: 'this.raft.propose(command, sizeOfCommand(command), lane, done)',
+        by: '(this.scheduler.onProposed(command), this.raft).propose(command, sizeOfCommand(command), lane, done)',
       },
     ],
   },

@@ -7,7 +7,7 @@ import {
   type Change,
   encodeEffects,
 } from '../../../../src/engine/replica/effects.ts';
-import { markRebuild } from '../../../../src/engine/replica/open-storage.ts';
+import { REBUILD_MARK, setMark } from '../../../../src/engine/replica/marks.ts';
 import type { CommandsEntry } from '../../../../src/raft/index.ts';
 import { contentOf, Disk, sourceOf, TARGET, withSagas } from './fixture.ts';
 
@@ -113,7 +113,7 @@ describe('the directory of a survivor', () => {
 
   it('uses only the log if the node had found its state to be wrong', async () => {
     const disk = await diskWith(ENTRIES, [entry(1, 1, put('wrong', 9))]);
-    await markRebuild(disk.files, directory);
+    await setMark(disk.files, directory, REBUILD_MARK);
     expect(await read(disk)).toMatchObject({
       content: AFTER_ALL,
       problems: [expect.stringContaining('wrong')],

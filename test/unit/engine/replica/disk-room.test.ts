@@ -3,7 +3,8 @@
 import { describe, expect, it } from 'vitest';
 import type { LogConfig } from '../../../../src/engine/log/index.ts';
 import { keepRoom } from '../../../../src/engine/replica/disk-room.ts';
-import { markRebuild, type Storage } from '../../../../src/engine/replica/open-storage.ts';
+import { REBUILD_MARK, setMark } from '../../../../src/engine/replica/marks.ts';
+import type { Storage } from '../../../../src/engine/replica/open-storage.ts';
 import { SILENT } from '../../../helpers/raft-memory.ts';
 import { append, DIRECTORY, entries, formatted } from '../log/fixture.ts';
 import { apply, StorageFixture } from './storage-fixture.ts';
@@ -47,7 +48,7 @@ describe('the tail of the log', () => {
   it('is kept for a state that is being rebuilt from it', async () => {
     const { node, storage } = await twelveSegments(12, { trailingBytesMax: 0 });
     await node.close(storage);
-    await markRebuild(node.files, DIRECTORY);
+    await setMark(node.files, DIRECTORY, REBUILD_MARK);
     const again = await node.open();
     await tidy(node, again);
     expect(again.log.stats().firstIndex).toBe(1);

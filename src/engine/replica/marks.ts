@@ -1,0 +1,52 @@
+// Notes that a replica leaves in its data directory for its next start. Each is an empty file.
+
+import type { Fatal } from '../../raft/index.ts';
+import type { Files } from '../log/index.ts';
+
+/** The state is damaged, or differs from the majority's. Removed when a new one has been opened. */
+export const REBUILD_MARK = 'rebuild-state';
+/** The directory may be an older copy of itself. Removed when the node has caught up (start-check.ts). */
+export const COPY_MARK = 'unverified-copy';
+
+type Mark = typeof REBUILD_MARK | typeof COPY_MARK;
+
+/** Asks the launcher for a restart (exit 75). */
+export class RebuildError extends Error {
+  readonly code = 'REBUILD';
+}
+
+const REASONS: Readonly<Record<Mark, string>> = {
+  [REBUILD_MARK]: 'the state must be rebuilt',
+  [COPY_MARK]: 'the data directory is an older copy, and needs a new boot id',
+};
+
+export async function hasMark(files: Files, directory: string, mark: Mark): Promise<boolean> {
+  return (await files.list(directory)).includes(mark);
+}
+
+export async function setMark(files: Files, directory: string, mark: Mark): Promise<void> {
+  if (await hasMark(files, directory, mark)) return;
+  const handle = await files.open(`${directory}/${mark}`, 'create');
+  await handle.datasync();
+  await handle.close();
+  await files.syncDirectory(directory);
+}
+
+export async function clearMark(files: Files, directory: string, mark: Mark): Promise<void> {
+  if (!(await hasMark(files, directory, mark))) return;
+  await files.remove(`${directory}/${mark}`);
+  await files.syncDirectory(directory);
+}
+
+/** Leaves the mark, then ends the process. */
+export function restartWith(
+  mark: Mark,
+  ports: { readonly files: Files; readonly fatal: Fatal },
+  directory: string,
+  context: Readonly<Record<string, unknown>>,
+): void {
+  setMark(ports.files, directory, mark).then(
+    () => ports.fatal(new RebuildError(REASONS[mark]), context),
+    (cause: unknown) => ports.fatal(new RebuildError(REASONS[mark], { cause }), context),
+  );
+}

@@ -1,0 +1,37 @@
+// A lock of the file system (fcntl), which holds between containers and on most network file systems.
+//
+// Node has no call for it, but LevelDB locks the file LOCK of a database. So an empty one is opened in a scratch
+// directory, in which LOCK is a link to the file that is meant. Nothing is written to that file.
+
+import { mkdtemp, rm, symlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { Level } from 'level';
+import { classify } from './level-kv.ts';
+
+export type FileLock =
+  | { readonly kind: 'held'; release(): Promise<void> }
+  /** By another process. A process is never refused its own lock, and loses it when it closes the file anywhere. */
+  | { readonly kind: 'taken' }
+  /** The file cannot be written, or there is no room for the scratch directory. */
+  | { readonly kind: 'unavailable' };
+
+/** Creates the file if it is missing. The lock ends with the process, however that dies. */
+export async function lockFile(path: string): Promise<FileLock> {
+  // A container may have no /tmp that can be written, and the data disk may be full.
+  for (const parent of [tmpdir(), '/dev/shm', dirname(path)]) {
+    const scratch = await mkdtemp(join(parent, 'assent-lock-')).catch(() => undefined);
+    if (scratch === undefined) continue;
+    try {
+      await symlink(resolve(path), join(scratch, 'LOCK'));
+      const db = new Level(scratch);
+      await db.open();
+      return { kind: 'held', release: () => db.close() };
+    } catch (error) {
+      if (classify(error) === 'KV_LOCKED') return { kind: 'taken' };
+    } finally {
+      await rm(scratch, { recursive: true, force: true });
+    }
+  }
+  return { kind: 'unavailable' };
+}
