@@ -300,6 +300,7 @@ export class ReplicaHost {
       directory: DIRECTORY,
       addresses: new Map(this.#identity.voters.map(({ nodeId }) => [nodeId, addressOf(nodeId)])),
       trailingEntries: options.trailingEntries,
+      outageProbationMs: 3_000,
       raft: raftNodeConfig(options.config, { entryCommandsMax: options.entryCommandsMax }),
       log: {
         segmentBytes: options.segmentBytes,

@@ -164,8 +164,6 @@ class ReplicaSimulation {
     for (const host of this.#hosts) host.kill(true);
     const morningMs = DAY_MS - this.#random.split('night').between(0, this.options.durationMs / 2);
     await this.#runFor(morningMs - this.time.nowMs);
-    // Cluster time makes up for the night only when the clocks agree. What has ended before that is a day old at once.
-    this.#workload.retainFor(7 * DAY_MS);
     this.#participants.faulty = true;
     this.#network.faulty = true;
     for (const host of this.#hosts) host.start();

@@ -103,11 +103,6 @@ export class Workload {
     }
   }
 
-  /** For the transactions that begin from now on. */
-  retainFor(retentionMs: number): void {
-    this.#client.defaults = { ...this.#client.defaults, retentionMs };
-  }
-
   /** Nothing new begins; what has begun goes on. */
   stop(): void {
     this.#running = false;

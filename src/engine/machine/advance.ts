@@ -29,14 +29,16 @@ import { withLostActions } from './origin.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
 import { withLateResults } from './repairs/late-results.ts';
 import { withRetryLimit } from './retry-limit.ts';
-import { expiresMs, type TransactionTable } from './transaction-table.ts';
-import type { Command, MutableState } from './types.ts';
+import { retentionTimeMs } from './time-jumps.ts';
+import { endedMs, expiresMs, type TransactionTable } from './transaction-table.ts';
+import type { Command, MutableState, TimeJump } from './types.ts';
 
 export interface AdvanceContext {
   readonly state: MutableState;
   readonly table: TransactionTable;
   readonly patterns: Patterns;
   readonly timeMs: number;
+  readonly aheadMs?: number;
 }
 
 type AdvanceCommand = Extract<Command, { readonly kind: 'advance' }>;
@@ -184,10 +186,12 @@ export function postpone({ table, timeMs }: AdvanceContext, command: PostponeCom
 export const PURGED_PARTS_MAX = 2_000;
 
 /** Deletes what is over (A4). Returns of how many parts it was. */
-export function purge({ table, timeMs }: AdvanceContext, gid: string): number {
+export function purge(context: AdvanceContext, gid: string, jumps: readonly TimeJump[]): number {
+  const { table } = context;
   const stored = table.loadToRemove(gid);
   const expiry = stored === undefined ? undefined : expiresMs(stored);
-  if (stored === undefined || expiry === undefined || expiry > timeMs) return 0;
+  if (stored === undefined || expiry === undefined) return 0;
+  if (expiry > retentionTimeMs(jumps, endedMs(stored.state), context)) return 0;
   return table.remove(stored);
 }
 

@@ -80,7 +80,7 @@ export function runIfAllowed(
   // What has happened is recorded even if the token was revoked meanwhile.
   const isNote =
     request.kind === 'directive' && request.name === 'note' && !isBeginning(request.input);
-  if (!isNote && !stands(context.state, actor, context.timeMs)) {
+  if (!isNote && !stands(context.state, actor, context.timeMs - (context.aheadMs ?? 0))) {
     return {
       kind: 'error',
       code: 'UNAUTHENTICATED',

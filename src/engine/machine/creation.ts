@@ -28,6 +28,8 @@ export interface OperationContext {
   readonly topics: TopicTable;
   readonly patterns: Patterns;
   readonly timeMs: number;
+  /** How far `timeMs` is ahead of the wall clocks. Dates that clients have named are judged without it. */
+  readonly aheadMs?: number;
   readonly term: number;
   /** Of the entry in the log. */
   readonly index: number;

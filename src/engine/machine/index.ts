@@ -146,6 +146,7 @@ export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.t
 export { isParked, parkedUntilMs } from './parking.ts';
 export { decodePayloadPart, isInParts } from './parts-codec.ts';
 export {
+  endedMsOfState,
   IncompleteTransactionError,
   readingOf,
   statusOfState,
@@ -156,5 +157,6 @@ export { recordedTraceOf } from './recorded-trace.ts';
 export type { Correction, Occasion, RepairRequest } from './repairs/plan.ts';
 export { planRepair, possibleRepairs, repairReport } from './repairs/repair.ts';
 export { sessionBootOf } from './sessions.ts';
+export { type Now, retentionTimeMs, timeJumpsOf } from './time-jumps.ts';
 export { REMARK_BYTES_MAX, SUBSCRIBER_URL_BYTES_MAX } from './topics.ts';
 export type * from './types.ts';

@@ -20,6 +20,7 @@ import { gidsOf } from './operations.ts';
 import { Announcer } from './outbox.ts';
 import { guardPatterns, PatternFault, parkedUntilMs } from './parking.ts';
 import { Sessions } from './sessions.ts';
+import { recordTimeJump, timeJumpsOf } from './time-jumps.ts';
 import { TopicTable } from './topics.ts';
 import { type IsLarge, isLarge, RememberedParts } from './transaction-parts.ts';
 import { RunningTransactions, type TableBasis, TransactionTable } from './transaction-table.ts';
@@ -96,6 +97,7 @@ export class Execution {
     this.#sessions = new Sessions(state);
     this.#topics = new TopicTable(state, position.timeMs);
     this.#table = this.#newTable();
+    if (position.timeJump !== undefined) recordTimeJump(state, position.timeJump);
   }
 
   run(command: Command): void {
@@ -146,7 +148,7 @@ export class Execution {
   }
 
   get #context() {
-    const { timeMs, term } = this.#position;
+    const { timeMs, aheadMs = 0, term } = this.#position;
     const { patterns } = this.#basis;
     return {
       state: this.#state,
@@ -154,6 +156,7 @@ export class Execution {
       topics: this.#topics,
       patterns,
       timeMs,
+      aheadMs,
       term,
     };
   }
@@ -161,10 +164,11 @@ export class Execution {
   /** Ends early after many parts. The leader finds the others at its next look. */
   #purge(gids: readonly string[]): void {
     if (hasArchive(this.#state)) return;
+    const jumps = timeJumpsOf(this.#state);
     let partCount = 0;
     for (const gid of gids) {
       if (partCount >= PURGED_PARTS_MAX) return;
-      partCount += this.#try(gid, () => purge(this.#context, gid)) ?? 0;
+      partCount += this.#try(gid, () => purge(this.#context, gid, jumps)) ?? 0;
     }
   }
 
@@ -173,9 +177,9 @@ export class Execution {
     if (admission.kind === 'refused') this.#refusedOperations.push(opId);
     if (admission.kind === 'repeat') this.#operations.push({ opId, result: admission.result });
     if (admission.kind !== 'run') return;
-    const { state, table, topics, patterns, timeMs, term } = this.#context;
+    const { state, table, topics, patterns, timeMs, aheadMs, term } = this.#context;
     const { index } = this.#position;
-    const context = { state, table, topics, patterns, timeMs, term, index, opId };
+    const context = { state, table, topics, patterns, timeMs, aheadMs, term, index, opId };
     const run = (): OperationResult => runIfAllowed(context, request);
     const result = this.#try(gidsOf(request)[0] ?? '', run) ?? this.#unchanged();
     if (request.kind === 'directive') this.#basis.announcer.forget();

@@ -14,6 +14,7 @@ import {
 } from './parts-codec.ts';
 import { decodeState, decodeTransaction } from './record-codec.ts';
 import { partKeys } from './transaction-parts.ts';
+import { endedMs } from './transaction-table.ts';
 import type { Key } from './types.ts';
 
 export type WithPayloads = 'withPayloads' | 'withoutPayloads';
@@ -96,11 +97,18 @@ function* joinPayloads({ definition, state }: Transaction): Reading<Transaction 
   return { definition: { ...definition, payloads }, state };
 }
 
-/** From the record of a state alone. The gid and the type are not in it, and do not matter here. */
 export function statusOfState(bytes: Uint8Array): TransactionStatus {
+  return stateAlone(bytes).status;
+}
+
+export function endedMsOfState(bytes: Uint8Array): number {
+  return endedMs(stateAlone(bytes));
+}
+
+/** From the record of a state alone. The gid and the type are not in it, and do not matter here. */
+function stateAlone(bytes: Uint8Array): Transaction['state'] {
   const anyone = { gid: '', type: 'saga' } as const;
-  const state = isInParts(bytes)
+  return isInParts(bytes)
     ? decodeStateHead(bytes).stateWith(anyone, [])
     : decodeState(anyone, bytes);
-  return state.status;
 }

@@ -270,8 +270,12 @@ function withDue({ definition, state }: Transaction, dueMs: number | undefined):
 /** When a finished transaction may be forgotten; undefined while it is unfinished. */
 export function expiresMs({ definition, state }: Transaction): number | undefined {
   if (!isFinal(state.status)) return undefined;
-  const endedMs = state.finishTimeMs ?? state.rollbackTimeMs ?? state.updateTimeMs;
-  return endedMs + definition.retentionMs;
+  return endedMs(state) + definition.retentionMs;
+}
+
+/** When a finished transaction has ended. */
+export function endedMs(state: Transaction['state']): number {
+  return state.finishTimeMs ?? state.rollbackTimeMs ?? state.updateTimeMs;
 }
 
 /** What the index keys of a transaction begin with (T1), without duplicates. Each key ends with the gid. */

@@ -169,11 +169,24 @@ export interface AppliedOperation {
   readonly result: OperationResult;
 }
 
+/** A jump of cluster time (time-jumps.ts). */
+export interface TimeJump {
+  /** Cluster time just after it. */
+  readonly toMs: number;
+  readonly byMs: number;
+  /** Present if it makes up for an outage. */
+  readonly outage?: { readonly sinceMs: number; readonly countsFromMs: number };
+}
+
 /** Commands as a leader executes them: those of one entry, at its place in the log. */
 export interface CommandEntry {
   readonly index: number;
   readonly term: number;
   readonly timeMs: number;
+  /** How far `timeMs` is ahead of the wall clocks. */
+  readonly aheadMs?: number;
+  /** To be recorded before the commands run. */
+  readonly timeJump?: TimeJump | undefined;
   readonly commands: readonly Command[];
 }
 

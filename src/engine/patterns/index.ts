@@ -42,3 +42,4 @@ export function createPatterns(): Patterns {
     workflow: createWorkflowPattern(),
   };
 }
+export { earlyByMs } from './msg-input.ts';

@@ -108,6 +108,22 @@ export function deliverAtMs({ definition, state }: Transaction): number | undefi
 }
 
 /**
+ * How long a message must still wait by the wall clocks, although its `deliver_at` has come in cluster time, which is
+ * `aheadMs` ahead of them. 0 for everything else.
+ */
+export function earlyByMs(
+  { definition, state }: Transaction,
+  nowMs: number,
+  aheadMs: number,
+): number {
+  if (aheadMs === 0 || state.type !== 'msg' || state.status !== 'submitted') return 0;
+  if (definition.customData === '') return 0;
+  const delivery = deliveryOf(definition);
+  if (delivery.kind !== 'at' || delivery.timeMs > nowMs) return 0;
+  return Math.max(0, delivery.timeMs - (nowMs - aheadMs));
+}
+
+/**
  * Whether a message is still to be delivered later. Without `nowMs`, the time of its last change is taken.
  */
 export function isDelayed(transaction: Transaction, nowMs?: number): boolean {

@@ -33,7 +33,11 @@ export interface LeaderExecutionLimits {
   readonly sliceMsMax: number;
   /** Effects that were made here and are not applied yet. */
   readonly unappliedBytesMax: number;
+  /** For so long the clocks must stand by the length of an outage, before it counts for retention. */
+  readonly outageProbationMs?: number | undefined;
 }
+
+const OUTAGE_PROBATION_MS = 120_000;
 
 /** An entry as this leader made it. */
 export interface ExecutedEntry {
@@ -96,7 +100,9 @@ export class LeaderExecution implements EntryBuilder<Command> {
     const startedMs = this.#clock.monotonicMs();
     const view = this.#view;
     view.begin(at.index);
-    const execution = this.#machine.begin(at, view);
+    const { index, term, timeMs, aheadMs = 0 } = at;
+    const position = { index, term, timeMs, aheadMs, timeJump: this.#timeJumpOf(at) };
+    const execution = this.#machine.begin(position, view);
     let takenCount = 0;
     for (const command of commands) {
       execution.run(command);
@@ -109,8 +115,16 @@ export class LeaderExecution implements EntryBuilder<Command> {
     const content = encodeEffects(changes, applied);
     this.#unapplied.push({ applied, changes, bytes: content.length });
     this.#unappliedBytes += content.length;
-    this.#executed?.({ ...at, commands: commands.slice(0, takenCount) }, applied);
+    this.#executed?.({ ...position, commands: commands.slice(0, takenCount) }, applied);
     return { content: [content], takenCount };
+  }
+
+  #timeJumpOf({ jump, timeMs: toMs }: EntryPosition): CommandEntry['timeJump'] {
+    if (jump === undefined) return undefined;
+    const { byMs, outageSinceMs: sinceMs } = jump;
+    if (sinceMs === undefined) return { toMs, byMs };
+    const countsFromMs = toMs + (this.#limits.outageProbationMs ?? OUTAGE_PROBATION_MS);
+    return { toMs, byMs, outage: { sinceMs, countsFromMs } };
   }
 
   /** Returns the entry if this leader executed it and still remembers it. Otherwise the caller must decode it. */

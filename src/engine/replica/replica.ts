@@ -67,6 +67,7 @@ import { isStateLost, type LostRecord, type Store } from '../store/index.ts';
 import { Targets } from '../targets/index.ts';
 import { WebhookDispatcher, type WebhookReceiver } from '../webhooks/index.ts';
 import { diskFigures, keepRoom } from './disk-room.ts';
+import { expiryHorizonMs } from './expiry-horizon.ts';
 import { LeaderExecution } from './leader-execution.ts';
 import { LostRecordCheck } from './lost-record-check.ts';
 import { COPY_MARK, clearMark, REBUILD_MARK, restartWith } from './marks.ts';
@@ -125,6 +126,8 @@ export interface ReplicaConfig extends StorageConfig {
   readonly coordinator: CoordinatorConfig;
   /** Where the nodes are by the settings. A cluster of version 1 records them when its upgrade is finalized. */
   readonly addresses?: ReadonlyMap<NodeId, string>;
+  /** For the simulator, whose runs are shorter than the default. */
+  readonly outageProbationMs?: number;
   /** The release of the program, which the list of members shows. */
   readonly version?: string;
 }
@@ -201,6 +204,7 @@ export class LocalReplica {
         entryBytesMax: config.raft.entryBytesMax,
         sliceMsMax: config.raft.appendSliceMsMax,
         unappliedBytesMax: config.raft.uncommittedBytesMax,
+        outageProbationMs: config.outageProbationMs,
       },
     );
     this.questions = this.#makeQuestions(forward);
@@ -281,6 +285,12 @@ export class LocalReplica {
       await this.log.close();
     })();
     return this.#stopping;
+  }
+
+  /** Transactions whose expiry key is not later than this may be deleted. */
+  expiryHorizonMs(): Promise<number> {
+    const now = { timeMs: this.raft.logTimeNowMs(), aheadMs: this.raft.timeAheadMs() };
+    return expiryHorizonMs(this.store, now);
   }
 
   /** Deletes old log entries that the state on disk contains (C3), many at a time. */
@@ -551,6 +561,8 @@ export class LocalReplica {
         patterns: createPatterns(),
         hasArchive: () => hasArchive(this.store.apply),
         lease: () => this.raft.leaseValid(),
+        timeAheadMs: () => this.raft.timeAheadMs(),
+        expiryHorizonMs: () => this.expiryHorizonMs(),
         logTimeNowMs: () => this.raft.logTimeNowMs(),
         forwardResult: (gid, result) => {
           const { leaderId, isLeader } = this.raft.leadership();

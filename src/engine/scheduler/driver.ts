@@ -14,7 +14,13 @@
 //       and its pattern is not asked again until the parking is over.
 
 import { isParked, parkedUntilMs } from '../machine/index.ts';
-import { isOwnCall, type NextActions, type Pattern, recordedResults } from '../patterns/index.ts';
+import {
+  earlyByMs,
+  isOwnCall,
+  type NextActions,
+  type Pattern,
+  recordedResults,
+} from '../patterns/index.ts';
 import { SlotMap } from '../slot-map.ts';
 import type { TargetGate } from '../targets/index.ts';
 import type { BranchResult, Transaction } from '../transaction/index.ts';
@@ -26,6 +32,8 @@ import { type LeaderCommand, needsNoRecording, type Outstanding, type Run } from
 import type { Room } from './target-places.ts';
 import { WideTurns } from './wide-turns.ts';
 
+/** While cluster time is ahead of the clocks, these may be set again at any moment. */
+const DATE_RECHECK_MS = 10 * 60_000;
 const PROPOSE_RETRY_MS_MAX = 1000;
 /** The most results in one command. Each can have a kilobyte of text, and the size of a command is limited. */
 const RESULTS_AT_ONCE_MAX = 512;
@@ -194,6 +202,10 @@ export class Driver {
     }
     if (isParked(run.transaction, nowMs)) {
       return earliest(run.transaction.state.parked?.untilMs, this.#recordHeld(run, nowMs));
+    }
+    const earlyMs = earlyByMs(run.transaction, nowMs, this.#ports.timeAheadMs?.() ?? 0);
+    if (earlyMs > 0) {
+      return earliest(nowMs + Math.min(earlyMs, DATE_RECHECK_MS), this.#recordHeld(run, nowMs));
     }
     const actions = this.#nextActions(run, pattern, nowMs);
     run.actions = actions;

@@ -69,6 +69,10 @@ export interface SchedulerPorts {
   readonly lease: () => boolean;
   /** Cluster time, as the leader would stamp a command now. */
   readonly logTimeNowMs: () => number;
+  /** How far that is ahead of the wall clocks. Absent: not at all. */
+  readonly timeAheadMs?: () => number;
+  /** What has expired by this time may be deleted. Absent: cluster time, which has never jumped. */
+  readonly expiryHorizonMs?: () => Promise<number>;
   /** The result of a call that ended after this node stopped leading, for the new leader. */
   readonly forwardResult: (gid: string, result: BranchResult) => void;
   readonly targets: Targets;

@@ -36,10 +36,15 @@ export class Retention {
     this.#cancelTimer = this.#ports.clock.after(delayMs, () => this.#look());
   }
 
+  async #expired(): Promise<readonly string[]> {
+    const { source, expiryHorizonMs, logTimeNowMs } = this.#ports;
+    const untilMs = expiryHorizonMs === undefined ? logTimeNowMs() : await expiryHorizonMs();
+    return source.expired(untilMs, this.#config.purgeBatchMax);
+  }
+
   #look(): void {
     const leadershipId = this.#leadershipId;
-    const { purgeBatchMax } = this.#config;
-    this.#ports.source.expired(this.#ports.logTimeNowMs(), purgeBatchMax).then(
+    this.#expired().then(
       (gids) => {
         if (leadershipId !== this.#leadershipId) {
           return;

@@ -3,18 +3,31 @@
 // Owns: the cluster time of the leader, and what it knows of the clocks of the other nodes. Does not own: the
 // last time in the log (state.ts), and handing over to another leader (fitness.ts).
 //
-// Cluster time goes on from the last time in the log, by the monotonic clock of the leader. It is moved
+// Cluster time goes on from the last time in the log, by the monotonic clock of the leader. It is slewed
 // towards the median of the voters' wall clocks (the lower one of two), by running at most a tenth faster or
 // slower, and only while a majority with the leader agrees. When a majority first agrees after a change of
-// leader, it jumps forward to this median, to make up for the time without a leader. So no clock that jumps
-// can decide anything.
+// leader, it steps forward by up to a minute.
 //
-// Invariants: the time is an integer and never decreases. It never depends on one wall clock alone, except in
-// a cluster with one voter, and in a new cluster until a majority first agrees (`firstTimeMs` in leader.ts).
+// More than that is a jump. One bad time server can move a majority of the clocks, and cluster time cannot come back.
+// So it jumps at once only after an outage of up to a week, which no monotonic clock has measured. Otherwise the
+// clocks must stay ahead for a quarter of an hour first.
+//
+// Invariants
+//   CT1. The time is an integer and never decreases. It never depends on one wall clock alone, except in a cluster
+//        with one voter, and in a new cluster until a majority first agrees (`firstTimeMs` in leader.ts).
+//   CT2. A jump reaches the log only in an entry with commands, whose builder is told of it.
 
 import { voterIds } from './membership.ts';
 import { hasQuorum, majorityOf } from './quorum.ts';
-import type { Configuration, Instant, LogTimeMs, MonotonicMs, NodeId, WallMs } from './types.ts';
+import type {
+  ClockJump,
+  Configuration,
+  Instant,
+  LogTimeMs,
+  MonotonicMs,
+  NodeId,
+  WallMs,
+} from './types.ts';
 
 /** Wall clocks within this distance of the median agree. */
 export const CLOCK_AGREEMENT_MS = 500;
@@ -23,6 +36,17 @@ const SLEW_SHARE = 0.1;
 /** An answer that took longer is not used, because the time in it can be wrong by half of that. */
 const ROUND_TRIP_MS_MAX = 400;
 const SAMPLE_AGE_MS_MAX = 5_000;
+const STEP_MS_MAX = 60_000;
+const JUMP_HOLD_MS = 15 * 60_000;
+
+/** What a new leader knows of the time since the last entry. */
+export type Continuity = 'measured' | 'outage' | 'newCluster';
+
+const AT_ONCE_MS_MAX: Readonly<Record<Continuity, number>> = {
+  measured: STEP_MS_MAX,
+  outage: 7 * 24 * 3_600_000,
+  newCluster: Number.POSITIVE_INFINITY,
+};
 
 interface Sample {
   /**
@@ -42,10 +66,19 @@ export class ClusterClock {
   #agreedAtMs: MonotonicMs;
   #tookOver = false;
   #suspect = false;
+  #aheadMs = 0;
+  /** Since when a majority has been more than a step ahead. */
+  #heldSinceMs: MonotonicMs | undefined;
+  /** The jump that no entry has yet. */
+  #jump: ClockJump | undefined;
+  readonly #startMs: LogTimeMs;
+  readonly #continuity: Continuity;
   readonly #samples = new Map<NodeId, Sample>();
 
-  constructor(lastTimeMs: LogTimeMs, now: Instant) {
+  constructor(lastTimeMs: LogTimeMs, now: Instant, continuity: Continuity = 'outage') {
     this.#timeMs = lastTimeMs;
+    this.#startMs = lastTimeMs;
+    this.#continuity = continuity;
     this.#agreedAtMs = now.monotonicMs;
     this.#atMs = now.monotonicMs;
   }
@@ -60,9 +93,26 @@ export class ClusterClock {
     return this.#tookOver;
   }
 
-  /** No majority has agreed for some seconds. Cluster time goes on, but nothing ties it to the real time. */
+  /** No majority has agreed for some seconds, or it is far from cluster time. That goes on by itself. */
   get isAdrift(): boolean {
-    return this.#atMs - this.#agreedAtMs > SAMPLE_AGE_MS_MAX;
+    const isFar = this.#heldSinceMs !== undefined || this.#aheadMs > STEP_MS_MAX;
+    return isFar || this.#atMs - this.#agreedAtMs > SAMPLE_AGE_MS_MAX;
+  }
+
+  /** How far cluster time is ahead of the clocks, if by more than they may differ. Dates are judged without it. */
+  get aheadMs(): number {
+    return this.#aheadMs;
+  }
+
+  /** Cluster time for an entry that cannot record a jump (CT2). */
+  readWithoutJump(now: Pick<Instant, 'monotonicMs'>): LogTimeMs {
+    return this.read(now) - (this.#jump?.byMs ?? 0);
+  }
+
+  takeJump(): ClockJump | undefined {
+    const jump = this.#jump;
+    this.#jump = undefined;
+    return jump;
   }
 
   /** Cluster time now. */
@@ -104,14 +154,34 @@ export class ClusterClock {
     if (medianMs === undefined) return;
     const near = (id: NodeId): boolean =>
       Math.abs((walls.get(id) ?? Number.POSITIVE_INFINITY) - medianMs) <= CLOCK_AGREEMENT_MS;
-    if (!hasQuorum(configuration, near)) return;
+    const isAgreed = hasQuorum(configuration, near);
+    const aheadMs = Math.floor(this.#timeMs - (isAgreed ? medianMs : Math.max(...walls.values())));
+    this.#aheadMs = aheadMs > CLOCK_AGREEMENT_MS ? aheadMs : 0;
+    if (!isAgreed) return;
     this.#agreedAtMs = now.monotonicMs;
-    if (!this.#tookOver) {
-      this.#tookOver = true;
-      this.#timeMs = Math.max(this.#timeMs, medianMs);
-    }
     this.#suspect = Math.abs(now.wallMs - medianMs) > CLOCK_AGREEMENT_MS;
-    if (!this.#suspect) this.#errorMs = medianMs - this.#timeMs;
+    this.#follow(medianMs, now.monotonicMs);
+    this.#tookOver = true;
+    if (!this.#suspect && this.#heldSinceMs === undefined) this.#errorMs = medianMs - this.#timeMs;
+  }
+
+  #follow(medianMs: WallMs, nowMs: MonotonicMs): void {
+    const byMs = Math.floor(medianMs - this.#timeMs);
+    if (byMs <= STEP_MS_MAX) {
+      this.#heldSinceMs = undefined;
+      if (!this.#tookOver) this.#timeMs = Math.max(this.#timeMs, medianMs);
+      return;
+    }
+    this.#heldSinceMs ??= nowMs;
+    const isAtOnce = !this.#tookOver && byMs <= AT_ONCE_MS_MAX[this.#continuity];
+    if (!isAtOnce && nowMs - this.#heldSinceMs < JUMP_HOLD_MS) return;
+    this.#heldSinceMs = undefined;
+    this.#timeMs += byMs;
+    const isOutage = isAtOnce && this.#continuity === 'outage';
+    this.#jump = {
+      byMs: byMs + (this.#jump?.byMs ?? 0),
+      outageSinceMs: isOutage ? this.#startMs : undefined,
+    };
   }
 
   #exact(monotonicMs: MonotonicMs): number {

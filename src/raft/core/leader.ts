@@ -95,14 +95,20 @@ function newLeaderState(state: CoreState): LeaderState {
     race: undefined,
     reads: new PendingReads(),
     uncommitted: new UncommittedBytes(state.lastIndex + 1),
-    clock: new ClusterClock(
-      state.lastTimeMs === 0 ? firstTimeMs(state) : state.lastTimeMs,
-      state.now,
-    ),
+    clock: newClock(state),
     suspectSinceMs: undefined,
     overtaken: undefined,
     commitIndexAtHeartbeat: state.commitIndex,
   };
+}
+
+function newClock(state: CoreState): ClusterClock {
+  const { lastTimeMs, lastCommands, now } = state;
+  if (lastTimeMs === 0) return new ClusterClock(firstTimeMs(state), now, 'newCluster');
+  if (lastCommands.atMs === undefined) return new ClusterClock(lastTimeMs, now, 'outage');
+  // This process has measured the time without a leader, so no wall clock has to be believed for it.
+  const measuredMs = lastCommands.timeMs + (now.monotonicMs - lastCommands.atMs);
+  return new ClusterClock(Math.max(lastTimeMs, measuredMs), now, 'measured');
 }
 
 /**
@@ -140,12 +146,14 @@ export function propose(state: CoreState, offer: EntryOffer): ProposeResult {
   if (pending > 0 && pending + offer.bytes > state.config.uncommittedBytesMax) {
     return { accepted: false, reason: 'overloaded', leaderId, term };
   }
-  const at = { index: state.lastIndex + 1, term, timeMs: nextTimeMs(state, leader) };
-  const commands = offer.build(at);
+  const jump = leader.clock.takeJump();
+  const index = state.lastIndex + 1;
+  const timeMs = nextTimeMs(state, leader);
+  const commands = offer.build({ index, term, timeMs, aheadMs: leader.clock.aheadMs, jump });
   assertThat(commands.length > 0, 'a commands entry has at least one command');
-  appendOwn(state, leader, { kind: 'commands', ...at, commands });
+  appendOwn(state, leader, { kind: 'commands', index, term, timeMs, commands });
   replicateNewEntry(state, leader);
-  return { accepted: true, term, index: at.index };
+  return { accepted: true, term, index };
 }
 
 export function appendOwn(state: CoreState, leader: LeaderState, entry: Entry): void {
@@ -156,7 +164,7 @@ export function appendOwn(state: CoreState, leader: LeaderState, entry: Entry): 
 }
 
 export function nextTimeMs(state: CoreState, leader: LeaderState): LogTimeMs {
-  return Math.max(state.lastTimeMs, leader.clock.read(state.now));
+  return Math.max(state.lastTimeMs, leader.clock.readWithoutJump(state.now));
 }
 
 // ------------------------------------------------------------------------------------ counting

@@ -201,6 +201,11 @@ export class RaftCore {
     return leader === undefined ? lastTimeMs : Math.max(lastTimeMs, leader.clock.read(now));
   }
 
+  /** How far cluster time is ahead of the wall clocks. Only a leader knows; others say 0. */
+  timeAheadMs(): number {
+    return this.#state.leader?.clock.aheadMs ?? 0;
+  }
+
   /**
    * Checks everything that must hold within this node; a part of it is checked after every step.
    * @throws {InvariantViolation}

@@ -117,6 +117,11 @@ export class CoreState {
   appliedIndex: LogIndex;
   /** The latest time in the log. No entry has an earlier one. */
   lastTimeMs: LogTimeMs;
+  /** The time in the last entry with commands that this process has appended, and when it did. */
+  readonly lastCommands: { timeMs: LogTimeMs; atMs: MonotonicMs | undefined } = {
+    timeMs: 0,
+    atMs: undefined,
+  };
 
   /** Boot ids seen, newest per node. */
   readonly boots = new Map<NodeId, BootId>();
@@ -243,7 +248,10 @@ export class CoreState {
     this.window.append(entry, bytes);
     this.outbox.persistEntry(entry);
     if (entry.timeMs > this.lastTimeMs) this.lastTimeMs = entry.timeMs;
-    if (entry.kind === 'configuration') {
+    if (entry.kind === 'commands') {
+      this.lastCommands.timeMs = entry.timeMs;
+      this.lastCommands.atMs = this.nowMs;
+    } else if (entry.kind === 'configuration') {
       this.configurations.append(entry.index, entry.configuration);
     }
   }

@@ -258,7 +258,18 @@ export type RaftEvent =
 // --------------------------------------------------------------------------------- proposals
 
 /** Where the next entry of a leader will stand in the log. */
-export type EntryPosition = EntryBase;
+export interface EntryPosition extends EntryBase {
+  /** How far `timeMs` is ahead of the wall clocks. Absent: not at all. */
+  readonly aheadMs?: number;
+  /** Cluster time has jumped, and this is the first entry that shows it. */
+  readonly jump?: ClockJump | undefined;
+}
+
+export interface ClockJump {
+  readonly byMs: number;
+  /** The last time in the log before an outage of the whole cluster, if the jump makes up for that. */
+  readonly outageSinceMs: LogTimeMs | undefined;
+}
 
 /**
  * Something to append. Its commands are executed only when the core knows the place of the entry and has room
@@ -511,7 +522,7 @@ export interface RaftStatus {
   readonly uncommittedBytes: number;
   /** On this node, wall clock and cluster time differ by more than is allowed. */
   readonly clockSuspect: boolean;
-  /** Leader only: no majority of the clocks agrees, so cluster time may be far from the real time. */
+  /** Leader only: no majority of the clocks agrees with cluster time, so it may be far from the real time. */
   readonly timeAdrift: boolean;
   readonly transferTo: NodeId | undefined;
   /** Last time anything of the current leader arrived; undefined when there is no leader. */

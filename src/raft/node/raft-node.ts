@@ -237,6 +237,10 @@ export class RaftNode<Command = Uint8Array> {
     return this.#core.logTimeNowMs({ monotonicMs: this.#deps.clock.monotonicMs() });
   }
 
+  timeAheadMs(): number {
+    return this.#core.timeAheadMs();
+  }
+
   /**
    * Deletes the log up to `index`, as far as it is applied and no receiver of a snapshot needs it. The caller
    * keeps some entries for slow followers.

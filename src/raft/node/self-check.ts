@@ -38,7 +38,7 @@ export class SelfCheck {
     if (timeAdrift && !this.#isTimeAdrift) {
       this.#ports.logger.warn(
         { term },
-        'no majority of the nodes agrees on the time, so timeouts and delivery times follow the last time in the log: check the clocks',
+        'no majority of the nodes agrees on the time, or their clocks have jumped, so timeouts follow the last time in the log: check the clocks',
       );
     }
     this.#isTimeAdrift = timeAdrift;

@@ -30,7 +30,7 @@ interface Found {
 export async function archiveIfDue(shift: Shift, isDoubted: boolean): Promise<number> {
   const { replica, config } = shift.parts;
   const nowMs = replica.raft.logTimeNowMs();
-  const dueMs = await archiveDueMs(replica, config, nowMs);
+  const dueMs = await archiveDueMs(replica, config);
   if (dueMs === null || dueMs > nowMs) {
     // Otherwise a mistake in the settings would show only when the first transaction expires.
     if (isDoubted) await shift.destination.list();
@@ -39,7 +39,7 @@ export async function archiveIfDue(shift: Shift, isDoubted: boolean): Promise<nu
   const stamp = stampOf(nowMs);
   const name = `${stamp.slice(0, 10)}/${stamp}-${randomBytes(4).toString('hex')}.ndjson.gz`;
   const found: Found = { archived: [], isFull: false };
-  await shift.succeeded(await shift.write(name, content(shift, nowMs, found)), nowMs);
+  await shift.succeeded(await shift.write(name, content(shift, found)), nowMs);
   const length = Math.min(config.retention.purgeBatchMax, PURGE_LENGTH_MAX);
   for (let at = 0; at < found.archived.length; ) {
     const archived = found.archived.slice(at, at + length);
@@ -50,7 +50,7 @@ export async function archiveIfDue(shift: Shift, isDoubted: boolean): Promise<nu
   return 0;
 }
 
-async function* content(shift: Shift, nowMs: number, found: Found): AsyncGenerator<Uint8Array> {
+async function* content(shift: Shift, found: Found): AsyncGenerator<Uint8Array> {
   const { replica, config } = shift.parts;
   const isKept = headerRule(config.archive.keptHeaders);
   const { archived } = found;
@@ -61,7 +61,8 @@ async function* content(shift: Shift, nowMs: number, found: Found): AsyncGenerat
   };
   let text = '';
   let length = 0;
-  for await (const expired of readExpired(replica.store.reader, nowMs, onDamaged)) {
+  const untilMs = await replica.expiryHorizonMs();
+  for await (const expired of readExpired(replica.store.reader, untilMs, onDamaged)) {
     for await (const piece of archiveLine(expired, isKept)) {
       text += piece;
       length += piece.length;

@@ -21,11 +21,10 @@ export function holdOf({ store, quarantine }: LocalReplica): Status['hold'] {
 
 /** Null: no transaction has expired. */
 export async function archiveDueMs(
-  { store }: LocalReplica,
+  replica: LocalReplica,
   { archive }: Config,
-  nowMs: number,
 ): Promise<number | null> {
-  const expiryMs = await firstExpiryMs(store.reader, nowMs);
+  const expiryMs = await firstExpiryMs(replica.store.reader, await replica.expiryHorizonMs());
   return expiryMs === null ? null : expiryMs + archive.intervalMs;
 }
 
@@ -52,6 +51,6 @@ export async function safekeepingStatus(replica: LocalReplica, config: Config): 
       ...config.backup,
       dueMs: backup.last && backupDueMs(config, backup.last.timeMs),
     },
-    archive: archive && { ...archive, dueMs: await archiveDueMs(replica, config, nowMs) },
+    archive: archive && { ...archive, dueMs: await archiveDueMs(replica, config) },
   };
 }

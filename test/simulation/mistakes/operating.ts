@@ -63,7 +63,7 @@ export const OPERATING_MISTAKES: readonly Mistake[] = [
     edits: [
       {
         file: 'engine/machine/transaction-table.ts',
-        replace: 'endedMs + definition.retentionMs',
+        replace: 'endedMs(state) + definition.retentionMs',
         by: 'state.createTimeMs + definition.retentionMs',
       },
     ],

@@ -13,6 +13,7 @@ import { PURGED_PARTS_MAX, purge } from '../advance.ts';
 import type { DirectiveContext } from '../creation.ts';
 import { Catalog, type ReadableState } from '../documents.ts';
 import { stateKey } from '../keyspace.ts';
+import { timeJumpsOf } from '../time-jumps.ts';
 import { SETTINGS_HISTORY } from './settings.ts';
 import { OTHER_TERM } from './targets.ts';
 import type { DirectiveOutcome } from './types.ts';
@@ -68,12 +69,14 @@ export function purgeArchived(
   context: DirectiveContext,
   { archived }: { readonly archived: readonly Archived[] },
 ): DirectiveOutcome<number> {
+  const jumps = timeJumpsOf(context.state);
   let partCount = 0;
   let count = 0;
   for (const [gid, stateHash] of archived) {
     if (partCount >= PURGED_PARTS_MAX) break;
     const stored = context.state.get(stateKey(gid));
-    if (stored !== undefined && hashPayload(stored) === stateHash) partCount += purge(context, gid);
+    if (stored !== undefined && hashPayload(stored) === stateHash)
+      partCount += purge(context, gid, jumps);
     count += 1;
   }
   return { kind: 'done', answer: count };

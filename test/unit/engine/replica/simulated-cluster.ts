@@ -125,6 +125,10 @@ export class Cluster {
     return transaction?.state.status ?? 'absent';
   }
 
+  wallMs(at: number): number {
+    return this.hosts[at]?.process.clock().wallMs() ?? expect.fail('no such node');
+  }
+
   digestCount(): number {
     return new Set(this.hosts.map(({ replica }) => replica?.store.apply.digest())).size;
   }

@@ -136,3 +136,47 @@ test('readings are integers and never decrease, whatever the clocks do', () => {
     }),
   );
 });
+
+describe('when a majority of the clocks is far ahead', () => {
+  const [MINUTE, DAY] = [60_000, 86_400_000];
+  const look = (clock: ClusterClock, monotonicMs: number, offsetMs: number): number => {
+    const now = at(monotonicMs, offsetMs);
+    hear(clock, now, [offsetMs, offsetMs]);
+    clock.evaluate(THREE, 1, now);
+    return clock.read(now) - EPOCH - monotonicMs;
+  };
+
+  test.each([
+    ['measured', 2 * MINUTE],
+    ['outage', 8 * DAY],
+  ] as const)(
+    'a leader whose time is %s follows %i ms only after a quarter of an hour',
+    (continuity, byMs) => {
+      const clock = new ClusterClock(EPOCH, at(0), continuity);
+      expect([look(clock, 0, byMs), look(clock, 14 * MINUTE, byMs), clock.isAdrift]).toEqual([
+        0,
+        0,
+        true,
+      ]);
+      expect(look(clock, 15 * MINUTE, byMs)).toBe(byMs);
+      expect([clock.takeJump(), clock.isAdrift]).toEqual([
+        { byMs, outageSinceMs: undefined },
+        false,
+      ]);
+    },
+  );
+
+  test('clocks that are corrected meanwhile leave no trace', () => {
+    const clock = new ClusterClock(EPOCH, at(0), 'measured');
+    look(clock, 0, 365 * DAY);
+    look(clock, 10 * MINUTE, 0);
+    expect([look(clock, 16 * MINUTE, 365 * DAY), clock.takeJump()]).toEqual([0, undefined]);
+  });
+
+  test('CT2: an outage is made up for at once, and shows only in an entry that records it', () => {
+    const clock = new ClusterClock(EPOCH, at(0), 'outage');
+    expect([look(clock, 0, 2 * DAY), clock.readWithoutJump(at(0))]).toEqual([2 * DAY, EPOCH]);
+    expect(clock.takeJump()).toEqual({ byMs: 2 * DAY, outageSinceMs: EPOCH });
+    expect([clock.readWithoutJump(at(0)), clock.takeJump()]).toEqual([EPOCH + 2 * DAY, undefined]);
+  });
+});

@@ -30,7 +30,11 @@ class Archiving extends Replica {
       get: async (key) => this.state.get(key),
       range: async (range) => this.state.keys(range).map((key) => [key, this.state.get(key)!]),
     };
-    const replica = { store: { reader }, raft: { logTimeNowMs: () => this.nowMs } };
+    const replica = {
+      store: { reader },
+      raft: { logTimeNowMs: () => this.nowMs },
+      expiryHorizonMs: async () => this.nowMs,
+    };
     const shift = {
       parts: { replica, config: configWith({}) },
       breathe: async () => undefined,

@@ -1,0 +1,47 @@
+// The jumps of cluster time, so that retention counts only time that has really passed.
+//
+// A gid is new again after its retention, so a transaction that is deleted too early can run twice. A jump therefore
+// postpones the deletion of everything that ended before it. One exception: after an outage of all nodes, only their
+// clocks can say how long it took. That time counts for what ended before the outage, once the clocks have stood by it.
+//
+// Invariant: a jump is recorded by the first entry that has the new time, before its commands (raft/core/cluster-time.ts).
+
+import { Catalog, type ReadableState } from './documents.ts';
+import type { MutableState, TimeJump } from './types.ts';
+
+/** Cluster time, and how far that is ahead of the clocks. */
+export interface Now {
+  readonly timeMs: number;
+  readonly aheadMs?: number;
+}
+
+const CLOCK = new Catalog<readonly TimeJump[]>('clock', 1);
+const JUMPS_MAX = 64;
+
+export function timeJumpsOf(state: ReadableState): readonly TimeJump[] {
+  return CLOCK.get(state, 'jumps') ?? [];
+}
+
+export function recordTimeJump(state: MutableState, jump: TimeJump): void {
+  const jumps = [...timeJumpsOf(state), jump];
+  const [first, second, ...later] = jumps;
+  const isFull = jumps.length > JUMPS_MAX && first !== undefined && second !== undefined;
+  // Merged, the two oldest keep transactions for longer, never for less.
+  const kept = isFull ? [{ toMs: second.toMs, byMs: first.byMs + second.byMs }, ...later] : jumps;
+  CLOCK.put(state, 'jumps', kept);
+}
+
+/** The time that the expiry of a transaction which ended at `endedMs` is compared with. */
+export function retentionTimeMs(jumps: readonly TimeJump[], endedMs: number, now: Now): number {
+  let doubtedMs = 0;
+  let outagesMs = 0;
+  for (const { toMs, byMs, outage } of jumps) {
+    if (endedMs >= toMs) continue;
+    const counts =
+      outage !== undefined && endedMs <= outage.sinceMs && now.timeMs >= outage.countsFromMs;
+    if (counts) outagesMs += byMs;
+    else doubtedMs += byMs;
+  }
+  // If the clocks have been set back since, the outages were shorter than they said.
+  return now.timeMs - doubtedMs - Math.min(outagesMs, now.aheadMs ?? 0);
+}

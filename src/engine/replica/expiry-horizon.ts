@@ -1,0 +1,26 @@
+// Up to which key of the expiry index transactions may be deleted now. Retention and the archive both ask this.
+//
+// It follows the transaction that expires first. The command that deletes checks each one again (machine/time-jumps.ts).
+
+import {
+  endedMsOfState,
+  expiryRange,
+  gidOfExpiryKey,
+  type Now,
+  retentionTimeMs,
+  stateKey,
+  timeJumpsOf,
+} from '../machine/index.ts';
+import type { Store } from '../store/index.ts';
+
+/** @throws what reading the state throws. */
+export async function expiryHorizonMs({ apply, reader }: Store, now: Now): Promise<number> {
+  const jumps = timeJumpsOf(apply);
+  if (jumps.length === 0) return now.timeMs;
+  const [first] = await reader.range({ ...expiryRange(now.timeMs), limit: 1 });
+  if (first === undefined) return now.timeMs;
+  const gte = stateKey(gidOfExpiryKey(first[0]));
+  // As a range, which does not mind a transaction that lacks its records.
+  const [state] = await reader.range({ gte, lt: `${gte}\x00`, limit: 1 });
+  return state === undefined ? now.timeMs : retentionTimeMs(jumps, endedMsOfState(state[1]), now);
+}

@@ -1,0 +1,89 @@
+// Whose a data directory is: one process at a time, and not an unnoticed copy.
+
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { DataDirectoryClaim } from '../../../src/server/replica/data-directory-claim.ts';
+import { markIfCopied } from '../../../src/server/replica/directory-home.ts';
+
+const IDENTITY = { clusterId: 'c', nodeId: 1, birthId: 'born', voters: [] };
+let parent: string;
+let directory: string;
+
+beforeEach(() => {
+  parent = mkdtempSync(join(tmpdir(), 'assent-home-'));
+  directory = join(parent, 'data');
+  mkdirSync(directory);
+  writeFileSync(join(directory, 'identity'), '');
+});
+afterEach(() => rmSync(parent, { recursive: true, force: true }));
+
+/** A process that holds only the lock of the file, as one in another container does. */
+async function lockElsewhere(path: string) {
+  const source = new URL('../../../src/engine/store/level-lock.ts', import.meta.url).href;
+  const script = `const { lockFile } = await import('${source}');
+    globalThis.lock = await lockFile(process.argv[1]);
+    console.log(lock.kind);
+    process.stdin.resume();`;
+  const child = spawn(process.execPath, [
+    '--import',
+    'tsx',
+    '--input-type=module',
+    '--eval',
+    script,
+    path,
+  ]);
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const [said] = await once(child.stdout, 'data');
+  return { child, said: String(said).trim() };
+}
+
+it.each(['node.lock', 'state-0/LOCK'])(
+  'is refused while a process in another container holds %s',
+  async (name) => {
+    mkdirSync(join(directory, 'state-0'));
+    const { child, said } = await lockElsewhere(join(directory, name));
+    expect(said).toBe('held');
+    await expect(DataDirectoryClaim.take(directory)).rejects.toMatchObject({ code: 'DATA_IN_USE' });
+    child.kill('SIGKILL');
+    await once(child, 'exit');
+    await (await DataDirectoryClaim.take(directory)).release();
+  },
+);
+
+it('a claim keeps a process in another container out', async () => {
+  const claim = await DataDirectoryClaim.take(directory);
+  expect((await lockElsewhere(join(directory, 'node.lock'))).said).toBe('taken');
+  await claim.release();
+});
+
+it('a visitor leaves no file', async () => {
+  await (await DataDirectoryClaim.take(directory, true)).release();
+  expect(readdirSync(directory)).toEqual(['identity']);
+});
+
+it('a copy is marked, and the original is not, wherever it is moved', async () => {
+  await markIfCopied(directory, IDENTITY);
+  const [moved, copy] = [join(parent, 'moved'), join(parent, 'copy')];
+  cpSync(directory, copy, { recursive: true });
+  renameSync(directory, moved);
+  await markIfCopied(moved, IDENTITY);
+  await markIfCopied(copy, IDENTITY);
+  expect([moved, copy].map((path) => readdirSync(path).includes('unverified-copy'))).toEqual([
+    false,
+    true,
+  ]);
+  await markIfCopied(copy, { ...IDENTITY, birthId: 'formatted-anew' });
+  expect(readdirSync(copy)).not.toContain('unverified-copy');
+});
