@@ -26,6 +26,9 @@ export type DtmErrorCode =
   | 'BRANCH'
   | 'DUPLICATE'
   | 'COMMIT_UNKNOWN'
+  | 'XA_OUTCOME'
+  | 'NONDETERMINISM'
+  | 'LEASE_LOST'
   | 'USAGE';
 
 const FAILURE_WORD = ' FAILURE';
@@ -177,6 +180,39 @@ export class CommitUnknownError extends DtmError {
 
   constructor(message: string, cause?: unknown) {
     super(message, 'unknown', cause);
+  }
+}
+
+/** A database has ended an XA branch otherwise than it was decided, or has lost it. It takes an operator. */
+export class XaOutcomeError extends DtmError {
+  override readonly name = 'XaOutcomeError';
+  readonly code = 'XA_OUTCOME';
+
+  constructor(message: string) {
+    super(message, 'none');
+  }
+}
+
+/**
+ * The function of a workflow takes other steps than those on record. The workflow is neither ended nor rolled
+ * back: it goes on when code runs that fits the record.
+ */
+export class NondeterminismError extends DtmError {
+  override readonly name = 'NondeterminismError';
+  readonly code = 'NONDETERMINISM';
+
+  constructor(gid: string, difference: string) {
+    super(`nondeterminism in workflow ${gid}: ${difference}`, 'unknown');
+  }
+}
+
+/** Another run has taken the workflow over, or it has ended: this run takes no further step. */
+export class LeaseLostError extends DtmError {
+  override readonly name = 'LeaseLostError';
+  readonly code = 'LEASE_LOST';
+
+  constructor(gid: string, cause?: unknown) {
+    super(`workflow ${gid} was taken over by another run, or has ended`, 'unknown', cause);
   }
 }
 

@@ -34,11 +34,14 @@ export {
   FailureError,
   GidTakenError,
   InvalidRequestError,
+  LeaseLostError,
+  NondeterminismError,
   OngoingError,
   type Outcome,
   RefusedError,
   UnavailableError,
   UsageError,
+  XaOutcomeError,
 } from './errors.ts';
 export { newGid } from './gid.ts';
 export type { Msg, MsgOptions, MsgStep } from './msg.ts';
@@ -53,7 +56,7 @@ export type {
   WorkflowFunction,
   WorkflowOptions,
 } from './workflow/engine.ts';
-export type { Phase2Function, WorkflowRun } from './workflow/run.ts';
+export type { BranchOptions, Phase2Function, WorkflowRun } from './workflow/run.ts';
 export type { StepValue, WorkflowBranch, WorkflowCall } from './workflow/workflow-branch.ts';
 export { mysqlXa } from './xa/mysql.ts';
 export { postgresXa } from './xa/postgres.ts';

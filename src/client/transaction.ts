@@ -46,7 +46,7 @@ export interface TransactionRequest {
   readonly queryPrepared?: string;
   readonly rollbackReason?: string;
   readonly concurrent?: boolean;
-  /** Of a workflow's submit. */
+  /** Of a workflow: the id of the run, and with a submit how it ended. */
   readonly requestExtra?: Readonly<Record<string, string>>;
 }
 

@@ -176,7 +176,7 @@ export {
   type TargetStatus,
   topLevelMembers,
 } from './participants/index.ts';
-export { isOwnCall, rowOrderOf, workflowDataOf } from './patterns/index.ts';
+export { isOwnCall, leaseMsOf, rowOrderOf, workflowDataOf } from './patterns/index.ts';
 export {
   COPY_MARK,
   changesOf,

@@ -7,6 +7,11 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface AttemptOptions extends CallOptions {
+  /** A shorter limit than the client's for one attempt at one endpoint. */
+  readonly attemptTimeoutMs?: number;
+}
+
 /** What the coordinator keeps of a workflow. */
 export interface WorkflowRecord {
   readonly status: string;
@@ -16,6 +21,8 @@ export interface WorkflowRecord {
   readonly transactionType: string;
   readonly customData: string;
   readonly progresses: readonly WorkflowProgress[];
+  /** Undefined: the coordinator grants no leases. An empty `run`: nobody holds it. */
+  readonly lease: { readonly run: string; readonly durationMs: number } | undefined;
 }
 
 export interface WorkflowProgress {
@@ -39,7 +46,7 @@ export interface Coordinator {
   prepare(request: TransactionRequest, options?: CallOptions): Promise<void>;
   submit(request: TransactionRequest, options?: CallOptions): Promise<void>;
   abort(request: TransactionRequest, options?: CallOptions): Promise<void>;
-  registerBranch(registration: BranchRegistration, options?: CallOptions): Promise<void>;
+  registerBranch(registration: BranchRegistration, options?: AttemptOptions): Promise<void>;
   prepareWorkflow(request: TransactionRequest, options?: CallOptions): Promise<WorkflowRecord>;
   subscribe(subscription: Subscription, options?: CallOptions): Promise<void>;
   unsubscribe(subscription: Subscription, options?: CallOptions): Promise<void>;

@@ -67,7 +67,11 @@ export class Failover {
   }
 
   /** `attempt` throws an AttemptError where another endpoint is to be asked; all else is final. */
-  async run<T>(attempt: (attempt: Attempt) => Promise<T>, signal?: AbortSignal): Promise<T> {
+  async run<T>(
+    attempt: (attempt: Attempt) => Promise<T>,
+    signal?: AbortSignal,
+    attemptMsMax = Number.POSITIVE_INFINITY,
+  ): Promise<T> {
     const { endpoints, totalTimeoutMs } = this.#options;
     const startedAtMs = performance.now();
     const giveUpAtMs = startedAtMs + totalTimeoutMs;
@@ -75,7 +79,7 @@ export class Failover {
     let outcome: Outcome = 'none';
     for (let tried = 1; ; tried += 1) {
       throwIfCancelled(signal, outcome);
-      const remainingMs = Math.max(1, giveUpAtMs - performance.now());
+      const remainingMs = Math.min(attemptMsMax, Math.max(1, giveUpAtMs - performance.now()));
       const endpoint = this.current;
       const askedAtMs = performance.now();
       try {

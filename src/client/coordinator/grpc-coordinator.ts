@@ -13,7 +13,13 @@ import {
   UsageError,
 } from '../errors.ts';
 import type { BranchRegistration, TransactionRequest } from '../transaction.ts';
-import type { CallOptions, Coordinator, Subscription, WorkflowRecord } from './coordinator.ts';
+import type {
+  AttemptOptions,
+  CallOptions,
+  Coordinator,
+  Subscription,
+  WorkflowRecord,
+} from './coordinator.ts';
 import { AttemptError, Failover, type FailoverOptions } from './failover.ts';
 import type { GrpcAnswer, GrpcChannels } from './grpc-channels.ts';
 import {
@@ -138,7 +144,10 @@ export class GrpcCoordinator implements Coordinator {
     await this.#change('abort', request, options);
   }
 
-  async registerBranch(registration: BranchRegistration, options: CallOptions = {}): Promise<void> {
+  async registerBranch(
+    registration: BranchRegistration,
+    options: AttemptOptions = {},
+  ): Promise<void> {
     await this.#call('RegisterBranch', registrationMessage(registration), options);
   }
 
@@ -180,27 +189,31 @@ export class GrpcCoordinator implements Coordinator {
   #call(
     name: string,
     message: Uint8Array,
-    options: CallOptions,
+    options: AttemptOptions,
     { waits = false, refused = refusedCall }: CallMeaning = {},
   ): Promise<Uint8Array> {
     const metadata = withToken(this.#metadata, this.#token);
-    return this.#failover.run(async ({ endpoint, signal, earlierOutcome }) => {
-      const method = `/dtmgimp.Dtm/${name}`;
-      const call = { target: endpoint, method, message, metadata, signal };
-      const answer = await this.#channels.call(call);
-      if (answer.kind === 'ok') return answer.message;
-      const { code, details } = answer;
-      if (code === GrpcStatus.failedPrecondition) throw new OngoingError(details);
-      if (code === GrpcStatus.aborted) throw refused(details, earlierOutcome);
-      const outcome = outcomeOf(answer, waits);
-      if (ASK_ANOTHER.has(code) || answer.assentCode === 'RATE_LIMITED') {
-        const hint = details.includes('Protocol error') ? HTTP_PORT_HINT : '';
-        const isAnswer = answer.assentCode !== undefined;
-        const message = `${endpoint} ${name}: ${hint}${details}`;
-        throw new AttemptError(message, outcome, undefined, isAnswer);
-      }
-      if (isInvalid(answer, waits)) throw new InvalidRequestError(details, earlierOutcome);
-      throw new CoordinatorError(details, code, joined(earlierOutcome, outcome));
-    }, options.signal);
+    return this.#failover.run(
+      async ({ endpoint, signal, earlierOutcome }) => {
+        const method = `/dtmgimp.Dtm/${name}`;
+        const call = { target: endpoint, method, message, metadata, signal };
+        const answer = await this.#channels.call(call);
+        if (answer.kind === 'ok') return answer.message;
+        const { code, details } = answer;
+        if (code === GrpcStatus.failedPrecondition) throw new OngoingError(details);
+        if (code === GrpcStatus.aborted) throw refused(details, earlierOutcome);
+        const outcome = outcomeOf(answer, waits);
+        if (ASK_ANOTHER.has(code) || answer.assentCode === 'RATE_LIMITED') {
+          const hint = details.includes('Protocol error') ? HTTP_PORT_HINT : '';
+          const isAnswer = answer.assentCode !== undefined;
+          const message = `${endpoint} ${name}: ${hint}${details}`;
+          throw new AttemptError(message, outcome, undefined, isAnswer);
+        }
+        if (isInvalid(answer, waits)) throw new InvalidRequestError(details, earlierOutcome);
+        throw new CoordinatorError(details, code, joined(earlierOutcome, outcome));
+      },
+      options.signal,
+      options.attemptTimeoutMs,
+    );
   }
 }

@@ -71,12 +71,14 @@ function parseProgress(message: Uint8Array): WorkflowProgress {
 
 export function parseWorkflowReply(reply: Uint8Array): WorkflowRecord {
   const transaction = bytesField(reply, 1);
+  const durationMs = Number(textField(transaction, 103));
   return {
     status: textField(transaction, 2),
     rollbackReason: textField(transaction, 3),
     result: Buffer.from(textField(transaction, 4), 'base64'),
     transactionType: textField(transaction, 100),
     customData: textField(transaction, 101),
+    lease: durationMs > 0 ? { run: textField(transaction, 102), durationMs } : undefined,
     progresses: readFields(reply)
       .filter(({ field }) => field === 2)
       .map(({ value }) => parseProgress(value)),

@@ -11,7 +11,13 @@ import {
   parseTransactionRecord,
   type TransactionRecord,
 } from '../transaction-record.ts';
-import type { CallOptions, Coordinator, Subscription, WorkflowRecord } from './coordinator.ts';
+import type {
+  AttemptOptions,
+  CallOptions,
+  Coordinator,
+  Subscription,
+  WorkflowRecord,
+} from './coordinator.ts';
 import { Failover, type FailoverOptions } from './failover.ts';
 import { jsonOf, successText } from './http-answer.ts';
 import { registrationBody, transactionBody } from './http-body.ts';
@@ -27,7 +33,7 @@ const IDLE_MS = 4_000;
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
-interface RouteCall extends CallOptions {
+interface RouteCall extends AttemptOptions {
   readonly method: 'GET' | 'POST' | 'DELETE';
   /** Below the prefix, with its query string. */
   readonly route: string;
@@ -89,7 +95,10 @@ export class HttpCoordinator implements Coordinator {
     await this.#change('abort', request, options);
   }
 
-  async registerBranch(registration: BranchRegistration, options: CallOptions = {}): Promise<void> {
+  async registerBranch(
+    registration: BranchRegistration,
+    options: AttemptOptions = {},
+  ): Promise<void> {
     const body = registrationBody(registration);
     await this.#done({ method: 'POST', route: 'registerBranch', body, ...options });
   }
@@ -191,19 +200,23 @@ export class HttpCoordinator implements Coordinator {
   #text(call: RouteCall): Promise<string> {
     const { method, route, body, hasStoredTexts = false } = call;
     const headers = withToken(this.#headers, this.#token);
-    return this.#failover.run(async ({ endpoint, signal, earlierOutcome }) => {
-      const url = `${endpoint}/${route}`;
-      const answer = await sendHttp({
-        method,
-        url,
-        body: body === undefined ? undefined : JSON.stringify(body),
-        headers,
-        agent: this.#agent,
-        signal,
-      });
-      if (hasStoredTexts && answer.status === 200) return answer.text;
-      return successText(answer, `${method} ${url}`, earlierOutcome);
-    }, call.signal);
+    return this.#failover.run(
+      async ({ endpoint, signal, earlierOutcome }) => {
+        const url = `${endpoint}/${route}`;
+        const answer = await sendHttp({
+          method,
+          url,
+          body: body === undefined ? undefined : JSON.stringify(body),
+          headers,
+          agent: this.#agent,
+          signal,
+        });
+        if (hasStoredTexts && answer.status === 200) return answer.text;
+        return successText(answer, `${method} ${url}`, earlierOutcome);
+      },
+      call.signal,
+      call.attemptTimeoutMs,
+    );
   }
 }
 

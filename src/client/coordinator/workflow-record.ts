@@ -25,11 +25,16 @@ function progressOf(value: unknown): WorkflowProgress[] {
   ];
 }
 
+function leaseOf(value: unknown): WorkflowRecord['lease'] {
+  if (typeof value !== 'object' || value === null || !('duration_ms' in value)) return undefined;
+  return { run: textOf(value, 'run'), durationMs: Number(value.duration_ms) };
+}
+
 /** Undefined: there is no transaction in it. */
 export function parseWorkflowRecord(
   reply: Readonly<Record<string, unknown>>,
 ): WorkflowRecord | undefined {
-  const { transaction, progresses } = reply;
+  const { transaction, progresses, lease } = reply;
   if (typeof transaction !== 'object' || transaction === null) return undefined;
   return {
     status: textOf(transaction, 'status'),
@@ -38,5 +43,6 @@ export function parseWorkflowRecord(
     transactionType: textOf(transaction, 'trans_type'),
     customData: textOf(transaction, 'custom_data'),
     progresses: Array.isArray(progresses) ? progresses.flatMap(progressOf) : [],
+    lease: leaseOf(lease),
   };
 }

@@ -3,6 +3,8 @@
 //
 // Source: docs/protocol.md §10.5, §5.10, §3.5 (the callback over gRPC).
 
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { BranchHttpAnswer } from '../answer.ts';
 import { grpcStatusOf, httpAnswerOf } from '../answer.ts';
 import {
@@ -16,9 +18,19 @@ import type { CallOptions, WorkflowRecord } from '../coordinator/coordinator.ts'
 import { parseWorkflowData } from '../coordinator/grpc-messages.ts';
 import { jsonOf } from '../coordinator/http-answer.ts';
 import { gidTaken } from '../coordinator/refusal.ts';
-import { DtmError, FailureError, failureText, UsageError } from '../errors.ts';
+import {
+  CancelledError,
+  DtmError,
+  FailureError,
+  failureText,
+  GidTakenError,
+  OngoingError,
+  RefusedError,
+  UsageError,
+} from '../errors.ts';
 import { checkText } from '../given.ts';
 import { checkGid, type TransactionOptions, type TransactionRequest } from '../transaction.ts';
+import { Lease } from './lease.ts';
 import { Progress } from './progress.ts';
 import { WorkflowRun } from './run.ts';
 import { type StepValue, stepBytes } from './workflow-branch.ts';
@@ -44,11 +56,17 @@ interface Registered {
 
 const EXECUTE_METHOD = '/workflow.Workflow/Execute';
 const NO_DATA = new Uint8Array();
+/** How long `execute` waits for another run of its gid, and how often it looks. */
+const WAIT_MS_MAX = 600_000;
+const POLL_MS_MIN = 20;
+const POLL_MS_MAX = 1_000;
 
 export class WorkflowEngine {
   readonly #context: Context;
   readonly #queryPrepared: string;
   readonly #workflows = new Map<string, Registered>();
+  /** The gids that have a live run in this engine. With a coordinator without leases, nothing else knows. */
+  readonly #running = new Set<string>();
 
   constructor(context: Context, { callback }: WorkflowEngineOptions) {
     checkText(callback, 'callback', 'the URL at which the coordinator resumes workflows');
@@ -64,8 +82,9 @@ export class WorkflowEngine {
   }
 
   /**
-   * Starts the workflow, or goes on with it, or answers what it ended with. A FailureError: it was
-   * rolled back. Any other error: it goes on later, by the coordinator's callback.
+   * Starts the workflow, or goes on with it, or answers what it ended with. While another run of the gid is
+   * live, it waits for that one. A FailureError: it was rolled back. Any other error: it goes on later, by the
+   * coordinator's callback.
    */
   async execute(
     name: string,
@@ -73,31 +92,24 @@ export class WorkflowEngine {
     data?: StepValue,
     options: CallOptions = {},
   ): Promise<Uint8Array> {
-    const workflow = this.#workflows.get(name);
-    if (workflow === undefined) throw new UsageError(`workflow "${name}" is not registered`);
     const bytes = data === undefined ? undefined : stepBytes(data);
-    const request = this.#request(name, checkGid(gid), bytes, workflow.options);
-    const record = await this.#context.coordinator.prepareWorkflow(request, options);
-    checkIsOwn(request, record);
-    const ended = endedResult(record);
-    if (ended !== undefined) return ended;
-    const { coordinator, caller } = this.#context;
-    const run = new WorkflowRun({
-      coordinator,
-      caller,
-      gid,
-      progress: new Progress(record.progresses),
-      options: { compensateFailedBranch: workflow.options.compensateFailedBranch ?? false },
-      signal: options.signal,
-    });
-    return await this.#runToEnd(run, workflow, request, bytes ?? NO_DATA);
+    const giveUpAtMs = performance.now() + WAIT_MS_MAX;
+    const { signal } = options;
+    for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+      const result = await this.#runIfFree(name, gid, bytes, options);
+      if (result !== undefined) return result;
+      if (performance.now() >= giveUpAtMs) throw busy(gid);
+      await sleep(pauseMs, undefined, { signal }).catch(() => {
+        throw new CancelledError('the caller gave up waiting', 'unknown', signal?.reason);
+      });
+    }
   }
 
   /** Answers the coordinator's callback over HTTP. */
   async serveCallback(query: QuerySource, body: Uint8Array): Promise<BranchHttpAnswer> {
     try {
       const { op, gid } = branchFromQuery(query);
-      await this.execute(op, gid, body.length === 0 ? undefined : body);
+      await this.#resume(op, gid, body);
       return httpAnswerOf();
     } catch (error) {
       return httpAnswerOf(error ?? new Error('rejected without a reason'));
@@ -124,7 +136,7 @@ export class WorkflowEngine {
           call: { readonly metadata: MetadataSource; readonly request: Buffer },
           callback: (error: { code: number; details: string } | null, reply?: Buffer) => void,
         ): void => {
-          this.#resume(call.metadata, call.request).then(
+          this.#resumeByGrpc(call.metadata, call.request).then(
             () => callback(null, Buffer.alloc(0)),
             (error: unknown) => callback(grpcStatusOf(error)),
           );
@@ -133,10 +145,76 @@ export class WorkflowEngine {
     };
   }
 
-  async #resume(metadata: MetadataSource, message: Uint8Array): Promise<void> {
+  async #resumeByGrpc(metadata: MetadataSource, message: Uint8Array): Promise<void> {
     const { op, gid } = branchFromMetadata(metadata);
     const data = parseWorkflowData(message);
-    await this.execute(op, gid, data.length === 0 ? undefined : data);
+    await this.#resume(op, gid, data);
+  }
+
+  /** A callback does not wait for another run: the coordinator calls again. */
+  async #resume(name: string, gid: string, data: Uint8Array): Promise<void> {
+    const result = await this.#runIfFree(name, gid, data.length === 0 ? undefined : data, {});
+    if (result === undefined) throw busy(gid);
+  }
+
+  /** Undefined: another run is live. */
+  async #runIfFree(
+    name: string,
+    gid: string,
+    data: Uint8Array | undefined,
+    options: CallOptions,
+  ): Promise<Uint8Array | undefined> {
+    const workflow = this.#workflows.get(name);
+    if (workflow === undefined) throw new UsageError(`workflow "${name}" is not registered`);
+    const request = this.#request(name, checkGid(gid), data, workflow.options);
+    if (this.#running.has(gid)) return undefined;
+    this.#running.add(gid);
+    try {
+      return await this.#runIfLeased(workflow, request, data ?? NO_DATA, options);
+    } finally {
+      this.#running.delete(gid);
+    }
+  }
+
+  async #runIfLeased(
+    workflow: Registered,
+    request: TransactionRequest,
+    data: Uint8Array,
+    options: CallOptions,
+  ): Promise<Uint8Array | undefined> {
+    const { coordinator, caller } = this.#context;
+    const runId = randomUUID();
+    const askedAtMs = performance.now();
+    const asking = { ...request, requestExtra: { run: runId } };
+    const record = await coordinator.prepareWorkflow(asking, options).catch((error: unknown) => {
+      // The only refusal of this request is that the gid has other content.
+      if (!(error instanceof RefusedError)) throw error;
+      const message = `gid ${request.gid} belongs to another transaction, and nothing of this call was done (${error.message})`;
+      throw new GidTakenError(message, { cause: error });
+    });
+    const granted = record.lease?.run === runId ? record.lease : undefined;
+    const lease = new Lease(coordinator, request, granted, askedAtMs);
+    try {
+      checkIsOwn(request, record);
+      const ended = endedResult(record);
+      if (ended !== undefined) return ended;
+      if (record.lease !== undefined && granted === undefined) return undefined;
+      const { signal } = options;
+      const run = new WorkflowRun({
+        coordinator,
+        caller,
+        gid: request.gid,
+        progress: new Progress(record.progresses),
+        lease,
+        options: { compensateFailedBranch: workflow.options.compensateFailedBranch ?? false },
+        signal: signal === undefined ? lease.lost : AbortSignal.any([signal, lease.lost]),
+      });
+      return await this.#runToEnd(run, workflow, request, data);
+    } catch (error) {
+      throw lease.lost.aborted ? lease.lost.reason : error;
+    } finally {
+      await lease.release();
+    }
   }
 
   async #runToEnd(
@@ -149,6 +227,7 @@ export class WorkflowEngine {
     try {
       result = stepBytes(await run.calls.within(async () => await workflow.execute(run, data)));
     } catch (error) {
+      run.throwIfStopped();
       if (!(error instanceof FailureError)) throw error;
       await run.finish('rollback');
       await this.#submit(request, 'failed', { reason: failureText(error), result: NO_DATA }, run);
@@ -163,19 +242,23 @@ export class WorkflowEngine {
     request: TransactionRequest,
     status: 'succeed' | 'failed',
     end: { readonly reason: string; readonly result: Uint8Array },
-    { signal }: WorkflowRun,
+    { context: { lease, signal } }: WorkflowRun,
   ): Promise<Uint8Array> {
     const { coordinator } = this.#context;
     const result = Buffer.from(end.result).toString('base64');
-    const requestExtra = { status, rollback_reason: end.reason, result };
+    const requestExtra = { status, rollback_reason: end.reason, result, ...lease.fields };
+    // A heartbeat that arrives after the end would be refused, and look like a lost lease.
+    lease.stopHeartbeats();
     try {
       await coordinator.submit({ ...request, requestExtra }, { signal });
+      lease.ended();
       return end.result;
     } catch (error) {
       if (!(error instanceof DtmError) || error.code === 'CANCELLED') throw error;
       // A lost first answer makes the repeat an error with dtm; what is stored decides.
       const stored = await coordinator.prepareWorkflow(request, { signal }).catch(() => undefined);
-      if (stored?.status !== status) throw error;
+      if (stored?.status !== status) throw lease.explain(error);
+      lease.ended();
       return stored.result;
     }
   }
@@ -196,6 +279,10 @@ export class WorkflowEngine {
       customData: JSON.stringify({ data: encoded, name }),
     };
   }
+}
+
+function busy(gid: string): OngoingError {
+  return new OngoingError(`another run of workflow ${gid} is live`);
 }
 
 /** What it is called and given, in the words of `customData`. No data and empty data are the same. */

@@ -5,6 +5,7 @@
 
 import type { WorkflowProgress } from '../coordinator/coordinator.ts';
 import { AnsweredFailure, type FailureError } from '../errors.ts';
+import { parseIdentity, type StepIdentity } from './step-identity.ts';
 
 export type StepOp = 'action' | 'commit' | 'rollback' | 'business';
 
@@ -27,15 +28,26 @@ function replayedFailure(data: Uint8Array): FailureError {
 
 export class Progress {
   readonly #steps = new Map<string, StepResult>();
+  /** The branches whose step has started. Undefined: its client did not record what the step was. */
+  readonly started = new Map<string, StepIdentity | undefined>();
+  /** Of the second phase, if it has begun. */
+  readonly phases = new Set<string>();
 
   constructor(progresses: readonly WorkflowProgress[]) {
     for (const { branchId, op, status, data } of progresses) {
+      if (op === 'business') this.started.set(branchId, parseIdentity(data));
+      else if (op !== 'action') this.phases.add(op);
+      else if (!this.started.has(branchId)) this.started.set(branchId, undefined);
       const failed = status === 'failed';
       this.#steps.set(
         `${branchId}-${op}`,
         failed ? { kind: 'failed', error: replayedFailure(data) } : { kind: 'succeed', data },
       );
     }
+  }
+
+  hasStarted(branchId: string): boolean {
+    return this.started.has(branchId);
   }
 
   get(branchId: string, op: StepOp): StepResult | undefined {

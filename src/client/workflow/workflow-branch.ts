@@ -8,6 +8,7 @@ import { FailureError, UsageError } from '../errors.ts';
 import { type Payload, payloadBytes } from '../payload.ts';
 import type { XaResource } from '../xa/resource.ts';
 import type { Phase2Function, WorkflowRun } from './run.ts';
+import { callIdentity, codeIdentity, type StepIdentity } from './step-identity.ts';
 
 /** Bytes, or text, or nothing; for anything else the function has its own encoding. */
 export type StepValue = Uint8Array | string | undefined;
@@ -30,12 +31,23 @@ export function stepBytes(value: StepValue): Uint8Array {
   );
 }
 
+type StepRequest = Pick<BranchCall, 'url' | 'method' | 'payload' | 'headers'>;
+
+/** Taken at once: the program may change its objects while the start of the step is recorded. */
+function requestOf(call: WorkflowCall): StepRequest {
+  const { url, method, headers } = call;
+  const payload = 'payload' in call ? payloadBytes(call) : undefined;
+  return { url, method, payload, headers: headers && { ...headers } };
+}
+
 export class WorkflowBranch {
   readonly id: string;
   readonly #run: WorkflowRun;
+  readonly #name: string | undefined;
   readonly #used = new Set<string>();
 
-  constructor(run: WorkflowRun, id: string) {
+  constructor(run: WorkflowRun, id: string, name?: string) {
+    this.#name = name;
     this.#run = run;
     this.id = id;
   }
@@ -54,17 +66,27 @@ export class WorkflowBranch {
 
   /** Runs `execute` unless its result is recorded; a FailureError of it is recorded too. */
   do(execute: (branch: Branch) => Promise<StepValue>): Promise<BranchReply> {
-    return this.#step(() => this.#do(execute));
+    return this.#step(async () => {
+      await this.#begin(codeIdentity('do', this.#name, execute));
+      return await this.#do(execute);
+    });
   }
 
   /** Calls a service, unless its answer is recorded; 409 and ABORTED are a FailureError. */
   call(call: WorkflowCall): Promise<BranchReply> {
-    return this.#step(() => this.#do(async (branch) => (await this.#send(call, branch)).bytes));
+    return this.#step(async () => {
+      const request = requestOf(call);
+      await this.#begin(callIdentity(this.#name, request));
+      return await this.#do(async (branch) => (await this.#send(request, branch)).bytes);
+    });
   }
 
   /** Calls a service in the second phase, where the whole function is recorded. */
   callInPhase2(branch: Branch, call: WorkflowCall): Promise<BranchReply> {
-    return branch.calls.start(`the call of ${call.url}`, () => this.#send(call, branch));
+    return branch.calls.start(
+      `the call of ${call.url}`,
+      async () => await this.#send(requestOf(call), branch),
+    );
   }
 
   /**
@@ -82,8 +104,12 @@ export class WorkflowBranch {
     return this.#run.calls.start(`the step of branch ${this.id}`, run);
   }
 
-  async #do(execute: (branch: Branch) => Promise<StepValue>): Promise<BranchReply> {
+  async #begin(step: StepIdentity): Promise<void> {
     this.#once('action');
+    await this.#run.begin(this.id, step);
+  }
+
+  async #do(execute: (branch: Branch) => Promise<StepValue>): Promise<BranchReply> {
     return new BranchReply(
       await this.#run.recorded(this.id, 'action', async (branch) =>
         stepBytes(await execute(branch)),
@@ -97,28 +123,33 @@ export class WorkflowBranch {
   ): Promise<BranchReply> {
     this.#once('onCommit');
     this.#once('onRollback');
+    let hasSucceeded = false;
+    // A function may go on after this step has failed: what it may have prepared is then rolled back.
     const end = (decision: 'commit' | 'rollback') => (branch: Branch) =>
-      resource.finish(branch, decision);
+      resource.finish(branch, hasSucceeded ? decision : 'rollback');
     this.#run.addPhase2('commit', { branchId: this.id, execute: end('commit'), always: true });
     this.#run.addPhase2('rollback', { branchId: this.id, execute: end('rollback'), always: true });
+    const step = codeIdentity('xa', this.#name, execute);
+    await this.#begin(step);
     const { progress } = this.#run.context;
     const begun = progress.get(this.id, 'business') !== undefined;
     if (begun && progress.get(this.id, 'action') === undefined) {
-      this.#once('action');
       throw new FailureError('a run ended while it prepared: the branch is rolled back');
     }
-    return await this.#do((branch) =>
+    const reply = await this.#do((branch) =>
       resource.prepare(branch, async (connection) => {
         const data = stepBytes(await execute(connection));
-        await this.#run.register(this.id, 'business', { kind: 'succeed', data: new Uint8Array() });
+        await this.#run.recordStart(this.id, step);
         return data;
       }),
     );
+    hasSucceeded = true;
+    return reply;
   }
 
-  async #send(call: WorkflowCall, branch: Branch): Promise<BranchReply> {
+  async #send(call: StepRequest, branch: Branch): Promise<BranchReply> {
     const { caller, coordinator, signal } = this.#run.context;
-    const { url, method, headers } = call;
+    const { url, method, payload, headers } = call;
     const request: BranchCall = {
       url,
       gid: branch.gid,
@@ -127,7 +158,7 @@ export class WorkflowBranch {
       op: branch.op,
       dtm: isHttpUrl(url) ? undefined : coordinator.address,
       method,
-      payload: 'payload' in call ? payloadBytes(call) : undefined,
+      payload,
       headers,
       signal,
       reading: 'status',

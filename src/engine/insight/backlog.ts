@@ -112,7 +112,7 @@ function overdueMs(transaction: Transaction, now: Circumstances): number {
   const { dueMs = now.nowMs, updateTimeMs } = transaction.state;
   const lateMs = now.nowMs - overdueAtMs(transaction) - Math.max(0, dueMs - updateTimeMs);
   if (lateMs <= 0 || now.isQuarantined) return 0;
-  // A workflow without a callback has a due time too, but only its client can go on with it.
+  // What only waits for its client is not overdue.
   const planned = plannedActions(transaction, now.nowMs);
   if (planned?.call.length === 0 && planned.record === undefined) return 0;
   const targets = awaitedRows(transaction, now.nowMs).map((row) => targetOfRow(transaction, row));

@@ -205,7 +205,7 @@ function clientWords({ definition }: Transaction): Pick<Wait, 'event' | 'unblock
       };
     case 'workflow':
       return {
-        event: 'without a word the client is called back',
+        event: `without a word ${definition.queryPrepared === '' ? 'it expires' : 'the client is called back'}`,
         unblock: 'the client records a step or the end',
       };
   }

@@ -149,6 +149,9 @@ export function decide(
     case 'failed':
       draft.rollbackTimeMs = timeMs;
       if (decision.reason !== '') draft.rollbackReason = bounded(decision.reason);
+      // Only its client can undo the steps of a workflow: one that expires shows them as not undone.
+      if (definition.type === 'workflow')
+        draft.forced = { by: 'expiry', reason: draft.rollbackReason };
       break;
     case 'aborting': {
       const branches = [...state.branches];

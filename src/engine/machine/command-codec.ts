@@ -213,8 +213,11 @@ function packRequest(request: OperationRequest): readonly unknown[] {
   switch (request.kind) {
     case 'prepare':
     case 'submit':
-    case 'prepareWorkflow':
-      return [kind, packInput(request.transaction), packDefaults(request.defaults)];
+    case 'prepareWorkflow': {
+      const { workflowRun } = request.transaction;
+      const fields = [kind, packInput(request.transaction), packDefaults(request.defaults)];
+      return workflowRun === undefined ? fields : [...fields, workflowRun];
+    }
     case 'abort':
       return [kind, request.gid, request.type, request.rollbackReason, request.strict];
     case 'forceStop':
@@ -239,6 +242,7 @@ function packRequest(request: OperationRequest): readonly unknown[] {
   }
 }
 
+type InputFields = readonly [number, unknown[], unknown[], string?];
 type RegisterFields = readonly [number, string, string, readonly unknown[], Uint8Array, number?];
 type TextFields = readonly [number, string, string, string, boolean | null];
 
@@ -248,8 +252,10 @@ function unpackRequest(fields: readonly unknown[]): OperationRequest {
     case 'prepare':
     case 'submit':
     case 'prepareWorkflow': {
-      const [, input, defaults] = fields as readonly [number, unknown[], unknown[]];
-      return { kind, transaction: unpackInput(input), defaults: unpackDefaults(defaults) };
+      const [, input, defaults, workflowRun] = fields as InputFields;
+      const given = unpackInput(input);
+      const transaction = workflowRun === undefined ? given : { workflowRun, ...given };
+      return { kind, transaction, defaults: unpackDefaults(defaults) };
     }
     case 'abort': {
       const [, gid, type, rollbackReason, strict] = fields as TextFields;
@@ -307,21 +313,23 @@ function packRegistration(registration: Registration): readonly unknown[] {
       return [kind, registration.confirm, registration.cancel];
     case 'xa':
       return [kind, registration.url];
-    case 'workflow':
-      return [kind, registration.op, registration.status];
+    case 'workflow': {
+      const { op, status, run } = registration;
+      return run === undefined ? [kind, op, status] : [kind, op, status, run];
+    }
   }
 }
 
 function unpackRegistration(fields: readonly unknown[]): Registration {
   const kind = wordOf(REGISTRATIONS, fields[0]);
-  const [, first, second] = fields as readonly [number, string, string];
+  const [, first, second, run] = fields as readonly [number, string, string, string?];
   switch (kind) {
     case 'tcc':
       return { kind, confirm: first, cancel: second };
     case 'xa':
       return { kind, url: first };
     case 'workflow':
-      return { kind, op: first, status: second };
+      return { kind, op: first, status: second, ...(run === undefined ? {} : { run }) };
   }
 }
 

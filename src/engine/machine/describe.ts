@@ -81,13 +81,14 @@ export function notUndone({ definition, state }: Transaction): readonly string[]
     const undoes = op === 'compensate' || op === 'rollback';
     if (undoes && state.branches[row]?.status === 'succeed') undone.add(branchId);
   }
-  const branchIds: string[] = [];
+  // A step of a workflow has a row for its start and one for its result.
+  const branchIds = new Set<string>();
   for (const [row, { branchId, op }] of definition.branches.entries()) {
     const wanted = state.branches[row - 1]?.wanted === true;
     if ((op !== 'action' && op !== 'business') || undone.has(branchId)) continue;
-    if (ran(state.branches[row]) || wanted) branchIds.push(branchId);
+    if (ran(state.branches[row]) || wanted) branchIds.add(branchId);
   }
-  return branchIds;
+  return [...branchIds];
 }
 
 // ------------------------------------------------------------------------------------------------

@@ -301,7 +301,7 @@ function prepareWorkflow(
   if (stored !== undefined) {
     const differsIn = differingWork(input, stored.definition);
     if (differsIn !== undefined) return cannotPrepare(stored, differsIn);
-    return carryOut(context, stored, startWorkflow(stored, context.timeMs));
+    return carryOut(context, stored, startWorkflow(stored, input.workflowRun, context));
   }
   return input.type === 'workflow'
     ? create(context, input, defaults, false)

@@ -196,11 +196,12 @@ export function stateFields(state: TransactionState, rows: readonly unknown[]): 
     rows,
   ];
   // Few states have these, and the others leave them out.
-  const { result, parked, repairs } = state;
-  const hasMore = parked !== undefined || repairs !== undefined;
+  const { result, parked, repairs, lease } = state;
+  const hasMore = parked !== undefined || repairs !== undefined || lease !== undefined;
   if (result !== '' || hasMore) fields.push(result);
   if (hasMore) fields.push(parked && packParked(parked, createTimeMs));
-  if (repairs !== undefined) fields.push(repairs.map(packRepair));
+  if (repairs !== undefined || lease !== undefined) fields.push(repairs?.map(packRepair));
+  if (lease !== undefined) fields.push([lease.run, lease.untilMs, lease.term]);
   return fields;
 }
 
@@ -258,7 +259,8 @@ export type StateFields = readonly [
   readonly (number | readonly unknown[])[],
   string?,
   (ParkedFields | null)?,
-  (readonly RepairFields[])?,
+  (readonly RepairFields[] | null)?,
+  (readonly [string, number, number])?,
 ];
 
 /** A state names neither gid nor type: the definition beside it does. */
@@ -279,6 +281,7 @@ export function stateOf(
   const [status, createTimeMs, update, finish, rollback, rollbackReason, acceptedTerm] = fields;
   const [, , , , , , , retryCount, due, intervalMs, forced, , result, parked = null, repairs] =
     fields;
+  const lease = fields[15];
   const at = (sinceMs: number | null): number | undefined =>
     sinceMs === null ? undefined : createTimeMs + sinceMs;
   return {
@@ -298,6 +301,7 @@ export function stateOf(
     forced: forced === null ? undefined : { by: forced[0], reason: forced[1] },
     parked: parked === null ? undefined : unpackParked(parked, createTimeMs),
     repairs: repairs?.map(unpackRepair),
+    lease: lease && { run: lease[0], untilMs: lease[1], term: lease[2] },
     branches,
   };
 }

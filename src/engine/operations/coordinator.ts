@@ -62,6 +62,8 @@ export interface CoordinatorDeps {
   readonly knowsHeaderOptions: () => boolean;
   /** Whether sagas that are submitted here get the option. Only if every leader knows and obeys it. */
   readonly commitsEachResult?: () => boolean;
+  /** Whether this node has applied the cluster version from which every node knows the leases of workflows. */
+  readonly knowsLeases: () => boolean;
   readonly onLateResult: LateResult;
   readonly onAnswer: AnswerHandler;
   readonly onQuestion: ForwardHandler;
@@ -134,6 +136,12 @@ export class LocalCoordinator implements Coordinator {
 
   execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
     if (request.kind === 'forceStop') return this.repair(request, timeoutMs);
+    if (
+      'transaction' in request &&
+      request.transaction.workflowRun !== undefined &&
+      !this.#deps.knowsLeases()
+    )
+      return this.#executeWithLeaseIfUpgraded(request, timeoutMs);
     if (usesHeaderOptions(request) && !this.#deps.knowsHeaderOptions())
       return this.#executeIfUpgraded(request, timeoutMs);
     const sent =
@@ -141,6 +149,17 @@ export class LocalCoordinator implements Coordinator {
         ? { ...request, defaults: { ...request.defaults, commitEachResult: true as const } }
         : request;
     return this.#operations.execute(sent, timeoutMs, this.#deps.isQuarantined);
+  }
+
+  /** Until the upgrade is finalized a run gets no lease, and sees that in the answer. */
+  async #executeWithLeaseIfUpgraded(
+    request: Extract<OperationRequest, { readonly transaction: unknown }>,
+    timeoutMs: number,
+  ): Promise<OperationOutcome> {
+    const read = await this.readNewest(async () => this.#deps.knowsLeases());
+    if (read.kind === 'refused') return read;
+    const transaction = { ...request.transaction, workflowRun: undefined };
+    return this.execute(read.value ? request : { ...request, transaction }, timeoutMs);
   }
 
   /** An older leader would ignore the options. This node may only be behind, so it catches up before it refuses. */

@@ -26,6 +26,7 @@ export { sagaOrderOf } from './saga-input.ts';
 export { twoPhaseOf } from './two-phase-rows.ts';
 export type * from './types.ts';
 export { startsSameWorkflow, workflowDataOf } from './workflow-input.ts';
+export { leaseMsOf } from './workflow-lease.ts';
 export { endWorkflow, startWorkflow } from './workflow-requests.ts';
 
 // ------------------------------------------------------------------------------------------------

@@ -81,6 +81,7 @@ export function newTransaction(
       forced: undefined,
       parked: undefined,
       repairs: undefined,
+      lease: undefined,
       branches: shape.branches.map(() => fresh),
     },
   };

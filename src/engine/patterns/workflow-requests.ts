@@ -25,6 +25,7 @@ import {
 import { OWN_CALL_ROW } from './attempts.ts';
 import { addRows, findRow, hasPayload } from './registered-rows.ts';
 import type { Answer } from './types.ts';
+import { acquireLease, extendLease, fence, releaseLease } from './workflow-lease.ts';
 
 const STEP_OPS = [
   'action',
@@ -50,18 +51,27 @@ export function renewLease(
   const retryAtMs = sign === 'progress' ? leasedMs : Math.max(leasedMs, row.retryAtMs ?? 0);
   const draft = draftOf(state);
   draft.intervalMs = intervalMs;
+  // Its expiry counts from here (workflow.ts F1).
+  if (definition.queryPrepared === '') draft.updateTimeMs = nowMs;
   draft.branches = state.branches.with(OWN_CALL_ROW, { ...row, intervalMs, retryAtMs });
   return { definition, state: draft };
 }
 
-/** A run begins: the callback is postponed by one interval. */
-export function startWorkflow(stored: Transaction, timeMs: number): Answer {
+/** A run begins, unless it asks for the lease in vain: the callback is postponed by one interval. */
+export function startWorkflow(
+  stored: Transaction,
+  run: string | undefined,
+  at: { readonly timeMs: number; readonly term: number },
+): Answer {
   const result = success(stored);
-  return isRunning(stored) ? { result, after: renewLease(stored, timeMs, 'run') } : { result };
+  if (!isRunning(stored)) return { result };
+  const asked = run === undefined ? stored : acquireLease(stored, run, at);
+  const begins = run === undefined || asked.state.lease?.run === run;
+  return { result, after: begins ? renewLease(asked, at.timeMs, 'run') : asked };
 }
 
 /**
- * Records a step (K1). If the workflow has ended or does not exist, the client gets an error that it cannot
+ * Records a step (K1), or renews or releases the lease. If the workflow has ended or does not exist, the client gets an error that it cannot
  * take for a failure of the step.
  */
 export function registerStep(
@@ -71,6 +81,13 @@ export function registerStep(
 ): Answer {
   const { branchId, payload, registration } = request;
   if (registration.kind !== 'workflow') throw new Error('not the registration of a step');
+  const { run } = registration;
+  const fenced = fence(stored, run);
+  if (fenced !== undefined) return { result: fenced };
+  if (run !== undefined && (registration.op === 'renew' || registration.op === 'release')) {
+    const after = registration.op === 'renew' ? extendLease(stored, timeMs) : releaseLease(stored);
+    return { result: success(stored), after };
+  }
   const op = STEP_OPS.find((word) => word === registration.op);
   if (op === undefined) return { result: error(`op must be one of ${STEP_OPS.join(', ')}`) };
   const status = stepStatus(registration.status);
@@ -106,6 +123,8 @@ export function endWorkflow(
     return { result: error('req_extra: status must be succeed or failed') };
   }
   if (isRunning(stored)) {
+    const fenced = fence(stored, input.workflowRun);
+    if (fenced !== undefined) return { result: fenced };
     const after = { definition: stored.definition, state: ended(stored.state, end, timeMs) };
     return { result: success(after), after };
   }
@@ -123,6 +142,7 @@ function ended(state: TransactionState, end: WorkflowEnd, timeMs: number): Trans
   draft.rollbackTimeMs = succeeded ? undefined : timeMs;
   if (reason !== '') draft.rollbackReason = reason;
   draft.result = end.result;
+  draft.lease = undefined;
   return draft;
 }
 

@@ -3,19 +3,26 @@
 //
 // Invariants
 //   F1. A workflow ends only when its client says so, or by a forced stop. No answer to a callback and no
-//       timeout ends it.
+//       timeout ends it. The exception is one without a callback URL: nobody can resume it, so it is stopped
+//       when its client has been silent for `preparedExpiryMs`.
 //   F2. A callback comes one interval after the last sign of life: the creation, the start of a run, or a
 //       recorded step. So a run that makes progress is left alone, whereas dtm calls while it runs
-//       (docs/protocol.md §12.8).
+//       (docs/protocol.md §12.8). Nor does one come while a run holds the lease (workflow-lease.ts).
 //   F3. If no progress follows a callback, the pause before the next one doubles, up to a longest pause and
 //       with a random part. (After the answer "ongoing" it stays the same.) Progress sets it back to the base
 //       interval.
 
-import type { Transaction, TransactionDefaults, TransactionInput } from '../transaction/index.ts';
+import type {
+  Decision,
+  Transaction,
+  TransactionDefaults,
+  TransactionInput,
+} from '../transaction/index.ts';
 import { heldResults, OWN_CALL_ROW, ownCall, recordedResults } from './attempts.ts';
 import { type CreatedAt, newTransaction } from './new-transaction.ts';
 import type { Knowledge, NextActions, Pattern } from './types.ts';
 import { callbackOf, validateWorkflow } from './workflow-input.ts';
+import { acquireLease, leasedUntilMs } from './workflow-lease.ts';
 import { registerStep, renewLease } from './workflow-requests.ts';
 
 export function createWorkflowPattern(): Pattern {
@@ -24,7 +31,8 @@ export function createWorkflowPattern(): Pattern {
     create: createWorkflow,
     next: nextWorkflow,
     failureEndsRow: () => false,
-    checkDecision: () => undefined,
+    checkDecision: (transaction, decision, timeMs) =>
+      decision.to === 'failed' && hasExpired(transaction, timeMs) ? decision : undefined,
     compensationOf: () => undefined,
     dueMs: (transaction) => dueMs(transaction),
     callOf: ({ definition }) => callbackOf(definition),
@@ -51,7 +59,8 @@ function createWorkflow(
       defaultTimeoutMs: undefined,
     },
   );
-  return renewLease(created, at.timeMs, 'progress');
+  const started = renewLease(created, at.timeMs, 'progress');
+  return input.workflowRun === undefined ? started : acquireLease(started, input.workflowRun, at);
 }
 
 function nextWorkflow(transaction: Transaction, nowMs: number, knowledge: Knowledge): NextActions {
@@ -64,9 +73,7 @@ function nextWorkflow(transaction: Transaction, nowMs: number, knowledge: Knowle
   }
   // Recorded at once, whatever the answer was, so that a new leader knows when to call back next.
   if (record !== undefined) return actions({ record, waitingFor: () => 'the commit of results' });
-  if (definition.queryPrepared === '') {
-    return actions({ waitingFor: () => 'its client: it has no URL to call back' });
-  }
+  if (definition.queryPrepared === '') return nextWithoutCallback(transaction, nowMs);
   if (knowledge.inflight.has(OWN_CALL_ROW)) {
     return actions({ waitingFor: () => 'the answer of its callback' });
   }
@@ -76,16 +83,40 @@ function nextWorkflow(transaction: Transaction, nowMs: number, knowledge: Knowle
     : actions({ call: [OWN_CALL_ROW], waitingFor: () => 'the answer of its callback' });
 }
 
-function callbackAtMs({ definition, state }: Transaction): number {
-  return state.branches[OWN_CALL_ROW]?.retryAtMs ?? state.createTimeMs + definition.baseIntervalMs;
+function nextWithoutCallback(transaction: Transaction, nowMs: number): NextActions {
+  if (!hasExpired(transaction, nowMs)) {
+    const waitingFor = () => 'its client: it has no URL to call back';
+    return actions({ waitUntilMs: expiresAtMs(transaction), waitingFor });
+  }
+  const seconds = Math.round(transaction.definition.preparedExpiryMs / 1000);
+  const decision: Decision = {
+    to: 'failed',
+    reason: `Expired: no callback URL, and no sign of its client for ${seconds} seconds. Its steps were not rolled back`,
+  };
+  const record = { results: [], decision, retries: 0 };
+  return actions({ record, waitingFor: () => 'the commit of its expiry' });
+}
+
+function expiresAtMs(transaction: Transaction): number {
+  const { definition, state } = transaction;
+  return Math.max(state.updateTimeMs, leasedUntilMs(transaction)) + definition.preparedExpiryMs;
+}
+
+function hasExpired(transaction: Transaction, nowMs: number): boolean {
+  return transaction.definition.queryPrepared === '' && nowMs >= expiresAtMs(transaction);
+}
+
+function callbackAtMs(transaction: Transaction): number {
+  const { definition, state } = transaction;
+  const plannedMs =
+    state.branches[OWN_CALL_ROW]?.retryAtMs ?? state.createTimeMs + definition.baseIntervalMs;
+  return Math.max(plannedMs, leasedUntilMs(transaction));
 }
 
 function dueMs(transaction: Transaction): number | undefined {
   const { definition, state } = transaction;
   if (state.status === 'succeed' || state.status === 'failed') return undefined;
-  // Assent will never do anything for it, but every unfinished transaction must have a due time.
-  if (definition.queryPrepared === '') return state.createTimeMs + definition.preparedExpiryMs;
-  return callbackAtMs(transaction);
+  return definition.queryPrepared === '' ? expiresAtMs(transaction) : callbackAtMs(transaction);
 }
 
 function actions(given: Partial<NextActions> & Pick<NextActions, 'waitingFor'>): NextActions {

@@ -14,6 +14,7 @@
 
 import {
   CLUSTER_VERSION_MAX,
+  clusterVersionOf,
   type Fatal,
   type Logger,
   type LogIndex,
@@ -397,6 +398,7 @@ export class LocalReplica {
         commitsEachResult: () =>
           this.#config.scheduler.commitEachResult && this.directives.isAtLeast(INTEGRITY_VERSION),
         knowsHeaderOptions: () => this.directives.areKnown,
+        knowsLeases: () => clusterVersionOf(this.store.apply.configuration) >= INTEGRITY_VERSION,
         isQuarantined: () => this.quarantine.isActive,
         onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
         onAnswer: (from, answer) => this.comparison.answered(from, answer),

@@ -99,6 +99,8 @@ export interface TransactionInput {
   readonly rollbackReason: string | undefined;
   /** Workflow submit only (`req_extra`): how the client's run ended. */
   readonly workflowEnd?: WorkflowEnd | undefined;
+  /** Workflow only (`req_extra.run`): the run that asks for the lease, or ends the workflow. */
+  readonly workflowRun?: string | undefined;
   readonly options: Partial<TransactionOptions>;
   readonly trace?: TransactionTrace;
 }
@@ -112,7 +114,13 @@ export interface WorkflowEnd {
 export type Registration =
   | { readonly kind: 'tcc'; readonly confirm: string; readonly cancel: string }
   | { readonly kind: 'xa'; readonly url: string }
-  | { readonly kind: 'workflow'; readonly op: string; readonly status: string };
+  | {
+      readonly kind: 'workflow';
+      readonly op: string;
+      readonly status: string;
+      /** The run that claims to hold the lease. */
+      readonly run?: string;
+    };
 
 export interface StepInput {
   readonly action: string;
@@ -230,7 +238,17 @@ export interface TransactionState {
   readonly parked: Parked | undefined;
   /** What operators have done to it, the oldest first. There are none below cluster version 3. */
   readonly repairs?: readonly Repair[] | undefined;
+  /** Workflow: the run that may take steps. There is none below cluster version 5. */
+  readonly lease?: WorkflowLease | undefined;
   readonly branches: readonly BranchProgress[];
+}
+
+export interface WorkflowLease {
+  /** The id that the client gave to the run. Empty: the lease was released. */
+  readonly run: string;
+  readonly untilMs: number;
+  /** In which it was granted, or last extended for a change of leader. */
+  readonly term: number;
 }
 
 export interface Repair {

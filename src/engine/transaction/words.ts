@@ -98,6 +98,7 @@ export function draftOf(state: TransactionState): StateDraft {
     forced: state.forced,
     parked: state.parked,
     repairs: state.repairs,
+    lease: state.lease,
     branches: state.branches,
   };
 }

@@ -54,6 +54,7 @@ const BRANCH_NAMES = [
   'url',
   'op',
   'status',
+  'run',
 ] as const;
 
 /** The body of a registerBranch is wrong. dtm answers this in a way of its own (docs/protocol.md §1.2). */

@@ -1,6 +1,7 @@
 // The answers that show transactions: bounded in length, and saying what they leave out (P8).
 
 import { positionAfter, type Transaction } from '../../engine/index.ts';
+import { shownLease } from '../requests/index.ts';
 import { jsonTextWithoutReservedWords } from './answer.ts';
 import { base64Pieces, LongValue, PartedText, viewText } from './long-json.ts';
 import { maskedView } from './masked-view.ts';
@@ -102,7 +103,9 @@ export async function workflowText(
 ): Promise<PartedText> {
   const pacing = new Pacing();
   const text = new PartedText();
-  text.add('{"progresses":[');
+  const lease = shownLease(transaction);
+  text.add(lease === undefined ? '{' : `{"lease":${jsonTextWithoutReservedWords(lease)},`);
+  text.add('"progresses":[');
   await addBranches(text, transaction, times, Number.POSITIVE_INFINITY, pacing);
   text.add('],"transaction":');
   const view = transactionView(transaction, times);

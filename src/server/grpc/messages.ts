@@ -9,6 +9,7 @@ import {
   givenStepsOfText,
   InvalidRequestError,
   type NamedTransaction,
+  shownLease,
   wellFormed,
   workflowProgresses,
 } from '../requests/index.ts';
@@ -56,6 +57,8 @@ export interface DtmProgressesReply {
     readonly Result: string;
     readonly TransType: string;
     readonly CustomedData: string;
+    readonly LeaseRun?: string;
+    readonly LeaseMs?: string;
   };
   readonly Progresses: readonly {
     readonly Status: string;
@@ -114,6 +117,7 @@ export function givenRegistration(request: DtmBranchRequest): GivenRegistration 
 /** The result too: a client that runs a finished workflow again needs it (docs/protocol.md §12.2). */
 export function progressesReply(transaction: Transaction): DtmProgressesReply {
   const { gid, type, status, rollbackReason, result } = transaction.state;
+  const lease = shownLease(transaction);
   return {
     Transaction: {
       Gid: gid,
@@ -122,6 +126,7 @@ export function progressesReply(transaction: Transaction): DtmProgressesReply {
       Result: result,
       TransType: type,
       CustomedData: wellFormed(transaction.definition.customData),
+      ...(lease && { LeaseRun: lease.run, LeaseMs: String(lease.duration_ms) }),
     },
     Progresses: workflowProgresses(transaction).map((progress) => ({
       Status: progress.status,

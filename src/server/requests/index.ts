@@ -36,7 +36,7 @@ export {
   readReply,
   successReply,
 } from './reply.ts';
-export { isShownRow, type WorkflowProgress, workflowProgresses } from './shown-rows.ts';
+export { isShownRow, shownLease, type WorkflowProgress, workflowProgresses } from './shown-rows.ts';
 export { TopicRequests } from './topic-requests.ts';
 export {
   type GivenOptions,

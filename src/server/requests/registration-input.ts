@@ -16,6 +16,7 @@ import {
   checkBranchUrl,
   checkGid,
   checkPrintable,
+  checkRun,
   shownValue,
 } from './validation.ts';
 
@@ -24,7 +25,7 @@ export interface GivenRegistration {
   /** Decides which fields are read. The engine compares it with the stored type (docs/protocol.md §12.12). */
   readonly type: string;
   readonly branchId: string;
-  /** confirm, cancel (tcc); url (xa); op, status (workflow). Absent ones are empty. */
+  /** confirm, cancel (tcc); url (xa); op, status, run (workflow). Absent ones are empty. */
   readonly texts: ReadonlyMap<string, string>;
   readonly payload: Uint8Array;
 }
@@ -81,11 +82,19 @@ function registrationOf(type: string, texts: ReadonlyMap<string, string>): Regis
     case 'xa':
       return { kind: 'xa', url: url('url') };
     case 'workflow':
-      return { kind: 'workflow', op: opOf(text('op')), status: statusOf(text('status')) };
+      return workflowRegistration(text('op'), text('status'), text('run'));
     default:
       // dtm's own spelling.
       throw new InvalidRequestError(`unknow trans type: ${type.slice(0, 60)}`);
   }
+}
+
+function workflowRegistration(op: string, status: string, run: string): Registration {
+  const kind = 'workflow';
+  if (run === '') return { kind, op: opOf(op), status: statusOf(status) };
+  checkRun(run, 'run');
+  if (op === 'renew' || op === 'release') return { kind, op, status: '', run };
+  return { kind, op: opOf(op), status: statusOf(status), run };
 }
 
 function opOf(op: string): string {

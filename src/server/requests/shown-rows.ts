@@ -1,7 +1,7 @@
 // Rows that the engine keeps for its own calls and dtm does not have: the check-back of a message, and
 // the callback of a workflow. No client ever sees them.
 
-import { isOwnCall, payloadBytes, type Transaction } from '../../engine/index.ts';
+import { isOwnCall, leaseMsOf, payloadBytes, type Transaction } from '../../engine/index.ts';
 
 type Row = Transaction['definition']['branches'][number];
 
@@ -17,6 +17,14 @@ export interface WorkflowProgress {
   readonly op: string;
   readonly status: string;
   readonly data: Uint8Array;
+}
+
+/** Who may run the workflow, and for how long without a renewal. Undefined: no run has asked for a lease. */
+export function shownLease({
+  definition,
+  state,
+}: Transaction): { readonly run: string; readonly duration_ms: number } | undefined {
+  return state.lease && { run: state.lease.run, duration_ms: leaseMsOf(definition) };
 }
 
 const NOTHING = new Uint8Array();

@@ -22,6 +22,7 @@ import {
   checkBranchUrl,
   checkGid,
   checkPrintable,
+  checkRun,
   shownValue,
 } from './validation.ts';
 
@@ -131,7 +132,7 @@ export class TransactionInputs {
       protocol,
       customData: nonEmpty(given.customData),
       rollbackReason: nonEmpty(shortReason(given.rollbackReason)),
-      ...(type === 'workflow' ? { workflowEnd: workflowEndOf(given.requestExtra) } : {}),
+      ...(type === 'workflow' ? workflowFieldsOf(given.requestExtra) : {}),
       options: optionsOf(given.options, protocol ?? 'http'),
     };
     this.#checkSize(input);
@@ -238,7 +239,18 @@ function protocolOf(protocol: string): Protocol | undefined {
   );
 }
 
-/** Of a workflow's submit: how the client's run ended. Other keys of `req_extra` mean nothing. */
+/** Other keys of `req_extra` mean nothing. */
+function workflowFieldsOf(
+  extra: ReadonlyMap<string, string>,
+): Pick<TransactionInput, 'workflowEnd' | 'workflowRun'> {
+  const workflowEnd = workflowEndOf(extra);
+  const run = extra.get('run') ?? '';
+  return run === ''
+    ? { workflowEnd }
+    : { workflowEnd, workflowRun: checkRun(run, 'req_extra.run') };
+}
+
+/** Of a workflow's submit: how the client's run ended. */
 function workflowEndOf(extra: ReadonlyMap<string, string>): WorkflowEnd | undefined {
   const status = extra.get('status') ?? '';
   if (status === '') return undefined;

@@ -60,6 +60,14 @@ export function checkBranchId(branchId: string): string {
   return branchId;
 }
 
+/** The id of one run of a workflow. */
+export function checkRun(run: string, field: string): string {
+  if (/^[\w-]{1,64}$/.test(run)) return run;
+  throw new InvalidRequestError(
+    `${field} must be at most 64 letters, digits, _ and -, got ${shownValue(run)}`,
+  );
+}
+
 /** What travels as gRPC metadata must arrive as it is, or no call could be made (docs/protocol.md §12.33). */
 export function checkPrintable(text: string, field: string): void {
   if (isMetadataText(text)) return;

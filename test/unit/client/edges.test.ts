@@ -209,9 +209,10 @@ describe('what the answer of a branch means', () => {
       .register('w', async (run) => (await run.newBranch().call({ url: service.url })).text);
     await workflows.execute('w', 'g').catch(() => undefined);
     const steps = dtm.received.filter(({ route }) => route === 'registerBranch');
-    expect(steps.map(({ body }) => body['status'])).toEqual(
-      recorded === undefined ? [] : [recorded],
-    );
+    expect(steps.map(({ body }) => [body['op'], body['status']])).toEqual([
+      ['business', 'succeed'],
+      ...(recorded === undefined ? [] : [['action', recorded]]),
+    ]);
     expect(dtm.routes.includes('submit')).toBe(recorded !== undefined);
   });
 });

@@ -1,6 +1,7 @@
 // Workflows against what dtm's own Go client (v1.19.0) records, byte by byte: the same workflow records the
 // same bytes, and what that client recorded is replayed (docs/protocol.md §10.5). The recording was made by
-// recorded/go; it holds the requests of one execution and what its function saw.
+// recorded/go; it holds the requests of one execution and what its function saw. This client adds
+// the id of its run and a `business` row before each step, which the Go client does not read.
 
 import { readFileSync } from 'node:fs';
 import { status as Status } from '@grpc/grpc-js';
@@ -129,7 +130,9 @@ async function overHttp(stored: readonly RecordedStep[]): Promise<FakeDtm> {
     callback: 'http://callback/resume',
     prepared: () => dtm.one('prepareWorkflow').text,
     registered: () =>
-      dtm.received.filter(({ route }) => route === 'registerBranch').map(({ text }) => text),
+      dtm.received
+        .filter(({ route, body }) => route === 'registerBranch' && body['op'] !== 'business')
+        .map(({ text }) => text),
     submitted: () => dtm.one('submit').body['req_extra'],
     stop: () => undefined,
   };
@@ -156,7 +159,7 @@ async function overGrpc(stored: readonly RecordedStep[]): Promise<FakeDtm> {
     prepared: () => dtm.one('PrepareWorkflow').bytes.toString('base64'),
     registered: () =>
       dtm.received
-        .filter(({ method }) => method === 'RegisterBranch')
+        .filter(({ method, bytes }) => method === 'RegisterBranch' && !bytes.includes('business'))
         .map(({ bytes }) => bytes.toString('base64')),
     submitted: () => dtm.one('Submit').message['ReqExtra'],
     stop: () => {
@@ -243,11 +246,17 @@ describe.each([
   it('is announced to the server as the Go client does', async () => {
     const { first } = recording[protocol].commits;
     const { prepared } = await execute('commits', []);
-    if (protocol === 'http') expect(JSON.parse(prepared)).toEqual(JSON.parse(first.prepare));
-    // Field 7, the steps, is the text "null" there; both mean none (docs/protocol.md §3.2).
-    else
-      expect(`${Buffer.from(prepared, 'base64').toString('hex')}3a046e756c6c`).toBe(
-        Buffer.from(first.prepare, 'base64').toString('hex'),
-      );
+    if (protocol === 'http') {
+      expect(JSON.parse(prepared)).toEqual({
+        ...JSON.parse(first.prepare),
+        req_extra: { run: expect.stringMatching(/^[0-9a-f-]{36}$/) as unknown },
+      });
+      return;
+    }
+    // Field 7, the steps, is the text "null" there; both mean none (docs/protocol.md §3.2). Field 8 has the run.
+    const hex = Buffer.from(prepared, 'base64').toString('hex');
+    expect(hex.replace(/422b0a0372756e1224.{72}$/, '3a046e756c6c')).toBe(
+      Buffer.from(first.prepare, 'base64').toString('hex'),
+    );
   });
 });

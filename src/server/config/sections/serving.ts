@@ -128,7 +128,7 @@ export const SERVING_SECTIONS = {
         7 * DAY_MS,
         HOUR_MS,
         10 * YEAR_MS,
-        'Age at which a saga that was prepared but never submitted fails.',
+        'Age at which a saga that was prepared but never submitted fails. A workflow without a callback URL fails after this long without a sign of its client.',
       ),
     ),
     purgeIntervalMs: ms(

@@ -362,3 +362,106 @@ test('after a forced stop, a local XA that its client did not roll back is told,
   replica.operate({ kind: 'forceStop', gid: 'w', by: 'ops', reason: '' });
   expect(describeTransaction(replica.get('w'), replica.nowMs).notUndone).toEqual(['01', '02']);
 });
+
+describe('the lease of a run', () => {
+  const LEASE_MS = 15_000;
+  const NOT_HELD = 'error: this run does not hold the lease of the workflow';
+  const ask = (replica: Replica, workflowRun: string) => {
+    expect(prepare(replica, workflow({ workflowRun })).kind).toBe('success');
+    return replica.get('w').state.lease?.run;
+  };
+  const send = (replica: Replica, run: string, op: string) =>
+    message(
+      replica.operate({
+        kind: 'registerBranch',
+        gid: 'w',
+        branchId: '01',
+        registration: { kind: 'workflow', op, status: 'succeed', run },
+        payload: bytes(''),
+      }),
+    );
+  const endAs = (replica: Replica, workflowRun: string) =>
+    message(replica.submit(workflow({ workflowRun, workflowEnd: SUCCEED })));
+
+  test('5.10.9: is kept by heartbeats, which keep the callback away too', () => {
+    const replica = new Replica();
+    expect(ask(replica, 'a')).toBe('a');
+    for (let beat = 0; beat < 10; beat += 1) {
+      replica.nowMs += LEASE_MS - 1;
+      expect(ask(replica, 'b')).toBe('a');
+      expect(send(replica, 'a', 'renew')).toBe('success');
+      expect(replica.get('w').state.dueMs).toBe(replica.nowMs + LEASE_MS);
+    }
+    expect(progress(replica)).toEqual([]);
+    expect(endAs(replica, 'a')).toBe('success');
+    expect(endAs(replica, 'a')).toBe('success');
+    expect(send(replica, 'a', 'renew')).toBe(NOT_HELD);
+  });
+
+  test('5.10.10: is taken over when it has expired, and the run before is fenced', () => {
+    const replica = new Replica();
+    ask(replica, 'a');
+    replica.nowMs += LEASE_MS;
+    expect(send(replica, 'a', 'business')).toBe('success');
+    expect(ask(replica, 'b')).toBe('b');
+    for (const op of ['business', 'action', 'renew', 'release']) {
+      expect(send(replica, 'a', op)).toBe(NOT_HELD);
+    }
+    expect(endAs(replica, 'a')).toBe(NOT_HELD);
+    expect(endAs(replica, 'b')).toBe('success');
+  });
+
+  test('is free at once when it is released, and no late heartbeat takes it back', () => {
+    const replica = new Replica();
+    ask(replica, 'a');
+    expect(send(replica, 'a', 'release')).toBe('success');
+    expect(replica.get('w').state.dueMs).toBe(replica.nowMs + DEFAULTS.retryIntervalMs);
+    expect(send(replica, 'a', 'renew')).toBe(NOT_HELD);
+    expect(ask(replica, 'b')).toBe('b');
+  });
+
+  test('lasts one more period after a change of leader, however long there was none', () => {
+    const replica = new Replica();
+    ask(replica, 'a');
+    replica.nowMs += 10 * LEASE_MS;
+    replica.term += 1;
+    expect(ask(replica, 'b')).toBe('a');
+    replica.nowMs += LEASE_MS - 1;
+    expect(ask(replica, 'b')).toBe('a');
+    replica.nowMs += 1;
+    expect(ask(replica, 'b')).toBe('b');
+  });
+});
+
+describe('a workflow without a callback', () => {
+  test('expires only after its last sign of life, and shows what was not undone', () => {
+    const replica = new Replica();
+    const input = workflow({ queryPrepared: undefined });
+    const expire = () => {
+      replica.advance('w', 'prepared', [], { to: 'failed', reason: 'Expired' });
+      return replica.get('w').state.status;
+    };
+    prepare(replica, input);
+    for (const sign of [
+      () => register(replica, '01', { op: 'business' }),
+      () => register(replica, '01'),
+      () => prepare(replica, input),
+    ]) {
+      replica.nowMs += DEFAULTS.preparedExpiryMs - 1;
+      expect(expire()).toBe('prepared');
+      sign();
+    }
+    replica.nowMs += DEFAULTS.preparedExpiryMs - 1;
+    expect(expire()).toBe('prepared');
+    replica.nowMs += 1;
+    expect(expire()).toBe('failed');
+    expect(describeTransaction(replica.get('w'), replica.nowMs).notUndone).toEqual(['01']);
+  });
+
+  test('is the only one that expires', () => {
+    const replica = started();
+    replica.nowMs += 2 * DEFAULTS.preparedExpiryMs;
+    replica.advance('w', 'prepared', [], { to: 'failed', reason: 'Expired' });
+    expect(replica.get('w').state.status).toBe('prepared');
+  });
+});

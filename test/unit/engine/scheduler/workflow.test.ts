@@ -184,4 +184,18 @@ describe('the callback of a workflow', () => {
     end(node);
     expect(node.committedNow('w')?.state.status).toBe('succeed');
   });
+
+  it('of a client that gave no URL and died is not needed: the workflow expires', async () => {
+    const node = leading();
+    start(node, { queryPrepared: undefined });
+    await node.clock.advance(1_000);
+    const expiryMs = node.committedNow('w')!.definition.preparedExpiryMs;
+    await node.clock.advance(expiryMs - 2_000);
+    expect(node.committedNow('w')?.state.status).toBe('prepared');
+    await node.clock.advance(2_000);
+    expect(node.committedNow('w')?.state).toMatchObject({
+      status: 'failed',
+      rollbackReason: expect.stringContaining('Its steps were not rolled back') as unknown,
+    });
+  });
 });

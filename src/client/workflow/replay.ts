@@ -1,0 +1,75 @@
+// Compares the steps of one run with those on record. Pure. Each method answers how they differ, or undefined.
+//
+// Kind, name and target of a step must be those on record. Its hash may differ, because a payload may hold a
+// timestamp and a function may have been fixed. But a hash that turns up at another branch shows that steps
+// which look alike were inserted, removed or reordered.
+
+import type { Progress } from './progress.ts';
+import { describeStep, isSameStep, type StepIdentity } from './step-identity.ts';
+
+export class Replay {
+  readonly #progress: Progress;
+  /** The branches on record that this run has reached, and whether each had its recorded hash. */
+  readonly #visited = new Map<string, boolean>();
+
+  constructor(progress: Progress) {
+    this.#progress = progress;
+  }
+
+  visit(branchId: string, step: StepIdentity): string | undefined {
+    const recorded = this.#progress.started.get(branchId);
+    if (recorded !== undefined && !isSameStep(recorded, step)) {
+      return `branch ${branchId} is on record as ${describeStep(recorded)}, but is now ${describeStep(step)}`;
+    }
+    const isKnown =
+      recorded?.hash === undefined ||
+      recorded.hash === step.hash ||
+      (recorded.name !== undefined && step.name !== undefined);
+    const isNew = !this.#progress.hasStarted(branchId);
+    if (!isNew) this.#visited.set(branchId, isKnown);
+    if (!isNew && isKnown) return undefined;
+    if (isNew && this.#progress.phases.has('commit')) {
+      return `branch ${branchId}, ${describeStep(step)}, is new, but the commit has begun`;
+    }
+    // A new step may repeat one that was replayed unchanged, as in a loop.
+    return this.#moved(branchId, step, (id, { hash }) => {
+      const visited = this.#visited.get(id);
+      return hash === step.hash && (visited === false || (visited === undefined && !isNew));
+    });
+  }
+
+  /** Whether a new step is on record at an earlier branch, which this run has passed over. */
+  skipped(branchId: string, step: StepIdentity): string | undefined {
+    const isNamed = step.name !== undefined || step.target !== undefined;
+    return this.#moved(
+      branchId,
+      step,
+      (id, { hash }) => id < branchId && !this.#visited.has(id) && (isNamed || hash === step.hash),
+    );
+  }
+
+  /** When the function has ended, and `phase` would follow. */
+  leftOver(phase: 'commit' | 'rollback'): string | undefined {
+    for (const [branchId, recorded] of this.#progress.started) {
+      if (this.#visited.has(branchId)) continue;
+      const what = recorded === undefined ? '' : ` as ${describeStep(recorded)}`;
+      return `branch ${branchId} is on record${what}, but the function ended without it`;
+    }
+    const other = phase === 'commit' ? 'rollback' : 'commit';
+    if (!this.#progress.phases.has(other)) return undefined;
+    return `the ${other} has begun, but the function now asks for a ${phase}`;
+  }
+
+  #moved(
+    branchId: string,
+    step: StepIdentity,
+    matches: (id: string, recorded: StepIdentity) => boolean,
+  ): string | undefined {
+    for (const [id, recorded] of this.#progress.started) {
+      if (id === branchId || recorded === undefined) continue;
+      if (!isSameStep(recorded, step) || !matches(id, recorded)) continue;
+      return `${describeStep(step)} is on record as branch ${id}, but is now branch ${branchId}`;
+    }
+    return undefined;
+  }
+}

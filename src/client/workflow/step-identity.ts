@@ -1,0 +1,81 @@
+// What a step of a workflow is, as it is recorded and compared. Pure.
+//
+// It is the data of the step's `business` row, which every coordinator of dtm's protocol stores. Other clients
+// read that row only for an XA step, and write it without data.
+
+import { createHash } from 'node:crypto';
+import { type BranchCall, isHttpUrl, splitGrpcUrl } from '../branch-caller.ts';
+import { jsonOf } from '../coordinator/http-answer.ts';
+
+const HASH_CHARS = 16;
+
+export interface StepIdentity {
+  /** `call`, `do` or `xa`. */
+  readonly kind: string;
+  readonly name: string | undefined;
+  /** Of a call: the HTTP method and the URL without query and credentials, or the gRPC method. */
+  readonly target: string | undefined;
+  /**
+   * Of what may change between two runs of the same step: query and payload, the host of a gRPC call, or the
+   * source of the function. It tells a step that has moved to another branch (replay.ts).
+   */
+  readonly hash: string | undefined;
+}
+
+function hashOf(text: string, bytes: Uint8Array = new Uint8Array()): string {
+  const hash = createHash('sha256').update(text).update('\n').update(bytes);
+  return hash.digest('hex').slice(0, HASH_CHARS);
+}
+
+function targetOf(url: string, method: string): string {
+  if (url === '') return 'no URL';
+  if (!isHttpUrl(url)) return `gRPC ${splitGrpcUrl(url).method}`;
+  const address = url.replace(/[?#].*$/s, '').replace(/^(https?:\/\/)[^/]*@/, '$1');
+  return `${method.toUpperCase()} ${address}`;
+}
+
+export function callIdentity(
+  name: string | undefined,
+  { url, method = 'POST', payload }: Pick<BranchCall, 'url' | 'method' | 'payload'>,
+): StepIdentity {
+  return { kind: 'call', name, target: targetOf(url, method), hash: hashOf(url, payload) };
+}
+
+export function codeIdentity(
+  kind: 'do' | 'xa',
+  name: string | undefined,
+  code: (argument: never) => unknown,
+): StepIdentity {
+  return { kind, name, target: undefined, hash: hashOf(String(code).replace(/\s+/g, '')) };
+}
+
+export function identityBytes(step: StepIdentity): Uint8Array {
+  return Buffer.from(JSON.stringify(step));
+}
+
+/** Undefined: it is of a format that this version does not know. */
+export function parseIdentity(data: Uint8Array): StepIdentity | undefined {
+  const fields: Readonly<Record<string, unknown>> | undefined =
+    data.length === 0 ? { kind: 'xa' } : jsonOf(Buffer.from(data).toString());
+  const text = (key: string): string | undefined => {
+    const value = fields?.[key];
+    return typeof value === 'string' ? value : undefined;
+  };
+  const kind = text('kind');
+  if (kind === undefined) return undefined;
+  return { kind, name: text('name'), target: text('target'), hash: text('hash') };
+}
+
+/** Two names decide alone. A call whose URL has changed can take its recorded target as its name. */
+export function isSameStep(recorded: StepIdentity, step: StepIdentity): boolean {
+  if (recorded.kind !== step.kind) return false;
+  if (recorded.name !== undefined && step.name !== undefined) return recorded.name === step.name;
+  return (
+    recorded.target === step.target || (step.name !== undefined && recorded.target === step.name)
+  );
+}
+
+export function describeStep({ kind, name, target }: StepIdentity): string {
+  const what = target ?? (kind === 'xa' ? 'doXa(…)' : `${kind}(…)`);
+  return name === undefined ? what : `"${name}" (${what})`;
+}
