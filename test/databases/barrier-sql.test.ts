@@ -11,7 +11,13 @@ import {
   mysqlBarrier,
   postgresBarrier,
 } from '../../src/client/index.ts';
-import { type Skipped, type SqlServer, startMariaDb, startPostgreSql } from './index.ts';
+import {
+  type Skipped,
+  type SqlServer,
+  startMariaDb,
+  startMySql,
+  startPostgreSql,
+} from './index.ts';
 
 /** What the suite needs of a database, whatever its driver. */
 interface Bench {
@@ -53,6 +59,7 @@ function branch(op: string, gid: string, transactionType = 'tcc'): Branch {
 
 describe.each([
   ['MariaDB', startMariaDb, mariaBench],
+  ['MySQL', startMySql, mariaBench],
   ['PostgreSQL', startPostgreSql, postgresBench],
 ])('the barrier on %s', (name, start, benchOf) => {
   let server: SqlServer | Skipped;
@@ -192,7 +199,7 @@ describe.each([
   it('does not call a transaction committed that a hidden error has ended', async () => {
     const run = bench.barrier.call(branch('action', gid), async (teller) => {
       await add(-30)(teller);
-      if (name === 'MariaDB') await teller.query('ROLLBACK');
+      if (name !== 'PostgreSQL') await teller.query('ROLLBACK');
       else await teller.query('SELECT * FROM nowhere').catch(() => undefined);
     });
     await expect(run).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' });

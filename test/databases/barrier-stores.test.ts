@@ -145,6 +145,56 @@ describe('the barrier on MongoDB', () => {
     expect(await balance()).toBe(100);
   });
 
+  it('lets all of many concurrent calls on one account through', async () => {
+    const gidsOfCalls = Array.from({ length: 20 }, (_, at) => `${gid}-${at}`);
+    await Promise.all(gidsOfCalls.map((one) => barrier.call(branch('action', one), add(-1))));
+    expect(await balance()).toBe(80);
+  });
+
+  const failing = (command: string, times: number, errorCode: number, errorLabels: string[]) =>
+    client.db('admin').command({
+      configureFailPoint: 'failCommand',
+      mode: { times },
+      data: { failCommands: [command], errorCode, errorLabels },
+    });
+
+  it.each([
+    ['UnknownTransactionCommitResult', 64, 1],
+    ['TransientTransactionError', 251, 3],
+  ])('repeats after a commit that ends in %s', async (label, code, expectedRuns) => {
+    await failing('commitTransaction', 2, code, [label]);
+    let runs = 0;
+    await barrier.call(branch('action', gid), async (session) => {
+      runs += 1;
+      await add(-30)(session);
+    });
+    expect([runs, await balance()]).toEqual([expectedRuns, 70]);
+  });
+
+  it('works with a client that prefers secondaries, and dates its documents', async () => {
+    if (server.kind === 'skipped') return;
+    const other = await MongoClient.connect(`${server.url}&readPreference=secondaryPreferred`);
+    const result = await mongoBarrier(other).call(branch('action', gid), () => Promise.resolve(1));
+    await other.close();
+    expect(result).toEqual({ kind: 'done', value: 1 });
+    const found = await client.db('dtm_barrier').collection('barrier').findOne({ gid });
+    expect(found?.['create_time']).toBeInstanceOf(Date);
+  });
+
+  it.each([
+    ['creates the missing index', 0, ['_id_', 'uniq_barrier']],
+    ['may not create the index', 1, ['_id_']],
+  ])('runs one of many concurrent repeats when it %s', async (_, refusals, indexes) => {
+    const collection = await client.db('fresh').createCollection(gid);
+    if (refusals > 0) await failing('createIndexes', refusals, 13, []);
+    const fresh = mongoBarrier(client, { table: `fresh.${gid}` });
+    const repeats = Array.from({ length: 8 }, () =>
+      fresh.call(branch('action', gid), () => Promise.resolve()),
+    );
+    expect((await Promise.all(repeats)).filter(({ kind }) => kind === 'done')).toHaveLength(1);
+    expect((await collection.indexes()).map(({ name }) => name)).toEqual(indexes);
+  });
+
   it('answers check-backs', async () => {
     await barrier.call(branch('msg', gid), add(-30));
     await barrier.queryPrepared(branch('msg', gid));

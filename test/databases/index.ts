@@ -3,7 +3,8 @@
 
 export { startMariaDb } from './mariadb.ts';
 export { startMongoDb } from './mongodb.ts';
+export { startMySql } from './mysql.ts';
 export { startPostgreSql } from './postgresql.ts';
-export { startRedis } from './redis.ts';
+export { startRedis, startRedisCluster } from './redis.ts';
 export type { Skipped } from './server-process.ts';
-export type { MongoServer, RedisServer, SqlServer } from './types.ts';
+export type { MongoServer, RedisCluster, RedisServer, SqlServer } from './types.ts';

@@ -13,14 +13,14 @@ import {
 } from './server-process.ts';
 import type { SqlServer } from './types.ts';
 
-const USER = 'assent';
-const PASSWORD = 'assent';
-const DATABASE = 'bank';
+export const USER = 'assent';
+export const PASSWORD = 'assent';
+export const DATABASE = 'bank';
 
 /** A database `bank` and a user `assent` with every right, XA recovery among them. */
-async function createUser(socketPath: string, owner: string): Promise<void> {
+export async function createUser(socketPath: string, owner: string): Promise<void> {
   // The server opens its port a moment before this socket.
-  const connection = await until('MariaDB takes connections on its socket', 60_000, () =>
+  const connection = await until('the server takes connections on its socket', 60_000, () =>
     createConnection({ socketPath, user: owner }).catch(() => undefined),
   );
   await connection.query(`CREATE DATABASE ${DATABASE}`);

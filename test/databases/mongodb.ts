@@ -1,8 +1,14 @@
-// MongoDB, where somebody installed mongod (Debian has no package of it).
+// MongoDB, from install-servers.sh or the PATH (Debian has no package of it).
 
 import { MongoClient } from 'mongodb';
 import { freePort } from '../helpers/free-ports.ts';
-import { findBinary, ServerProcess, type Skipped, temporaryFolder } from './server-process.ts';
+import {
+  findBinary,
+  installedBinary,
+  ServerProcess,
+  type Skipped,
+  temporaryFolder,
+} from './server-process.ts';
 import type { MongoServer } from './types.ts';
 
 const REPLICA_SET = 'assent';
@@ -19,15 +25,17 @@ async function initiate(port: number): Promise<void> {
 }
 
 export async function startMongoDb(): Promise<MongoServer | Skipped> {
-  const binary = findBinary(['mongod']);
-  if (binary === undefined) return { kind: 'skipped', reason: 'no mongod' };
+  const binary = installedBinary('mongodb', 'mongod') ?? findBinary(['mongod']);
+  if (binary === undefined) return { kind: 'skipped', reason: 'no mongod: see install-servers.sh' };
   const directory = await temporaryFolder('mongodb');
   const port = await freePort();
   const server = await ServerProcess.start({
     binary,
     parameters: [
       ...['--dbpath', directory, '--port', `${port}`, '--bind_ip', '127.0.0.1'],
-      ...['--replSet', REPLICA_SET],
+      ...['--replSet', REPLICA_SET, '--nounixsocket'],
+      // For `configureFailPoint`.
+      ...['--setParameter', 'enableTestCommands=1'],
     ],
     port,
     directory,

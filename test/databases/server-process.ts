@@ -50,6 +50,13 @@ export function findBinary(names: readonly string[], ...folders: string[]): stri
   return undefined;
 }
 
+/** A program that install-servers.sh has put into the folder that ASSENT_DATABASES names. */
+export function installedBinary(server: string, name: string): string | undefined {
+  const folder = process.env['ASSENT_DATABASES'] ?? '';
+  const path = join(folder, server, 'bin', name);
+  return folder !== '' && existsSync(path) ? path : undefined;
+}
+
 /** The numbered folders of `parent`, newest first: several major versions may be installed. */
 export function versionFolders(parent: string): string[] {
   if (!existsSync(parent)) return [];
@@ -156,6 +163,11 @@ export class ServerProcess {
   async kill(): Promise<void> {
     this.#wasKilled = true;
     await this.#end('SIGKILL');
+  }
+
+  /** An orderly shutdown that keeps the data: `run` starts it again. */
+  async shutDown(): Promise<void> {
+    await this.#end(this.#command.stopSignal);
   }
 
   async stop(): Promise<void> {

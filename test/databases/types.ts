@@ -3,7 +3,7 @@
 import type { ServerProcess } from './server-process.ts';
 
 export interface SqlServer {
-  readonly kind: 'mariadb' | 'postgresql';
+  readonly kind: 'mariadb' | 'mysql' | 'postgresql';
   readonly host: string;
   readonly port: number;
   readonly user: string;
@@ -21,6 +21,12 @@ export interface RedisServer {
   readonly port: number;
   readonly url: string;
   readonly process: ServerProcess;
+  stop(): Promise<void>;
+}
+
+export interface RedisCluster {
+  readonly kind: 'redis-cluster';
+  readonly nodes: readonly { readonly host: string; readonly port: number }[];
   stop(): Promise<void>;
 }
 

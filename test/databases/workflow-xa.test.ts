@@ -123,6 +123,19 @@ it('rolls both back when the function fails', async () => {
   await expectEnded(gid, 'failed');
 });
 
+it('commits the others when the function goes on after a branch has failed', async () => {
+  workflows.register('optional', async (run) => {
+    await run.newBranch().doXa(maria.xa, (teller) => add(teller, 1, -30).then(() => 'taken'));
+    const refused = run.newBranch().doXa(postgres.xa, () => Promise.reject(new FailureError('no')));
+    await expect(refused).rejects.toBeInstanceOf(FailureError);
+    await run.newBranch().doXa(postgres.xa, (teller) => add(teller, 1, 30).then(() => 'given'));
+    return 'moved';
+  });
+  const gid = newGid();
+  await workflows.execute('optional', gid);
+  await expectEnded(gid, 'succeed');
+});
+
 it('commits both when the run breaks down after both are recorded', async () => {
   breaksAt = 'end';
   const gid = newGid();

@@ -4,14 +4,22 @@
 import { createPool, type PoolConnection } from 'mysql2/promise';
 import pg from 'pg';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { until } from '../../bench/lib/local-cluster.ts';
 import {
   barrierSchema,
   FailureError,
   mysqlXa,
   postgresXa,
+  XaOutcomeError,
   type XaResource,
 } from '../../src/client/index.ts';
-import { type Skipped, type SqlServer, startMariaDb, startPostgreSql } from './index.ts';
+import {
+  type Skipped,
+  type SqlServer,
+  startMariaDb,
+  startMySql,
+  startPostgreSql,
+} from './index.ts';
 
 interface Teller {
   query(sql: string): Promise<unknown>;
@@ -55,6 +63,7 @@ let gids = 0;
 
 describe.each([
   ['MariaDB', startMariaDb, mariaBench],
+  ['MySQL', startMySql, mariaBench],
   ['PostgreSQL', startPostgreSql, postgresBench],
 ])('XA on %s', (name, start, benchOf) => {
   let server: SqlServer | Skipped;
@@ -116,6 +125,45 @@ describe.each([
     expect(await bench.prepared()).toEqual([]);
   });
 
+  const endByHand = async (verb: 'COMMIT' | 'ROLLBACK') => {
+    branch = { ...branch, gid: `by-hand-${gids}` };
+    await bench.resource.prepare(branch, take);
+    const statement = name === 'PostgreSQL' ? `${verb} PREPARED` : `XA ${verb}`;
+    // MariaDB gives the transaction free a moment after its connection has closed.
+    await until('the branch is ended by hand', 20_000, () =>
+      bench.query(`${statement} '${branch.gid}-01'`).then(
+        () => true,
+        () => undefined,
+      ),
+    );
+  };
+
+  it('does not call a branch committed that was rolled back by hand, or never prepared', async () => {
+    await expect(bench.resource.finish(branch, 'commit')).rejects.toBeInstanceOf(XaOutcomeError);
+    await endByHand('ROLLBACK');
+    await expect(bench.resource.finish(branch, 'commit')).rejects.toThrow('its changes are lost');
+    await bench.resource.finish(branch, 'rollback');
+    await expect(bench.resource.finish(branch, 'commit')).rejects.toBeInstanceOf(XaOutcomeError);
+    expect(await balance()).toBe(100);
+  });
+
+  it('does not call a branch rolled back that was committed by hand', async () => {
+    await endByHand('COMMIT');
+    await expect(bench.resource.finish(branch, 'rollback')).rejects.toThrow('was committed');
+    await bench.resource.finish(branch, 'commit');
+    expect(await balance()).toBe(70);
+  });
+
+  it('gives up a rollback that waits for a first phase, and ends the branch at the next call', async () => {
+    await bench.resource.prepare(branch, async (teller) => {
+      await take(teller);
+      await expect(bench.resource.finish(branch, 'rollback')).rejects.toThrow();
+    });
+    await bench.resource.finish(branch, 'rollback');
+    expect(await bench.prepared()).toEqual([]);
+    expect(await balance()).toBe(100);
+  });
+
   it('leaves nothing behind when the business, or its registration, fails', async () => {
     const failing = bench.resource.prepare(branch, async (teller) => {
       await take(teller);
@@ -133,9 +181,9 @@ describe.each([
     const run = bench.resource.prepare(branch, async (teller) => {
       await take(teller);
       // MariaDB refuses what ends an XA transaction; a deadlock would end it all the same.
-      const breaking = name === 'MariaDB' ? 'XA END garbage' : 'SELECT * FROM nowhere';
+      const breaking = name !== 'PostgreSQL' ? 'XA END garbage' : 'SELECT * FROM nowhere';
       await teller.query(breaking).catch(() => undefined);
-      if (name === 'MariaDB') throw new Error('said plainly');
+      if (name !== 'PostgreSQL') throw new Error('said plainly');
     });
     await expect(run).rejects.toThrow();
     expect(await bench.prepared()).toEqual([]);

@@ -2,8 +2,9 @@
 //
 // Source: docs/protocol.md §10.3.
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Branch } from '../branch.ts';
-import { CommitUnknownError } from '../errors.ts';
+import { CommitUnknownError, messageOf } from '../errors.ts';
 import {
   BARRIER_CALL,
   type BarrierResult,
@@ -18,7 +19,10 @@ import { checkTable, DEFAULT_TABLE } from './table.ts';
 
 /** What is used of mongodb's ClientSession. */
 export interface MongoSession {
-  startTransaction(options?: { readonly writeConcern: { readonly w: 'majority' } }): void;
+  startTransaction(options?: {
+    readonly writeConcern: { readonly w: 'majority' };
+    readonly readPreference: 'primary';
+  }): void;
   commitTransaction(): Promise<unknown>;
   abortTransaction(): Promise<unknown>;
   endSession(): Promise<unknown>;
@@ -37,8 +41,19 @@ export interface MongoConnection<Session> {
 }
 
 const DUPLICATE_KEY = 11_000;
+/** The index exists under another name. */
+const INDEX_OPTIONS_CONFLICT = 85;
+const UNAUTHORIZED = 13;
+/** A transaction that MongoDB asks to have repeated is tried for this long, with exponential backoff. */
+const RETRY_MS_MAX = 20_000;
+const PAUSE_MS_MIN = 5;
+const PAUSE_MS_MAX = 250;
+const TRANSIENT = 'TransientTransactionError';
+const UNKNOWN_COMMIT = 'UnknownTransactionCommitResult';
 /** A row that a fail-over of the replica set could take back would decide nothing. */
 const DURABLE = { writeConcern: { w: 'majority' } } as const;
+/** A transaction reads from the primary, whatever the client prefers. */
+const TRANSACTION = { ...DURABLE, readPreference: 'primary' } as const;
 /** What a majority does not have yet may still be taken back; a secondary may be behind. */
 const SETTLED = { readConcern: { level: 'majority' }, readPreference: 'primary' } as const;
 
@@ -46,13 +61,48 @@ function keyOf({ gid, branchId, op, barrierId }: BarrierRow) {
   return { gid, branch_id: branchId, op, barrier_id: barrierId };
 }
 
-function isDuplicateKey(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && error.code === DUPLICATE_KEY;
+function hasCode(error: unknown, ...codes: readonly unknown[]): boolean {
+  return error instanceof Error && 'code' in error && codes.includes(error.code);
+}
+
+function hasLabel(error: unknown, label: string): boolean {
+  const labels = error instanceof Error && 'errorLabels' in error ? error.errorLabels : undefined;
+  return Array.isArray(labels) && labels.includes(label);
+}
+
+async function retrying<T>(
+  isRetryable: (error: unknown) => boolean,
+  untilMs: number,
+  attempt: () => Promise<T>,
+): Promise<T> {
+  for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isRetryable(error) || performance.now() >= untilMs) throw error;
+    }
+    await sleep(pauseMs * Math.random());
+  }
+}
+
+/** Also at the commit, this label says that nothing of the transaction is left. */
+function isTransient(error: unknown): boolean {
+  return hasLabel(error instanceof CommitUnknownError ? error.cause : error, TRANSIENT);
+}
+
+async function commit(session: MongoSession, untilMs: number): Promise<void> {
+  try {
+    const isUnknown = (error: unknown) => hasLabel(error, UNKNOWN_COMMIT);
+    await retrying(isUnknown, untilMs, () => session.commitTransaction());
+  } catch (error) {
+    throw new CommitUnknownError('the commit of the local transaction failed', error);
+  }
 }
 
 export class MongoBarrier<Session extends MongoSession> implements Barrier<Session> {
   readonly #client: MongoConnection<Session>;
   readonly #collection: MongoCollection;
+  #indexed: Promise<void> | undefined;
 
   constructor(client: MongoConnection<Session>, table: string) {
     const [database = '', collection = 'barrier'] = checkTable(table).split('.');
@@ -60,7 +110,7 @@ export class MongoBarrier<Session extends MongoSession> implements Barrier<Sessi
     this.#collection = client.db(database).collection(collection);
   }
 
-  /** Creates the unique index without which two requests at once could both run. */
+  /** Creates the unique index. The first use of the barrier does so too, if it has the right. */
   async createIndex(): Promise<void> {
     const keys = { gid: 1, branch_id: 1, op: 1, barrier_id: 1 } as const;
     await this.#collection.createIndex(keys, { unique: true, name: 'uniq_barrier' });
@@ -75,28 +125,39 @@ export class MongoBarrier<Session extends MongoSession> implements Barrier<Sessi
     business: (session: Session) => Promise<T>,
   ): Promise<BarrierResult<T>> {
     const { origin, own } = barrierRows(branch);
-    const session = this.#client.startSession();
-    try {
-      session.startTransaction(DURABLE);
-      const result = await this.#run(session, { origin, own, op: branch.op }, business);
+    await this.#ensureIndex();
+    const untilMs = performance.now() + RETRY_MS_MAX;
+    return await retrying(isTransient, untilMs, async () => {
+      const session = this.#client.startSession();
       try {
-        await session.commitTransaction();
-      } catch (error) {
-        throw new CommitUnknownError('the commit of the local transaction failed', error);
+        session.startTransaction(TRANSACTION);
+        const result = await this.#run(session, { origin, own, op: branch.op }, business);
+        await commit(session, untilMs);
+        return result;
+      } finally {
+        await session.endSession();
       }
-      return result;
-    } finally {
-      await session.endSession();
-    }
+    });
+  }
+
+  /** Without the index the barrier is slow, and holds only among clients that make the `_id` from the key. */
+  #ensureIndex(): Promise<void> {
+    this.#indexed ??= this.createIndex().catch((error: unknown) => {
+      if (hasCode(error, INDEX_OPTIONS_CONFLICT)) return;
+      if (!hasCode(error, UNAUTHORIZED, DUPLICATE_KEY)) this.#indexed = undefined;
+      process.emitWarning(`the barrier cannot create its unique index: ${messageOf(error)}`);
+    });
+    return this.#indexed;
   }
 
   async queryPrepared(branch: Branch): Promise<void> {
     const row = checkBackRow(branch);
+    await this.#ensureIndex();
     try {
       await this.#insert(row, undefined);
     } catch (error) {
       // The business committed between the look and the insert: its row is read below.
-      if (!isDuplicateKey(error)) throw error;
+      if (!hasCode(error, DUPLICATE_KEY)) throw error;
     }
     const found = await this.#collection.findOne(keyOf(row), SETTLED);
     checkBackResult((found as Readonly<Record<string, unknown>> | null)?.['reason']);
@@ -132,7 +193,17 @@ export class MongoBarrier<Session extends MongoSession> implements Barrier<Sessi
     );
     if (found !== null) return false;
     const { transactionType, reason } = row;
-    const document = { trans_type: transactionType, ...keyOf(row), reason };
+    const key = keyOf(row);
+    const now = new Date();
+    const document = {
+      // Unique even where the index is missing.
+      _id: JSON.stringify(Object.values(key)),
+      trans_type: transactionType,
+      ...key,
+      reason,
+      create_time: now,
+      update_time: now,
+    };
     await this.#collection.insertOne(document, session === undefined ? DURABLE : { session });
     return true;
   }

@@ -3,7 +3,14 @@
 import { CommitUnknownError, UsageError } from '../errors.ts';
 import type { BarrierRow } from './rules.ts';
 import { type Barrier, SqlBarrier, type SqlSession } from './sql-barrier.ts';
-import { barrierStatements, DEFAULT_TABLE, insertValues, keyValues } from './table.ts';
+import {
+  type BarrierStatements,
+  barrierStatements,
+  checkTable,
+  DEFAULT_TABLE,
+  insertValues,
+  keyValues,
+} from './table.ts';
 
 /** What is used of mysql2's PoolConnection. */
 export interface MysqlConnection {
@@ -15,12 +22,37 @@ export interface MysqlPool<Connection> {
   getConnection(): Promise<Connection>;
 }
 
-/** A flag in the status that the server sends with each answer. */
+/** Flags in the status that the server sends with each answer. */
 const IN_TRANSACTION = 1;
+const AUTOCOMMIT = 2;
+const SAVEPOINT = 'assent_barrier';
+const NO_SUCH_SAVEPOINT = 1305;
+
+export function hasErrno(error: unknown, errno: number): boolean {
+  return error instanceof Error && 'errno' in error && error.errno === errno;
+}
+
+/**
+ * The last column of each row, as text. The options of the pool decide on the shape of a row (`rowsAsArray`,
+ * `nestTables`) and on the types of its values (`bigNumberStrings`, `typeCast`).
+ */
+export async function lastColumn(connection: MysqlConnection, sql: string): Promise<string[]> {
+  const last = (value: unknown): string =>
+    typeof value === 'object' && value !== null && !Buffer.isBuffer(value)
+      ? last(Object.values(value).at(-1))
+      : String(value);
+  const [rows] = await connection.query(sql);
+  return (rows as readonly unknown[]).map(last);
+}
+
+/** mysql2 pastes parameters into the text, with backslashes that escape nothing under NO_BACKSLASH_ESCAPES. */
+function literal(text: string): string {
+  return `_utf8mb4 X'${Buffer.from(text).toString('hex')}'`;
+}
 
 function numberOf(header: unknown, key: string): number | undefined {
   const value = (header as Readonly<Record<string, unknown>> | null)?.[key];
-  return typeof value === 'number' ? value : undefined;
+  return typeof value === 'number' || typeof value === 'string' ? Number(value) : undefined;
 }
 
 /** MySQL compares texts as if they were padded with blanks: such an id would be a repeat of another. */
@@ -29,29 +61,31 @@ function checkBlanks({ gid, branchId }: BarrierRow): void {
   throw new UsageError('a barrier on MySQL takes no gids and no branch ids that end in a blank');
 }
 
-export class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Connection> {
+class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Connection> {
   readonly connection: Connection;
-  readonly #statements;
+  readonly #table: string;
+  #hasSavepoint = false;
 
   constructor(connection: Connection, table: string) {
     this.connection = connection;
-    this.#statements = barrierStatements('mysql', table);
+    this.#table = table;
   }
 
   async begin(): Promise<void> {
-    await this.connection.query('START TRANSACTION');
+    const [header] = await this.connection.query('START TRANSACTION');
+    // Without autocommit a new transaction begins unseen when this one ends, but it lacks the savepoint.
+    this.#hasSavepoint = ((numberOf(header, 'serverStatus') ?? AUTOCOMMIT) & AUTOCOMMIT) === 0;
+    if (this.#hasSavepoint) await this.connection.query(`SAVEPOINT ${SAVEPOINT}`);
   }
 
   async insert(row: BarrierRow): Promise<boolean> {
     checkBlanks(row);
-    const [header] = await this.connection.query(this.#statements.insert, insertValues(row));
+    const [header] = await this.connection.query(this.#statements(row).insert);
     return numberOf(header, 'affectedRows') === 1;
   }
 
   async readReason(row: BarrierRow): Promise<unknown> {
-    const [rows] = await this.connection.query(this.#statements.selectReason, keyValues(row));
-    const [first] = rows as readonly Readonly<Record<string, unknown>>[];
-    return first?.['reason'];
+    return (await lastColumn(this.connection, this.#statements(row).selectReason))[0];
   }
 
   /**
@@ -59,9 +93,7 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
    * transaction: the barrier row may be lost while later statements are kept.
    */
   async commit(): Promise<void> {
-    const [header] = await this.connection.query('DO 0');
-    const status = numberOf(header, 'serverStatus');
-    if (status !== undefined && (status & IN_TRANSACTION) === 0) {
+    if (!(await this.#isStillOpen())) {
       throw new CommitUnknownError('the transaction had ended before the business did');
     }
     await this.connection.query('COMMIT');
@@ -75,6 +107,30 @@ export class MysqlSession<Connection extends MysqlConnection> implements SqlSess
     if (broken) this.connection.destroy();
     else this.connection.release();
   }
+
+  async #isStillOpen(): Promise<boolean> {
+    try {
+      const probe = this.#hasSavepoint ? `RELEASE SAVEPOINT ${SAVEPOINT}` : 'DO 0';
+      const [header] = await this.connection.query(probe);
+      return ((numberOf(header, 'serverStatus') ?? IN_TRANSACTION) & IN_TRANSACTION) !== 0;
+    } catch (error) {
+      if (hasErrno(error, NO_SUCH_SAVEPOINT)) return false;
+      throw error;
+    }
+  }
+
+  #statements(row: BarrierRow): BarrierStatements {
+    const literals = { insert: insertValues(row).map(literal), key: keyValues(row).map(literal) };
+    return barrierStatements('mysql', this.#table, literals);
+  }
+}
+
+export async function openMysqlSession<Connection extends MysqlConnection>(
+  pool: MysqlPool<Connection>,
+  table: string,
+): Promise<MysqlSession<Connection>> {
+  checkTable(table);
+  return new MysqlSession(await pool.getConnection(), table);
 }
 
 /** `mysqlBarrier<PoolConnection>(pool)` gives the business mysql2's own type. */
@@ -82,5 +138,5 @@ export function mysqlBarrier<Connection extends MysqlConnection = MysqlConnectio
   pool: MysqlPool<NoInfer<Connection>>,
   { table = DEFAULT_TABLE }: { readonly table?: string } = {},
 ): Barrier<Connection> {
-  return new SqlBarrier(async () => new MysqlSession(await pool.getConnection(), table));
+  return new SqlBarrier(() => openMysqlSession<Connection>(pool, table));
 }

@@ -3,10 +3,14 @@
 import { CommitUnknownError } from '../errors.ts';
 import type { BarrierRow } from './rules.ts';
 import { type Barrier, SqlBarrier, type SqlSession } from './sql-barrier.ts';
-import { barrierStatements, DEFAULT_TABLE, insertValues, keyValues } from './table.ts';
+import { barrierStatements, checkTable, DEFAULT_TABLE, insertValues, keyValues } from './table.ts';
+
+interface ErrorSource {
+  on?(event: 'error', listener: () => void): unknown;
+}
 
 /** What is used of pg's PoolClient. */
-export interface PgConnection {
+export interface PgConnection extends ErrorSource {
   query(text: string, values?: unknown[]): Promise<PgResult>;
   release(destroy?: boolean): void;
 }
@@ -15,8 +19,30 @@ export interface PgResult {
   readonly rowCount: number | null;
   readonly rows: readonly Readonly<Record<string, unknown>>[];
 }
-export interface PgPool<Connection> {
+export interface PgPool<Connection> extends ErrorSource {
   connect(): Promise<Connection>;
+}
+
+const watched = new WeakSet<ErrorSource>();
+
+/**
+ * When the server goes away, pg emits `error`: on a client that is checked out, and on the pool for an idle one.
+ * Without a listener that ends the process. The next query fails in any case, and the pool drops the client.
+ */
+export function surviveErrorsOf(source: ErrorSource): void {
+  if (watched.has(source)) return;
+  watched.add(source);
+  source.on?.('error', () => undefined);
+}
+
+export async function openPostgresSession<Connection extends PgConnection>(
+  pool: PgPool<Connection>,
+  table: string,
+): Promise<PostgresSession<Connection>> {
+  checkTable(table);
+  const connection = await pool.connect();
+  surviveErrorsOf(connection);
+  return new PostgresSession(connection, table);
 }
 
 export class PostgresSession<Connection extends PgConnection> implements SqlSession<Connection> {
@@ -65,5 +91,6 @@ export function postgresBarrier<Connection extends PgConnection = PgConnection>(
   pool: PgPool<NoInfer<Connection>>,
   { table = DEFAULT_TABLE }: { readonly table?: string } = {},
 ): Barrier<Connection> {
-  return new SqlBarrier(async () => new PostgresSession(await pool.connect(), table));
+  surviveErrorsOf(pool);
+  return new SqlBarrier(() => openPostgresSession<Connection>(pool, table));
 }

@@ -1,5 +1,9 @@
-// The barrier on Redis, with `ioredis`: one script adjusts an amount and remembers that it did. Keys and
-// values are those of dtm's clients; all three keys of a call must live on one server.
+// The barrier on Redis, with `ioredis`: one script adjusts an amount and remembers that it did. On a single
+// server, keys and values are those of dtm's clients.
+//
+// On Redis Cluster the key of a call must be in the hash slot of the amount, which a check-back does not know.
+// So the key of dtm's clients becomes a pointer to that slot. It is written first and never changes: all
+// requests for one row meet at one key.
 //
 // Unlike dtm's script, a repeat and an empty compensation are recognised before the amount is looked at:
 // a repeated withdrawal that emptied the account is no failure.
@@ -7,64 +11,70 @@
 // Source: docs/protocol.md §10.2.
 
 import type { Branch } from '../branch.ts';
-import { FailureError, UsageError } from '../errors.ts';
+import { FailureError, messageOf, UsageError } from '../errors.ts';
+import { ADJUST, CLAIM, EVICTS, POINTER } from './redis-scripts.ts';
+import { keyInSlot, slotOf } from './redis-slots.ts';
 import {
   BARRIER_CALL,
   type BarrierResult,
   type BarrierRow,
   barrierRows,
   checkBackRow,
+  ROLLBACK,
   skipReason,
 } from './rules.ts';
 
 const DAY_SECONDS = 86_400;
 const EXPIRY_SECONDS = 7 * DAY_SECONDS;
-
-/** KEYS: account, own key, origin key. ARGV: amount, whether there is an origin, expiry. */
-const ADJUST = `
-if redis.call('EXISTS', KEYS[2]) == 1 then return 'REPEATED' end
-if ARGV[2] ~= '' and redis.call('EXISTS', KEYS[3]) == 0 then
-  redis.call('SET', KEYS[2], 'op', 'EX', ARGV[3])
-  redis.call('SET', KEYS[3], 'rollback', 'EX', ARGV[3])
-  return 'EMPTY'
-end
-local balance = redis.call('GET', KEYS[1])
-if balance == false or balance + ARGV[1] < 0 then return 'FAILURE' end
-redis.call('SET', KEYS[2], 'op', 'EX', ARGV[3])
-return redis.call('INCRBY', KEYS[1], ARGV[1])
-`;
-
-/** KEYS: the message's key. ARGV: expiry. */
-const CHECK_BACK = `
-local found = redis.call('GET', KEYS[1])
-if found == false then
-  redis.call('SET', KEYS[1], 'rollback', 'EX', ARGV[1])
-  return 'rollback'
-end
-return found
-`;
+/** The sorted set of the keys that have no TTL. */
+const EXPIRY_KEY = 'assent-barrier-expiry';
+const CROSS_SLOT = 'CROSSSLOT';
 
 /** What is used of ioredis. */
 export interface RedisClient {
   eval(script: string, keyCount: number, ...values: (string | number)[]): Promise<unknown>;
+  readonly options?: { readonly keyPrefix?: string | undefined };
 }
 
 export interface RedisBarrierOptions {
   /** How long a repeat is recognised: longer than any transaction lasts. */
   readonly expirySeconds?: number;
+  /** Use a server whatever its `maxmemory-policy` is. A call whose key was evicted takes effect again. */
+  readonly allowEviction?: boolean;
+}
+
+interface Adjustment {
+  readonly key: string;
+  readonly amount: number;
+  readonly own: BarrierRow;
+  readonly origin: BarrierRow | undefined;
 }
 
 function keyOf({ gid, branchId, op, barrierId }: BarrierRow): string {
   return `${gid}-${branchId}-${op}-${barrierId}`;
 }
 
+/** Undefined: the value is no pointer. */
+function slotIn(value: unknown): number | undefined {
+  const isPointer = typeof value === 'string' && value.startsWith(POINTER);
+  return isPointer ? Number(value.slice(POINTER.length)) : undefined;
+}
+
 export class RedisBarrier {
   readonly #redis: RedisClient;
   readonly #expirySeconds: number;
+  readonly #allowEviction: boolean;
+  /** Learnt from the first refusal: a proxy in front of a cluster looks like a single server. */
+  #isCluster = false;
 
-  constructor(redis: RedisClient, { expirySeconds = EXPIRY_SECONDS }: RedisBarrierOptions = {}) {
+  constructor(redis: RedisClient, options: RedisBarrierOptions = {}) {
+    const { expirySeconds = EXPIRY_SECONDS, allowEviction = false } = options;
+    if (!/^[1-9]\d{0,14}$/.test(String(expirySeconds))) {
+      throw new UsageError(`expirySeconds must be a whole number above 0, not ${expirySeconds}`);
+    }
     this.#redis = redis;
     this.#expirySeconds = expirySeconds;
+    this.#allowEviction = allowEviction;
   }
 
   /**
@@ -77,13 +87,9 @@ export class RedisBarrier {
 
   async #adjust(branch: Branch, key: string, amount: number): Promise<BarrierResult<number>> {
     if (!Number.isSafeInteger(amount)) throw new UsageError(`${amount} is no whole amount`);
-    const { origin, own } = barrierRows(branch);
-    const originKey = keyOf(origin ?? { ...own, op: '' });
-    const reply = await this.#redis.eval(
-      ADJUST,
-      3,
-      ...[key, keyOf(own), originKey],
-      ...[amount, origin === undefined ? '' : origin.op, this.#expirySeconds],
+    const adjustment = { key, amount, ...barrierRows(branch) };
+    const reply = await this.#onServerOrCluster(() =>
+      this.#isCluster ? this.#adjustInCluster(adjustment) : this.#adjustAtOnce(adjustment),
     );
     if (reply === 'FAILURE') throw new FailureError(`the amount at ${key} does not suffice`);
     const inserted = { own: reply !== 'REPEATED', origin: reply === 'EMPTY' };
@@ -93,8 +99,85 @@ export class RedisBarrier {
 
   async queryPrepared(branch: Branch): Promise<void> {
     const key = keyOf(checkBackRow(branch));
-    const found = await this.#redis.eval(CHECK_BACK, 1, key, this.#expirySeconds);
-    if (found === 'rollback') throw new FailureError('the local transaction did not commit');
+    const found = await this.#onServerOrCluster(() => this.#settle(key, ROLLBACK));
+    if ((found ?? ROLLBACK) === ROLLBACK) {
+      throw new FailureError('the local transaction did not commit');
+    }
+  }
+
+  async #onServerOrCluster(run: () => Promise<unknown>): Promise<unknown> {
+    const wasCluster = this.#isCluster;
+    try {
+      return await run();
+    } catch (error) {
+      if (wasCluster || !messageOf(error).includes(CROSS_SLOT)) throw error;
+      this.#isCluster = true;
+      return await run();
+    }
+  }
+
+  #adjustAtOnce({ key, amount, own, origin }: Adjustment): Promise<unknown> {
+    const rows = origin === undefined ? [own] : [own, origin];
+    return this.#eval(ADJUST, [key, ...rows.map(keyOf)], [amount, -amount]);
+  }
+
+  async #adjustInCluster({ key, amount, own, origin }: Adjustment): Promise<unknown> {
+    const name = keyOf(own);
+    // The origin may have changed an amount in another slot, so it is settled first, by itself.
+    if (origin !== undefined) {
+      const done = (await this.#settle(keyOf(origin), ROLLBACK)) ?? ROLLBACK;
+      if (done === ROLLBACK)
+        return (await this.#settle(name, 'op')) === null ? 'EMPTY' : 'REPEATED';
+    }
+    const slot = this.#slotOf(key);
+    const isBeside = this.#slotOf(name) === slot;
+    const found = await this.#eval(CLAIM, [name], [isBeside ? '' : `${POINTER}${slot}`]);
+    const home = found === null ? slot : slotIn(found);
+    if (home === undefined) return 'REPEATED';
+    if (home === slot) {
+      return await this.#eval(
+        ADJUST,
+        [key, isBeside ? name : keyInSlot(slot, name)],
+        [amount, -amount],
+      );
+    }
+    if ((await this.#eval(CLAIM, [keyInSlot(home, name)], [''])) !== null) return 'REPEATED';
+    throw new UsageError(`${name} was first tried with a key in another hash slot than ${key}`);
+  }
+
+  /** Gives a row `value` unless it has one. Answers the one that it had, or null. */
+  async #settle(name: string, value: string): Promise<unknown> {
+    const found = await this.#eval(CLAIM, [name], [value]);
+    const slot = slotIn(found);
+    return slot === undefined ? found : await this.#eval(CLAIM, [keyInSlot(slot, name)], [value]);
+  }
+
+  #slotOf(key: string): number {
+    return slotOf((this.#redis.options?.keyPrefix ?? '') + key);
+  }
+
+  async #eval(
+    script: string,
+    keys: readonly [string, ...string[]],
+    values: readonly (string | number)[],
+  ): Promise<unknown> {
+    const expiryKey = this.#isCluster ? keyInSlot(this.#slotOf(keys[0]), EXPIRY_KEY) : EXPIRY_KEY;
+    const common = [this.#expirySeconds, this.#allowEviction ? 'yes' : ''];
+    const reply = await this.#redis.eval(
+      script,
+      keys.length + 1,
+      expiryKey,
+      ...keys,
+      ...common,
+      ...values,
+    );
+    if (reply === CROSS_SLOT)
+      throw new Error(`${CROSS_SLOT}: the barrier's key is in another slot`);
+    if (typeof reply !== 'string' || !reply.startsWith(EVICTS)) return reply;
+    const policy = reply.slice(EVICTS.length);
+    throw new UsageError(
+      `Redis has the maxmemory-policy ${policy} and may evict the barrier's keys: set noeviction or a volatile-* policy`,
+    );
   }
 }
 

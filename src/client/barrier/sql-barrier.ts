@@ -70,15 +70,36 @@ export class SqlBarrier<Connection> implements Barrier<Connection> {
     const session = await this.#connect();
     let broken = true;
     try {
-      // Not in one transaction: the read must see what a concurrent one has committed.
-      await session.insert(row);
-      const reason = await session.readReason(row);
+      const reason = await settleRow(session, row);
       broken = false;
       checkBackResult(reason);
     } finally {
       session.release(broken);
     }
   }
+}
+
+/** Inserts the row unless it is there, and answers the reason that it then has. After an error the session is broken. */
+export async function settleRow<Connection>(
+  session: SqlSession<Connection>,
+  row: BarrierRow,
+): Promise<unknown> {
+  // Explicit, because a server may have autocommit off.
+  await session.begin();
+  const inserted = await session.insert(row);
+  await session.commit();
+  return inserted ? row.reason : await committedReason(session, row);
+}
+
+/** In a transaction of its own, which sees all that others have committed and leaves no snapshot open. */
+export async function committedReason<Connection>(
+  session: SqlSession<Connection>,
+  row: BarrierRow,
+): Promise<unknown> {
+  await session.begin();
+  const reason = await session.readReason(row);
+  await session.rollback();
+  return reason;
 }
 
 /** Commits what `work` did, or rolls it back and throws what it threw. */

@@ -28,13 +28,17 @@ export interface BarrierStatements {
   readonly selectReason: string;
 }
 
-export function barrierStatements(dialect: SqlDialect, table: string): BarrierStatements {
+/** `literals`: the values, in place of marks for parameters. */
+export function barrierStatements(
+  dialect: SqlDialect,
+  table: string,
+  literals?: { readonly insert: readonly string[]; readonly key: readonly string[] },
+): BarrierStatements {
   const name = checkTable(table);
-  const mark = (position: number) => (dialect === 'postgres' ? `$${position}` : '?');
-  const marks = (count: number) =>
-    Array.from({ length: count }, (_, at) => mark(at + 1)).join(', ');
-  const values = `${name} (${COLUMNS}) VALUES (${marks(6)})`;
-  const where = KEY.split(', ').map((column, at) => `${column} = ${mark(at + 1)}`);
+  const mark = (at: number) => (dialect === 'postgres' ? `$${at + 1}` : '?');
+  const given = literals?.insert ?? COLUMNS.split(', ').map((_, at) => mark(at));
+  const values = `${name} (${COLUMNS}) VALUES (${given.join(', ')})`;
+  const where = KEY.split(', ').map((column, at) => `${column} = ${literals?.key[at] ?? mark(at)}`);
   return {
     insert:
       dialect === 'mysql'
@@ -69,11 +73,29 @@ function schemaOf(table: string): string | undefined {
   return dot < 0 ? undefined : table.slice(0, dot);
 }
 
+function varchar(length: number): string {
+  return `VARCHAR(${length})`;
+}
+
+/**
+ * dtm's Go client names the constraint `uniq_barrier` in its insert, and a schema can have only one of that
+ * name. The first table gets it, or in dtm's schema the default table.
+ */
+function postgresTable(name: string): string {
+  const create = (constraint: string) =>
+    `CREATE TABLE IF NOT EXISTS ${name} (id BIGSERIAL PRIMARY KEY, ${columns(varchar)},` +
+    ' create_time TIMESTAMPTZ DEFAULT now(), update_time TIMESTAMPTZ DEFAULT now(),' +
+    ` ${constraint}UNIQUE (${KEY}))`;
+  const named = create('CONSTRAINT uniq_barrier ');
+  if (name === DEFAULT_TABLE) return named;
+  if (schemaOf(name) === schemaOf(DEFAULT_TABLE)) return create('');
+  return `DO $$ BEGIN ${named}; EXCEPTION WHEN duplicate_table THEN ${create('')}; END $$`;
+}
+
 /** The statements that create the table where it is missing; dtm's other clients can share it. */
 export function barrierSchema(dialect: SqlDialect, table = defaultTable(dialect)): string[] {
   const name = checkTable(table);
   const schema = schemaOf(name);
-  const varchar = (length: number) => `VARCHAR(${length})`;
   switch (dialect) {
     case 'mysql':
       return [
@@ -86,10 +108,7 @@ export function barrierSchema(dialect: SqlDialect, table = defaultTable(dialect)
     case 'postgres':
       return [
         ...(schema === undefined ? [] : [`CREATE SCHEMA IF NOT EXISTS ${schema}`]),
-        `CREATE TABLE IF NOT EXISTS ${name} (id BIGSERIAL PRIMARY KEY, ${columns(varchar)},` +
-          ' create_time TIMESTAMPTZ DEFAULT now(), update_time TIMESTAMPTZ DEFAULT now(),' +
-          // dtm's Go client names this constraint in its insert.
-          ` CONSTRAINT uniq_barrier UNIQUE (${KEY}))`,
+        postgresTable(name),
       ];
     case 'sqlite':
       return [

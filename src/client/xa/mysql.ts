@@ -1,19 +1,35 @@
 // XA on MySQL and MariaDB, with `mysql2/promise`.
 //
-// Invariant: "unknown xid" counts as done only when the database does not list the xid as prepared. A
+// Invariant: "unknown xid" counts as not prepared only when the database does not list the xid as prepared. A
 // prepared transaction stays with its connection until the server has noticed that the connection is
 // gone; until then another connection's XA COMMIT is answered with the very same error.
 
-import { type MysqlConnection, type MysqlPool, MysqlSession } from '../barrier/mysql.ts';
+import {
+  hasErrno,
+  lastColumn,
+  type MysqlConnection,
+  type MysqlPool,
+  openMysqlSession,
+} from '../barrier/mysql.ts';
 import { xaRow } from '../barrier/rules.ts';
+import { committedReason, settleRow } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
 import { FailureError, UsageError } from '../errors.ts';
-import { type XaBranchId, type XaResource, xidOf } from './resource.ts';
+import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resource.ts';
 
 const XID_BYTES_MAX = 64;
 const UNKNOWN_XID = 1397;
 const ATTACHED_RETRIES = 20;
 const ATTACHED_PAUSE_MS = 25;
+/**
+ * A rollback that waits for the row of a first phase may wait for one that prepares, and that only the next
+ * call of the rollback can end.
+ */
+const LOCK_WAIT_SECONDS = 2;
+const SAVE_SETTINGS =
+  'SET @assent_autocommit = @@autocommit, @assent_lock_wait = @@innodb_lock_wait_timeout';
+const RESTORE_SETTINGS =
+  'SET autocommit = @assent_autocommit, innodb_lock_wait_timeout = @assent_lock_wait';
 
 /** In hexadecimal: no quoting, the same bytes as the text. */
 function xidLiteral(branch: XaBranchId): string {
@@ -23,10 +39,6 @@ function xidLiteral(branch: XaBranchId): string {
     throw new UsageError(`${limit}: "${xidOf(branch)}" has ${bytes.length}`);
   }
   return `X'${bytes.toString('hex')}'`;
-}
-
-function isUnknownXid(error: unknown): boolean {
-  return error instanceof Error && 'errno' in error && error.errno === UNKNOWN_XID;
 }
 
 export class MysqlXaResource<Connection extends MysqlConnection> implements XaResource<Connection> {
@@ -43,8 +55,8 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
     business: (connection: Connection) => Promise<T>,
   ): Promise<T> {
     const xid = xidLiteral(branch);
-    const connection = await this.#pool.getConnection();
-    const session = new MysqlSession(connection, this.#table);
+    const session = await openMysqlSession(this.#pool, this.#table);
+    const { connection } = session;
     try {
       await connection.query(`XA START ${xid}`);
       if (!(await session.insert(xaRow(branch, 'action')))) {
@@ -61,32 +73,41 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
   }
 
   async finish(branch: XaBranchId, decision: 'commit' | 'rollback'): Promise<void> {
-    const connection = await this.#pool.getConnection();
-    const session = new MysqlSession(connection, this.#table);
+    const session = await openMysqlSession(this.#pool, this.#table);
+    const { connection } = session;
     let broken = true;
     try {
-      await this.#end(connection, branch, decision);
-      // A first phase that comes after this finds the row and stops.
-      if (decision === 'rollback') await session.insert(xaRow(branch, 'rollback'));
+      await connection.query(SAVE_SETTINGS);
+      // Without autocommit, a connection cannot end the XA transaction of another.
+      await connection.query(`SET autocommit = 1, innodb_lock_wait_timeout = ${LOCK_WAIT_SECONDS}`);
+      const wasPrepared = await this.#end(connection, branch, decision);
+      if (decision === 'rollback') {
+        // A first phase that comes after this finds the row and stops.
+        checkOutcome(branch, decision, await settleRow(session, xaRow(branch, 'rollback')));
+      } else if (!wasPrepared) {
+        checkOutcome(branch, decision, await committedReason(session, xaRow(branch, 'action')));
+      }
+      await connection.query(RESTORE_SETTINGS);
       broken = false;
     } finally {
       session.release(broken);
     }
   }
 
+  /** False: the database has no such prepared transaction. */
   async #end(
     connection: Connection,
     branch: XaBranchId,
     decision: 'commit' | 'rollback',
-  ): Promise<void> {
+  ): Promise<boolean> {
     const statement = `XA ${decision === 'commit' ? 'COMMIT' : 'ROLLBACK'} ${xidLiteral(branch)}`;
     for (let tried = 1; ; tried += 1) {
       try {
         await connection.query(statement);
-        return;
+        return true;
       } catch (error) {
-        if (!isUnknownXid(error)) throw error;
-        if (!(await stillPrepared(connection, xidOf(branch)))) return;
+        if (!hasErrno(error, UNKNOWN_XID)) throw error;
+        if (!(await stillPrepared(connection, xidOf(branch)))) return false;
         if (tried > ATTACHED_RETRIES) throw error;
       }
       await new Promise((resolve) => setTimeout(resolve, ATTACHED_PAUSE_MS));
@@ -95,12 +116,8 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
 }
 
 async function stillPrepared(connection: MysqlConnection, xid: string): Promise<boolean> {
-  const bytes = Buffer.from(xid);
   try {
-    const [rows] = await connection.query('XA RECOVER');
-    return (rows as readonly Readonly<Record<string, unknown>>[]).some(({ data }) =>
-      Buffer.isBuffer(data) ? data.equals(bytes) : data === xid,
-    );
+    return (await lastColumn(connection, 'XA RECOVER')).includes(xid);
   } catch (error) {
     if (await detachesOnPrepare(connection)) return false;
     throw new UsageError('XA needs the privilege XA_RECOVER_ADMIN: the xid is unknown here', error);
@@ -110,9 +127,7 @@ async function stillPrepared(connection: MysqlConnection, xid: string): Promise<
 /** MySQL from 8.0.29: a prepared transaction belongs to no connection, so an unknown xid is unknown. */
 async function detachesOnPrepare(connection: MysqlConnection): Promise<boolean> {
   try {
-    const [rows] = await connection.query('SELECT @@xa_detach_on_prepare AS detaches');
-    const [first] = rows as readonly Readonly<Record<string, unknown>>[];
-    return first?.['detaches'] === 1;
+    return (await lastColumn(connection, 'SELECT @@xa_detach_on_prepare'))[0] === '1';
   } catch {
     // No such variable: an older MySQL, or MariaDB.
     return false;

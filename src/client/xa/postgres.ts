@@ -1,10 +1,17 @@
 // XA on PostgreSQL, with `pg`: prepared transactions. The server needs max_prepared_transactions > 0.
 
-import { type PgConnection, type PgPool, PostgresSession } from '../barrier/postgres.ts';
+import {
+  openPostgresSession,
+  type PgConnection,
+  type PgPool,
+  type PostgresSession,
+  surviveErrorsOf,
+} from '../barrier/postgres.ts';
 import { type BarrierRow, xaRow } from '../barrier/rules.ts';
+import { committedReason } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
 import { CommitUnknownError, FailureError, UsageError } from '../errors.ts';
-import { type XaBranchId, type XaResource, xidOf } from './resource.ts';
+import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resource.ts';
 
 const XID_BYTES_MAX = 199;
 const UNDEFINED_OBJECT = '42704';
@@ -32,6 +39,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
   readonly #table: string;
 
   constructor(pool: PgPool<Connection>, table: string) {
+    surviveErrorsOf(pool);
     this.#pool = pool;
     this.#table = table;
   }
@@ -41,8 +49,8 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
     business: (connection: Connection) => Promise<T>,
   ): Promise<T> {
     const xid = xidLiteral(branch);
-    const connection = await this.#pool.connect();
-    const session = new PostgresSession(connection, this.#table);
+    const session = await openPostgresSession(this.#pool, this.#table);
+    const { connection } = session;
     let broken = true;
     try {
       await session.begin();
@@ -69,15 +77,22 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
   }
 
   async finish(branch: XaBranchId, decision: 'commit' | 'rollback'): Promise<void> {
-    const connection = await this.#pool.connect();
-    const session = new PostgresSession(connection, this.#table);
+    const session = await openPostgresSession(this.#pool, this.#table);
+    const { connection } = session;
     const verb = decision === 'commit' ? 'COMMIT' : 'ROLLBACK';
     let broken = true;
     try {
-      await connection.query(`${verb} PREPARED ${xidLiteral(branch)}`).catch((error: unknown) => {
-        if (!isUnknownXid(error)) throw error;
-      });
+      const wasPrepared = await connection.query(`${verb} PREPARED ${xidLiteral(branch)}`).then(
+        () => true,
+        (error: unknown) => {
+          if (!isUnknownXid(error)) throw error;
+          return false;
+        },
+      );
       if (decision === 'rollback') await blockLatePhase(session, branch);
+      if (!wasPrepared) {
+        checkOutcome(branch, decision, await committedReason(session, xaRow(branch, 'action')));
+      }
       broken = false;
     } finally {
       session.release(broken);

@@ -56,13 +56,13 @@ function postgresLedger(url: string): Ledger {
 }
 
 export function connectLedger({ kind, url }: Pick<SqlServer, 'kind' | 'url'>): Ledger {
-  return kind === 'mariadb' ? mariaLedger(url) : postgresLedger(url);
+  return kind === 'postgresql' ? postgresLedger(url) : mariaLedger(url);
 }
 
 /** With the tables, and `accounts` accounts of 100 each. */
 export async function openLedger(server: SqlServer, accounts: number): Promise<Ledger> {
   const ledger = connectLedger(server);
-  const dialect = server.kind === 'mariadb' ? 'mysql' : 'postgres';
+  const dialect = server.kind === 'postgresql' ? 'postgres' : 'mysql';
   for (const statement of barrierSchema(dialect)) await ledger.query(statement);
   await ledger.query('CREATE TABLE account (id INT PRIMARY KEY, balance INT NOT NULL)');
   for (let id = 1; id <= accounts; id += 1) {

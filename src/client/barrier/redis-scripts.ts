@@ -1,0 +1,69 @@
+// The Lua scripts of the barrier on Redis.
+//
+// Invariants
+//   R1. Redis does not roll a script back. So a change is recorded after it was made, and taken back if it cannot
+//       be recorded.
+//   R2. No key is written that Redis may evict. A `volatile-*` policy evicts keys with a TTL, so there they get
+//       none: a sorted set has their times, and each write deletes a few that are over. An `allkeys-*` policy is
+//       refused. The policy is read from INFO, because managed servers disable CONFIG.
+//
+// In all scripts KEYS[1] is the sorted set, ARGV[1] the expiry in seconds, and ARGV[2] is not empty if the
+// program accepts eviction.
+
+/** Before the policy, in the reply of a script that has refused to run. */
+export const EVICTS = 'EVICTS ';
+/** Before the number of a hash slot, in a key that only says where the barrier's key is. */
+export const POINTER = 'slot:';
+
+const PRELUDE = `
+local hasTtl = true
+if ARGV[2] == '' then
+  local info = redis.pcall('INFO', 'memory')
+  if type(info) ~= 'string' then info = '' end
+  local policy = string.match(info, 'maxmemory_policy:([%w-]+)') or 'unknown'
+  if string.find(policy, '^allkeys') and string.match(info, '\\nmaxmemory:(%d+)') ~= '0' then
+    return '${EVICTS}' .. policy
+  end
+  hasTtl = policy == 'noeviction'
+end
+
+local function remember(key, value)
+  local now = (not hasTtl or redis.call('EXISTS', KEYS[1]) == 1) and redis.call('TIME')[1]
+  if now then
+    for _, over in ipairs(redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', '(' .. now, 'LIMIT', 0, 8)) do
+      redis.call('DEL', over)
+      redis.call('ZREM', KEYS[1], over)
+    end
+  end
+  if hasTtl then return redis.call('SET', key, value, 'EX', ARGV[1]) end
+  redis.call('ZADD', KEYS[1], now + ARGV[1], key)
+  return redis.call('SET', key, value)
+end
+`;
+
+/** KEYS: …, account, own key, and the origin's key if there is one. ARGV: …, the amount and its negative. */
+export const ADJUST = `${PRELUDE}
+local own = redis.call('GET', KEYS[3])
+local origin = KEYS[4] and redis.call('GET', KEYS[4])
+if string.find(own or origin or '', '^${POINTER}') then return 'CROSSSLOT' end
+if own then return 'REPEATED' end
+if KEYS[4] and (not origin or origin == 'rollback') then
+  if not origin then remember(KEYS[4], 'rollback') end
+  remember(KEYS[3], 'op')
+  return 'EMPTY'
+end
+local balance = redis.call('GET', KEYS[2])
+if balance == false or balance + ARGV[3] < 0 then return 'FAILURE' end
+local changed = redis.call('INCRBY', KEYS[2], ARGV[3])
+local isRecorded, problem = pcall(remember, KEYS[3], 'op')
+if isRecorded then return changed end
+redis.call('INCRBY', KEYS[2], ARGV[4])
+return redis.error_reply(type(problem) == 'table' and problem.err or problem)
+`;
+
+/** KEYS: …, a key. ARGV: …, its value if it has none; empty: it is only read. Answers the earlier value. */
+export const CLAIM = `${PRELUDE}
+local found = redis.call('GET', KEYS[2])
+if not found and ARGV[3] ~= '' then remember(KEYS[2], ARGV[3]) end
+return found
+`;
