@@ -5,7 +5,7 @@ umask 077
 
 USAGE="usage: cluster/certificates.sh authority FOLDER
        cluster/certificates.sh api FOLDER NAME HOST...    for the APIs of a node, by every name and address that clients use
-       cluster/certificates.sh peer FOLDER NAME           for a node towards the other nodes
+       cluster/certificates.sh peer FOLDER NAME [NODE...] for a node towards the other nodes; NODE binds it to an id, or to the host of a member
        cluster/certificates.sh client FOLDER NAME         for a service or a person
 It writes FOLDER/NAME.pem and FOLDER/NAME-key.pem. They last for DAYS days: 365, or 3650 for an authority."
 
@@ -18,7 +18,14 @@ kind="${1:-}" folder="${2:-}" name="${3:-authority}" days="${DAYS:-365}"
 case "$kind $#" in
   '--help 1' | '-h 1') echo "$USAGE" && exit ;;
   'authority 2') days="${DAYS:-3650}" ;;
-  'peer 3') purposes=serverAuth,clientAuth names=DNS:assent-peer ;;
+  'peer '*)
+    (($# > 2)) || die "$USAGE" 2
+    purposes=serverAuth,clientAuth names=DNS:assent-peer
+    for node in "${@:4}"; do
+      [[ $node =~ ^[A-Za-z0-9:._-]+$ ]] || die "NODE must be an id, a name or an address, not \"$node\"" 2
+      if [[ $node =~ ^[0-9]+$ ]]; then names+=",URI:assent://node/$node"; else names+=",URI:assent://host/$node"; fi
+    done
+    ;;
   'client 3') purposes=clientAuth names="DNS:$name" ;;
   'api '*)
     (($# > 3)) || die "$USAGE" 2

@@ -88,6 +88,8 @@ make_folder() {
   local dir="$DATA_DIR/node-$1"
   mkdir --parents "$dir"
   echo "$3" >"$dir/build"
+  # It gets the secret of the cluster.
+  (umask 077 && touch "$dir/node.yaml")
   cat >"$dir/node.yaml" <<EOM
 # A node of a local cluster, written by the scripts in cluster/. Keys: docs/configuration.md
 HttpPort: $2

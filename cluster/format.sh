@@ -11,6 +11,7 @@ require_base_port
 http_port_of() { echo $((BASE_PORT + 10 * ($1 - 1))); }
 random_id() { node -e 'console.log(require("node:crypto").randomBytes(8).toString("hex"))'; }
 cluster_id="$(random_id)"
+secret="$(node -e 'console.log(require("node:crypto").randomBytes(32).toString("hex"))')"
 # What is formatted in part is no cluster, and nothing has run on it yet.
 give_up() {
   local made
@@ -27,6 +28,8 @@ for id in $(seq "$size"); do
   make_folder "$id" "$(http_port_of "$id")" "$build" "$id"
   echo "$id" >"$dir/node.id"
   {
+    # Releases before 0.9 refuse the key.
+    if [ -f "$(build_dir "$build")/dist/server/peer/secrets.js" ]; then echo "  secret: \"$secret\""; fi
     echo "  peers:"
     for peer in $(seq "$size"); do
       echo "    - { id: $peer, host: 127.0.0.1, port: $(($(http_port_of "$peer") + 2)) }"

@@ -34,14 +34,15 @@ cluster_build() { node_build "$(leader_id || member_ids | sed --quiet 1p)"; }
 
 # Prints the folder of a node that waits to be admitted. Makes one on the next ports if there is none.
 spare_folder() {
-  local place http taken
+  local place http taken secret
   if node_dir "$(node_ids | sed --quiet '/^new-/{p;q}')"; then return; fi
   place=$(($(places | tail --lines=1) + 1))
   http=$(($(first_port) + 10 * (place - 1)))
   taken="$(node "$CLUSTER_DIR/free-ports.mjs" "new-$place,"{"$http,HTTP","$((http + 1)),gRPC","$((http + 2)),peers"})" ||
     die "$taken"
+  secret="$(sed --quiet '/^  secret: /{p;q}' "$DATA_DIR"/node-*/node.yaml)"
   make_folder "$place" "$http" "$(cluster_build)"
-  echo "  join: true" >>"$DATA_DIR/node-$place/node.yaml"
+  printf '%s\n' ${secret:+"$secret"} "  join: true" >>"$DATA_DIR/node-$place/node.yaml"
   echo "$DATA_DIR/node-$place"
 }
 

@@ -251,6 +251,9 @@ spec:
             # This is for the command `assent` in `kubectl exec`.
             - name: ASSENT_ENDPOINTS
               value: http://127.0.0.1:36789
+            - name: ASSENT_CLUSTER__SECRET
+              valueFrom:
+                secretKeyRef: { name: "assent-cluster", key: "secret", optional: true }
           ports:
             - { name: grpc, containerPort: 36790 }
             - { name: http, containerPort: 36789 }

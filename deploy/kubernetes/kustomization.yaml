@@ -1,3 +1,5 @@
+# kubectl apply -f deploy/kubernetes/namespace.yaml
+# openssl rand -hex 32 | tr -d '\n' | kubectl -n assent create secret generic assent-cluster --from-file=secret=/dev/stdin
 # kubectl apply -k deploy/kubernetes
 #
 # The settings contain the namespace, the names and the number of the pods. So do not change these with kustomize, but make

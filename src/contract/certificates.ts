@@ -31,7 +31,13 @@ export const CERTIFICATES_ENDPOINTS = {
   'GET /v1/certificates': {
     summary: 'Shows the certificates and authorities that this node uses. It needs no leader.',
     input: NOTHING,
-    answer: z.object({ uses }),
+    answer: z.object({
+      uses,
+      warnings: z
+        .array(z.string())
+        .optional()
+        .describe('What leaves the peer port of this node open to strangers, if anything does.'),
+    }),
   },
   'POST /v1/certificates/reload': {
     summary: 'Makes this node read its certificates, keys and authorities now. It needs no leader.',

@@ -57,6 +57,7 @@ export const OUTPUTS = {
           'backup',
           'webhooks',
           'certificates',
+          'peers',
         ]),
         state: z.enum(['ok', 'warning', 'problem']),
         message: z.string(),

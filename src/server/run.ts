@@ -3,7 +3,7 @@
 import { setFlagsFromString } from 'node:v8';
 import type { Fatal, Logger } from '../raft/index.ts';
 import { VERSION } from './command-line.ts';
-import type { LoadedConfig } from './config/index.ts';
+import { exposureWarnings, type LoadedConfig } from './config/index.ts';
 import { EXIT, exitCodeOf } from './exit.ts';
 import { keepSessionsForTheirStreams } from './http2-sessions.ts';
 import { nodeLog } from './logger.ts';
@@ -48,7 +48,11 @@ export async function runNode(loaded: LoadedConfig): Promise<Node> {
   let nodeId = (): number => config.node.id;
   const logger = nodeLog(config, () => nodeId());
   const fewFiles = openFilesWarning(config, processLimits());
-  for (const warning of [...loaded.warnings, ...(fewFiles === undefined ? [] : [fewFiles])]) {
+  for (const warning of [
+    ...loaded.warnings,
+    ...exposureWarnings(config),
+    ...(fewFiles === undefined ? [] : [fewFiles]),
+  ]) {
     logger.warn({ warning }, 'configuration');
   }
   const fatal = createFatal(logger);

@@ -16,6 +16,7 @@ import {
   type SelfIdentity,
   type SocketFactory,
 } from '../../src/server/peer/index.ts';
+import { DEFAULT_TRUST, type PeerTrust } from '../../src/server/peer/secrets.ts';
 import { SeededRandom, SILENT } from './raft-memory.ts';
 import { turnClock } from './turn-clock.ts';
 
@@ -37,6 +38,9 @@ export interface PeerOptions {
   readonly self?: Partial<SelfIdentity>;
   readonly limits?: Partial<PeerLimits>;
   readonly sockets?: SocketFactory;
+  readonly trust?: Partial<PeerTrust>;
+  /** The cluster version with which the cluster was founded. */
+  readonly version?: number;
   readonly port?: number;
   readonly started?: boolean;
   /** Whether a connection gets through, given how many were dialled before it. Otherwise it is refused. */
@@ -69,8 +73,13 @@ export class PeerFixture {
         bootId: 1,
         ...options.self,
       },
-      roster: { founding: { voters: [] }, fallbacks: new Map(), overrides: new Map() },
-      removed: () => undefined,
+      roster: {
+        founding: { voters: [], version: options.version ?? 1 },
+        fallbacks: new Map(),
+        overrides: new Map(),
+      },
+      trust: { ...DEFAULT_TRUST, ...options.trust },
+      removed: () => reports.push({ kind: 'removed', peer: nodeId, atMs: turnClock.monotonicMs() }),
       listen: { host: '127.0.0.1', port: options.port ?? 0 },
       clock: turnClock,
       random: new SeededRandom(nodeId),

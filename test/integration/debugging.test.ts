@@ -177,6 +177,7 @@ it('no secret and no payload is in the debug lines, or in the bundle of an admin
     ...provider.flags,
     'security.adminToken': ADMIN_TOKEN,
     'security.oidcClientSecret': 'canary',
+    'cluster.secret': 'canary'.repeat(6),
     'etcd.driver': 'dtm-driver-gozero',
     'etcd.target': 'etcd://127.0.0.1:1/dtm?user=canary&password=canary',
     'security.jwksUrl': 'http://127.0.0.1:8/keys?key=canary',

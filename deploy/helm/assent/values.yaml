@@ -30,6 +30,10 @@ settings:
 # A Secret with one token of at least 32 random characters, for security.adminToken.
 adminToken: { secretName: "", key: token }
 
+# A Secret with at least 32 random characters, for cluster.secret. Without a name, NAME-cluster is used if it exists.
+# `required` is cluster.requireSecret.
+clusterSecret: { secretName: "", key: secret, required: true }
+
 # For each, name a Secret with tls.crt, tls.key and ca.crt, or an issuer of cert-manager that fills all three.
 tls:
   api:

@@ -30,6 +30,7 @@ const NEXT = {
   backup: 'backup status',
   webhooks: 'webhook list',
   certificates: 'cert show',
+  peers: 'config list',
 };
 
 function finding(
@@ -154,11 +155,24 @@ function ofCertificates(nodes: readonly Certified[], nowMs: number): Finding {
   );
 }
 
+function ofPeerPorts(nodes: readonly Certified[]): readonly Finding[] {
+  const warnings = new Set(nodes.flatMap(({ answer }) => answer?.warnings ?? []));
+  if (warnings.size === 0) return [];
+  return [
+    finding(
+      'peers',
+      '',
+      [],
+      [...warnings].map((warning) => `Open to strangers: ${warning}.`),
+    ),
+  ];
+}
+
 const check = command({
   name: 'check',
   summary: 'Says whether all is well, and ends with code 5 if it is not.',
   details:
-    'It looks at the endpoints, the members, the transactions, the targets, the archive, the scheduled backups, the web hooks and the certificates. A warning does not change the exit code.',
+    'It looks at the endpoints, the members, the transactions, the targets, the archive, the scheduled backups, the web hooks, the certificates and the peer ports. A warning does not change the exit code.',
   options: {
     patience: orElse(
       '5m',
@@ -180,6 +194,7 @@ const check = command({
             ...(await ofPlatform(cluster, terminal.nowMs())),
           ]),
       ofCertificates(nodes, terminal.nowMs()),
+      ...ofPeerPorts(nodes),
     ];
     return { healthy: checks.every(({ state }) => state !== 'problem'), checks };
   },

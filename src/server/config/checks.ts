@@ -3,7 +3,7 @@
 import { isIP } from 'node:net';
 import { addressText, parseAddress, splitAddresses } from '../addresses.ts';
 import { egressProblems } from '../egress/rules.ts';
-import { accessProblems } from './access-lists.ts';
+import { accessProblems, itemsOf } from './access-lists.ts';
 import { etcdProblems } from './etcd.ts';
 import { safekeepingProblems } from './safekeeping.ts';
 import type { Config } from './schema.ts';
@@ -83,6 +83,12 @@ function joiningProblems({ cluster, listen }: Config): readonly string[] {
   if (cluster.join && expect > 0) {
     problems.push(
       `cluster.join is true and cluster.expect is ${expect}; the first is for a cluster that exists, the second founds a new one`,
+    );
+  }
+  const secrets = itemsOf(cluster.secret);
+  if (secrets.length > 2 || secrets.some((secret) => !/^[\w+/=-]{32,256}$/.test(secret))) {
+    problems.push(
+      'cluster.secret must be 32 to 256 characters of hex or base64, or two such with a comma between them; "openssl rand -hex 32" makes one',
     );
   }
   if (expect === 1) {

@@ -18,6 +18,7 @@ import { parseSetting } from './values.ts';
 
 export { isPostableUrl } from './checks.ts';
 export { type EtcdSettings, etcdSettingsOf } from './etcd.ts';
+export { exposureWarnings } from './exposure.ts';
 export { LiveSettings } from './live-settings.ts';
 export type { Config } from './schema.ts';
 export { readPairs } from './tracing.ts';

@@ -10,9 +10,10 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { isToItself, NameLookups } from '../../engine/index.ts';
 import type { Cancel, Clock } from '../../raft/index.ts';
 import { PeerError, systemCode } from './errors.ts';
-import { FRAME, FrameParser, makeFrame } from './frames.ts';
+import { FRAME, FrameParser } from './frames.ts';
 import { decodeRefusal, type Judged, type Refusal, type SelfIdentity } from './handshake.ts';
 import type { PeerLimits } from './limits.ts';
+import { Introduction, type Secrets } from './sealing.ts';
 
 export type DialFailure =
   /** No process listens there. */
@@ -24,7 +25,8 @@ export interface DialTarget {
   readonly host: string;
   readonly port: number;
   readonly hello: () => Buffer;
-  readonly judge: (welcome: Buffer) => Judged<SelfIdentity>;
+  readonly secrets: () => Secrets;
+  readonly judge: (welcome: Buffer, socket: Socket) => Judged<SelfIdentity>;
 }
 
 export interface DialDeps {
@@ -50,6 +52,7 @@ class Attempt {
   readonly #target: DialTarget;
   readonly #handlers: DialHandlers;
   readonly #parser: FrameParser;
+  readonly #introduction = new Introduction();
   #socket: Socket;
   #cancelTimer: Cancel;
   #isSecuring = false;
@@ -61,7 +64,7 @@ class Attempt {
     this.#handlers = handlers;
     const { clock, limits, sockets } = deps;
     this.#parser = new FrameParser(limits.helloBytesMax, (type, payload) =>
-      this.#answered(type, payload),
+      this.#received(type, payload),
     );
     this.#cancelTimer = clock.after(limits.connectMsMax, () =>
       this.#unreachable('connecting took too long'),
@@ -121,7 +124,24 @@ class Attempt {
         this.#unreachable(whyUnreadable(chunk, cause));
       }
     });
-    this.#socket.write(makeFrame(FRAME.hello, this.#target.hello()));
+    const { hello, secrets } = this.#target;
+    this.#socket.write(this.#introduction.opening(secrets().allowsUnsealed ? hello() : undefined));
+  }
+
+  #received(type: number, payload: Buffer): void {
+    const { keys, allowsUnsealed } = this.#target.secrets();
+    if (type === FRAME.challenge) {
+      this.#socket.write(this.#introduction.respond(payload, keys, this.#target.hello()));
+    } else if (type === FRAME.sealed) {
+      const answer = this.#introduction.open(payload);
+      this.#parser.expectChecksums();
+      this.#answered(answer.type, answer.payload);
+    } else if (allowsUnsealed) {
+      this.#answered(type, payload);
+    } else {
+      const said = type === FRAME.refuse ? decodeRefusal(payload) : undefined;
+      this.#fail({ kind: 'handshake', refusal: unproven(said) });
+    }
   }
 
   #answered(type: number, payload: Buffer): void {
@@ -133,7 +153,7 @@ class Attempt {
       this.#unreachable(`frame ${type} instead of a welcome`);
       return;
     }
-    const judged = this.#target.judge(payload);
+    const judged = this.#target.judge(payload, this.#socket);
     if (!judged.ok) this.#fail({ kind: 'handshake', refusal: judged.refusal });
     else if (this.#end()) this.#handlers.opened(this.#socket, this.#parser, judged.value);
   }
@@ -154,6 +174,15 @@ class Attempt {
     this.#socket.removeAllListeners('data');
     return true;
   }
+}
+
+/** Anybody can say such a thing, so it may be shown to an operator, but nothing may follow from it. */
+function unproven(said: Refusal | undefined): Refusal {
+  const tooOld = 'the node at this address proves no secret; upgrade it first';
+  if (said?.code === 'waiting' && said.newcomer !== undefined)
+    return { code: 'waiting', message: tooOld };
+  if (said !== undefined && ['tls', 'foreignCluster', 'waiting'].includes(said.code)) return said;
+  return { code: 'unknownVersion', message: tooOld };
 }
 
 /** Operators easily name the wrong one of the ports of a node. */

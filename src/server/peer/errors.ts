@@ -4,6 +4,7 @@ export type PeerErrorCode =
   /** The other side broke the protocol: the connection is closed. */
   | 'frameTooLarge'
   | 'malformed'
+  | 'checksum'
   | 'unexpectedFrame'
   /** The snapshot arrived damaged, or its stream was cut or stalled. */
   | 'snapshotDamaged'

@@ -3,10 +3,14 @@
 // Owns: `length u32 · type u8 · payload`, big-endian, where length counts type and payload; cutting a
 // byte stream into frames. Does not own: what a payload means.
 //
+// After a sealed handshake each frame follows `~length u32 · crc32 u32`. The length has its own check, because a damaged one
+// would make the reader wait for bytes that never come.
+//
 // Invariant: a length is judged before anything is kept for it, so that no peer can make this node
 // hold more than the bound of the connection.
 
 import { Buffer } from 'node:buffer';
+import { crc32 } from 'node:zlib';
 import { PeerError } from './errors.ts';
 
 export const FRAME = {
@@ -23,10 +27,13 @@ export const FRAME = {
   snapshotEnd: 11,
   snapshotDone: 12,
   snapshotFailed: 13,
+  challenge: 14,
+  sealed: 15,
 } as const;
 
 export const FRAME_HEADER_BYTES = 5;
 const LENGTH_BYTES = 4;
+const CHECK_BYTES = 8;
 
 /** Writes the header into the first bytes of `bytes`, which the payload follows. */
 export function sealFrame(type: number, bytes: Uint8Array): Buffer {
@@ -49,6 +56,14 @@ export function makeFrame(type: number, ...parts: readonly Uint8Array[]): Buffer
   return sealFrame(type, frame);
 }
 
+export function withChecksum(frame: Buffer): Buffer {
+  const checked = Buffer.allocUnsafe(CHECK_BYTES + frame.length);
+  checked.writeInt32BE(~(frame.length - LENGTH_BYTES), 0);
+  checked.writeUInt32BE(crc32(frame), LENGTH_BYTES);
+  checked.set(frame, CHECK_BYTES);
+  return checked;
+}
+
 export type FrameHandler = (type: number, payload: Buffer) => void;
 
 export class FrameParser {
@@ -57,6 +72,7 @@ export class FrameParser {
   #bytes = 0;
   #neededBytes = FRAME_HEADER_BYTES;
   #onFrame: FrameHandler;
+  #checkBytes = 0;
   #closed = false;
 
   constructor(bytesMax: number, onFrame: FrameHandler) {
@@ -70,6 +86,16 @@ export class FrameParser {
     this.#onFrame = onFrame;
   }
 
+  /** It holds for both directions of the connection. */
+  get hasChecksums(): boolean {
+    return this.#checkBytes > 0;
+  }
+
+  /** From the next frame on. */
+  expectChecksums(): void {
+    this.#checkBytes = CHECK_BYTES;
+  }
+
   /** Nothing that is still buffered will be handed out. */
   close(): void {
     this.#closed = true;
@@ -78,7 +104,7 @@ export class FrameParser {
 
   /**
    * Hands out every frame that is complete. Payloads are views.
-   * @throws {PeerError} `frameTooLarge` or `malformed`.
+   * @throws {PeerError} `frameTooLarge`, `malformed` or `checksum`.
    */
   push(chunk: Buffer): void {
     if (this.#closed) return;
@@ -91,7 +117,14 @@ export class FrameParser {
       this.#neededBytes = this.#frameBytes(data, at);
       if (data.length - at < this.#neededBytes) break;
       const end = at + this.#neededBytes;
-      this.#onFrame(data.readUInt8(at + LENGTH_BYTES), data.subarray(at + FRAME_HEADER_BYTES, end));
+      const start = at + this.#checkBytes;
+      if (start > at && crc32(data.subarray(start, end)) !== data.readUInt32BE(at + LENGTH_BYTES)) {
+        throw new PeerError('checksum', 'a frame was damaged on its way');
+      }
+      this.#onFrame(
+        data.readUInt8(start + LENGTH_BYTES),
+        data.subarray(start + FRAME_HEADER_BYTES, end),
+      );
       if (this.#isClosed()) return;
       at = end;
     }
@@ -104,12 +137,16 @@ export class FrameParser {
   }
 
   #frameBytes(data: Buffer, at: number): number {
-    if (data.length - at < FRAME_HEADER_BYTES) return FRAME_HEADER_BYTES;
-    const length = data.readUInt32BE(at);
+    const checkBytes = this.#checkBytes;
+    if (data.length - at < checkBytes + FRAME_HEADER_BYTES) return checkBytes + FRAME_HEADER_BYTES;
+    const length = data.readUInt32BE(at + checkBytes);
+    if (checkBytes > 0 && data.readInt32BE(at) !== ~length) {
+      throw new PeerError('checksum', 'the length of a frame was damaged on its way');
+    }
     if (length === 0) throw new PeerError('malformed', 'a frame without a type');
     if (length > this.#bytesMax) {
       throw new PeerError('frameTooLarge', `a frame of ${length} bytes, at most ${this.#bytesMax}`);
     }
-    return LENGTH_BYTES + length;
+    return checkBytes + LENGTH_BYTES + length;
   }
 }

@@ -1,7 +1,7 @@
-// Who is at the other end: the first frame in each direction of every connection.
+// Who is at the other end: the first message in each direction of every connection.
 //
 // Owns: the content of hello, welcome and refuse, and the judgement of both sides. Does not own:
-// when they are sent.
+// when they are sent, and how they are sealed (sealing.ts).
 //
 // Invariants: nothing is read from or written to a connection before both sides agreed on cluster, node ids,
 // birth ids and protocol version: a node that lost its data, or belongs to another cluster, could otherwise
@@ -110,6 +110,17 @@ export function encodeHello(hello: Hello): Buffer {
 
 export function encodeWelcome(self: SelfIdentity): Buffer {
   return encodeIdentified(self);
+}
+
+/** The first frame of a sealed handshake. A node of 0.8 ignores the nonce, and answers the hello if there is one. */
+export function encodeOpening(nonce: string, hello: Buffer | undefined): Buffer {
+  return encodeIdentified({ ...(hello && parseObject(hello.subarray(PREFIX_BYTES))), nonce });
+}
+
+export function nonceOfOpening(payload: Buffer): string | undefined {
+  const content = readIdentified(payload);
+  const nonce = content.ok ? content.value['nonce'] : undefined;
+  return typeof nonce === 'string' && /^[0-9a-f]{32}$/.test(nonce) ? nonce : undefined;
 }
 
 function encodeIdentified(content: object): Buffer {

@@ -3,8 +3,9 @@
 // Owns: the accepting side of the handshake, and handing the frames of an agreed connection to the
 // lane that it is for. Does not own: what is done with them, how many connections there may be.
 //
-// Invariants: until the handshake is done, the other side may send only one small frame, within a deadline. A refusal
-// says why. A message counts only if its sender, addressee and boot id match the handshake.
+// Invariants: until the handshake is done, the other side may send only small frames, within a deadline. A refusal
+// says why, and names no id unless the other side has proved a secret.
+// A message counts only if its sender, addressee and boot id match the handshake.
 
 import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
@@ -19,17 +20,20 @@ import {
 } from '../../raft/index.ts';
 import { PeerError } from './errors.ts';
 import { ForwardServer } from './forwarding.ts';
-import { FRAME, type FrameHandler, FrameParser, makeFrame } from './frames.ts';
-import { encodeRefusal, type Hello, type Judged } from './handshake.ts';
+import { FRAME, type FrameHandler, FrameParser } from './frames.ts';
+import { encodeRefusal, type Hello, type Judged, type Refusal } from './handshake.ts';
 import type { PeerLimits } from './limits.ts';
 import { Link } from './link.ts';
+import { Reception, type Secrets } from './sealing.ts';
 import { SnapshotReceiver, type TakeSnapshot } from './snapshot-receiver.ts';
 
 export interface InboundDeps {
   readonly clock: Clock;
   readonly limits: PeerLimits;
   readonly selfNodeId: NodeId;
+  readonly secrets: () => Secrets;
   readonly judge: (hello: Buffer) => Judged<Hello>;
+  readonly refused: (refusal: Refusal) => void;
   readonly welcome: () => Buffer;
   readonly accepted: (connection: InboundConnection, hello: Hello) => void;
   readonly ended: (connection: InboundConnection, error: PeerError | undefined) => void;
@@ -45,10 +49,24 @@ export interface InboundDeps {
  */
 const KEEPALIVE_SHARES = { control: 1, append: 0.83, forward: 0.71, snapshot: 1 } as const;
 
+const STRANGERS = {
+  wrongSecret: {
+    code: 'foreignCluster',
+    message:
+      'the two nodes belong to different clusters, were formatted with other --voters, or have different values of cluster.secret',
+  },
+  unsealed: {
+    code: 'unknownVersion',
+    message:
+      'this cluster lets in only nodes that prove its secret, which needs version 0.9: upgrade it',
+  },
+} as const;
+
 export class InboundConnection {
   readonly #socket: Socket;
   readonly #deps: InboundDeps;
   readonly #parser: FrameParser;
+  readonly #reception = new Reception();
   readonly #cancelGreeting: Cancel;
   #hello: Hello | undefined;
   #link: Link | undefined;
@@ -100,18 +118,28 @@ export class InboundConnection {
   }
 
   #greeted(type: number, payload: Buffer): void {
-    if (type !== FRAME.hello) throw new PeerError('unexpectedFrame', `frame ${type} as a greeting`);
-    const judged = this.#deps.judge(payload);
+    const reception = this.#reception;
+    const received = reception.receive(type, payload, this.#deps.secrets());
+    if (received.kind === 'challenge') {
+      this.#socket.write(received.frame);
+      return;
+    }
+    const judged: Judged<Hello> =
+      received.kind === 'hello'
+        ? this.#deps.judge(received.payload)
+        : { ok: false, refusal: STRANGERS[received.kind] };
     if (!judged.ok) {
+      this.#deps.refused(judged.refusal);
       this.#parser.close();
       // The reason is flushed before the socket closes; the greeting's deadline bounds the rest.
-      this.#socket.end(makeFrame(FRAME.refuse, encodeRefusal(judged.refusal)));
+      this.#socket.end(reception.answer(FRAME.refuse, encodeRefusal(judged.refusal)));
       return;
     }
     this.#hello = judged.value;
     this.#cancelGreeting();
     this.#socket.removeAllListeners('data');
-    this.#socket.write(makeFrame(FRAME.welcome, this.#deps.welcome()));
+    this.#socket.write(reception.answer(FRAME.welcome, this.#deps.welcome()));
+    if (reception.isSealed) this.#parser.expectChecksums();
     this.#open(judged.value);
     this.#deps.accepted(this, judged.value);
   }

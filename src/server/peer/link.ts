@@ -12,7 +12,7 @@ import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
 import type { Cancel, Clock } from '../../raft/index.ts';
 import { PeerError } from './errors.ts';
-import { FRAME, type FrameHandler, type FrameParser, makeFrame } from './frames.ts';
+import { FRAME, type FrameHandler, type FrameParser, makeFrame, withChecksum } from './frames.ts';
 import type { PeerLimits } from './limits.ts';
 import { WriteQueue } from './write-queue.ts';
 
@@ -72,12 +72,12 @@ export class Link {
 
   /** False: not taken, because the link is closed or its queue full. */
   send(frame: Buffer, written?: () => void): boolean {
-    return !this.#closed && this.#queue.push(frame, written);
+    return !this.#closed && this.#queue.push(this.#checked(frame), written);
   }
 
   /** As `send`, without waiting for the other frames of this turn. */
   sendNow(frame: Buffer): boolean {
-    return !this.#closed && this.#queue.writeNow(frame);
+    return !this.#closed && this.#queue.writeNow(this.#checked(frame));
   }
 
   pause(): void {
@@ -109,6 +109,10 @@ export class Link {
     this.#end(undefined, { keepSocket: true });
   }
 
+  #checked(frame: Buffer): Buffer {
+    return this.#parser.hasChecksums ? withChecksum(frame) : frame;
+  }
+
   #data(chunk: Buffer): void {
     if (this.#closed) return;
     this.#lastHeardMs = this.#deps.clock.monotonicMs();
@@ -136,7 +140,7 @@ export class Link {
   #watch(): void {
     if (this.#closed) return;
     if (!this.#isSilent()) {
-      this.#queue.push(PING);
+      this.send(PING);
       this.#cancelWatch = this.#watchLater();
       return;
     }

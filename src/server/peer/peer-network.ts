@@ -26,6 +26,8 @@ import type {
   Transport,
   TransportReceiver,
 } from '../../raft/index.ts';
+import { clientOf, FairShare } from '../fair-share.ts';
+import { Bindings } from './binding.ts';
 import { plainTcp, type SocketFactory } from './dialer.ts';
 import { PeerError } from './errors.ts';
 import {
@@ -40,6 +42,8 @@ import { InboundConnection } from './inbound.ts';
 import { DEFAULT_PEER_LIMITS, type PeerLimits } from './limits.ts';
 import { NO_PEER_OBSERVER, Peer, type PeerObserver } from './peer.ts';
 import { type Contact, Roster, type RosterSettings, type Whereabouts } from './roster.ts';
+import type { Secrets } from './sealing.ts';
+import { DEFAULT_TRUST, memberSecrets, type PeerTrust } from './secrets.ts';
 import { type SnapshotSending, sendSnapshot } from './snapshot-sender.ts';
 
 export interface PeerNetworkDeps {
@@ -55,6 +59,7 @@ export interface PeerNetworkDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly trust?: PeerTrust;
   readonly limits?: Partial<PeerLimits>;
   readonly observer?: PeerObserver;
   readonly sockets?: SocketFactory;
@@ -79,6 +84,9 @@ export class PeerNetwork implements Transport, ForwardTransport {
   /** Peers that are no members any more, and are dropped soon. */
   readonly #farewells = new Map<NodeId, Cancel>();
   readonly #inbound = new Set<InboundConnection>();
+  /** Those of them that have not said who they are. */
+  readonly #strangers = new FairShare<InboundConnection>();
+  readonly #bindings: Bindings;
   readonly #snapshots = new Set<SnapshotSending>();
   #server: Server | undefined;
   #receiver: TransportReceiver | undefined;
@@ -93,6 +101,15 @@ export class PeerNetwork implements Transport, ForwardTransport {
     this.#observer = deps.observer ?? NO_PEER_OBSERVER;
     this.#sockets = deps.sockets ?? plainTcp();
     this.#roster = new Roster(deps.self.nodeId, deps.roster);
+    this.#bindings = new Bindings(deps.self.nodeId, deps.trust?.isBindingRequired === true);
+  }
+
+  /** What this node proves to the members, and asks of them. */
+  secrets(emptyBirthId?: string): Secrets {
+    const { self, roster, trust = DEFAULT_TRUST } = this.#deps;
+    const { clusterVersion } = this.#roster;
+    const membership = { clusterId: self.clusterId, founding: roster.founding, clusterVersion };
+    return memberSecrets(trust, membership, emptyBirthId);
   }
 
   /** Binds the peer port; resolves to its number. Handshakes are refused until `start`. */
@@ -248,6 +265,8 @@ export class PeerNetwork implements Transport, ForwardTransport {
     const { clock, logger, random, removed, outdated } = this.#deps;
     const peer = new Peer(contact, {
       self: () => this.#self(),
+      secrets: (emptyBirthId) => this.secrets(emptyBirthId),
+      bound: (judged, socket) => this.#bound(judged, socket),
       removed,
       outdated,
       clock,
@@ -268,14 +287,18 @@ export class PeerNetwork implements Transport, ForwardTransport {
   }
 
   #accept(socket: Socket): void {
-    let strangers = 0;
-    for (const connection of this.#inbound) if (connection.hello === undefined) strangers += 1;
-    if (this.#closed || strangers >= this.#limits.strangersMax) {
+    const client = clientOf(socket);
+    const isFull = (): boolean => this.#strangers.size >= this.#limits.strangersMax;
+    const [displaced] = isFull() ? this.#strangers.richerThan(client) : [];
+    displaced?.close();
+    if (this.#closed || isFull()) {
       socket.on('error', () => undefined);
       socket.destroy();
       return;
     }
-    this.#inbound.add(this.#connection(socket));
+    const connection = this.#connection(socket);
+    this.#inbound.add(connection);
+    this.#strangers.add(client, connection);
   }
 
   #connection(socket: Socket): InboundConnection {
@@ -283,7 +306,16 @@ export class PeerNetwork implements Transport, ForwardTransport {
       clock: this.#deps.clock,
       limits: this.#limits,
       selfNodeId: this.#deps.self.nodeId,
-      judge: (hello) => this.#judge(hello),
+      secrets: () => this.secrets(),
+      judge: (hello) => this.#bound(this.#judge(hello), socket),
+      refused: (refusal) => {
+        this.#observer.handshakeRefused(refusal.code);
+        this.#warn(
+          refusal.code,
+          { ...refusal, address: socket.remoteAddress },
+          'refused a handshake',
+        );
+      },
       welcome: () => encodeWelcome(this.#deps.self),
       accepted: (connection, hello) => this.#accepted(connection, hello),
       ended: (connection, error) => this.#ended(connection, error),
@@ -298,19 +330,17 @@ export class PeerNetwork implements Transport, ForwardTransport {
     });
   }
 
-  #judge(hello: Buffer): Judged<Hello> {
-    const judged: Judged<Hello> =
-      this.#receiver === undefined || this.#closed
-        ? { ok: false, refusal: { code: 'notReady', message: 'this node starts or stops' } }
-        : this.#judgeSender(hello);
-    if (!judged.ok) {
-      this.#observer.handshakeRefused(judged.refusal.code);
-      this.#warn(judged.refusal.code, { ...judged.refusal }, 'refused a handshake');
-    }
-    return judged;
+  #bound<T extends SelfIdentity>(judged: Judged<T>, socket: Socket): Judged<T> {
+    if (!judged.ok) return judged;
+    const hosts = this.#roster.hostsOf(judged.value);
+    const message = this.#bindings.objectionTo(socket, judged.value.nodeId, hosts);
+    return message === undefined ? judged : { ok: false, refusal: { code: 'tls', message } };
   }
 
-  #judgeSender(payload: Buffer): Judged<Hello> {
+  #judge(payload: Buffer): Judged<Hello> {
+    if (this.#receiver === undefined || this.#closed) {
+      return { ok: false, refusal: { code: 'notReady', message: 'this node starts or stops' } };
+    }
     const read = readHello(payload);
     if (!read.ok) return read;
     const { self } = this.#deps;
@@ -324,6 +354,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
   }
 
   #accepted(accepted: InboundConnection, hello: Hello): void {
+    this.#strangers.delete(accepted);
     for (const connection of [...this.#inbound]) {
       const other = connection.hello;
       if (connection === accepted || other?.nodeId !== hello.nodeId) continue;
@@ -338,6 +369,7 @@ export class PeerNetwork implements Transport, ForwardTransport {
 
   #ended(connection: InboundConnection, error: PeerError | undefined): void {
     this.#inbound.delete(connection);
+    this.#strangers.delete(connection);
     const { hello, wasEndedByPeer } = connection;
     if (hello !== undefined) this.#peers.get(hello.nodeId)?.inboundEnded(hello, wasEndedByPeer);
     if (error === undefined) return;

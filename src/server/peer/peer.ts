@@ -12,6 +12,7 @@
 // answers a report with a message to the same dead peer does not loop.
 
 import type { Buffer } from 'node:buffer';
+import type { Socket } from 'node:net';
 import type { ForwardResult } from '../../engine/index.ts';
 import {
   type BootId,
@@ -31,6 +32,7 @@ import {
   callsUsOutdated,
   encodeHello,
   type Hello,
+  type Judged,
   judgeWelcome,
   type KnownPeer,
   type Lane,
@@ -41,9 +43,14 @@ import {
 import type { PeerLimits } from './limits.ts';
 import { OutboundLane } from './outbound-lane.ts';
 import type { Contact } from './roster.ts';
+import type { Secrets } from './sealing.ts';
 
 export interface PeerDeps {
   readonly self: () => SelfIdentity;
+  /** `emptyBirthId`: of the peer, if it may still wait to be admitted. */
+  readonly secrets: (emptyBirthId: string | undefined) => Secrets;
+  /** Refuses a node whose certificate is that of another. */
+  readonly bound: (judged: Judged<SelfIdentity>, socket: Socket) => Judged<SelfIdentity>;
   readonly sockets: SocketFactory;
   readonly clock: Clock;
   readonly random: Random;
@@ -180,7 +187,7 @@ export class Peer {
 
   /** How to reach this peer for a lane. */
   target(lane: Lane, address = this.#answeredAt ?? this.contact.addresses[0]): DialTarget {
-    const { self } = this.#deps;
+    const { self, secrets, bound } = this.#deps;
     return {
       ...address,
       hello: () => {
@@ -188,7 +195,8 @@ export class Peer {
         const founding = this.#isWaiting ? this.contact.founding : undefined;
         return encodeHello({ ...self(), lane, toNodeId, toBirthId, founding });
       },
-      judge: (welcome) => judgeWelcome(welcome, self(), this.known),
+      secrets: () => secrets(this.#bootId === undefined ? this.contact.birthId : undefined),
+      judge: (welcome, socket) => bound(judgeWelcome(welcome, self(), this.known), socket),
     };
   }
 

@@ -69,6 +69,19 @@ export class Roster {
     return this.#members().get(this.#nodeId)?.address;
   }
 
+  get clusterVersion(): number {
+    const committed = this.#view === undefined ? 1 : clusterVersionOf(this.#view.committed);
+    return Math.max(committed, this.#settings.founding.version ?? 1);
+  }
+
+  /** Where the cluster knows a node. Its own word counts only while it is too new to be known. */
+  hostsOf({ nodeId, address }: SelfIdentity): readonly string[] {
+    const member = this.#members().get(nodeId);
+    const texts =
+      member === undefined ? [address] : [member.address, this.#settings.fallbacks.get(nodeId)];
+    return texts.flatMap((text) => parseAddress(text ?? '')?.host ?? []);
+  }
+
   follow(view: MembersView): void {
     this.#view = view;
     for (const id of this.#listeners.keys()) {

@@ -1,6 +1,6 @@
 // The peer port of a node that has no data yet, and how others ask who waits there.
 //
-// The node has drawn a birth id, and refuses every hello with it. A cluster that is to admit the node commits a configuration
+// The node has drawn a birth id, and tells it to whoever it trusts (secrets.ts). A cluster that is to admit the node commits a configuration
 // with this birth id, and its members then dial the node like any other. Their hello tells it who it is.
 //
 // Invariant: the node takes an identity only for its own birth id. So a node that was wiped is never taken for the one that
@@ -12,24 +12,41 @@ import type { Server, Socket } from 'node:net';
 import type { Identity } from '../../engine/index.ts';
 import { CLUSTER_VERSION_MAX } from '../../raft/index.ts';
 import type { HostPort } from '../addresses.ts';
+import { clientOf, FairShare } from '../fair-share.ts';
 import { type DialDeps, dial } from './dialer.ts';
 import { PeerError } from './errors.ts';
-import { FRAME, FrameParser, makeFrame } from './frames.ts';
-import { encodeHello, encodeRefusal, type Hello, type Newcomer, readHello } from './handshake.ts';
+import { FRAME, FrameParser } from './frames.ts';
+import {
+  encodeHello,
+  encodeRefusal,
+  type Hello,
+  type Newcomer,
+  type Refusal,
+  readHello,
+} from './handshake.ts';
+import { Reception, type Secrets } from './sealing.ts';
+import { DEFAULT_TRUST, probeSecrets } from './secrets.ts';
+
+export interface WaitingPorts {
+  readonly secretsFor: (address: string) => Secrets;
+  readonly admitted: (identity: Identity) => void;
+}
+
+const NOT_TRUSTED =
+  'the node at this address waits to be admitted, but the two nodes have no secret in common: give both the same cluster.secret, or use peerTls';
 
 export class WaitingRoom {
   readonly #deps: DialDeps;
   readonly #self: Newcomer;
-  readonly #admitted: (identity: Identity) => void;
+  readonly #ports: WaitingPorts;
   readonly #server: Server;
-  readonly #sockets = new Set<Socket>();
+  readonly #sockets = new FairShare<Socket>();
 
-  constructor(deps: DialDeps, self: Newcomer, admitted: (identity: Identity) => void) {
+  constructor(deps: DialDeps, self: Newcomer, ports: WaitingPorts) {
     this.#deps = deps;
     this.#self = self;
-    this.#admitted = admitted;
+    this.#ports = ports;
     this.#server = deps.sockets.createServer((socket) => this.#accept(socket));
-    this.#server.maxConnections = deps.limits.strangersMax;
   }
 
   async listen(address: HostPort): Promise<void> {
@@ -41,17 +58,36 @@ export class WaitingRoom {
   /** Nobody is answered from this call on. */
   close(): void {
     this.#server.close();
-    for (const socket of this.#sockets) socket.destroy();
+    for (const socket of this.#sockets.all()) socket.destroy();
   }
 
   #accept(socket: Socket): void {
     const { clock, limits } = this.#deps;
+    socket.on('error', () => undefined);
+    const client = clientOf(socket);
+    if (this.#sockets.size >= limits.strangersMax) {
+      const [displaced = socket] = this.#sockets.richerThan(client);
+      this.#sockets.delete(displaced);
+      displaced.destroy();
+      if (displaced === socket) return;
+    }
     const cancel = clock.after(limits.handshakeMsMax, () => socket.destroy());
+    const reception = new Reception();
+    const secrets = this.#ports.secretsFor(socket.remoteAddress ?? '');
     const parser = new FrameParser(limits.helloBytesMax, (type, payload) => {
+      const received = reception.receive(type, payload, secrets);
+      if (received.kind === 'challenge') {
+        socket.write(received.frame);
+        return;
+      }
       parser.close();
-      if (type === FRAME.hello) this.#greeted(socket, payload);
+      const refusal =
+        received.kind === 'hello'
+          ? this.#greeted(received.payload)
+          : ({ code: 'waiting', message: NOT_TRUSTED } as const);
+      if (refusal !== undefined) socket.end(reception.answer(FRAME.refuse, encodeRefusal(refusal)));
     });
-    this.#sockets.add(socket);
+    this.#sockets.add(client, socket);
     socket.on('data', (chunk: Buffer) => {
       try {
         parser.push(chunk);
@@ -60,24 +96,23 @@ export class WaitingRoom {
         socket.destroy();
       }
     });
-    socket.on('error', () => undefined);
     socket.on('close', () => {
       cancel();
       this.#sockets.delete(socket);
     });
   }
 
-  #greeted(socket: Socket, payload: Buffer): void {
+  /** Undefined: this node is admitted. */
+  #greeted(payload: Buffer): Refusal | undefined {
     const hello = readHello(payload);
     const { birthId } = this.#self;
     if (hello.ok && hello.value.toBirthId === birthId && hello.value.founding !== undefined) {
       const { clusterId, toNodeId: nodeId, founding } = hello.value;
-      this.#admitted({ clusterId, nodeId, birthId, ...founding, isIdAssigned: true });
-      return;
+      this.#ports.admitted({ clusterId, nodeId, birthId, ...founding, isIdAssigned: true });
+      return undefined;
     }
     const message = 'the node at this address has no data, and waits to be admitted';
-    const refusal = encodeRefusal({ code: 'waiting', message, newcomer: this.#self });
-    socket.end(makeFrame(FRAME.refuse, refusal));
+    return { code: 'waiting', message, newcomer: this.#self };
   }
 }
 
@@ -97,10 +132,15 @@ const NOBODY = {
   toBirthId: '',
 };
 
+function isUntrusted({ code, newcomer }: Refusal): boolean {
+  return code === 'tls' || (code === 'waiting' && newcomer === undefined);
+}
+
 /** Says hello as nobody. Every node refuses that, and its refusal shows what it is. */
 export function probe(
   deps: DialDeps,
   address: HostPort,
+  secrets = probeSecrets(DEFAULT_TRUST),
   sought: Partial<Pick<Hello, 'clusterId' | 'toNodeId'>> = {},
 ): Promise<Probe> {
   return new Promise((resolve) => {
@@ -109,6 +149,7 @@ export function probe(
       {
         ...address,
         hello: () => encodeHello({ ...NOBODY, ...sought, lane: 'control' }),
+        secrets: () => secrets,
         judge: () => ({
           ok: false,
           refusal: { code: 'malformed', message: 'nobody was welcomed' },
@@ -117,7 +158,7 @@ export function probe(
       {
         opened: (socket) => socket.destroy(),
         failed: (failure) => {
-          if (failure.kind === 'handshake' && failure.refusal.code === 'tls') {
+          if (failure.kind === 'handshake' && isUntrusted(failure.refusal)) {
             resolve({ kind: 'unreachable', reason: failure.refusal.message });
           } else if (failure.kind === 'handshake') {
             const { code, newcomer } = failure.refusal;

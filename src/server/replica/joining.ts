@@ -13,9 +13,18 @@ import { join } from 'node:path';
 import { FORMATTING_NAME, formatDirectory, type Identity, NodeFiles } from '../../engine/index.ts';
 import { type Cancel, CLUSTER_VERSION_MAX, type Logger } from '../../raft/index.ts';
 import { parseAddress, splitAddresses } from '../addresses.ts';
+import { isLoopback } from '../config/checks.ts';
 import type { Config } from '../config/index.ts';
 import { listening } from '../listening.ts';
-import { type DialDeps, type Newcomer, probe, WaitingRoom } from '../peer/index.ts';
+import {
+  type DialDeps,
+  type Newcomer,
+  probe,
+  probeSecrets,
+  trustOf,
+  WaitingRoom,
+  waitingSecrets,
+} from '../peer/index.ts';
 import { FoundingRounds } from './founding.ts';
 
 const BIRTH_NAME = 'birth';
@@ -41,6 +50,8 @@ export interface JoiningPorts {
 
 export class Joining {
   readonly #ports: JoiningPorts;
+  /** The IP addresses of each host in `cluster.seeds`, as they were last found. */
+  readonly #seeds = new Map<string, readonly string[]>();
   #room: WaitingRoom | undefined;
   #cancelPause: Cancel | undefined;
   #isOver = false;
@@ -79,7 +90,11 @@ export class Joining {
 
   async #wait(self: Newcomer, take: (identity: Identity) => void): Promise<void> {
     const { config, logger, dialing } = this.#ports;
-    const room = new WaitingRoom(dialing, self, take);
+    const trust = trustOf(config);
+    const room = new WaitingRoom(dialing, self, {
+      secretsFor: (address) => waitingSecrets(trust, self.birthId, this.#isNear(address)),
+      admitted: take,
+    });
     const { peerHost: host, peerPort: port } = config.listen;
     await listening({ host, port, keys: PEER_KEYS }, (address) => room.listen(address), logger);
     this.#room = room;
@@ -91,7 +106,12 @@ export class Joining {
   async #found(self: Newcomer, take: (identity: Identity) => void): Promise<void> {
     const { config, dialing } = this.#ports;
     const seeds = splitAddresses(config.cluster.seeds).flatMap((text) => parseAddress(text) ?? []);
-    const rounds = new FoundingRounds({ resolve, probe: (to) => probe(dialing, to) }, seeds, self);
+    const secrets = probeSecrets(trustOf(config));
+    const rounds = new FoundingRounds(
+      { resolve: (host) => this.#resolve(host), probe: (to) => probe(dialing, to, secrets) },
+      seeds,
+      self,
+    );
     let told = '';
     let pauseMs = ROUND_PAUSE_MS_MIN;
     for (let round = await rounds.next(); !this.#isOver; round = await rounds.next()) {
@@ -112,16 +132,23 @@ export class Joining {
     }
   }
 
+  async #resolve(host: string): Promise<readonly string[]> {
+    // The attempt to reach a name that is not found says why.
+    const found = await lookup(host, { all: true }).catch(() => []);
+    const addresses = found.map(({ address }) => address);
+    this.#seeds.set(host, addresses);
+    return addresses;
+  }
+
+  #isNear(remoteAddress: string): boolean {
+    const address = remoteAddress.replace(/^::ffff:/, '');
+    return isLoopback(address) || [...this.#seeds.values()].flat().includes(address);
+  }
+
   #tell(reason: string): void {
     this.#ports.waitsFor(reason);
     this.#ports.logger.info({ reason }, 'this node has no data, and waits');
   }
-}
-
-async function resolve(host: string): Promise<readonly string[]> {
-  // The attempt to reach a name that is not found says why.
-  const found = await lookup(host, { all: true }).catch(() => []);
-  return found.map(({ address }) => address);
 }
 
 function randomId(): string {

@@ -46,6 +46,8 @@ import {
   type PeerObserver,
   plainTcp,
   probe,
+  probeSecrets,
+  trustOf,
 } from '../peer/index.ts';
 import { Safekeeping } from '../safekeeping/index.ts';
 import { systemClock, systemRandom, withFlushDelay } from '../system-ports.ts';
@@ -245,11 +247,12 @@ class ProcessReplica implements Replica {
     raft.members.onRemoved(() => void this.#removed());
     this.cluster = {
       probe: (address, toNodeId) =>
-        probe(
-          this.#dialing,
-          address,
-          toNodeId === undefined ? {} : { clusterId: identity.clusterId, toNodeId },
-        ),
+        toNodeId === undefined
+          ? probe(this.#dialing, address, probeSecrets(trustOf(config)))
+          : probe(this.#dialing, address, network.secrets(), {
+              clusterId: identity.clusterId,
+              toNodeId,
+            }),
     };
   }
 
@@ -295,6 +298,7 @@ class ProcessReplica implements Replica {
         fallbacks: identity.isIdAssigned === true ? new Map() : addressesOf(config),
         overrides: new Map(config.cluster.peerOverrides.map((one) => [one.id, addressText(one)])),
       },
+      trust: trustOf(config),
       // Longer than the ten election timeouts for which the leader sends a removed node the log.
       limits: { farewellMs: 15 * config.raft.electionTimeoutMs },
       removed: () => this.#calledRemoved(),

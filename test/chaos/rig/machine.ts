@@ -22,6 +22,8 @@ const SETTINGS = {
   security: { insecurePeers: true },
 };
 
+const SECRET = 'the-secret-of-the-chaos-rig-0123456789';
+
 interface Parts {
   readonly name: string;
   readonly directory: string;
@@ -133,7 +135,12 @@ export class Machine {
       peerHost: address,
       peerPort: this.peerPort,
     };
-    const settings = { ...SETTINGS, node: { ...node, dataDir: this.data }, cluster, listen };
+    const settings = {
+      ...SETTINGS,
+      node: { ...node, dataDir: this.data },
+      cluster: { ...cluster, secret: SECRET },
+      listen,
+    };
     const file = join(this.directory, 'node.yaml');
     writeFileSync(file, JSON.stringify(settings, undefined, 2));
     return file;

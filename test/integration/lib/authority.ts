@@ -10,15 +10,18 @@ import { onTestFinished } from 'vitest';
 const SCRIPT = fileURLToPath(new URL('../../../cluster/certificates.sh', import.meta.url));
 
 export type Pems = Readonly<Record<'ca' | 'cert' | 'key', string>>;
-export type Authority = Readonly<Record<'api' | 'peer' | 'client', Pems>>;
+export type Authority = Readonly<Record<'api' | 'peer' | 'client', Pems>> & {
+  readonly nodes: readonly Pems[];
+};
 
-/** The certificate of its client lasts for a day, and the others for `days`. */
-export function newAuthority(days = 30): Authority {
+/** The certificate of its client lasts for a day, and the others for `days`. `nodes`: the arguments for further peers. */
+export function newAuthority(days = 30, nodes: readonly (readonly string[])[] = []): Authority {
   const folder = mkdtempSync(join(tmpdir(), 'assent-authority-'));
   const read = (name: string) => readFileSync(join(folder, `${name}.pem`), 'utf8');
   const make = (kind: string, lasts: number, ...more: string[]): Pems => {
     execFileSync(SCRIPT, [kind, folder, ...more], { env: { ...process.env, DAYS: String(lasts) } });
-    return { ca: read('authority'), cert: read(kind), key: read(`${kind}-key`) };
+    const [name = kind] = more;
+    return { ca: read('authority'), cert: read(name), key: read(`${name}-key`) };
   };
   try {
     make('authority', 2 * days);
@@ -26,6 +29,7 @@ export function newAuthority(days = 30): Authority {
       api: make('api', days, 'api', 'localhost', '127.0.0.1'),
       peer: make('peer', days, 'peer'),
       client: make('client', 1, 'client'),
+      nodes: nodes.map((more) => make('peer', days, ...more)),
     };
   } finally {
     rmSync(folder, { recursive: true });

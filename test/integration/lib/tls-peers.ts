@@ -23,7 +23,12 @@ const PATIENT = {
 };
 export const limits = { ...DEFAULT_PEER_LIMITS, ...PATIENT };
 
-export async function open(nodeId: number, pems: Pems = own.peer, bounds = limits) {
+export async function open(
+  nodeId: number,
+  pems: Pems = own.peer,
+  bounds = limits,
+  isBindingRequired = false,
+) {
   const files = new PemFiles('peerTls', pems);
   const parts = { clock: systemClock, logger: new RecordingLog(), metrics: new Metrics('v0') };
   const certificates = new Certificates(configWith(files.flags), parts);
@@ -34,7 +39,11 @@ export async function open(nodeId: number, pems: Pems = own.peer, bounds = limit
     const lines = (await parts.metrics.text()).matchAll(/port="peer",reason="(\w+)"\} (\d+)/g);
     return Object.fromEntries([...lines].map(([, reason, count]) => [reason!, Number(count)]));
   };
-  const peer = await fixture.open(nodeId, { sockets, limits: bounds });
+  const peer = await fixture.open(nodeId, {
+    sockets,
+    limits: bounds,
+    trust: { isBindingRequired },
+  });
   return Object.assign(peer, { files, certificates, sockets, rejected });
 }
 

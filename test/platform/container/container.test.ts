@@ -27,7 +27,11 @@ const NODES = ['node1', 'node2', 'node3'] as const;
 type NodeName = (typeof NODES)[number];
 type Services = Readonly<Record<NodeName | 'prometheus' | 'grafana', Service>>;
 
-const SECRETS = { ASSENT_TOKEN: randomUUID(), GRAFANA_PASSWORD: randomUUID() };
+const SECRETS = {
+  ASSENT_TOKEN: randomUUID(),
+  ASSENT_CLUSTER_SECRET: randomUUID(),
+  GRAFANA_PASSWORD: randomUUID(),
+};
 const SLOWLY = { interval: 250, timeout: 120_000 };
 const image = new Image();
 const firstPort = await freePortRange(4);

@@ -18,6 +18,7 @@ import { ACCESS_PROOFS } from './access/setting-proofs.ts';
 import { type Composition, compose, differences } from './composition.ts';
 import { ETCD_PROOFS } from './etcd/setting-proofs.ts';
 import { certificatesWith, configWith, saga, testApi, testEgress, transaction } from './fakes.ts';
+import { PEER_PROOFS } from './peer/setting-proofs.ts';
 import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
 import { SAFEKEEPING_PROOFS } from './safekeeping/setting-proofs.ts';
 import {
@@ -422,6 +423,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'compat.strictResubmit': transactionDefault(true, 'strictResubmit'),
   ...SAFEKEEPING_PROOFS,
   ...ACCESS_PROOFS,
+  ...PEER_PROOFS,
   ...ETCD_PROOFS,
   ...TRACING_PROOFS,
   'security.insecurePeers': {

@@ -67,6 +67,13 @@ spec:
               {{- else }}
               value: http://127.0.0.1:{{ .Values.ports.http }}
               {{- end }}
+            {{- $secret := .Values.clusterSecret | default dict }}
+            - name: ASSENT_CLUSTER__SECRET
+              valueFrom:
+                secretKeyRef: { name: {{ $secret.secretName | default (print (include "assent.name" .) "-cluster") | quote }}, key: {{ $secret.key | default "secret" | quote }}, optional: {{ not $secret.secretName }} }
+            {{- if not (dig "required" true $secret) }}
+            - { name: ASSENT_CLUSTER__REQUIRE_SECRET, value: "false" }
+            {{- end }}
             {{- if .Values.adminToken.secretName }}
             {{- range list "ASSENT_SECURITY__ADMIN_TOKEN" "ASSENT_TOKEN" }}
             - name: {{ . }}

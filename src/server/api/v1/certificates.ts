@@ -2,13 +2,22 @@
 
 import type { X509Certificate } from 'node:crypto';
 import type { AnswerOf } from '../../../contract/index.ts';
+import { INTEGRITY_VERSION } from '../../../engine/index.ts';
+import { clusterVersionOf } from '../../../raft/index.ts';
+import { isLoopback } from '../../config/checks.ts';
+import { exposureWarnings } from '../../config/index.ts';
+import { trustOf } from '../../peer/index.ts';
 import { type Certificates, expiryMsOf, namesOf } from '../../tls/index.ts';
-import type { Handlers } from './call.ts';
+import type { Handlers, V1Parts } from './call.ts';
 
 type Uses = AnswerOf<'GET /v1/certificates'>['uses'];
 
 export const certificatesHandlers = {
-  'GET /v1/certificates': (_input, { parts }) => ({ uses: usesOf(parts.certificates) }),
+  'GET /v1/certificates': (_input, { parts }) => {
+    const uses = usesOf(parts.certificates);
+    const warnings = warningsOf(parts);
+    return warnings.length === 0 ? { uses } : { uses, warnings };
+  },
 
   'POST /v1/certificates/reload': async ({ reason }, { parts, replica, actor }) => {
     const before = fingerprintsOf(usesOf(parts.certificates));
@@ -26,6 +35,15 @@ export const certificatesHandlers = {
     return { uses };
   },
 } satisfies Partial<Handlers>;
+
+function warningsOf({ settings: { started }, status }: V1Parts): readonly string[] {
+  const warnings = exposureWarnings(started);
+  const configuration = status.raft()?.configuration;
+  const isOld = configuration !== undefined && clusterVersionOf(configuration) < INTEGRITY_VERSION;
+  if (!isOld || isLoopback(started.listen.peerHost) || trustOf(started).isCertified)
+    return warnings;
+  return [...warnings, 'nodes that prove no secret are let in until the upgrade is finalized'];
+}
 
 function usesOf({ keyrings }: Certificates): Uses {
   return keyrings.map(({ use, material, loadedAtMs, problem }) => ({

@@ -1,6 +1,6 @@
 // The settings of a node as a member of its cluster: who it is, consensus, and storage.
 
-import { bytes, count, flag, GIB, KIB, MIB, ms, peerList, port, text } from '../values.ts';
+import { bytes, count, flag, GIB, KIB, MIB, ms, peerList, port, secret, text } from '../values.ts';
 
 export const CLUSTER_SECTIONS = {
   node: {
@@ -32,6 +32,16 @@ export const CLUSTER_SECTIONS = {
     seeds: text(
       '',
       'The peer ports of the nodes of `cluster.expect`, this one included: `host:port,host:port`. A name with several addresses in DNS stands for all of them. These IP addresses are then recorded, unless the nodes have a `listen.advertisedAddress`.',
+    ),
+    secret: secret(
+      text(
+        '',
+        'A secret of at least 32 random characters that nodes prove to each other. Without it or peerTls, a node that waits can be admitted only from its own machine and from `cluster.seeds`. While it is replaced, name both, separated by a comma.',
+      ),
+    ),
+    requireSecret: flag(
+      true,
+      'Whether a node that has `cluster.secret` refuses nodes without it. Turn it off only while you give a running cluster its first secret.',
     ),
     peerOverrides: peerList(
       'Where this node reaches some members, instead of the addresses that the cluster keeps. It has the form of `cluster.peers`. Use it behind NAT, or when a majority has moved at once.',

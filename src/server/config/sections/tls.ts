@@ -1,6 +1,6 @@
 // The settings of TLS with clients and between nodes (docs/operations/certificates.md).
 
-import { choice, text } from '../values.ts';
+import { choice, flag, text } from '../values.ts';
 
 export const TLS_SECTIONS = {
   tls: {
@@ -33,6 +33,10 @@ export const TLS_SECTIONS = {
     allowedNames: text(
       'assent-peer',
       'The certificate of a node must have one of these alternative names (hosts, addresses or URIs, separated by commas). `*.` at the start stands for one label.',
+    ),
+    requireBinding: flag(
+      false,
+      'Whether the certificate of a node must name its id or its host. One that has a name `assent://node/ID` or `assent://host/HOST` is held to it in any case.',
     ),
     stage: choice(
       ['accept', 'dial', 'require'],

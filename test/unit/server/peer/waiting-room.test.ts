@@ -20,21 +20,26 @@ const HELLO = {
   founding: FOUNDING,
 } as const;
 
+const secrets = () => ({ keys: ['shared'], allowsUnsealed: false });
+
 /** The identities that the node takes when one is offered for this birth id. */
 async function offer(toBirthId: string): Promise<readonly Identity[]> {
   const deps = { sockets: plainTcp(), clock: new ManualClock(), limits: DEFAULT_PEER_LIMITS };
   const address = { host: '127.0.0.1', port: await freePort() };
   const taken: Identity[] = [];
-  const room = new WaitingRoom(deps, SELF, (identity) => {
-    taken.push(identity);
-    room.close();
+  const room = new WaitingRoom(deps, SELF, {
+    secretsFor: secrets,
+    admitted: (identity) => {
+      taken.push(identity);
+      room.close();
+    },
   });
   onTestFinished(() => room.close());
   await room.listen(address);
   const hello = () => encodeHello({ ...HELLO, toBirthId });
   const judge = () => expect.unreachable('a node that waits welcomes nobody');
   await new Promise((ended) => {
-    dial(deps, { ...address, hello, judge }, { opened: ended, failed: ended });
+    dial(deps, { ...address, hello, judge, secrets }, { opened: ended, failed: ended });
   });
   return taken;
 }

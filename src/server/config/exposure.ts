@@ -1,0 +1,24 @@
+// What the settings leave open on the peer port. A node logs this at its start, and `assent check` shows it.
+
+import { isLoopback } from './checks.ts';
+import type { Config } from './schema.ts';
+
+export function exposureWarnings({ cluster, listen, peerTls }: Config): readonly string[] {
+  const warnings: string[] = [];
+  const hasTls = peerTls.certificatesFile !== '';
+  if (cluster.secret !== '' && !cluster.requireSecret) {
+    warnings.push('cluster.requireSecret is false, so nodes without cluster.secret are let in');
+  }
+  if (isLoopback(listen.peerHost)) return warnings;
+  if (cluster.secret === '' && !(hasTls && peerTls.stage === 'require')) {
+    warnings.push(
+      'neither cluster.secret nor peerTls protects the peer port, so whoever knows the birth ids of the founders can speak as a node, and no other machine can join',
+    );
+  }
+  if (hasTls && !peerTls.requireBinding) {
+    warnings.push(
+      'peerTls.requireBinding is false, so a certificate that is not bound to a node can speak for others',
+    );
+  }
+  return warnings;
+}

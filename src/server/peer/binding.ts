@@ -1,0 +1,65 @@
+// Whether a certificate may speak for a node (docs/operations/certificates.md).
+//
+// A certificate is bound by the alternative names `assent://node/ID` and `assent://host/HOST`. One without them may be shared by
+// all nodes, so it is held only to what this process has seen: a node that had a certificate of its own cannot come with that of another.
+
+import type { Socket } from 'node:net';
+import { type PeerCertificate, TLSSocket } from 'node:tls';
+import type { NodeId } from '../../raft/index.ts';
+import { plainHost } from '../egress/hosts.ts';
+
+type Shown = Partial<Pick<PeerCertificate, 'subject' | 'subjectaltname'>>;
+
+const SCHEME = 'URI:assent://';
+
+function holderOf({ subject, subjectaltname }: Shown): string {
+  return JSON.stringify([subject, subjectaltname]);
+}
+
+export class Bindings {
+  readonly #ownId: NodeId;
+  readonly #isRequired: boolean;
+  /** The names in the first certificate with which each node was seen. Later ones may be part of a rotation. */
+  readonly #firstHolders = new Map<NodeId, string>();
+
+  constructor(ownId: NodeId, isRequired: boolean) {
+    this.#ownId = ownId;
+    this.#isRequired = isRequired;
+  }
+
+  /** Says why the other end of the connection cannot be this node, or undefined. `hosts`: where the cluster knows it. */
+  objectionTo(socket: Socket, nodeId: NodeId, hosts: readonly string[]): string | undefined {
+    if (!(socket instanceof TLSSocket)) return undefined;
+    const shown = (socket.getPeerCertificate() as Shown | null) ?? {};
+    // Node escapes a comma within a name, so no name can pose as two.
+    const names = (shown.subjectaltname ?? '').split(', ');
+    const claims = names.filter((name) => name.startsWith(SCHEME));
+    const hostsIn = (pattern: RegExp): readonly string[] =>
+      names.flatMap((name) => pattern.exec(name)?.[1] ?? []).map(plainHost);
+    const isAt = (named: readonly string[]): boolean =>
+      hosts.some((host) => named.includes(plainHost(host)));
+    if (claims.length > 0) {
+      if (
+        claims.includes(`${SCHEME}node/${nodeId}`) ||
+        isAt(hostsIn(/^URI:assent:\/\/host\/(.+)$/))
+      )
+        return undefined;
+      return `a certificate for ${claims.join(', ').slice(0, 200)} cannot speak for node ${nodeId}`;
+    }
+    if (!this.#isRequired) return this.#objectionToUnbound(socket, holderOf(shown), nodeId);
+    if (isAt(hostsIn(/^(?:DNS|IP Address):(.+)$/))) return undefined;
+    return `the certificate names neither node ${nodeId} nor its host, and peerTls.requireBinding is set`;
+  }
+
+  #objectionToUnbound(socket: TLSSocket, holder: string, nodeId: NodeId): string | undefined {
+    const firsts = this.#firstHolders;
+    if (!firsts.has(this.#ownId)) firsts.set(this.#ownId, holderOf(socket.getCertificate() ?? {}));
+    const first = firsts.get(nodeId) ?? holder;
+    firsts.set(nodeId, first);
+    const otherWith = (wanted: string): NodeId | undefined =>
+      [...firsts].find(([id, one]) => id !== nodeId && one === wanted)?.[0];
+    const owner = otherWith(first) === undefined ? otherWith(holder) : undefined;
+    if (owner === undefined) return undefined;
+    return `the certificate of node ${owner} cannot speak for node ${nodeId}, which has had one of its own`;
+  }
+}

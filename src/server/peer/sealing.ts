@@ -1,0 +1,138 @@
+// How two nodes prove to each other that they know a secret, before either says who it is.
+//
+//   dialer    hello, with nothing but a nonce
+//   listener  challenge: a nonce of its own
+//   dialer    sealed: the real hello, encrypted with a new session key, and that key masked by HMAC(secret, nonces) for each secret
+//   listener  sealed: its welcome or refusal, encrypted with the session key
+//
+// No secret travels, and the nonces make a recording useless. The proof and the hello are one message, so a stranger who relays
+// the nonces between two nodes can neither read the hello nor put his own in its place.
+//
+// Does not own: which secrets a node has (secrets.ts), and what a hello says (handshake.ts).
+
+import { Buffer } from 'node:buffer';
+import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto';
+import { PeerError } from './errors.ts';
+import { FRAME, makeFrame } from './frames.ts';
+import { encodeOpening, nonceOfOpening } from './handshake.ts';
+
+export interface Secrets {
+  /** One that both sides have is enough. */
+  readonly keys: readonly string[];
+  /** Whether a node counts that proves nothing, because it has version 0.8 or older. */
+  readonly allowsUnsealed: boolean;
+}
+
+const NONCE_BYTES = 16;
+const KEY_BYTES = 32;
+const TAG_BYTES = 16;
+const KEYS_MAX = 4;
+/** A session key encrypts one message in each direction. */
+const IV = { hello: Buffer.alloc(12, 1), answer: Buffer.alloc(12, 2) } as const;
+
+function masked(key: Buffer, secret: string, nonces: string): Buffer {
+  const mask = createHmac('sha256', secret).update(`assent peer ${nonces}`).digest();
+  return Buffer.from(key.map((byte, at) => byte ^ mask.readUInt8(at)));
+}
+
+function seal(key: Buffer, iv: Buffer, plain: Buffer): Buffer {
+  const cipher = createCipheriv('aes-256-gcm', key, iv);
+  return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
+}
+
+/** Undefined: it was sealed with another key, or changed. */
+function unseal(key: Buffer, iv: Buffer, sealed: Buffer): Buffer | undefined {
+  if (sealed.length <= TAG_BYTES) return undefined;
+  const cipher = createDecipheriv('aes-256-gcm', key, iv).setAuthTag(sealed.subarray(-TAG_BYTES));
+  try {
+    return Buffer.concat([cipher.update(sealed.subarray(0, -TAG_BYTES)), cipher.final()]);
+  } catch {
+    return undefined;
+  }
+}
+
+/** The side that dials. */
+export class Introduction {
+  readonly #nonce = randomBytes(NONCE_BYTES).toString('hex');
+  #key: Buffer | undefined;
+
+  /** `unsealed`: the hello for a node that ignores the nonce. */
+  opening(unsealed: Buffer | undefined): Buffer {
+    return makeFrame(FRAME.hello, encodeOpening(this.#nonce, unsealed));
+  }
+
+  /** @throws PeerError */
+  respond(challenge: Buffer, secrets: readonly string[], hello: Buffer): Buffer {
+    if (this.#key !== undefined || challenge.length !== NONCE_BYTES) {
+      throw new PeerError('malformed', 'an unexpected challenge');
+    }
+    const key = randomBytes(KEY_BYTES);
+    this.#key = key;
+    const nonces = this.#nonce + challenge.toString('hex');
+    const masks = secrets.slice(0, KEYS_MAX).map((secret) => masked(key, secret, nonces));
+    return makeFrame(FRAME.sealed, Buffer.of(masks.length), ...masks, seal(key, IV.hello, hello));
+  }
+
+  /** @throws PeerError */
+  open(sealed: Buffer): { readonly type: number; readonly payload: Buffer } {
+    const plain = this.#key && unseal(this.#key, IV.answer, sealed);
+    if (plain === undefined) throw new PeerError('malformed', 'the answer proves no secret');
+    return { type: plain.readUInt8(0), payload: plain.subarray(1) };
+  }
+}
+
+export type Received =
+  | { readonly kind: 'challenge'; readonly frame: Buffer }
+  | { readonly kind: 'hello'; readonly payload: Buffer }
+  /** It has another secret, or has not tried to prove one. */
+  | { readonly kind: 'wrongSecret' | 'unsealed' };
+
+/** The side that listens. */
+export class Reception {
+  #nonces: string | undefined;
+  #key: Buffer | undefined;
+
+  get isSealed(): boolean {
+    return this.#key !== undefined;
+  }
+
+  /** @throws PeerError */
+  receive(type: number, payload: Buffer, secrets: Secrets): Received {
+    if (type !== (this.#nonces === undefined ? FRAME.hello : FRAME.sealed)) {
+      throw new PeerError('unexpectedFrame', `frame ${type} as a greeting`);
+    }
+    if (this.#nonces !== undefined) return this.#open(payload, secrets.keys, this.#nonces);
+    const theirs = nonceOfOpening(payload);
+    if (theirs === undefined) {
+      return secrets.allowsUnsealed ? { kind: 'hello', payload } : { kind: 'unsealed' };
+    }
+    const own = randomBytes(NONCE_BYTES);
+    this.#nonces = theirs + own.toString('hex');
+    return { kind: 'challenge', frame: makeFrame(FRAME.challenge, own) };
+  }
+
+  /** The frame of a welcome or a refusal. It is sealed if the hello was. */
+  answer(type: number, payload: Buffer): Buffer {
+    if (this.#key === undefined) return makeFrame(type, payload);
+    const plain = Buffer.concat([Buffer.of(type), payload]);
+    return makeFrame(FRAME.sealed, seal(this.#key, IV.answer, plain));
+  }
+
+  #open(payload: Buffer, secrets: readonly string[], nonces: string): Received {
+    const count = payload[0] ?? 0;
+    const end = 1 + count * KEY_BYTES;
+    if (count > KEYS_MAX || payload.length <= end) {
+      throw new PeerError('malformed', 'the sealed hello is not readable');
+    }
+    for (let at = 1; at < end; at += KEY_BYTES) {
+      for (const secret of secrets) {
+        const key = masked(payload.subarray(at, at + KEY_BYTES), secret, nonces);
+        const hello = unseal(key, IV.hello, payload.subarray(end));
+        if (hello === undefined) continue;
+        this.#key = key;
+        return { kind: 'hello', payload: hello };
+      }
+    }
+    return { kind: 'wrongSecret' };
+  }
+}

@@ -1,0 +1,74 @@
+// Which secrets a node proves and accepts on the peer port (docs/security.md). Pure.
+//
+// Without `cluster.secret`, members use the birth ids of the founders, which every member has and no stranger is told. A node
+// that waits knows nothing yet, so without the setting it can go only by its certificate, or by where a connection comes from.
+
+import { INTEGRITY_VERSION } from '../../engine/index.ts';
+import { itemsOf } from '../config/access-lists.ts';
+import type { Config } from '../config/index.ts';
+import type { Founding } from './handshake.ts';
+import type { Secrets } from './sealing.ts';
+
+export interface PeerTrust {
+  /** From `cluster.secret`. */
+  readonly secrets: readonly string[];
+  /** Whether nodes without one of them count, too. */
+  readonly isSecretOptional: boolean;
+  /** Every connection has shown the certificate of a node. */
+  readonly isCertified: boolean;
+  readonly isBindingRequired: boolean;
+}
+
+export const DEFAULT_TRUST: PeerTrust = {
+  secrets: [],
+  isSecretOptional: true,
+  isCertified: false,
+  isBindingRequired: false,
+};
+
+/** Everybody knows it. */
+const NO_SECRET = 'none';
+
+export function trustOf({ cluster, peerTls }: Config): PeerTrust {
+  const secrets = itemsOf(cluster.secret);
+  return {
+    secrets,
+    isSecretOptional: secrets.length === 0 || !cluster.requireSecret,
+    isCertified: peerTls.certificatesFile !== '' && peerTls.stage === 'require',
+    isBindingRequired: peerTls.requireBinding,
+  };
+}
+
+export interface Membership {
+  readonly clusterId: string;
+  readonly founding: Founding;
+  readonly clusterVersion: number;
+}
+
+/** `emptyBirthId`: of the other node, if it may still wait to be admitted. */
+export function memberSecrets(
+  { secrets, isSecretOptional, isCertified }: PeerTrust,
+  { clusterId, founding, clusterVersion }: Membership,
+  emptyBirthId?: string,
+): Secrets {
+  const births = founding.voters.map(({ nodeId, birthId }) => `${nodeId}=${birthId}`).sort();
+  const derived = [`founders ${clusterId} ${births.join()}`];
+  if (emptyBirthId !== undefined) derived.push(`birth ${emptyBirthId}`);
+  return {
+    keys: isSecretOptional ? [...secrets, ...derived] : secrets,
+    allowsUnsealed: clusterVersion < INTEGRITY_VERSION || (isCertified && isSecretOptional),
+  };
+}
+
+/** For asking who waits at an address. The question gives nothing away. */
+export function probeSecrets({ secrets, isSecretOptional }: PeerTrust): Secrets {
+  const keys = isSecretOptional ? [...secrets, NO_SECRET] : secrets;
+  return { keys, allowsUnsealed: isSecretOptional };
+}
+
+/** `isNear`: the connection is from this machine, or from one of `cluster.seeds`. */
+export function waitingSecrets(trust: PeerTrust, birthId: string, isNear: boolean): Secrets {
+  const isOpen = trust.isSecretOptional && (isNear || trust.isCertified);
+  const keys = isOpen ? [...trust.secrets, NO_SECRET, `birth ${birthId}`] : trust.secrets;
+  return { keys, allowsUnsealed: isOpen };
+}
