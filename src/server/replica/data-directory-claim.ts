@@ -9,7 +9,7 @@ import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { lockFile } from '../../engine/index.ts';
 
-const LOCK_NAME = 'node.lock';
+export const LOCK_NAME = 'node.lock';
 
 class DataInUseError extends Error {
   override readonly name = 'DataInUseError';

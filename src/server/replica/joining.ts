@@ -25,6 +25,7 @@ import {
   WaitingRoom,
   waitingSecrets,
 } from '../peer/index.ts';
+import { LOCK_NAME } from './data-directory-claim.ts';
 import { FoundingRounds } from './founding.ts';
 
 const BIRTH_NAME = 'birth';
@@ -158,7 +159,7 @@ function randomId(): string {
 /** @throws ForeignDataError */
 export async function birthIdOf(directory: string): Promise<string> {
   const names = await readdir(directory);
-  const others = names.filter((name) => name !== BIRTH_NAME && name !== 'lost+found');
+  const others = names.filter((name) => ![BIRTH_NAME, LOCK_NAME, 'lost+found'].includes(name));
   if (others.length > 0 && !names.includes(FORMATTING_NAME)) {
     throw new ForeignDataError(
       `${directory} is neither formatted nor empty (it holds ${others.slice(0, 3).join(', ')}); only a node with an empty directory can join a cluster`,
