@@ -103,7 +103,9 @@ function expiresAtMs(transaction: Transaction): number {
 }
 
 function hasExpired(transaction: Transaction, nowMs: number): boolean {
-  return transaction.definition.queryPrepared === '' && nowMs >= expiresAtMs(transaction);
+  const { definition, state } = transaction;
+  if (state.status !== 'prepared' || definition.queryPrepared !== '') return false;
+  return nowMs >= expiresAtMs(transaction);
 }
 
 function callbackAtMs(transaction: Transaction): number {
