@@ -70,7 +70,7 @@ describe('the backlog', () => {
     ['http://ap/resume', 1],
     ['', 0],
   ])(
-    'of a forgotten workflow with the callback "%s" has %i overdue',
+    'of a forgotten workflow with the callback "%s" has %i overdue until it would expire',
     async (queryPrepared, count) => {
       const replica = new Replica();
       const transaction = bareInput('w', {
@@ -79,9 +79,12 @@ describe('the backlog', () => {
         customData: '{"name":"buy"}',
       });
       replica.operate({ kind: 'prepareWorkflow', transaction, defaults: DEFAULTS });
-      replica.nowMs += 2 * DEFAULTS.preparedExpiryMs;
+      replica.nowMs += DEFAULTS.preparedExpiryMs - 1;
       expect(shown(await countUnfinished(sourceOf(replica)))).toHaveLength(1);
       expect((await findTrouble(sourceOf(replica))).overdueCount).toBe(count);
+      // By now the leader should have called it back, or recorded its expiry.
+      replica.nowMs += DEFAULTS.preparedExpiryMs;
+      expect((await findTrouble(sourceOf(replica))).overdueCount).toBe(1);
     },
   );
 
