@@ -51,6 +51,13 @@ export const JOB_ENDPOINTS = {
         .describe(
           'The `notUndoneCount` of a dry run, or else that of the start. No more of those are aborted.',
         ),
+      planHash: z
+        .string()
+        .max(64)
+        .optional()
+        .describe(
+          'That of a dry run. An abort or a forced stop changes only the transactions that it has counted.',
+        ),
       reason: reason.optional(),
       dryRun,
     }),
@@ -59,6 +66,7 @@ export const JOB_ENDPOINTS = {
       notUndoneCount: z
         .int()
         .describe('In so many, something may have run that will not be undone.'),
+      planHash: z.string().optional().describe('Binds the real request to this dry run.'),
       summary: z.string(),
       samples: z
         .array(

@@ -6,7 +6,20 @@ import { gid, transactionStatus } from './filter.ts';
 
 const givenReason = reason.refine((value) => value.trim() !== '', 'must not be empty');
 
-const action = z.enum(['retry', 'abort', 'force-stop', 'edit-branch', 'resolve-branch']);
+const action = z.enum([
+  'retry',
+  'abort',
+  'force-stop',
+  'edit-branch',
+  'resolve-branch',
+  'add-branch',
+  'reverse',
+  'release',
+]);
+
+const planHash = text(64)
+  .optional()
+  .describe('That of a dry run. The request is refused if it would now do something else.');
 
 const branch = {
   branchId: text(1_024).describe('Such as 01. The check-back of a message is 00.'),
@@ -28,6 +41,7 @@ const repaired = z.object({
   warnings: z.array(z.string()).describe('What a person should know before agreeing.'),
   compensated: branches.describe('The branches that are called to undo their work.'),
   notUndone: branches.describe('Those that ran or may have run, and that nothing will undo.'),
+  planHash: z.string().optional().describe('Binds the real request to this dry run.'),
   index: raftIndex.nullable(),
 });
 
@@ -65,17 +79,17 @@ export const REPAIR_ENDPOINTS = {
   },
   'POST /v1/transactions/{gid}/retry': {
     summary: 'Makes the planned calls of a transaction due now, and ends its parking.',
-    input: z.strictObject({ gid, reason: reason.optional(), dryRun }),
+    input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/abort': {
     summary: 'Rolls back a running saga, or a transaction that is not decided yet.',
-    input: z.strictObject({ gid, reason: reason.optional(), dryRun }),
+    input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/force-stop': {
     summary: 'Ends a transaction as failed where it is, and undoes nothing.',
-    input: z.strictObject({ gid, reason: reason.optional(), dryRun }),
+    input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/edit-branch': {
@@ -85,14 +99,45 @@ export const REPAIR_ENDPOINTS = {
       ...branch,
       url: z.string().optional(),
       payloadBase64: z.string().optional().describe('The new payload, of at most 1 MiB.'),
+      force: z
+        .boolean()
+        .optional()
+        .describe('Replaces the payload although a call with the old one may have taken effect.'),
       reason: givenReason,
+      planHash,
       dryRun,
     }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/resolve-branch': {
     summary: 'Records a success for a call whose work was done in another way.',
-    input: z.strictObject({ gid, ...branch, reason: givenReason, dryRun }),
+    input: z.strictObject({ gid, ...branch, reason: givenReason, planHash, dryRun }),
+    answer: repaired,
+  },
+  'POST /v1/transactions/{gid}/add-branch': {
+    summary: 'Adds a branch that a restore has lost to a TCC or XA that is not released yet.',
+    input: z.strictObject({
+      gid,
+      branchId: branch.branchId.describe('As the barrier table of its service has it.'),
+      confirm: z.string().optional().describe('For a TCC.'),
+      cancel: z.string().optional().describe('For a TCC.'),
+      url: z.string().optional().describe('For an XA transaction.'),
+      payloadBase64: z.string().optional().describe('Of at most 1 MiB.'),
+      reason: givenReason,
+      planHash,
+      dryRun,
+    }),
+    answer: repaired,
+  },
+  'POST /v1/transactions/{gid}/reverse': {
+    summary:
+      'Reverses a decision that a recovery has kept although it may not have been committed.',
+    input: z.strictObject({ gid, reason: givenReason, planHash, dryRun }),
+    answer: repaired,
+  },
+  'POST /v1/transactions/{gid}/release': {
+    summary: 'Lets a transaction from restored data go on.',
+    input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
   },
 } as const satisfies Endpoints;

@@ -45,7 +45,8 @@ export const RESCUE_ENDPOINTS = {
     }),
   },
   'GET /v1/quarantine': {
-    summary: 'Says whether the cluster is in quarantine, and what the release would do.',
+    summary:
+      'Says whether the cluster is in quarantine, and what the release of each inherited transaction would do.',
     input: z.strictObject({
       position: z
         .string()
@@ -64,25 +65,39 @@ export const RESCUE_ENDPOINTS = {
           status: transactionStatus,
           onRelease: z.enum(['rollBack', 'goOn', 'wait']),
           detail: z.string(),
+          uncertain: z
+            .boolean()
+            .optional()
+            .describe('It does not go on or time out before a release of its own.'),
+          uncommitted: z
+            .boolean()
+            .optional()
+            .describe('A recovery has kept a change of it that may not have been committed.'),
         }),
       ),
+      uncommittedGids: z
+        .array(z.string())
+        .optional()
+        .describe(
+          'During the quarantine, all gids with such a change, also finished ones, unless they are more than 5,000.',
+        ),
       nextPosition: z.string().describe('It is empty after the last page.'),
     }),
   },
   'POST /v1/quarantine/submit': {
-    summary: 'Submits a prepared transaction during the quarantine.',
+    summary: 'Submits a prepared transaction from restored data, and releases it.',
     takesQuery: true,
     input: z.strictObject({ gid, ...why }),
     answer: z.object({ gid: z.string(), status: z.literal('submitted') }),
   },
   'POST /v1/quarantine/abort': {
-    summary: 'Aborts a prepared TCC or XA during the quarantine.',
+    summary: 'Aborts a prepared TCC or XA from restored data, and releases it.',
     takesQuery: true,
     input: z.strictObject({ gid, ...why }),
     answer: z.object({ gid: z.string(), status: z.literal('aborting') }),
   },
   'POST /v1/quarantine/release': {
-    summary: 'Ends the quarantine.',
+    summary: 'Ends the quarantine. Uncertain transactions stay held.',
     takesQuery: true,
     input: z.strictObject(why),
     answer: z.object({ quarantined: z.literal(false) }),

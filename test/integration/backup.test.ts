@@ -296,6 +296,10 @@ describe('a cluster that is lost', { timeout: HANGS_MS }, () => {
 
     service.on('stuck', {});
     expect(await json(node, '/v1/quarantine/release', {})).toEqual({ quarantined: false });
+    expect(await new Client(restored).transaction('stuck')).toMatchObject({ status: 'submitted' });
+    const repeat = await new Client(restored).post('submit', { gid: 'stuck', trans_type: 'saga' });
+    expect([repeat.status, repeat.json['code']]).toEqual([503, 'QUARANTINED']);
+    for (const gid of gids) await json(node, `/v1/transactions/${gid}/release`, {});
     for (const gid of gids) await new Client(restored).ended(gid, 'succeed', 120_000);
     expect(new Set([...service.order('confirmed'), ...service.order('stopped')])).toEqual(
       new Set(['confirmed-confirm']),

@@ -143,7 +143,7 @@ it.each(['people', 'scripts'])(
     await step('alert list --open', /\nopen +http\S+ +http_503/);
 
     await step(
-      `txn edit a-1 01 action --url ${bank.url('new')} --payload {} --reason moved --yes`,
+      `txn edit a-1 01 action --url ${bank.url('new')} --payload {} --force --reason moved --yes`,
       /Done/,
     );
     await becomes('a-1', 'succeed');
@@ -245,9 +245,15 @@ it.each(['people', 'scripts'])(
     await step('member remove 3 --yes', /Node 3 is removed/);
 
     environment.ASSENT_ENDPOINTS = urlOf(await restored(cluster, `${folder}/backup`));
-    await step('quarantine status', /is in quarantine.*t-1 +tcc +prepared +wait/s);
+    await step('quarantine status', /is in quarantine.*t-1 +tcc +prepared +uncertain +wait/s);
     await step('config get logging.level', /^warn\n$/);
     await step('audit verify', /The chain is whole/);
+    await step(
+      `txn add-branch t-2 01 --confirm ${bank.url('yes')} --cancel ${bank.url('no')} --reason lost --yes`,
+      /Branch 01 is added/,
+    );
+    await step('txn reverse t-1 --reason wrong --yes', /no decision to reverse/, 7);
+    await step('txn release t-1 --yes', /goes on as prepared/);
     await step('quarantine submit t-1 --yes', /t-1 is submitted/);
     await step('quarantine abort t-2 --yes', /t-2 is aborting/);
     await step('webhook test ledger', /in quarantine/, 7);

@@ -505,7 +505,9 @@ async function observe(scenario: Scenario, ask: Ask, nodeId: number): Promise<un
     path,
     message: message.toString('base64'),
     metadata: Object.fromEntries(
-      Object.entries(metadata.getMap()).filter(([key]) => key !== 'user-agent'),
+      Object.entries(metadata.getMap()).filter(
+        ([key]) => key !== 'user-agent' && key !== 'assent-cluster-id',
+      ),
     ),
   }));
   return normalised({ answers, view, calls: busi.order(gid), requests }, gid);

@@ -9,11 +9,13 @@ import { DtmClient } from '../../src/client/index.ts';
 import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
 
 const calls: { gid: string; call: string; body: string; headers: string[] }[] = [];
+const clusterIds = new Set<unknown>();
 /** `/busy` answers "ongoing", which opens no circuit. `/hang` never answers. */
 const service = createServer((request, response) => {
   const { pathname, searchParams: query } = new URL(request.url ?? '', 'http://service');
   void text(request).then((body) => {
     const call = `${query.get('op') ?? ''} ${query.get('branch_id') ?? ''} ${pathname}`;
+    clusterIds.add(request.headers['assent-cluster-id']);
     calls.push({ gid: query.get('gid') ?? '', call, body, headers: Object.keys(request.headers) });
     if (pathname !== '/hang') response.writeHead(pathname === '/busy' ? 425 : 200).end('{}');
   });
@@ -119,7 +121,9 @@ describe('one transaction', () => {
     ]) {
       await expect(edit(bad)).rejects.toMatchObject({ status: 400 });
     }
-    await edit({ url: `${base}/secret?key=secret`, payloadBase64: btoa('"secret"') });
+    const corrected = { url: `${base}/secret?key=secret`, payloadBase64: btoa('"secret"') };
+    await expect(edit(corrected)).rejects.toThrow('may have taken effect');
+    await edit({ ...corrected, force: true });
     await expect.poll(() => statusOf(gid)).toBe('succeed');
     expect(callsOf(gid).at(-1)).toMatchObject({ call: 'action 02 /secret', body: '"secret"' });
     expect((await node.submit(bodyOf(gid))).status).toBe(200);
@@ -128,6 +132,70 @@ describe('one transaction', () => {
       { reason: 'moved', before: { payloadBytes: 1 }, after: { payloadBytes: 8 } },
     ]);
     expect(JSON.stringify(records)).not.toContain('secret');
+  });
+
+  it('is not aborted if it has moved on since the dry run, with its hash or without', async () => {
+    const gid = 'moved';
+    const steps = ['/busy', '/busy', '/busy'].map((path, at) => ({
+      action: base + path,
+      compensate: at === 2 ? '' : `${base}/undo`,
+    }));
+    await stick(gid, [gid], { steps, payloads: ['1', '2', '3'] });
+    const route = 'POST /v1/transactions/{gid}/abort';
+    const { planHash } = await node.v1(route, { gid, dryRun: true });
+    await node.v1('POST /v1/transactions/{gid}/resolve-branch', {
+      gid,
+      branchId: '01',
+      op: 'action',
+      reason: 'by hand',
+    });
+    await expect(node.v1(route, { gid })).rejects.toThrow('changed since the dry run');
+    for (const other of cluster.nodes)
+      await expect(other.v1(route, { gid, planHash })).rejects.toThrow('changed since the dry run');
+    await node.v1(route, { gid, dryRun: true });
+    expect(await node.v1(route, { gid })).toMatchObject({ changed: true, notUndone: { count: 1 } });
+  });
+
+  it('is left alone by a job whose dry run has not counted it', async () => {
+    await stick('swap-', ['swap-1', 'swap-2']);
+    const order = { action: 'abort', gidPrefix: 'swap-', errorKind: 'ongoing' } as const;
+    const { planHash } = await node.v1('POST /v1/jobs', { ...order, dryRun: true });
+    await node.v1('POST /v1/transactions/{gid}/force-stop', { gid: 'swap-2' });
+    await stick('swap-3');
+    const other = cluster.nodes.find((one) => one !== node)!;
+    await expect(other.v1('POST /v1/jobs', { ...order, planHash })).rejects.toThrow(
+      'other transactions match',
+    );
+    await node.v1('POST /v1/jobs', { ...order, planHash, id: 'swap', countMax: 2 });
+    await expect
+      .poll(() => node.v1('GET /v1/jobs/{id}', { id: 'swap' }))
+      .toMatchObject({ status: 'done', done: 1, failed: 1 });
+    expect(await statusOf('swap-3')).toBe('submitted');
+    await node.v1('POST /v1/transactions/{gid}/force-stop', { gid: 'swap-3' });
+  });
+
+  it('that waits for a paused target is answered as unknown at every node, and its calls name the cluster', async () => {
+    await node.v1('POST /v1/targets/{target}/pause', {
+      target: base,
+      reason: 'a test',
+      force: true,
+    });
+    const steps = [{ action: `${base}/ok`, compensate: '' }];
+    const more = {
+      steps,
+      payloads: ['1'],
+      wait_result: true,
+      branch_headers: { 'assent-cluster-id': 'forged' },
+    };
+    const replies = await Promise.all(
+      cluster.nodes.map((one, at) => one.submit(bodyOf(`paused-${at}`, more))),
+    );
+    await node.v1('POST /v1/targets/{target}/resume', { target: base });
+    for (const { status, text } of replies)
+      expect([status, text]).toEqual([504, expect.not.stringMatching(/FAILURE|ONGOING/)]);
+    await expect.poll(() => statusOf('paused-0')).toBe('succeed');
+    const { clusterId } = await node.v1('GET /v1/node', {});
+    expect([...clusterIds]).toEqual([clusterId]);
   });
 
   it('says what is possible, and shows why a step was marked as done', async () => {

@@ -9,11 +9,14 @@ import {
   type DirectiveInput,
   type DirectiveName,
   ENDED_JOBS,
+  planRepair,
   type RepairRequest,
   RUNNING_JOBS,
+  repairReport,
 } from '../../src/engine/machine/index.ts';
 import type { BranchCall } from '../../src/engine/participants/index.ts';
 import { JobWatch } from './job-watch.ts';
+import { misuse } from './misuse.ts';
 import type { RepairOptions } from './options.ts';
 import type { Prng } from './prng.ts';
 import type { ReplicaHost } from './replica-host.ts';
@@ -60,10 +63,15 @@ export class Repairer {
 
   /** A node writes a request. */
   called(call: BranchCall): void {
-    const { time, participants } = this.#world;
+    const { time, participants, hosts } = this.#world;
+    if (participants.faulty && call.op === 'msg')
+      this.#run(misuse(call.gid, this.#random.pick(hosts).replica?.coordinator));
     if (!participants.faulty || !this.#random.chance(this.#options.repairProbability)) return;
     time.after(this.#random.exponential(this.#random.pick([1, 30])), () => {
-      this.#give('repairTransaction', { gid: call.gid, ...this.#repairOf(call) });
+      const request = this.#repairOf(call);
+      if (request.action === 'abort' && this.#random.chance(0.5))
+        this.#run(this.#abortAsPreviewed(call.gid));
+      else this.#give('repairTransaction', { gid: call.gid, ...request });
     });
   }
 
@@ -79,6 +87,44 @@ export class Repairer {
     return `parked: ${[...this.watch.parked].join(', ')}`;
   }
 
+  #run(work: Promise<void>): void {
+    work.catch((error: unknown) => this.#world.fail(error));
+  }
+
+  /** He reads a dry run, and thinks about it while the transaction goes on. */
+  async #abortAsPreviewed(gid: string): Promise<void> {
+    const { nodeId, replica } = this.#random.pick(this.#world.hosts);
+    const read = await replica?.coordinator.query(gid);
+    if (replica === undefined || read?.kind !== 'value' || read.value === undefined) return;
+    const request = { action: 'abort', gid } as const;
+    // The simulated cluster is never a restored one, and an abort asks the state for nothing else.
+    const occasion = {
+      state: { get: () => undefined },
+      timeMs: replica.raft.logTimeNowMs(),
+      by: ACTOR.name,
+      reason: '',
+    };
+    const plan = planRepair(read.value, request, occasion);
+    if (plan.kind === 'refused') return;
+    const { planHash, compensated } = repairReport(read.value, request, plan, occasion);
+    await new Promise<void>((goOn) => this.#world.time.after(this.#random.exponential(30), goOn));
+    this.#world.note(nodeId, 'direct', `abort ${gid} as previewed`);
+    const given = await replica.directives.give(
+      'repairTransaction',
+      { ...request, planHash },
+      { actor: ACTOR },
+    );
+    if (
+      given.kind === 'done' &&
+      given.answer.changed &&
+      given.answer.compensated.count !== compensated.count
+    )
+      throw new InvariantViolated(
+        'JOB',
+        `the abort of ${gid} undoes other steps than its preview has shown`,
+      );
+  }
+
   #repairOf(call: BranchCall): RepairRequest {
     const { type, branchId, op } = call;
     const choice = this.#random.int(5);
@@ -91,7 +137,14 @@ export class Repairer {
         call.payload.length === 0
           ? undefined
           : Buffer.concat([call.payload, blanks]).toString('base64');
-      return { action: 'edit-branch', branchId, op, url: `${call.url}/moved`, payloadBase64 };
+      return {
+        action: 'edit-branch',
+        branchId,
+        op,
+        url: `${call.url}/moved`,
+        payloadBase64,
+        force: true,
+      };
     }
     const isByHand = choice === 3 && (type === 'saga' || type === 'tcc');
     return isByHand && this.#world.participants.bank.serve(call).kind === 'success'

@@ -46,18 +46,22 @@ function showRepaired({ gid, summary, warnings, index, changed }: Repaired, view
   ];
 }
 
-/** A person who has just agreed to a warning is not shown it again. */
+/**
+ * What is done is bound to the preview. With --yes nobody sees one, so none is made: it would take the place of an
+ * earlier --dry-run, to which the node binds the request.
+ */
 async function confirmed(
   session: Session,
-  send: (dryRun: boolean) => Promise<Repaired>,
+  { yes, dryRun }: Pick<Values<typeof CHANGE_OPTIONS>, 'yes' | 'dryRun'>,
+  send: (binding: { dryRun: boolean; planHash?: string | undefined }) => Promise<Repaired>,
 ): Promise<Repaired> {
-  let agreed: readonly string[] = [];
-  const done = await session.previewed(send, (preview, view) => {
-    agreed = preview.warnings;
-    return showRepaired(preview, view);
-  });
+  if (yes || dryRun) return send({ dryRun });
+  const preview = await send({ dryRun: true });
+  await session.confirm(preview, showRepaired);
+  const done = await send({ dryRun: false, planHash: preview.planHash });
+  // A person who has just agreed to a warning is not shown it again.
   if (session.globals.json) return done;
-  return { ...done, warnings: done.warnings.filter((one) => !agreed.includes(one)) };
+  return { ...done, warnings: done.warnings.filter((one) => !preview.warnings.includes(one)) };
 }
 
 function showStarted({ summary, samples, count, job }: Started, view: View): Lines {
@@ -100,7 +104,7 @@ async function changeMany(
   const { cluster } = session;
   const { all, rate: ratePerSecond, reason, jobId: id = crypto.randomUUID().slice(0, 8) } = input;
   if (input.jobId !== undefined) await refuseTakenId(id, session);
-  // What cannot be taken back is done to none that is newer than the preview, and to no more than this has counted.
+  // What cannot be taken back is done to none that is newer than the preview, and only to those that this has counted.
   const isFinal = action !== 'retry';
   const filter = await filterOf(
     isFinal ? { ...input, olderThan: input.olderThan ?? 0 } : input,
@@ -121,6 +125,7 @@ async function changeMany(
         ...order,
         countMax: isFinal ? preview.count : undefined,
         notUndoneMax: preview.notUndoneCount,
+        planHash: preview.planHash,
       },
       { effect: 'repeatable', workMs: COUNTING_MS },
     )
@@ -159,8 +164,11 @@ function repairing(action: Action, summary: string, example: string) {
       if (action !== 'retry' && reason === undefined && !input.dryRun)
         throw usageFailure('--reason must be given, because this cannot be taken back');
       if (gid === undefined) return changeMany(action, input, session);
-      const send = (dryRun: boolean) => session.cluster.call(endpoint, { gid, reason, dryRun });
-      return action === 'retry' ? send(input.dryRun) : confirmed(session, send);
+      if (action === 'retry')
+        return session.cluster.call(endpoint, { gid, reason, dryRun: input.dryRun });
+      return confirmed(session, input, (binding) =>
+        session.cluster.call(endpoint, { gid, reason, ...binding }),
+      );
     },
     show: (result, view) =>
       'job' in result ? showStarted(result, view) : showRepaired(result, view),
@@ -174,6 +182,22 @@ const STEP = {
   op: text('op', 'Such as action, compensate, confirm or cancel.'),
 };
 
+const PAYLOAD_OPTIONS = {
+  payload: optional(
+    text('text', 'The new payload. Others on this machine can see it while the command runs.'),
+  ),
+  payloadFile: optional(text('file', 'A file with the new payload.')),
+};
+
+/** In base64. */
+function payloadOf({ payload, payloadFile }: Values<typeof PAYLOAD_OPTIONS>): string | undefined {
+  if (payload !== undefined && payloadFile !== undefined)
+    throw usageFailure('give --payload or --payload-file, but not both');
+  return payloadFile === undefined
+    ? payload && Buffer.from(payload).toString('base64')
+    : contentOf(payloadFile).toString('base64');
+}
+
 const edit = command({
   name: 'txn edit',
   summary: 'Corrects the URL or the payload of a step that is still to be called.',
@@ -182,33 +206,29 @@ const edit = command({
   args: STEP,
   options: {
     url: optional(text('url', 'The new URL.')),
-    payload: optional(
-      text('text', 'The new payload. Others on this machine can see it while the command runs.'),
-    ),
-    payloadFile: optional(text('file', 'A file with the new payload.')),
+    ...PAYLOAD_OPTIONS,
+    force: flag('Replaces the payload although a call with the old one may have taken effect.'),
     ...CHANGE_OPTIONS,
     reason: REASON,
   },
   prints: ['POST /v1/transactions/{gid}/edit-branch'],
-  run({ gid, branch: branchId, op, url, payload, payloadFile, reason }, session) {
-    if ((url ?? payload ?? payloadFile) === undefined)
+  run(input, session) {
+    const { gid, branch: branchId, op, url, reason } = input;
+    const payloadBase64 = payloadOf(input);
+    if ((url ?? payloadBase64) === undefined)
       throw usageFailure('give --url, --payload or --payload-file');
-    if (payload !== undefined && payloadFile !== undefined)
-      throw usageFailure('give --payload or --payload-file, but not both');
-    const payloadBase64 =
-      payloadFile === undefined
-        ? payload && Buffer.from(payload).toString('base64')
-        : contentOf(payloadFile).toString('base64');
-    return confirmed(session, (dryRun) =>
-      session.cluster.call('POST /v1/transactions/{gid}/edit-branch', {
-        gid,
-        branchId,
-        op,
-        url,
-        payloadBase64,
-        reason,
-        dryRun,
-      }),
+    // Older nodes do not know the field.
+    const edited = {
+      gid,
+      branchId,
+      op,
+      url,
+      payloadBase64,
+      reason,
+      force: input.force || undefined,
+    };
+    return confirmed(session, input, (binding) =>
+      session.cluster.call('POST /v1/transactions/{gid}/edit-branch', { ...edited, ...binding }),
     );
   },
   show: showRepaired,
@@ -221,15 +241,70 @@ const resolve = command({
   args: STEP,
   options: { ...CHANGE_OPTIONS, reason: REASON },
   prints: ['POST /v1/transactions/{gid}/resolve-branch'],
-  run: ({ gid, branch: branchId, op, reason }, session) =>
-    confirmed(session, (dryRun) =>
+  run(input, session) {
+    const { gid, branch: branchId, op, reason } = input;
+    return confirmed(session, input, (binding) =>
       session.cluster.call('POST /v1/transactions/{gid}/resolve-branch', {
         gid,
         branchId,
         op,
         reason,
-        dryRun,
+        ...binding,
       }),
+    );
+  },
+  show: showRepaired,
+});
+
+const addBranch = command({
+  name: 'txn add-branch',
+  summary: 'Adds a branch that a restore has lost to a TCC or XA, before its release.',
+  example:
+    'order-7 02 --confirm http://bank:8081/confirm --cancel http://bank:8081/cancel --reason "lost by the restore"',
+  args: { gid: GID, branch: text('branch', 'Its id, as the barrier table of its service has it.') },
+  options: {
+    confirm: optional(text('url', 'For a TCC.')),
+    cancel: optional(text('url', 'For a TCC.')),
+    url: optional(text('url', 'For an XA transaction.')),
+    ...PAYLOAD_OPTIONS,
+    ...CHANGE_OPTIONS,
+    reason: REASON,
+  },
+  prints: ['POST /v1/transactions/{gid}/add-branch'],
+  run(input, session) {
+    const { gid, branch: branchId, confirm, cancel, url, reason } = input;
+    const lost = { gid, branchId, confirm, cancel, url, payloadBase64: payloadOf(input), reason };
+    return confirmed(session, input, (binding) =>
+      session.cluster.call('POST /v1/transactions/{gid}/add-branch', { ...lost, ...binding }),
+    );
+  },
+  show: showRepaired,
+});
+
+const reverse = command({
+  name: 'txn reverse',
+  summary: 'Reverses a decision that a recovery has kept, and that was never committed.',
+  example: 'order-7 --reason "the bank has confirmed it"',
+  args: { gid: GID },
+  options: { ...CHANGE_OPTIONS, reason: REASON },
+  prints: ['POST /v1/transactions/{gid}/reverse'],
+  run: ({ gid, reason, ...input }, session) =>
+    confirmed(session, input, (binding) =>
+      session.cluster.call('POST /v1/transactions/{gid}/reverse', { gid, reason, ...binding }),
+    ),
+  show: showRepaired,
+});
+
+const release = command({
+  name: 'txn release',
+  summary: 'Lets a transaction from restored data go on.',
+  example: 'order-7',
+  args: { gid: GID },
+  options: CHANGE_OPTIONS,
+  prints: ['POST /v1/transactions/{gid}/release'],
+  run: ({ gid, reason, ...input }, session) =>
+    confirmed(session, input, (binding) =>
+      session.cluster.call('POST /v1/transactions/{gid}/release', { gid, reason, ...binding }),
     ),
   show: showRepaired,
 });
@@ -252,4 +327,7 @@ export const REPAIR_COMMANDS = [
   ),
   edit,
   resolve,
+  addBranch,
+  reverse,
+  release,
 ];

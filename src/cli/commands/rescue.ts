@@ -11,6 +11,8 @@ type Quarantine = AnswerOf<'GET /v1/quarantine'>;
 
 /** A node writes its state to disk before it sends the first byte. */
 const BACKUP_SILENCE_MS = 45_000;
+/** A node marks every uncertain transaction before it answers. */
+const HOLDING_MS = 600_000;
 const NOT_QUARANTINED = 'The cluster is not in quarantine.';
 
 const save = command({
@@ -53,7 +55,7 @@ const save = command({
 async function quarantineOf(cluster: Cluster): Promise<Quarantine> {
   let page = await cluster.call('GET /v1/quarantine', {});
   const unfinished = [...page.unfinished];
-  while (page.quarantined && page.nextPosition !== '') {
+  while (page.nextPosition !== '') {
     page = await cluster.call('GET /v1/quarantine', { position: page.nextPosition });
     unfinished.push(...page.unfinished);
   }
@@ -63,7 +65,17 @@ async function quarantineOf(cluster: Cluster): Promise<Quarantine> {
 function forecastText({ unfinished }: Quarantine): string {
   const count = (fate: string) =>
     numberText(unfinished.filter(({ onRelease }) => onRelease === fate).length);
-  return `Of ${counted(unfinished.length, 'unfinished transaction')}, a release lets ${count('goOn')} go on, ${count('wait')} wait and ${count('rollBack')} roll back.`;
+  const heldCount = unfinished.filter(({ uncertain }) => uncertain).length;
+  const held =
+    heldCount === 0
+      ? ''
+      : ` ${numberText(heldCount)} of them are uncertain, and each needs a release of its own.`;
+  return `Of ${counted(unfinished.length, 'unfinished transaction')}, a release lets ${count('goOn')} go on, ${count('wait')} wait and ${count('rollBack')} roll back.${held}`;
+}
+
+function markOf({ uncertain, uncommitted }: Quarantine['unfinished'][number]): string {
+  if (uncertain !== true) return 'released';
+  return uncommitted === true ? 'uncommitted' : 'uncertain';
 }
 
 const status = command({
@@ -73,20 +85,24 @@ const status = command({
   run: (_input, { cluster }) => quarantineOf(cluster),
   show(quarantine, view) {
     const { quarantined, origin, unfinished } = quarantine;
-    if (!quarantined) return NOT_QUARANTINED;
+    if (!quarantined && unfinished.length === 0) return NOT_QUARANTINED;
     return [
-      `The cluster is in quarantine.${origin ? ` Its data are those of ${origin.time}.` : ''}`,
+      `${quarantined ? 'The cluster is in quarantine.' : NOT_QUARANTINED}${origin ? ` Its data are those of ${origin.time}.` : ''}`,
       forecastText(quarantine),
       view.section(
         view.table(unfinished, {
           gid: ({ gid }) => gid,
           type: ({ type }) => type,
           status: (one) => view.state(one.status),
+          mark: markOf,
           'on release': ({ onRelease }) => onRelease,
           detail: ({ detail }) => detail,
         }),
       ),
-      view.next({ 'When all is settled': 'quarantine release' }),
+      view.next({
+        'Let one go on': unfinished.some(({ uncertain }) => uncertain) && 'txn release GID',
+        'Take new transactions': quarantined && 'quarantine release',
+      }),
     ];
   },
 });
@@ -112,6 +128,7 @@ function settling(verb: 'submit' | 'abort', summary: string, consequence: string
 const release = command({
   name: 'quarantine release',
   summary: 'Ends the quarantine, so that the cluster calls services again.',
+  details: 'Uncertain transactions stay held until "assent txn release".',
   options: CHANGE_OPTIONS,
   prints: ['POST /v1/quarantine/release'],
   asks: true,
@@ -122,14 +139,27 @@ const release = command({
       : NOT_QUARANTINED;
   },
   run: ({ reason }, { cluster }) =>
-    cluster.call('POST /v1/quarantine/release', { reason }, { effect: 'repeatable' }),
-  show: () => 'The cluster is released.',
+    cluster.call(
+      'POST /v1/quarantine/release',
+      { reason },
+      { effect: 'repeatable', workMs: HOLDING_MS },
+    ),
+  show: () =>
+    'The cluster is released. "assent quarantine status" lists the transactions that are still held.',
 });
 
 export const RESCUE_COMMANDS = [
   save,
   status,
-  settling('submit', 'Submits a prepared transaction during the quarantine.', 'carried out'),
-  settling('abort', 'Aborts a prepared TCC or XA during the quarantine.', 'rolled back'),
+  settling(
+    'submit',
+    'Submits a prepared transaction from restored data, and releases it.',
+    'carried out',
+  ),
+  settling(
+    'abort',
+    'Aborts a prepared TCC or XA from restored data, and releases it.',
+    'rolled back',
+  ),
   release,
 ];

@@ -19,7 +19,14 @@ import {
   SLOTS_NAME,
   withNewFile,
 } from '../log/index.ts';
-import { decodeOrigin, encodeOrigin, ORIGIN_KEY, sessionRange } from '../machine/index.ts';
+import {
+  decodeOrigin,
+  encodeOrigin,
+  ORIGIN_KEY,
+  type Origin,
+  sessionRange,
+  UNCOMMITTED_GIDS_MAX,
+} from '../machine/index.ts';
 import { requireUnlocked, type StatePair, writeImage } from '../store/index.ts';
 import { isWithin } from './census.ts';
 import type { Survivor } from './survivor.ts';
@@ -90,7 +97,12 @@ async function writeUncertain(
   await withNewFile(files, path, (handle) => handle.writeAt(0, Buffer.concat(lines)));
 }
 
-async function* firstPairs(source: Source): AsyncGenerator<StatePair, void> {
+function uncommittedOf(source: Source | Survivor): Origin['uncommitted'] {
+  if (!('uncertainGids' in source) || source.uncertainGids.length === 0) return undefined;
+  return source.uncertainGids.length > UNCOMMITTED_GIDS_MAX ? 'all' : source.uncertainGids;
+}
+
+async function* firstPairs(source: Source | Survivor): AsyncGenerator<StatePair, void> {
   const { index, timeMs } = source.meta;
   const sessions = sessionRange();
   let origin: Uint8Array | undefined = encodeOrigin({
@@ -98,6 +110,7 @@ async function* firstPairs(source: Source): AsyncGenerator<StatePair, void> {
     index,
     timeMs,
     isQuarantined: true,
+    uncommitted: uncommittedOf(source),
   });
   for await (const [key, value] of source.pairs()) {
     if (isWithin(key, sessions)) continue;

@@ -3,15 +3,25 @@
 // Invariants
 //   B1. A backup contains everything that was committed before it was asked for, at whichever node.
 //   B2. A node makes one backup at a time, because LevelDB keeps old values on disk for each.
+//   B3. A quarantine ends only when every uncertain transaction is held. The search for them goes by the time of their
+//       creation, which no repair changes, and nothing is created meanwhile.
 
 import { Buffer } from 'node:buffer';
+import { searchTransactions } from '../insight/index.ts';
 import {
   type Asker,
   activeRange,
   dueOfKey,
+  dueRange,
+  INTEGRITY_VERSION,
+  isHeld,
+  isUncertain,
+  mayBeUncommitted,
   type OperationRequest,
   type Origin,
   originOf,
+  unfinishedOf,
+  unparked,
 } from '../machine/index.ts';
 import type { OperationOutcome, Read, RefusalCode } from '../operations/index.ts';
 import type { LocalReplica } from '../replica/index.ts';
@@ -21,6 +31,7 @@ import {
   success,
   type Transaction,
   type TransactionDefaults,
+  UNTIL_RETRIED_MS,
   unknownGid,
 } from '../transaction/index.ts';
 import { encodeBackup } from './backup-file.ts';
@@ -33,11 +44,18 @@ export interface Backup {
   close(): Promise<void>;
 }
 
+interface Inherited extends Forecast {
+  readonly uncertain: boolean;
+  readonly uncommitted: boolean;
+}
+
+const HELD_AT_ONCE = 200;
+
 export interface QuarantineReport {
   readonly origin: Origin | undefined;
   readonly nowMs: number;
-  /** The earliest due first. Empty without a quarantine. */
-  readonly unfinished: readonly Forecast[];
+  /** The earliest due first. After the quarantine, only those that are still held. */
+  readonly unfinished: readonly Inherited[];
   /** Empty after the last page. */
   readonly nextPosition: string;
 }
@@ -77,10 +95,11 @@ export class Rescue {
     return coordinator.readNewest(async () => {
       const origin = originOf(store.apply);
       const nowMs = raft.logTimeNowMs();
-      const unfinished: Forecast[] = [];
-      if (origin?.isQuarantined !== true) return { origin, nowMs, unfinished, nextPosition: '' };
+      const unfinished: Inherited[] = [];
+      if (origin === undefined) return { origin, nowMs, unfinished, nextPosition: '' };
       const { gte, lt } = activeRange();
-      const from = gte + Buffer.from(position, 'hex').toString('latin1');
+      const first = origin.isQuarantined ? gte : dueRange(UNTIL_RETRIED_MS, UNTIL_RETRIED_MS).gte;
+      const from = position === '' ? first : gte + Buffer.from(position, 'hex').toString('latin1');
       const pairs = await store.reader.range({ gte: from, lt, limit: limit + 1 });
       for (const [key] of pairs.slice(0, limit)) {
         const transaction = await readTransaction(
@@ -88,7 +107,8 @@ export class Rescue {
           dueOfKey(key).gid,
           'withoutPayloads',
         );
-        if (transaction !== undefined) unfinished.push(forecastOf(transaction, nowMs));
+        if (transaction !== undefined && (origin.isQuarantined || isHeld(transaction)))
+          unfinished.push(this.#inherited(origin, transaction, nowMs));
         await breathe();
       }
       const next = pairs[limit]?.[0].slice(gte.length) ?? '';
@@ -108,7 +128,7 @@ export class Rescue {
     timeoutMs: number,
     asker: Asker,
   ): Promise<OperationOutcome> {
-    return this.#settle(gid, async (stored) => {
+    return this.#settle(gid, asker, async (stored) => {
       const { type, status } = stored.state;
       if (status === 'submitted') return { kind: 'applied', result: success(stored) };
       if (status !== 'prepared' || type === 'workflow')
@@ -120,7 +140,7 @@ export class Rescue {
 
   /** Records a rollback of the old cluster. Left to the timeout, it could lose the race with a repeated submit. */
   abort(gid: string, timeoutMs: number, asker: Asker): Promise<OperationOutcome> {
-    return this.#settle(gid, async (stored) => {
+    return this.#settle(gid, asker, async (stored) => {
       const { type, status } = stored.state;
       if (status === 'aborting') return { kind: 'applied', result: success(stored) };
       if (status !== 'prepared' || (type !== 'tcc' && type !== 'xa'))
@@ -135,7 +155,55 @@ export class Rescue {
     const { coordinator, quarantine } = this.#replica;
     const read = await coordinator.readNewest(async () => quarantine.isActive);
     if (read.kind !== 'value') return read;
-    return read.value ? this.#repair(asker, { kind: 'releaseQuarantine' }, timeoutMs) : undefined;
+    if (!read.value) return undefined;
+    const failed = this.#canHold ? await this.#holdUncertain(asker) : undefined;
+    return failed ?? this.#repair(asker, { kind: 'releaseQuarantine' }, timeoutMs);
+  }
+
+  /** Only a cluster that 0.8 has restored can be below that version. */
+  get #canHold(): boolean {
+    return this.#replica.directives.isAtLeast(INTEGRITY_VERSION);
+  }
+
+  #inherited(origin: Origin, transaction: Transaction, nowMs: number): Inherited {
+    return {
+      ...forecastOf(isHeld(transaction) ? unparked(transaction) : transaction, nowMs),
+      uncertain: this.#canHold && isUncertain(origin, transaction),
+      uncommitted: mayBeUncommitted(origin, transaction),
+    };
+  }
+
+  /** B3. Undefined: all are held. What is held stays so, and a repeated release goes on from there. */
+  async #holdUncertain(asker: Asker): Promise<OperationOutcome | undefined> {
+    const { coordinator, directives, store, raft } = this.#replica;
+    const search = {
+      filter: unfinishedOf({}),
+      limit: HELD_AT_ONCE,
+      breathe: async () => undefined,
+    };
+    let cursor: string | undefined = '';
+    while (cursor !== undefined) {
+      const from: string = cursor;
+      const read = await coordinator.readNewest(() =>
+        searchTransactions(() => store.reader, {
+          ...search,
+          cursor: from,
+          nowMs: raft.logTimeNowMs(),
+        }),
+      );
+      if (read.kind !== 'value') return read;
+      if (read.value === undefined) throw new Error('a search has refused its own cursor');
+      let gids = read.value.transactions
+        .filter((one) => !isHeld(one))
+        .map(({ state }) => state.gid);
+      while (gids.length > 0) {
+        const given = await directives.give('holdInherited', { gids }, asker);
+        if (given.kind === 'failed') return outcomeOf(given);
+        gids = gids.slice(given.answer);
+      }
+      ({ cursor } = read.value);
+    }
+    return undefined;
   }
 
   #repair(asker: Asker, request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
@@ -145,17 +213,25 @@ export class Rescue {
 
   async #settle(
     gid: string,
+    asker: Asker,
     decide: (stored: Transaction) => Promise<OperationOutcome>,
   ): Promise<OperationOutcome> {
-    const { coordinator, store, quarantine } = this.#replica;
+    const { coordinator, directives, store, quarantine } = this.#replica;
     const read = await coordinator.readNewest(() =>
       readTransaction(store.reader, gid, 'withoutPayloads'),
     );
     if (read.kind !== 'value') return read;
-    if (!quarantine.isActive)
+    if (!quarantine.isActive && (read.value === undefined || !isHeld(read.value)))
       return { kind: 'applied', result: error('the cluster is not in quarantine') };
     if (read.value === undefined) return { kind: 'applied', result: unknownGid(gid) };
-    return decide(read.value);
+    const decided = await decide(read.value);
+    if (decided.kind !== 'applied' || decided.result.kind !== 'success' || !this.#canHold)
+      return decided;
+    // Whoever has decided it has compared it with the services.
+    const released = await directives.give('repairTransaction', { gid, action: 'release' }, asker);
+    return released.kind === 'done'
+      ? decided
+      : { kind: 'unknown', message: `it is decided, but may not be released: ${released.message}` };
   }
 
   /** Undefined: the state on disk is older than the applied one, and cannot be brought up to it now (B1). */
@@ -189,6 +265,23 @@ const AS_PREPARED = {
   rollbackReason: undefined,
   options: {},
 };
+
+function outcomeOf({
+  code,
+  message,
+}: {
+  readonly code: string;
+  readonly message: string;
+}): OperationOutcome {
+  return code === 'FORBIDDEN' || code === 'UNAUTHENTICATED'
+    ? { kind: 'applied', result: { kind: 'error', code, message } }
+    : {
+        kind: 'refused',
+        code: 'QUARANTINED',
+        message: `the quarantine goes on; repeat the release: ${message}`,
+        retryAfterMs: 1000,
+      };
+}
 
 function unfit(rule: string, { state }: Transaction): OperationOutcome {
   const message = `${rule}, and this is a ${state.type} with the status ${state.status}`;

@@ -5,6 +5,7 @@
 
 import {
   awaitedRows,
+  isHeld as awaitsRelease,
   type Obstacle,
   obstaclesOf,
   plannedActions,
@@ -83,6 +84,13 @@ function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
       cause: 'quarantine',
       waitsFor: 'the end of the quarantine, in which the cluster calls nobody',
       unblock: 'an operator runs "assent quarantine release"',
+    };
+  }
+  if (awaitsRelease(transaction)) {
+    return {
+      cause: 'quarantine',
+      waitsFor: 'a release of its own, because it comes from restored data',
+      unblock: 'an operator compares it with the services, and runs "assent txn release"',
     };
   }
   const [obstacle, ...others] = obstaclesOf(transaction, nowMs, isHeld);

@@ -2,13 +2,17 @@
 
 import { searchTransactions } from '../insight/index.ts';
 import {
+  JOB_MEMBERS_MAX,
+  type JobMembers,
   type JobOrder,
+  memberOf,
+  membersOf,
   type Occasion,
   planRepair,
   type StateReader,
   unfinishedOf,
 } from '../machine/index.ts';
-import type { TransactionState } from '../transaction/index.ts';
+import { hashPayload, type TransactionState } from '../transaction/index.ts';
 
 export interface JobPreview {
   count: number;
@@ -18,6 +22,10 @@ export interface JobPreview {
   refusedCount: number;
   /** Transactions in which something may have run that nothing will undo. */
   notUndoneCount: number;
+  /** Of the gids, and of which of them are warned of. */
+  hash: string;
+  /** Undefined: they are more than a job can keep. */
+  members: JobMembers | undefined;
   readonly samples: (Pick<TransactionState, 'gid' | 'type' | 'status'> & {
     readonly summary: string;
   })[];
@@ -26,6 +34,7 @@ export interface JobPreview {
 const SAMPLES_MAX = 10;
 const PAGE_LENGTH = 500;
 const PAGES_MAX = 2_000;
+const encoder = new TextEncoder();
 
 /** Undefined: there are too many to go through in one request, which takes about a million of the usual size. */
 export async function previewJob(
@@ -40,6 +49,8 @@ export async function previewJob(
     changedCount: 0,
     refusedCount: 0,
     notUndoneCount: 0,
+    hash: hashPayload(encoder.encode(action)),
+    members: undefined,
     samples: [],
   };
   const search = {
@@ -48,6 +59,7 @@ export async function previewJob(
     nowMs: occasion.timeMs,
     breathe,
   };
+  const members: string[] = [];
   let cursor = '';
   for (let pageCount = 0; pageCount < PAGES_MAX; pageCount += 1) {
     const page = await searchTransactions(reader, { ...search, cursor });
@@ -60,7 +72,11 @@ export async function previewJob(
       preview.newestMs = Math.max(preview.newestMs, Math.floor(createTimeMs));
       if (plan.kind === 'refused') preview.refusedCount += 1;
       else if (plan.after !== transaction) preview.changedCount += 1;
-      if (plan.kind === 'planned' && (plan.notUndone?.length ?? 0) > 0) preview.notUndoneCount += 1;
+      const isWarned = plan.kind === 'planned' && (plan.notUndone?.length ?? 0) > 0;
+      if (isWarned) preview.notUndoneCount += 1;
+      const member = memberOf(gid, isWarned);
+      preview.hash = hashPayload(encoder.encode(preview.hash + member));
+      if (members.length <= JOB_MEMBERS_MAX) members.push(member);
       if (preview.samples.length === SAMPLES_MAX) continue;
       const summary =
         plan.kind === 'refused'
@@ -68,7 +84,10 @@ export async function previewJob(
           : [plan.summary, ...(plan.warnings ?? [])].join(' ');
       preview.samples.push({ gid, type, status, summary });
     }
-    if (page.cursor === undefined) return preview;
+    if (page.cursor === undefined)
+      return members.length > JOB_MEMBERS_MAX
+        ? preview
+        : { ...preview, members: membersOf(members) };
     ({ cursor } = page);
   }
   return undefined;

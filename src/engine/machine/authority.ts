@@ -29,6 +29,7 @@ const DIRECTIVE_NEEDS: Readonly<Record<DirectiveName, Permission | null>> = {
   recordDeliveries: 'cluster:admin',
   sweepOutbox: 'cluster:admin',
   repairTransaction: 'txn:operate',
+  holdInherited: 'cluster:admin',
   startJob: 'txn:operate',
   advanceJob: 'txn:operate',
   stopJob: 'txn:operate',

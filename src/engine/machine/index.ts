@@ -15,6 +15,7 @@ export {
   type Token,
 } from './directives/credentials.ts';
 export type { DirectiveAnswer, DirectiveInput, DirectiveName } from './directives/directives.ts';
+export { JOB_MEMBERS_MAX, type JobMembers, memberOf, membersOf } from './directives/job-members.ts';
 export {
   ENDED_JOBS,
   JOB_FAILURES,
@@ -133,7 +134,13 @@ export {
   targetOfRow,
 } from './obstacles.ts';
 export { gidsOf } from './operations.ts';
-export { decodeOrigin, encodeOrigin, type Origin, originOf } from './origin.ts';
+export {
+  decodeOrigin,
+  encodeOrigin,
+  type Origin,
+  originOf,
+  UNCOMMITTED_GIDS_MAX,
+} from './origin.ts';
 export {
   DEAD_QUEUE,
   NEW_QUEUE,
@@ -143,7 +150,7 @@ export {
   type Webhook,
 } from './outbox.ts';
 export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.ts';
-export { isParked, parkedUntilMs } from './parking.ts';
+export { isParked, parkedUntilMs, unparked } from './parking.ts';
 export { decodePayloadPart, isInParts } from './parts-codec.ts';
 export {
   endedMsOfState,
@@ -155,8 +162,9 @@ export {
 export { decodeTransaction } from './record-codec.ts';
 export { recordedTraceOf } from './recorded-trace.ts';
 export type { Correction, Occasion, RepairRequest } from './repairs/plan.ts';
-export { planRepair, possibleRepairs, repairReport } from './repairs/repair.ts';
+export { planMismatch, planRepair, possibleRepairs, repairReport } from './repairs/repair.ts';
 export { sessionBootOf } from './sessions.ts';
 export { type Now, retentionTimeMs, timeJumpsOf } from './time-jumps.ts';
 export { REMARK_BYTES_MAX, SUBSCRIBER_URL_BYTES_MAX } from './topics.ts';
 export type * from './types.ts';
+export { isHeld, isUncertain, mayBeUncommitted } from './uncertain.ts';

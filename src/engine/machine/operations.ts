@@ -14,7 +14,6 @@ import {
   startWorkflow,
 } from '../patterns/index.ts';
 import {
-  type AbortRequest,
   ACCEPTED_BEFORE,
   error,
   failure,
@@ -35,11 +34,12 @@ import {
 } from '../transaction/index.ts';
 import { create, load, type OperationContext, uncallable, validateInput } from './creation.ts';
 import { runDirective } from './directives/directives.ts';
-import { releaseQuarantine } from './origin.ts';
+import { originOf, releaseQuarantine } from './origin.ts';
 import { forceStopped } from './repairs/giving-up.ts';
 import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
 import type { OperationRequest } from './types.ts';
+import { HELD_BACK, isHeld } from './uncertain.ts';
 
 export const BRANCH_ID_BYTES_MAX = 1024;
 
@@ -53,7 +53,7 @@ export function runOperation(
     case 'prepare':
       return prepare(context, request.transaction, request.defaults);
     case 'submit':
-      return submit(context, request.transaction, request.defaults);
+      return submit(context, request);
     case 'abort':
       return abort(context, request);
     case 'forceStop':
@@ -104,6 +104,7 @@ function prepare(
 ): OperationResult {
   const stored = load(context, input.gid);
   if (stored === undefined) return create(context, input, defaults, false);
+  if (isHeld(stored)) return HELD_BACK;
   const differsIn = differingWork(input, stored.definition);
   if (stored.state.status !== 'prepared' || differsIn !== undefined) {
     return cannotPrepare(stored, differsIn);
@@ -125,16 +126,21 @@ function otherSchedule(input: TransactionInput, stored: Transaction): OperationR
 
 function submit(
   context: OperationContext,
-  input: TransactionInput,
-  defaults: TransactionDefaults,
+  {
+    transaction: input,
+    defaults,
+    asker,
+  }: Extract<OperationRequest, { readonly kind: 'prepare' | 'submit' }>,
 ): OperationResult {
   const stored = load(context, input.gid);
+  if (stored !== undefined && isHeld(stored) && asker?.isRescue !== true) return HELD_BACK;
   const strict = defaults.strictResubmit;
   if (input.type === 'workflow' || stored?.definition.type === 'workflow') {
     const { timeMs } = context;
     return carryOut(context, stored, endWorkflow(stored, input, { timeMs, strict }));
   }
-  if (stored === undefined) return create(context, input, defaults, true);
+  if (stored === undefined)
+    return lostPrepare(context, input) ?? create(context, input, defaults, true);
   switch (stored.state.status) {
     case 'prepared':
       return submitPrepared(context, stored, input, defaults);
@@ -150,6 +156,19 @@ function submit(
     case 'failed':
       return cannotSubmit(stored, strict, differingWork(input, stored.definition));
   }
+}
+
+/** It would succeed without doing anything, although a restore may have lost what was prepared under its gid. */
+function lostPrepare(
+  { state }: OperationContext,
+  { gid, type, steps = [] }: TransactionInput,
+): OperationResult | undefined {
+  const hasWork = steps.length > 0 && (type === 'saga' || type === 'msg');
+  return hasWork || originOf(state) === undefined
+    ? undefined
+    : error(
+        `no TransGlobal with gid: ${gid} found. The submit has no steps, and this cluster was restored, so what was prepared may be lost`,
+      );
 }
 
 function refusalOfRepeat(
@@ -255,9 +274,10 @@ function tryAgain(context: OperationContext, stored: Transaction): OperationResu
  * Makes dtm's checks, in its order (docs/protocol.md §1.4). A saga or a workflow cannot be aborted by a
  * request.
  */
-function abort(context: OperationContext, request: AbortRequest): OperationResult {
+function abort(context: OperationContext, request: Request<'abort'>): OperationResult {
   const stored = load(context, request.gid);
   if (stored === undefined) return unknownGid(request.gid);
+  if (isHeld(stored) && request.asker?.isRescue !== true) return HELD_BACK;
   const { definition, state } = stored;
   // The client of another transaction must not drop a message whose sender may have committed.
   const isOther = request.type !== '' && request.type !== definition.type;
@@ -281,6 +301,7 @@ function registerBranch(context: OperationContext, request: RegisterRequest): Op
       : textProblem('branch_id', branchId, BRANCH_ID_BYTES_MAX);
   if (problem !== undefined) return error(problem);
   const stored = load(context, gid);
+  if (stored !== undefined && isHeld(stored)) return HELD_BACK;
   const pattern =
     stored?.definition.type === registration.kind ? context.patterns[registration.kind] : undefined;
   const answer =
@@ -299,6 +320,7 @@ function prepareWorkflow(
 ): OperationResult {
   const stored = load(context, input.gid);
   if (stored !== undefined) {
+    if (isHeld(stored)) return HELD_BACK;
     const differsIn = differingWork(input, stored.definition);
     if (differsIn !== undefined) return cannotPrepare(stored, differsIn);
     return carryOut(context, stored, startWorkflow(stored, input.workflowRun, context));
@@ -340,7 +362,7 @@ function resetNextCronTime(
     }
     first ??= stored;
     count += 1;
-    if (!isFinal(stored.state.status)) found.push(stored);
+    if (!isFinal(stored.state.status) && !isHeld(stored)) found.push(stored);
   }
   const { opId, table, timeMs: dueMs } = context;
   for (const stored of found) table.save(stored, retryNow(stored, dueMs), { opId, dueMs });

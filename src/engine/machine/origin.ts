@@ -17,24 +17,32 @@ export interface Origin {
   readonly index: number;
   readonly timeMs: number;
   readonly isQuarantined: boolean;
+  /** During the quarantine after a recovery: the gids whose last changes may not have been committed. */
+  readonly uncommitted?: readonly string[] | 'all' | undefined;
 }
+
+/** The record is read often. With more gids than these, all transactions count. */
+export const UNCOMMITTED_GIDS_MAX = 5_000;
 
 const ORIGIN_VERSION = 1;
 
-export function encodeOrigin({ clusterId, index, timeMs, isQuarantined }: Origin): Uint8Array {
-  return packVersioned(ORIGIN_VERSION, [clusterId, index, timeMs, isQuarantined]);
+export function encodeOrigin(origin: Origin): Uint8Array {
+  const { clusterId, index, timeMs, isQuarantined, uncommitted } = origin;
+  const more = uncommitted === undefined ? [] : [uncommitted];
+  return packVersioned(ORIGIN_VERSION, [clusterId, index, timeMs, isQuarantined, ...more]);
 }
 
 /** @throws {FormatError} */
 export function decodeOrigin(bytes: Uint8Array): Origin {
   const fields = unpackVersioned('origin', ORIGIN_VERSION, bytes);
-  const [clusterId, index, timeMs, isQuarantined] = fields as readonly [
+  const [clusterId, index, timeMs, isQuarantined, uncommitted] = fields as readonly [
     string,
     number,
     number,
     boolean,
+    Origin['uncommitted']?,
   ];
-  return { clusterId, index, timeMs, isQuarantined };
+  return { clusterId, index, timeMs, isQuarantined, uncommitted };
 }
 
 /** Undefined: the cluster began empty. */
@@ -54,7 +62,10 @@ export function isFromOldCluster(
 export function releaseQuarantine(state: MutableState): OperationResult {
   const origin = originOf(state);
   if (origin?.isQuarantined === true) {
-    state.put(ORIGIN_KEY, encodeOrigin({ ...origin, isQuarantined: false }));
+    state.put(
+      ORIGIN_KEY,
+      encodeOrigin({ ...origin, isQuarantined: false, uncommitted: undefined }),
+    );
   }
   return { kind: 'success', gid: '', status: 'succeed', count: 0, waitResult: false };
 }

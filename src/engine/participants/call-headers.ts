@@ -20,6 +20,9 @@ const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
 const AUTHORIZATION: ReadonlySet<string> = new Set(['authorization']);
 const SECRET_HEADERS: ReadonlySet<string> = new Set(['authorization', 'cookie', 'cookie2']);
 
+/** By it a service can refuse the calls of a cluster that was replaced. No branch header overrides it. */
+export const CLUSTER_ID_KEY = 'assent-cluster-id';
+
 const CALL_MARK = 'Assent-Call';
 const RECEIVED_MARK = CALL_MARK.toLowerCase();
 
@@ -34,19 +37,21 @@ export function isCallOfNode(headers: Readonly<Record<string, unknown>>): boolea
 /** Names and values, alternating. */
 export class CallHeaders {
   readonly #userAgent: string;
+  readonly #clusterId: (() => string) | undefined;
   /** For the many transactions that have no headers of their own. */
-  readonly #common: string[];
+  #common: string[] | undefined;
   // All calls of a transaction have the same object of options, so they can share one array.
   readonly #prepared = new WeakMap<Readonly<Record<string, string>>, string[]>();
 
-  constructor(userAgent: string) {
+  constructor(userAgent: string, clusterId?: () => string) {
     this.#userAgent = userAgent;
-    this.#common = this.#prepare({});
+    this.#clusterId = clusterId;
   }
 
   /** The array is shared: it must not be changed. */
   of(branchHeaders: Readonly<Record<string, string>>): string[] {
     if (Object.keys(branchHeaders).length === 0) {
+      this.#common ??= this.#prepare({});
       return this.#common;
     }
     const known = this.#prepared.get(branchHeaders);
@@ -70,6 +75,7 @@ export class CallHeaders {
         headers.set(key, [name, headerBytes(value)]);
       }
     }
+    if (this.#clusterId) headers.set(CLUSTER_ID_KEY, ['Assent-Cluster-Id', this.#clusterId()]);
     const isDisguised = headers.get('user-agent')?.[1] !== this.#userAgent;
     // The mark is the first, because servers ignore the last headers when there are too many.
     return [...(isDisguised ? [CALL_MARK, '1'] : []), ...[...headers.values()].flat()];

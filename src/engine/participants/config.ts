@@ -32,6 +32,8 @@ export interface ParticipantsConfig {
   /** The addresses of a name are looked up again after this time, and one that was left out is tried again. */
   readonly addressRefreshMs: number;
   readonly userAgent: string;
+  /** Asked only when calls are made, because a node that waits to join has no cluster yet. */
+  readonly clusterId?: () => string;
   /** A gRPC channel that was not used for this long is closed, at the latest after twice as long. */
   readonly grpcIdleMs: number;
   /** PEM texts; undefined: plain text, as dtm calls. Without authorities: those of Node. */

@@ -65,7 +65,7 @@ export class GrpcCaller implements ParticipantCaller {
     this.#egress = ports.egress;
     this.#answering = new Answering(clock);
     this.#urls = new GrpcUrlCache(config.parsedUrlsMax, config.dockerHost);
-    this.#metadata = new CallMetadata(config.userAgent);
+    this.#metadata = new CallMetadata(config.userAgent, config.clusterId);
     this.#tls = tlsOf(config.grpcTls);
     const channelParts = {
       ...ports,

@@ -6,6 +6,7 @@
 
 import type { OutgoingHttpHeaders } from 'node:http2';
 import { isMetadataText, parseEtcdUrl, withoutDnsScheme } from '../transaction/index.ts';
+import { CLUSTER_ID_KEY } from './call-headers.ts';
 import { outsideContainer, ParseCache } from './call-url.ts';
 import { srvServiceOf } from './dns.ts';
 import type { BranchCall } from './types.ts';
@@ -123,11 +124,13 @@ type BranchHeaders = readonly (readonly [name: string, value: string])[];
 
 export class CallMetadata {
   readonly #userAgent: string;
+  readonly #clusterId: (() => string) | undefined;
   // All calls of a transaction have the same object of options, so they can share what is prepared here.
   readonly #prepared = new WeakMap<Readonly<Record<string, string>>, BranchHeaders | string>();
 
-  constructor(userAgent: string) {
+  constructor(userAgent: string, clusterId?: () => string) {
     this.#userAgent = userAgent;
+    this.#clusterId = clusterId;
   }
 
   /** All headers of the call. A string says why there are none. */
@@ -160,6 +163,7 @@ export class CallMetadata {
       'dtm-dtm': '',
     };
     for (const [name, value] of more) headers[name] = value;
+    if (this.#clusterId) headers[CLUSTER_ID_KEY] = this.#clusterId();
     return headers;
   }
 }

@@ -58,7 +58,7 @@ export class HttpCaller implements ParticipantCaller {
     this.#answering = new Answering(ports.clock);
     this.#deadlines = new Deadlines(ports.clock);
     this.#urls = new CallUrlCache(config.parsedUrlsMax, config.dockerHost);
-    this.#headers = new CallHeaders(config.userAgent);
+    this.#headers = new CallHeaders(config.userAgent, config.clusterId);
     const reading = new PacedReading(ports.clock);
     const { connectTimeoutMs, sendDelayMsMax } = config;
     this.#secure = new TlsConnections({

@@ -254,7 +254,16 @@ export interface WorkflowLease {
 export interface Repair {
   /** Counts the repairs of the transaction from 1, also those that are no longer kept. */
   readonly seq: number;
-  readonly action: 'retry' | 'abort' | 'force-stop' | 'edit-branch' | 'resolve-branch';
+  readonly action:
+    | 'retry'
+    | 'abort'
+    | 'force-stop'
+    | 'edit-branch'
+    | 'resolve-branch'
+    /** From cluster version 5 on. */
+    | 'add-branch'
+    | 'reverse'
+    | 'release';
   readonly atMs: number;
   readonly by: string;
   readonly reason: string;

@@ -62,6 +62,9 @@ export const REPAIR_ACTIONS = [
   'force-stop',
   'edit-branch',
   'resolve-branch',
+  'add-branch',
+  'reverse',
+  'release',
 ] as const satisfies readonly Repair['action'][];
 
 export function isFinal(status: TransactionStatus): boolean {

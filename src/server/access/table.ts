@@ -80,6 +80,9 @@ const V1: Readonly<Record<EndpointName, Rule> & Record<string, Rule>> = {
   // A new URL is sent the payload, and a dry run tells whether a guess of it is right.
   'POST /v1/transactions/{gid}/edit-branch': closed('payload:read'),
   'POST /v1/transactions/{gid}/resolve-branch': closed('txn:operate'),
+  'POST /v1/transactions/{gid}/add-branch': closed('cluster:admin'),
+  'POST /v1/transactions/{gid}/reverse': closed('cluster:admin'),
+  'POST /v1/transactions/{gid}/release': closed('cluster:admin'),
   'POST /v1/jobs': closed('txn:operate'),
   'GET /v1/jobs': closed('txn:read'),
   'GET /v1/jobs/{id}': closed('txn:read'),

@@ -80,6 +80,7 @@ class ProcessReplica implements Replica {
   readonly #dialing: DialDeps;
   readonly #caller: ParticipantCaller;
   readonly #webHook: AlertWebHook | undefined;
+  #clusterId = '';
   #network: PeerNetwork | undefined;
   #replica: LocalReplica | undefined;
   #claim: DataDirectoryClaim | undefined;
@@ -89,7 +90,10 @@ class ProcessReplica implements Replica {
 
   constructor(ports: ReplicaPorts) {
     this.#ports = ports;
-    this.#caller = new ObservedCaller(participantCaller(ports), ports.metrics);
+    this.#caller = new ObservedCaller(
+      participantCaller(ports, () => this.#clusterId),
+      ports.metrics,
+    );
     this.#webHook = alertWebHook(ports.config, ports.egress);
     const { peer } = ports.certificates;
     const sockets = peer === undefined ? plainTcp() : mutualTls(peer, ports.config.peerTls.stage);
@@ -129,6 +133,7 @@ class ProcessReplica implements Replica {
         logger: logger.of('storage'),
         loggerOf: (module) => logger.of(module),
         connect: (self) => {
+          this.#clusterId = self.identity.clusterId;
           const network = this.#connect(self);
           return { transport: network, forward: network };
         },
@@ -365,13 +370,10 @@ function checkPeersSetting(
   }
 }
 
-function participantCaller({
-  config,
-  egress,
-  etcd,
-  certificates,
-  metrics,
-}: ReplicaPorts): ParticipantCaller {
+function participantCaller(
+  { config, egress, etcd, certificates, metrics }: ReplicaPorts,
+  clusterId: () => string,
+): ParticipantCaller {
   const ports = {
     clock: systemClock,
     random: systemRandom,
@@ -380,7 +382,7 @@ function participantCaller({
     directories: egress.services.directories.concat(etcd ?? []),
     noticed: metrics.discoveryNoticed.bind(metrics),
   };
-  const settings = participantsConfig(config, certificates);
+  const settings = { ...participantsConfig(config, certificates), clusterId };
   const http = new HttpCaller(ports, settings);
   const grpc = new GrpcCaller(ports, settings);
   certificates.participants?.onReplaced(({ pem }) => grpc.replaceTls(pem));

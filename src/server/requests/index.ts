@@ -4,7 +4,7 @@
 // InvalidRequestError, whose message is for the client), calls a function here, and writes the
 // `Reply`. Nothing behind this door knows a status code but the catalogue of errors.
 
-export { checkCorrection } from './correction-input.ts';
+export { checkCorrection, lostRegistration } from './correction-input.ts';
 export { ERROR_CODES, type ErrorCode, InvalidRequestError } from './errors.ts';
 export type { InputLimits } from './input-limits.ts';
 export {

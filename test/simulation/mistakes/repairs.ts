@@ -29,4 +29,43 @@ export const REPAIR_MISTAKES: readonly Mistake[] = [
       },
     ],
   },
+  {
+    name: 'abortIgnoresPreview',
+    level: 'repair',
+    what: 'a repair is carried out although it now does something else than its dry run has shown',
+    knownSeed: 4,
+    edits: [
+      {
+        file: 'engine/machine/directives/repairs.ts',
+        replace: '  if (mismatch !== undefined) return mismatch;\n',
+        by: '',
+      },
+    ],
+  },
+  {
+    name: 'prepareIgnoresContent',
+    level: 'repair',
+    what: 'a second prepare with another amount is confirmed and ignored',
+    knownSeed: 15,
+    edits: [
+      {
+        file: 'engine/machine/operations.ts',
+        replace: "!== 'prepared' || differsIn !== undefined)",
+        by: "!== 'prepared')",
+      },
+    ],
+  },
+  {
+    name: 'acceptUncallable',
+    level: 'repair',
+    what: 'a message is accepted although its payload can never be sent',
+    knownSeed: 15,
+    edits: [
+      {
+        file: 'engine/machine/creation.ts',
+        replace: '  if (inVain !== undefined) return inVain;\n',
+        by: '',
+      },
+    ],
+  },
 ];

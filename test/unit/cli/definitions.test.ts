@@ -98,7 +98,7 @@ it('bash completes commands, options and values', async () => {
   );
   const script = (await assent('completion bash')).stdout + trials.join('\n');
   expect(execFileSync('bash', ['-c', script]).toString()).toBe(
-    'target\nretry resolve\n--dry-run\nsubmitted succeed\n\n',
+    'target\nretry resolve reverse release\n--dry-run\nsubmitted succeed\n\n',
   );
 });
 

@@ -27,7 +27,7 @@ import { useWords } from './words.ts';
 type Unfinished = AnswerOf<'GET /v1/quarantine'>['unfinished'][number];
 
 interface Settling {
-  readonly verb: 'submit' | 'abort';
+  readonly verb: 'submit' | 'abort' | 'release';
   readonly gid: string;
 }
 
@@ -58,9 +58,12 @@ export function Quarantine({ isOn }: { readonly isOn: boolean }) {
           {words.quarantineHint}
         </Notice>
       )}
-      {isOn && denial === undefined && <Report onSettle={setChange} />}
+      {denial === undefined && <Report isOn={isOn} onSettle={setChange} />}
       {change === 'release' && <ReleaseDialog onClose={close} />}
-      {typeof change === 'object' && (
+      {typeof change === 'object' && change.verb === 'release' && (
+        <ReleaseOne gid={change.gid} onClose={close} />
+      )}
+      {typeof change === 'object' && change.verb !== 'release' && (
         <ActionDialog
           title={words[change.verb]}
           endpoint={`POST /v1/quarantine/${change.verb}`}
@@ -78,17 +81,39 @@ export function Quarantine({ isOn }: { readonly isOn: boolean }) {
   );
 }
 
-function verbsFor({ status, type }: Unfinished): readonly Settling['verb'][] {
-  if (status !== 'prepared') return [];
-  if (type === 'tcc' || type === 'xa') return ['submit', 'abort'];
-  return type === 'workflow' ? [] : ['submit'];
+function ReleaseOne({ gid, onClose }: { readonly gid: string; readonly onClose: () => void }) {
+  const words = useWords();
+  return (
+    <ActionDialog
+      title={words.releaseOne}
+      endpoint="POST /v1/transactions/{gid}/release"
+      input={{ gid }}
+      pin={({ planHash }) => ({ planHash })}
+      preview={({ summary, warnings }) => <ServerText text={[summary, ...warnings].join(' ')} />}
+      confirmLabel={words.releaseOne}
+      destructive
+      onClose={onClose}
+      command={(reason) => commandLine('txn release', [gid], { reason })}
+    >
+      <Foreign text={gid} mono />
+    </ActionDialog>
+  );
 }
 
-function Fate({ onRelease, detail }: Unfinished) {
+function verbsFor({ status, type, uncertain }: Unfinished): readonly Settling['verb'][] {
+  const release = uncertain === true ? (['release'] as const) : [];
+  if (status !== 'prepared' || type === 'workflow') return release;
+  return type === 'tcc' || type === 'xa' ? ['submit', 'abort', ...release] : ['submit', ...release];
+}
+
+function Fate({ onRelease, detail, uncertain, uncommitted }: Unfinished) {
   const words = useWords();
   return (
     <>
       <Badge {...FATES[onRelease]}>{words.fates[onRelease]}</Badge>
+      {uncertain === true && (
+        <div className="small">{uncommitted === true ? words.uncommitted : words.uncertain}</div>
+      )}
       <div className="muted small">
         <ServerText text={detail} />
       </div>
@@ -108,17 +133,25 @@ function Verbs({
     <div className="row">
       {verbsFor(one).map((verb) => (
         <Button key={verb} small onPress={() => onSettle({ verb, gid: one.gid })}>
-          {words[verb]}
+          {words[verb === 'release' ? 'releaseOne' : verb]}
         </Button>
       ))}
     </div>
   );
 }
 
-function Report({ onSettle }: { readonly onSettle: (settling: Settling) => void }) {
+function Report({
+  isOn,
+  onSettle,
+}: {
+  readonly isOn: boolean;
+  readonly onSettle: (settling: Settling) => void;
+}) {
   const words = useWords();
   const [position, setPosition] = useState('');
   const query = useRead('GET /v1/quarantine', { position, limit: 25 });
+  // After the quarantine it is shown only while transactions are held.
+  if (!isOn && position === '' && (query.data?.unfinished.length ?? 0) === 0) return null;
 
   return (
     <QueryState query={query}>

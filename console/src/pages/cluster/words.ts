@@ -120,7 +120,11 @@ export const useWords = defineWords(
       rollBack: 'Will roll back',
     },
     release: 'Release',
-    releaseEffect: 'The cluster will call services again. This cannot be taken back.',
+    releaseOne: 'Let it go on',
+    uncertain: 'Needs a release of its own',
+    uncommitted: 'Needs a release of its own. Its last change may not have been committed.',
+    releaseEffect:
+      'The cluster will call services again. Uncertain transactions stay held until each is released. This cannot be taken back.',
     submit: 'Submit',
     abort: 'Abort',
     settled: {
@@ -242,7 +246,10 @@ export const useWords = defineWords(
       rollBack: '将回滚',
     },
     release: '解除隔离',
-    releaseEffect: '集群将重新开始调用服务，此操作无法撤销。',
+    releaseOne: '放行',
+    uncertain: '需要单独放行',
+    uncommitted: '需要单独放行，其最后一次变更可能未提交。',
+    releaseEffect: '集群将重新开始调用服务，不确定的事务在单独放行前仍保持暂停。此操作无法撤销。',
     submit: '提交',
     abort: '中止',
     settled: {

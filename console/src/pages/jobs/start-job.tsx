@@ -1,7 +1,7 @@
 // The dialog that starts a job, and then follows it.
 //
 // A job is bound to its preview as by the command (src/cli/commands/repairs.ts). It has one id however often it is sent. What cannot
-// be taken back is done to none that is newer than the preview, and to no more than this has counted.
+// be taken back is done to none that is newer than the preview, and only to those that this has counted.
 
 import { useQuery } from '@tanstack/react-query';
 import { OctagonX, RotateCw, Undo2 } from 'lucide-react';
@@ -69,7 +69,8 @@ export function StartJob({ action, filter, onClose }: Order & { onClose: () => v
               ratePerSecond,
             }
       }
-      pin={({ count, notUndoneCount }) => ({
+      pin={({ count, notUndoneCount, planHash }) => ({
+        planHash,
         countMax: isFinal ? count : undefined,
         notUndoneMax: notUndoneCount,
       })}

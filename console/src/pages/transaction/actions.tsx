@@ -92,6 +92,7 @@ function useCommon(action: Wish['action'], onClose: () => void) {
     confirmLabel: title,
     preview: effect,
     result: effect,
+    pin: ({ planHash }: Repaired) => (destructive ? { planHash } : {}),
     destructive,
     reason,
     onClose,
@@ -141,15 +142,19 @@ function Edit({ gid, row, onClose }: Props & { row: Row }) {
   const common = useCommon('edit-branch', onClose);
   const [address, setAddress] = useState(row.url);
   const [payload, setPayload] = useState<string>();
+  const [isForced, setIsForced] = useState(false);
+  const force = (payload !== undefined && isForced) || undefined;
   const { branchId, op } = row;
   const url = [address, address.trim()].includes(row.url) ? undefined : address.trim();
-  const input = { gid, branchId, op, url, payloadBase64: payload && base64Of(payload) };
+  const input = { gid, branchId, op, url, payloadBase64: payload && base64Of(payload), force };
   return (
     <ActionDialog
       {...common}
       endpoint="POST /v1/transactions/{gid}/edit-branch"
       input={url === '' || payload === '' || (url ?? payload) === undefined ? undefined : input}
-      command={(reason) => commandLine('txn edit', [gid, branchId, op], { url, payload, reason })}
+      command={(reason) =>
+        commandLine('txn edit', [gid, branchId, op], { url, payload, force, reason })
+      }
     >
       <Foreign mono text={`${gid} ${branchId} ${op}`} />
       <TextField
@@ -167,7 +172,18 @@ function Edit({ gid, row, onClose }: Props & { row: Row }) {
         {words.replacePayload}
       </Checkbox>
       {payload !== undefined && (
-        <TextField mono multiline label={words.newPayload} value={payload} onChange={setPayload} />
+        <>
+          <TextField
+            mono
+            multiline
+            label={words.newPayload}
+            value={payload}
+            onChange={setPayload}
+          />
+          <Checkbox isSelected={isForced} onChange={setIsForced}>
+            {words.force}
+          </Checkbox>
+        </>
       )}
     </ActionDialog>
   );

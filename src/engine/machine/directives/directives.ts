@@ -10,7 +10,7 @@ import { recordAlerts } from './alerts.ts';
 import { audit, note } from './audit.ts';
 import { changeToken, logIn, logOut } from './credentials.ts';
 import { advanceJob, startJob, stopJob } from './jobs.ts';
-import { repairTransaction } from './repairs.ts';
+import { holdInherited, repairTransaction } from './repairs.ts';
 import { purgeArchived, recordSafekeeping } from './safekeeping.ts';
 import { changeSettings } from './settings.ts';
 import { changeTarget, recordReaches } from './targets.ts';
@@ -40,6 +40,7 @@ const DIRECTIVES = {
   sweepOutbox,
   note,
   repairTransaction,
+  holdInherited,
   startJob,
   advanceJob,
   stopJob,

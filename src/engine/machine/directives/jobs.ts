@@ -9,6 +9,7 @@
 //   J4. A command ends early when it has written much (P8).
 //   J5. A saga can reach a step without a compensation while it waits for its turn. A job aborts no more of those than
 //       its operator was warned of.
+//   J6. A job that was started with the members of its preview changes no others.
 
 import { isFinal, type Transaction } from '../../transaction/index.ts';
 import { type DirectiveContext, load } from '../creation.ts';
@@ -18,7 +19,8 @@ import { positionAfter } from '../listing.ts';
 import { originOf } from '../origin.ts';
 import { branchesText, impossible, type JobAction } from '../repairs/plan.ts';
 import { planRepair } from '../repairs/repair.ts';
-import { saveRepaired } from './repairs.ts';
+import { JOB_MEMBERS, type JobMembers, standingOf } from './job-members.ts';
+import { STEP_BYTES_MAX, saveRepaired, stateBytesOf } from './repairs.ts';
 import { type DirectiveOutcome, refuse } from './types.ts';
 
 export interface JobOrder {
@@ -75,9 +77,6 @@ export const RUNNING_JOBS = new Catalog<Job>('running-jobs', 4);
 export const ENDED_JOBS = new Catalog<Job>('ended-jobs', 100);
 export const JOB_FAILURES = new Journal<JobFailure>('job-failures', 100_000);
 
-const STEP_BYTES_MAX = 256 * 1024;
-const ITEM_BYTES = 64;
-
 export function jobOf(state: ReadableState, id: string): Job | undefined {
   return RUNNING_JOBS.get(state, id) ?? ENDED_JOBS.get(state, id);
 }
@@ -94,7 +93,10 @@ export function scopeOf({ filter, newestMs, startedMs }: Job): TransactionFilter
   return { ...unfinishedOf(filter), createdToMs };
 }
 
-export function startJob(context: DirectiveContext, order: JobOrder): DirectiveOutcome<Job> {
+export function startJob(
+  context: DirectiveContext,
+  { members, ...order }: JobOrder & { readonly members?: JobMembers | undefined },
+): DirectiveOutcome<Job> {
   const { state, timeMs, index, actor, reason } = context;
   const { id, action, filter, ratePerSecond, total, countMax } = order;
   const known = jobOf(state, id);
@@ -131,6 +133,7 @@ export function startJob(context: DirectiveContext, order: JobOrder): DirectiveO
       `at most ${RUNNING_JOBS.countMax} jobs can run at once; wait for one of them, or stop it`,
     );
   }
+  if (members !== undefined) JOB_MEMBERS.put(state, id, members);
   const deed = {
     action: 'job.start',
     subject: id,
@@ -159,13 +162,14 @@ export function advanceJob(context: DirectiveContext, step: JobStep): DirectiveO
     const stopped = { by: context.actor.name, reason };
     return { ...end(context, { ...job, status: 'stopped', stopped }, 'job.stop'), answer: 0 };
   }
+  const members = JOB_MEMBERS.get(context.state, job.id);
   let { to } = step;
   let count = 0;
   let bytes = 0;
   for (const gid of step.gids) {
     const stored = load(context, gid);
     if (stored === undefined) continue;
-    job = touch(context, job, stored);
+    job = touch(context, job, stored, members);
     count += 1;
     bytes += stateBytesOf(stored);
     if (bytes < STEP_BYTES_MAX) continue;
@@ -182,7 +186,12 @@ export function advanceJob(context: DirectiveContext, step: JobStep): DirectiveO
   return { ...end(context, { ...job, total, skipped, status: 'done' }, 'job.end'), answer: count };
 }
 
-function touch(context: DirectiveContext, job: Job, stored: Transaction): Job {
+function touch(
+  context: DirectiveContext,
+  job: Job,
+  stored: Transaction,
+  members: JobMembers | undefined,
+): Job {
   const { state, timeMs } = context;
   const { id: jobId, action, by, reason, countMax } = job;
   const skipped = { ...job, skipped: job.skipped + 1 };
@@ -195,12 +204,18 @@ function touch(context: DirectiveContext, job: Job, stored: Transaction): Job {
   };
   if (plan.kind === 'refused') return failed(plan.message);
   if (plan.after === stored) return skipped;
+  const standing = members && standingOf(members, stored.state.gid);
+  if (standing === 'stranger')
+    return failed('it has come to match since the preview; look at it on its own');
   if (job.done === countMax) {
     return failed(`more transactions have come to match than the ${job.done} that were agreed to`);
   }
   const left = action === 'abort' ? (plan.notUndone ?? []) : [];
   const notUndone = job.notUndone + (left.length > 0 ? 1 : 0);
-  if (notUndone > job.notUndoneMax) {
+  // It must not take the place of one that was warned of and has ended meanwhile.
+  const isUnwarned =
+    left.length > 0 && standing === 'member' && job.notUndoneMax <= (members?.warnedCount ?? 0);
+  if (notUndone > job.notUndoneMax || isUnwarned) {
     return failed(
       `what may have run in ${branchesText(left)} cannot be undone, and that was agreed to for ${job.notUndoneMax} transactions; look at it, and abort it on its own`,
     );
@@ -213,21 +228,10 @@ function end({ state, timeMs }: DirectiveContext, last: Job, action: string) {
   const job = { ...last, endedMs: timeMs };
   const { id, total, done, skipped, failed } = job;
   RUNNING_JOBS.delete(state, id);
+  JOB_MEMBERS.delete(state, id);
   const oldest = ENDED_JOBS.names(state).at(-ENDED_JOBS.countMax);
   if (oldest !== undefined) ENDED_JOBS.delete(state, oldest);
   ENDED_JOBS.put(state, id, job);
   const deed = { action, subject: id, after: { total, done, skipped, failed } };
   return { kind: 'done', answer: job, deed } as const;
-}
-
-/** About what a repair writes again, at most. */
-function stateBytesOf({ state }: Transaction): number {
-  let bytes = state.rollbackReason.length;
-  for (const { by, reason } of state.repairs ?? []) bytes += ITEM_BYTES + by.length + reason.length;
-  for (const { firstAttempts, lastAttempts } of state.branches) {
-    bytes += ITEM_BYTES;
-    for (const { detail } of [...firstAttempts, ...lastAttempts])
-      bytes += ITEM_BYTES + detail.length;
-  }
-  return bytes;
 }

@@ -1,19 +1,32 @@
-// The directive that repairs one transaction. What a repair does is in machine/repairs.
+// The directives that repair one transaction, and that hold inherited ones. What a repair does is in machine/repairs.
 
 import { isFinal, type Transaction, targetNameOf } from '../../transaction/index.ts';
 import { type DirectiveContext, load } from '../creation.ts';
+import { originOf } from '../origin.ts';
 import type { RepairRequest } from '../repairs/plan.ts';
-import { planRepair, type RepairReport, repairReport } from '../repairs/repair.ts';
-import { lackOf } from './permissions.ts';
+import { planMismatch, planRepair, type RepairReport, repairReport } from '../repairs/repair.ts';
+import { held, isHeld, isUncertain, mayBeUncommitted } from '../uncertain.ts';
+import { lackOf, type Permission } from './permissions.ts';
 import { type DirectiveOutcome, refuse } from './types.ts';
+
+const FURTHER_NEEDS: Partial<Record<RepairRequest['action'], Permission>> = {
+  'edit-branch': 'payload:read',
+  'add-branch': 'cluster:admin',
+  reverse: 'cluster:admin',
+  release: 'cluster:admin',
+};
+
+/** A command ends early when it has read or written about this much (P8). */
+export const STEP_BYTES_MAX = 256 * 1024;
+const ITEM_BYTES = 64;
 
 export function repairTransaction(
   context: DirectiveContext,
-  request: RepairRequest & { readonly gid: string },
+  request: RepairRequest & { readonly gid: string; readonly planHash?: string | undefined },
 ): DirectiveOutcome<RepairReport> {
   const { state, timeMs, actor, reason } = context;
   const { gid, action } = request;
-  const lack = action === 'edit-branch' ? lackOf(actor, 'payload:read') : undefined;
+  const lack = lackOf(actor, FURTHER_NEEDS[action] ?? 'txn:operate');
   if (lack !== undefined) return refuse('FORBIDDEN', lack);
   const stored = load(context, gid);
   if (stored === undefined)
@@ -21,7 +34,9 @@ export function repairTransaction(
   const occasion = { state, timeMs, by: actor.name, reason };
   const plan = planRepair(stored, request, occasion);
   if (plan.kind === 'refused') return plan;
-  const answer = repairReport(stored, plan, occasion);
+  const answer = repairReport(stored, request, plan, occasion);
+  const mismatch = planMismatch(answer, request.planHash);
+  if (mismatch !== undefined) return mismatch;
   if (!answer.changed) return { kind: 'done', answer };
   saveRepaired(context, stored, plan.after);
   const { compensated, notUndone } = answer;
@@ -31,10 +46,33 @@ export function repairTransaction(
     before: audited(stored, plan.row),
     after: {
       ...audited(plan.after, plan.row),
+      ...(request.action === 'add-branch' ? { branchId: request.branchId } : {}),
+      ...(request.action === 'edit-branch' && request.force === true ? { force: true } : {}),
       ...(compensated.count + notUndone.count > 0 ? { compensated, notUndone } : {}),
     },
   };
   return { kind: 'done', answer, deed };
+}
+
+/** Answers with the number of gids that it has looked at (uncertain.ts U1). */
+export function holdInherited(
+  context: DirectiveContext,
+  { gids }: { readonly gids: readonly string[] },
+): DirectiveOutcome<number> {
+  const { state, table, timeMs } = context;
+  const origin = originOf(state);
+  let count = 0;
+  let bytes = 0;
+  for (const gid of gids) {
+    if (bytes >= STEP_BYTES_MAX) break;
+    count += 1;
+    const stored = load(context, gid);
+    if (stored === undefined) continue;
+    bytes += stateBytesOf(stored) + stored.definition.customData.length;
+    if (isUncertain(origin, stored) && !isHeld(stored))
+      table.save(stored, held(stored, mayBeUncommitted(origin, stored), timeMs));
+  }
+  return { kind: 'done', answer: count };
 }
 
 /** It is due at once, because the scheduler would not look at a prepared one otherwise. */
@@ -43,7 +81,11 @@ export function saveRepaired(
   stored: Transaction,
   after: Transaction,
 ): void {
-  table.save(stored, after, isFinal(after.state.status) ? { opId } : { opId, dueMs: timeMs });
+  table.save(
+    stored,
+    after,
+    isFinal(after.state.status) || isHeld(after) ? { opId } : { opId, dueMs: timeMs },
+  );
 }
 
 /** Any part of a URL but its target can be a secret, and a short payload could be guessed from a hash. */
@@ -57,4 +99,16 @@ function audited({ definition, state }: Transaction, row = -1): object {
     target: targetNameOf(branch.url),
     payloadBytes: definition.payloads[branch.payload ?? -1]?.length ?? 0,
   };
+}
+
+/** About what a repair writes again, at most. */
+export function stateBytesOf({ state }: Transaction): number {
+  let bytes = state.rollbackReason.length;
+  for (const { by, reason } of state.repairs ?? []) bytes += ITEM_BYTES + by.length + reason.length;
+  for (const { firstAttempts, lastAttempts } of state.branches) {
+    bytes += ITEM_BYTES;
+    for (const { detail } of [...firstAttempts, ...lastAttempts])
+      bytes += ITEM_BYTES + detail.length;
+  }
+  return bytes;
 }

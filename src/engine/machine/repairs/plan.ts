@@ -1,7 +1,7 @@
 // The plan of a repair: what becomes of a transaction, and the words that tell a person so. A dry run shows a plan,
 // and a directive carries one out. So the two cannot follow different rules.
 
-import { type Transaction, truncateText } from '../../transaction/index.ts';
+import { type Registration, type Transaction, truncateText } from '../../transaction/index.ts';
 import type { DirectiveRefusal } from '../directives/types.ts';
 import type { ReadableState } from '../documents.ts';
 
@@ -13,12 +13,21 @@ export interface NamedRow {
 export interface Correction extends NamedRow {
   readonly url?: string | undefined;
   readonly payloadBase64?: string | undefined;
+  /** The payload is replaced although a call with the old one may have taken effect. */
+  readonly force?: boolean | undefined;
+}
+
+export interface LostBranch {
+  readonly branchId: string;
+  readonly registration: Registration;
+  readonly payloadBase64?: string | undefined;
 }
 
 export type JobAction = 'retry' | 'abort' | 'force-stop';
 
 export type RepairRequest =
-  | { readonly action: JobAction }
+  | { readonly action: JobAction | 'release' | 'reverse' }
+  | ({ readonly action: 'add-branch' } & LostBranch)
   | ({ readonly action: 'edit-branch' } & Correction)
   | ({ readonly action: 'resolve-branch' } & NamedRow);
 
@@ -84,4 +93,11 @@ export function branchesText(branchIds: readonly string[]): string {
 /** Such as "aborted by ann: the order was withdrawn". */
 export function signed(what: string, { by, reason }: Pick<Occasion, 'by' | 'reason'>): string {
   return `${what} by ${by}${reason === '' ? '' : `: ${reason}`}`;
+}
+
+export function bytesOfBase64(base64: string): Uint8Array {
+  const text = atob(base64);
+  const bytes = new Uint8Array(text.length);
+  for (let at = 0; at < text.length; at += 1) bytes[at] = text.charCodeAt(at);
+  return bytes;
 }

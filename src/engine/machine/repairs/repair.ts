@@ -1,21 +1,32 @@
 // Plans any repair of one transaction, notes it in the transaction, and says which repairs are possible.
 
 import { retryNow } from '../../patterns/index.ts';
-import { isFinal, type Repair, type Transaction, truncateText } from '../../transaction/index.ts';
+import {
+  hashPayload,
+  isFinal,
+  type Repair,
+  type Transaction,
+  truncateText,
+} from '../../transaction/index.ts';
 import { TARGETS, targetAsOf } from '../directives/targets.ts';
 import { awaitedRows, targetOfRow } from '../obstacles.ts';
 import { originOf } from '../origin.ts';
+import { unparked } from '../parking.ts';
+import { held, isHeld, isUncertain, mayBeUncommitted } from '../uncertain.ts';
 import { planAbort, planForceStop } from './giving-up.ts';
 import {
   branchesText,
   hasEnded,
+  impossible,
   namedBranches,
   type Occasion,
   type Plan,
   type Planned,
+  type Refused,
   type RepairRequest,
   unchanged,
 } from './plan.ts';
+import { planAddBranch, planRelease, planReverse } from './restored.ts';
 import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
 
 /** Every change of a transaction writes its repairs again, so they are few and short. The audit log has them all. */
@@ -45,8 +56,25 @@ export function planRepair(stored: Transaction, request: RepairRequest, occasion
   return { ...plan, after: { definition, state: { ...state, repairs } } };
 }
 
+/** A hold ends only with a release, or with a decision for this gid (uncertain.ts U2). */
 function planOf(stored: Transaction, request: RepairRequest, occasion: Occasion): Plan {
+  const plan = planOfAction(stored, request, occasion);
+  if (plan.kind === 'refused' || plan.after === stored || !isHeld(stored)) return plan;
+  const { action } = request;
+  if (action === 'release' || action === 'abort' || isFinal(plan.after.state.status))
+    return { ...plan, after: unparked(plan.after) };
+  const after = held(plan.after, mayBeUncommitted(undefined, stored), occasion.timeMs);
+  return { ...plan, after };
+}
+
+function planOfAction(stored: Transaction, request: RepairRequest, occasion: Occasion): Plan {
   switch (request.action) {
+    case 'release':
+      return planRelease(stored, occasion);
+    case 'reverse':
+      return planReverse(stored, occasion);
+    case 'add-branch':
+      return planAddBranch(stored, request, occasion);
     case 'retry':
       return planRetry(stored, occasion);
     case 'abort':
@@ -82,6 +110,10 @@ function planRetry(stored: Transaction, occasion: Occasion): Plan {
   const { timeMs } = occasion;
   const { definition, state } = stored;
   if (isFinal(state.status)) return hasEnded(stored);
+  if (isHeld(stored))
+    return impossible(
+      'it comes from restored data, and needs a release of its own ("assent txn release")',
+    );
   const after = retryNow(stored, timeMs);
   // The rules of a parked transaction may throw, so they are not asked.
   if (state.parked !== undefined)
@@ -102,22 +134,62 @@ function planRetry(stored: Transaction, occasion: Occasion): Plan {
   return { kind: 'planned', after, summary, warnings };
 }
 
+const encoder = new TextEncoder();
+
+/** Of all that a person agrees to. It leaves out the summary, which also tells of targets that come and go. */
+function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): string {
+  const {
+    action,
+    branchId,
+    op,
+    url,
+    payloadBase64,
+    registration,
+  }: Partial<Record<string, unknown>> = { ...request };
+  const lastEdit = state.repairs?.findLast((one) => one.action === 'edit-branch')?.seq;
+  const agreed = [
+    [state.gid, state.createTimeMs, state.status, lastEdit],
+    [action, branchId, op, url, payloadBase64, registration],
+    [plan.after.state.status, plan.compensated, plan.notUndone, plan.warnings],
+  ];
+  return hashPayload(encoder.encode(JSON.stringify(agreed)));
+}
+
+/** `planHash`: of the preview. A repeat of what was done already changes nothing, and passes. */
+export function planMismatch(
+  report: RepairReport,
+  planHash: string | undefined,
+): Refused | undefined {
+  if (planHash === undefined || planHash === report.planHash || !report.changed) return undefined;
+  const now = [report.summary, ...report.warnings].join(' ');
+  return impossible(
+    `the transaction has changed since the dry run, so nothing was done; make a new dry run. This would happen now: ${now}`,
+  );
+}
+
 export type RepairReport = ReturnType<typeof repairReport>;
 
 /** A plan as an operator gets it. It has no payload and no URL, and its length is bounded. */
-export function repairReport(stored: Transaction, plan: Planned, { state }: Occasion) {
+export function repairReport(
+  stored: Transaction,
+  request: RepairRequest,
+  plan: Planned,
+  { state }: Occasion,
+) {
   const counted = (ids: readonly string[] = []) => ({
     count: ids.length,
     branchIds: namedBranches(ids),
   });
   const { status } = plan.after.state;
   const waits = !isFinal(status) && originOf(state)?.isQuarantined === true;
+  const hold = waits ? ' No service is called before the quarantine is released.' : '';
   return {
+    planHash: hashOf(stored, request, plan),
     changed: plan.after !== stored,
     statusBefore: stored.state.status,
     statusAfter: status,
     summary:
-      plan.summary + (waits ? ' No service is called before the quarantine is released.' : ''),
+      plan.summary + (isHeld(plan.after) ? ' No service is called before it is released.' : hold),
     warnings: plan.warnings ?? [],
     compensated: counted(plan.compensated),
     notUndone: counted(plan.notUndone),
@@ -126,7 +198,10 @@ export function repairReport(stored: Transaction, plan: Planned, { state }: Occa
 
 /** For each repair, whether it would change the transaction now. */
 export function possibleRepairs(stored: Transaction, occasion: Occasion) {
-  const ofWhole = (['retry', 'abort', 'force-stop'] as const).map((action) => {
+  const ofRestored = isUncertain(originOf(occasion.state), stored)
+    ? (['release', 'reverse'] as const)
+    : [];
+  const ofWhole = (['retry', 'abort', 'force-stop', ...ofRestored] as const).map((action) => {
     const plan = planOf(stored, { action }, occasion);
     const possible = plan.kind === 'planned' && plan.after !== stored;
     const text = plan.kind === 'refused' ? plan.message : plan.summary;

@@ -6,6 +6,7 @@
 //   E2. The compensation of a saga's step gets the corrected payload of its action, because it must undo what that did.
 //       No other row that shares the payload is concerned.
 //   E3. Only a row whose turn has come can be marked as done. So no step starts before those that it waits for.
+//   E4. A payload that may have taken effect is replaced only by force.
 
 import { isOwnCall, retryNow, twoPhaseOf } from '../../patterns/index.ts';
 import {
@@ -18,9 +19,13 @@ import {
 } from '../../transaction/index.ts';
 import { recordResult } from '../branch-progress.ts';
 import { awaitedRows } from '../obstacles.ts';
+import { unparked } from '../parking.ts';
+import { isHeld } from '../uncertain.ts';
+import { mayHaveTakenEffect } from './effects.ts';
 import { withPayloadAt } from './late-results.ts';
 import {
   branchesText,
+  bytesOfBase64,
   type Correction,
   hasEnded,
   impossible,
@@ -78,10 +83,12 @@ export function resolvableRows(transaction: Transaction, nowMs: number): readonl
   const { type, createTimeMs } = transaction.state;
   if (type === 'workflow') return [];
   // In a quarantine, the time of a saga is often up although the old cluster has completed it.
-  return awaitedRows(transaction, type === 'saga' ? createTimeMs : nowMs);
+  const driven = isHeld(transaction) ? unparked(transaction) : transaction;
+  return awaitedRows(driven, type === 'saga' ? createTimeMs : nowMs);
 }
 
-export function planEdit(stored: Transaction, correction: Correction, { timeMs }: Occasion): Plan {
+export function planEdit(stored: Transaction, correction: Correction, occasion: Occasion): Plan {
+  const { timeMs } = occasion;
   const found = find(stored, correction);
   if (found.kind === 'refused') return found;
   const { row, branch, name } = found;
@@ -91,6 +98,15 @@ export function planEdit(stored: Transaction, correction: Correction, { timeMs }
     return unchanged(stored, `the ${name} is so already`);
   const refused = editRefusal(stored, found, url) ?? payloadRefusal(stored, found, payload);
   if (refused !== undefined) return refused;
+  if (
+    payload !== undefined &&
+    correction.force !== true &&
+    mayHaveTakenEffect(stored, row, occasion)
+  ) {
+    return impossible(
+      `a call of the ${name} with the old payload may have taken effect, or is running. A compensation would then undo something else than was done. Look into the barrier table of the service, and use force if the call is not there`,
+    );
+  }
   let { definition } = stored;
   definition = { ...definition, branches: definition.branches.with(row, { ...branch, url }) };
   const sentences: string[] = [];
@@ -135,9 +151,7 @@ function newPayload(
   { payloadBase64 }: Correction,
 ): Uint8Array | undefined {
   if (payloadBase64 === undefined) return undefined;
-  const text = atob(payloadBase64);
-  const given = new Uint8Array(text.length);
-  for (let at = 0; at < text.length; at += 1) given[at] = text.charCodeAt(at);
+  const given = bytesOfBase64(payloadBase64);
   return samePayload(definition.payloads[branch.payload ?? -1] ?? new Uint8Array(), given)
     ? undefined
     : given;

@@ -48,8 +48,8 @@ export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[
     ...egressHandlers,
     ...certificatesHandlers,
     ...debuggingHandlers(),
-    ...jobHandlers,
-    ...repairHandlers,
+    ...jobHandlers(),
+    ...repairHandlers(),
     ...settingsHandlers,
     ...targetHandlers,
   };

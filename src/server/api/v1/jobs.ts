@@ -1,11 +1,14 @@
 // Starts, shows and stops jobs. The node that is asked counts the transactions, and the leader does the work.
 
 import { randomBytes } from 'node:crypto';
-import type { AnswerOf } from '../../../contract/index.ts';
+import type { AnswerOf, CheckedInputOf } from '../../../contract/index.ts';
 import {
   ENDED_JOBS,
+  INTEGRITY_VERSION,
   JOB_FAILURES,
+  JOB_MEMBERS_MAX,
   type Job,
+  type JobMembers,
   type JobOrder,
   type JobPreview,
   jobOf,
@@ -15,78 +18,140 @@ import {
 } from '../../../engine/index.ts';
 import { Pacing } from '../pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
+import { Previews, previewKey } from './previews.ts';
 import { occasionOf } from './repairs.ts';
 import { withTargetName } from './targets.ts';
 
 const DONE_TO = { retry: 'retried', abort: 'rolled back', 'force-stop': 'stopped by force' };
 
-export const jobHandlers = {
-  'POST /v1/jobs': async (input, call) => {
-    const {
-      action,
-      all,
-      id = randomBytes(5).toString('hex'),
-      ratePerSecond,
-      countMax = null,
-      notUndoneMax,
-      reason,
-      dryRun,
-      ...given
-    } = input;
-    checkFilter(given, all);
-    const filter = await withTargetName(given, call);
-    // Whoever names a path may believe that those who wait for other paths are spared, and this cannot be taken back.
-    if (action !== 'retry' && /[^:/]\/.|[?#]/.test(given.target ?? '')) {
-      throw new ApiError(
-        'BAD_REQUEST',
-        `target must have no path, because the job would ${action} all that wait for ${filter.target ?? ''}`,
-      );
-    }
-    const preview = await previewOf({ id, action, filter }, call);
-    const { count, notUndoneCount, samples, newestMs } = preview;
-    const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
-    const order = { id, action, filter, ratePerSecond, ...agreed, total: count, newestMs };
-    const summary = summaryOf(order, preview);
-    if (dryRun) return { count, notUndoneCount, summary, samples, job: null, index: null };
-    const { answer } = await call.direct('startJob', order, reason);
-    return { count, notUndoneCount, summary, samples, job: shown(answer), index: answer.index };
-  },
+/** Each may have a megabyte, and is kept under its hash and under its request. */
+const PREVIEWS_MAX = 32;
 
-  'GET /v1/jobs': (_input, call) =>
-    call.read((state) => ({
-      jobs: [...RUNNING_JOBS.all(state), ...ENDED_JOBS.all(state)]
-        .sort((a, b) => b.index - a.index)
-        .map(shown),
-    })),
+export const jobHandlers = (previews = new Previews<JobPreview>(PREVIEWS_MAX)) =>
+  ({
+    'POST /v1/jobs': (input, call) => startJob(input, call, previews),
 
-  'GET /v1/jobs/{id}': ({ id }, call) => call.read((state) => shown(find(state, id))),
+    'GET /v1/jobs': (_input, call) =>
+      call.read((state) => ({
+        jobs: [...RUNNING_JOBS.all(state), ...ENDED_JOBS.all(state)]
+          .sort((a, b) => b.index - a.index)
+          .map(shown),
+      })),
 
-  'GET /v1/jobs/{id}/failures': ({ id, from, limit }, call) =>
-    call.read(async (state) => {
-      const { lastFailure } = find(state, id);
-      const failures: { gid: string; message: string }[] = [];
-      const pacing = new Pacing();
-      let next = JOB_FAILURES.get(state, from ?? lastFailure);
-      if (next !== undefined && next.jobId !== id) {
-        throw new ApiError(
-          'BAD_REQUEST',
-          `from must be the "next" of a page of this job, got ${next.seq}`,
-        );
-      }
-      while (next !== undefined && failures.length < limit) {
-        failures.push({ gid: next.gid, message: next.message });
-        await pacing.breathe();
-        next = JOB_FAILURES.get(call.replica.directives.state, next.previous);
-      }
-      return { failures, next: next?.seq ?? null };
-    }),
+    'GET /v1/jobs/{id}': ({ id }, call) => call.read((state) => shown(find(state, id))),
 
-  'POST /v1/jobs/{id}/stop': async ({ id, reason, dryRun }, call) => {
-    if (dryRun) return call.read((state) => ({ job: shown(find(state, id)), index: null }));
-    const { answer, index } = await call.direct('stopJob', { id }, reason);
-    return { job: shown(answer), index };
-  },
-} satisfies Partial<Handlers>;
+    'GET /v1/jobs/{id}/failures': ({ id, from, limit }, call) =>
+      call.read(async (state) => {
+        const { lastFailure } = find(state, id);
+        const failures: { gid: string; message: string }[] = [];
+        const pacing = new Pacing();
+        let next = JOB_FAILURES.get(state, from ?? lastFailure);
+        if (next !== undefined && next.jobId !== id) {
+          throw new ApiError(
+            'BAD_REQUEST',
+            `from must be the "next" of a page of this job, got ${next.seq}`,
+          );
+        }
+        while (next !== undefined && failures.length < limit) {
+          failures.push({ gid: next.gid, message: next.message });
+          await pacing.breathe();
+          next = JOB_FAILURES.get(call.replica.directives.state, next.previous);
+        }
+        return { failures, next: next?.seq ?? null };
+      }),
+
+    'POST /v1/jobs/{id}/stop': async ({ id, reason, dryRun }, call) => {
+      if (dryRun) return call.read((state) => ({ job: shown(find(state, id)), index: null }));
+      const { answer, index } = await call.direct('stopJob', { id }, reason);
+      return { job: shown(answer), index };
+    },
+  }) satisfies Partial<Handlers>;
+
+async function startJob(
+  input: CheckedInputOf<'POST /v1/jobs'>,
+  call: Call,
+  previews: Previews<JobPreview>,
+): Promise<AnswerOf<'POST /v1/jobs'>> {
+  const {
+    action,
+    all,
+    id = randomBytes(5).toString('hex'),
+    ratePerSecond,
+    countMax = null,
+    notUndoneMax,
+    planHash,
+    reason,
+    dryRun,
+    ...given
+  } = input;
+  checkFilter(given, all);
+  const filter = await withTargetName(given, call);
+  // Whoever names a path may believe that those who wait for other paths are spared, and this cannot be taken back.
+  if (action !== 'retry' && /[^:/]\/.|[?#]/.test(given.target ?? '')) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      `target must have no path, because the job would ${action} all that wait for ${filter.target ?? ''}`,
+    );
+  }
+  const preview = await previewOf({ id, action, filter }, call);
+  const { count, notUndoneCount, samples, newestMs, hash } = preview;
+  const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
+  const order = { id, action, filter, ratePerSecond, ...agreed, total: count, newestMs };
+  const told = {
+    count,
+    notUndoneCount,
+    summary: summaryOf(order, preview),
+    samples,
+    planHash: hash,
+  };
+  const key = previewKey(call.actor, { action, filter });
+  if (dryRun) {
+    for (const name of action === 'retry' ? [] : [key, hash]) previews.set(name, preview);
+    return { ...told, job: null, index: null };
+  }
+  // A retry harms nobody, and a repeated start is answered with its job.
+  const isBound = action !== 'retry' && jobOf(call.replica.directives.state, id) === undefined;
+  const seen = planHash === hash ? preview : previews.get(planHash ?? key);
+  const members = isBound ? agreedMembers({ seen, preview, planHash, filter }, call) : undefined;
+  const { answer } = await call.direct('startJob', { ...order, members }, reason);
+  previews.delete(key);
+  return { ...told, job: shown(answer), index: answer.index };
+}
+
+interface Binding {
+  /** What the operator was shown, if this node knows it. */
+  readonly seen: JobPreview | undefined;
+  /** What matches now. */
+  readonly preview: JobPreview;
+  readonly planHash: string | undefined;
+  readonly filter: JobOrder['filter'];
+}
+
+/** @throws ApiError */
+function agreedMembers(
+  { seen, preview, planHash, filter }: Binding,
+  call: Call,
+): JobMembers | undefined {
+  const { members, hash } = seen ?? preview;
+  const canKeep = members !== undefined && call.replica.directives.isAtLeast(INTEGRITY_VERSION);
+  if (seen === undefined ? planHash !== undefined : !canKeep && hash !== preview.hash) {
+    throw new ApiError(
+      'NOT_POSSIBLE',
+      'other transactions match than in the dry run, so nothing was started; make a new dry run',
+    );
+  }
+  const { statuses, target, errorKind, stuck, attemptsMin } = filter;
+  if (
+    members === undefined &&
+    (statuses ?? target ?? errorKind ?? stuck ?? attemptsMin) !== undefined
+  ) {
+    throw new ApiError(
+      'NOT_POSSIBLE',
+      `transactions can come to match this filter, so the job takes at most ${grouped(JOB_MEMBERS_MAX)}; divide them by createdFromMs and createdToMs`,
+    );
+  }
+  return canKeep ? members : undefined;
+}
 
 function checkFilter(filter: JobOrder['filter'], all: boolean): void {
   if (!all && Object.keys(filter).length === 0) {

@@ -2,7 +2,9 @@
 
 import type { AnswerOf } from '../../../contract/index.ts';
 import {
+  INTEGRITY_VERSION,
   type Occasion,
+  planMismatch,
   planRepair,
   possibleRepairs,
   type RepairRequest,
@@ -12,66 +14,126 @@ import {
   type Transaction,
 } from '../../../engine/index.ts';
 import { inputLimits } from '../../config/input-defaults.ts';
-import { checkCorrection, InvalidRequestError, shownValue } from '../../requests/index.ts';
+import {
+  checkCorrection,
+  InvalidRequestError,
+  lostRegistration,
+  shownValue,
+} from '../../requests/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
+import { Previews, previewKey } from './previews.ts';
 
-export const repairHandlers = {
-  'GET /v1/transactions/{gid}/repairs': async ({ gid }, call) => {
-    const stored = await find(gid, call);
-    return {
-      gid,
-      actions: possibleRepairs(stored, occasionOf(call)),
-      repairs: shownRepairs(stored),
-    };
-  },
-  'POST /v1/transactions/{gid}/retry': (input, call) => repair({ ...input, action: 'retry' }, call),
-  'POST /v1/transactions/{gid}/abort': (input, call) => repair({ ...input, action: 'abort' }, call),
-  'POST /v1/transactions/{gid}/force-stop': (input, call) =>
-    repair({ ...input, action: 'force-stop' }, call),
-  'POST /v1/transactions/{gid}/resolve-branch': (input, call) =>
-    repair({ ...input, action: 'resolve-branch' }, call),
-  'POST /v1/transactions/{gid}/edit-branch': async (input, call) => {
-    const stored = await find(input.gid, call);
-    try {
-      checkCorrection(input, stored, inputLimits(call.parts.settings.current));
-    } catch (error) {
-      throw error instanceof InvalidRequestError
-        ? new ApiError('BAD_REQUEST', error.message)
-        : error;
-    }
-    const refusal =
-      input.url === undefined ? undefined : call.parts.egress.refusalOfText(input.url);
-    if (refusal !== undefined) throw new ApiError('BAD_REQUEST', `url ${refusal}`);
-    const answer = await repair({ ...input, action: 'edit-branch' }, call);
-    const old =
-      stored.definition.branches.find(
-        ({ branchId, op }) => branchId === input.branchId && op === input.op,
-      )?.url ?? '';
-    // The report of the directive has no URL. Whoever may correct one may also read it.
-    const [from, to] = [shownUrl(old), shownUrl(input.url ?? old)];
-    if (!answer.changed || from === to) return answer;
-    return { ...answer, summary: `${answer.summary} It calls ${to} in the place of ${from}.` };
-  },
-} satisfies Partial<Handlers>;
+const PREVIEWS_MAX = 1_000;
 
-async function repair(
-  {
-    reason,
-    dryRun,
-    ...request
-  }: RepairRequest & { gid: string; reason?: string | undefined; dryRun: boolean },
-  call: Call,
-): Promise<AnswerOf<'POST /v1/transactions/{gid}/retry'>> {
-  const { gid, action } = request;
-  if (!dryRun) {
-    const { answer, index } = await call.direct('repairTransaction', request, reason);
-    return { gid, action, ...answer, index };
+export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_MAX))) =>
+  ({
+    'GET /v1/transactions/{gid}/repairs': async ({ gid }, call) => {
+      const stored = await find(gid, call);
+      return {
+        gid,
+        actions: possibleRepairs(stored, occasionOf(call)),
+        repairs: shownRepairs(stored),
+      };
+    },
+    'POST /v1/transactions/{gid}/retry': (input, call) =>
+      repair({ ...input, action: 'retry' }, call),
+    'POST /v1/transactions/{gid}/abort': (input, call) =>
+      repair({ ...input, action: 'abort' }, call),
+    'POST /v1/transactions/{gid}/force-stop': (input, call) =>
+      repair({ ...input, action: 'force-stop' }, call),
+    'POST /v1/transactions/{gid}/resolve-branch': (input, call) =>
+      repair({ ...input, action: 'resolve-branch' }, call),
+    'POST /v1/transactions/{gid}/release': (input, call) =>
+      repair({ ...input, action: 'release' }, call),
+    'POST /v1/transactions/{gid}/reverse': (input, call) =>
+      repair({ ...input, action: 'reverse' }, call),
+    'POST /v1/transactions/{gid}/add-branch': ({ confirm, cancel, url, ...input }, call) => {
+      const registration = checked(() =>
+        lostRegistration(
+          { ...input, confirm, cancel, url },
+          call.parts.egress,
+          inputLimits(call.parts.settings.current),
+        ),
+      );
+      return repair({ ...input, registration, action: 'add-branch' }, call);
+    },
+    'POST /v1/transactions/{gid}/edit-branch': async (input, call) => {
+      const stored = await find(input.gid, call);
+      checked(() => checkCorrection(input, stored, inputLimits(call.parts.settings.current)));
+      const refusal =
+        input.url === undefined ? undefined : call.parts.egress.refusalOfText(input.url);
+      if (refusal !== undefined) throw new ApiError('BAD_REQUEST', `url ${refusal}`);
+      const answer = await repair({ ...input, action: 'edit-branch' }, call);
+      const old =
+        stored.definition.branches.find(
+          ({ branchId, op }) => branchId === input.branchId && op === input.op,
+        )?.url ?? '';
+      // The report of the directive has no URL. Whoever may correct one may also read it.
+      const [from, to] = [shownUrl(old), shownUrl(input.url ?? old)];
+      if (!answer.changed || from === to) return answer;
+      return { ...answer, summary: `${answer.summary} It calls ${to} in the place of ${from}.` };
+    },
+  }) satisfies Partial<Handlers>;
+
+function checked<T>(check: () => T): T {
+  try {
+    return check();
+  } catch (error) {
+    throw error instanceof InvalidRequestError ? new ApiError('BAD_REQUEST', error.message) : error;
   }
-  const stored = await find(gid, call);
+}
+
+type Asked = RepairRequest & {
+  readonly gid: string;
+  readonly reason?: string | undefined;
+  readonly planHash?: string | undefined;
+  readonly dryRun: boolean;
+};
+
+const OF_RESTORED: ReadonlySet<string> = new Set(['add-branch', 'reverse', 'release']);
+
+function repairing(previews: Previews<string>) {
+  return async (
+    { reason, dryRun, planHash: given, ...request }: Asked,
+    call: Call,
+  ): Promise<AnswerOf<'POST /v1/transactions/{gid}/retry'>> => {
+    const { gid, action } = request;
+    const hasVersion = () => call.replica.directives.isAtLeast(INTEGRITY_VERSION);
+    const isUpgraded = hasVersion() || (await call.read(hasVersion));
+    if (!isUpgraded && OF_RESTORED.has(action))
+      throw new ApiError(
+        'NOT_POSSIBLE',
+        `this needs cluster version ${INTEGRITY_VERSION}; finalize the upgrade first`,
+      );
+    const key = previewKey(call.actor, request);
+    if (dryRun) {
+      const report = await reportOf(request, call);
+      if (action !== 'retry') previews.set(key, report.planHash);
+      return { gid, action, ...report, index: null };
+    }
+    const planHash = given ?? previews.get(key);
+    // An older leader ignores the hash, so this node compares it first.
+    const mismatch =
+      isUpgraded || planHash === undefined
+        ? undefined
+        : planMismatch(await reportOf(request, call), planHash);
+    if (mismatch !== undefined) throw new ApiError(mismatch.code, mismatch.message);
+    const { answer, index } = await call.direct(
+      'repairTransaction',
+      { ...request, planHash },
+      reason,
+    );
+    previews.delete(key);
+    return { gid, action, ...answer, index };
+  };
+}
+
+async function reportOf(request: RepairRequest & { readonly gid: string }, call: Call) {
+  const stored = await find(request.gid, call);
   const occasion = occasionOf(call);
   const plan = planRepair(stored, request, occasion);
   if (plan.kind === 'refused') throw new ApiError(plan.code, plan.message);
-  return { gid, action, ...repairReport(stored, plan, occasion), index: null };
+  return repairReport(stored, request, plan, occasion);
 }
 
 async function find(gid: string, call: Call): Promise<Transaction> {

@@ -45,6 +45,7 @@ export const rescueHandlers = {
       },
       clusterTime: new Date(nowMs).toISOString(),
       unfinished,
+      uncommittedGids: origin?.uncommitted === 'all' ? undefined : origin?.uncommitted,
       nextPosition,
     };
   },

@@ -32,7 +32,7 @@ function seenByNode(disk: Disk) {
 }
 
 const FOUNDED = {
-  origin: { clusterId: 'old', index: 3, timeMs: START_MS, isQuarantined: true },
+  origin: { clusterId: 'old', index: 3, timeMs: START_MS, isQuarantined: true, uncommitted: ['b'] },
   hasSaga: true,
   sessions: [],
   baseIndex: 3,

@@ -2,12 +2,27 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { foundCluster, LocalReplica, Rescue } from '../../../../src/engine/index.ts';
-import { AUDIT_LOG, CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
+import {
+  AUDIT_LOG,
+  CLUSTER_ACTOR,
+  INTEGRITY_VERSION,
+  type OperationRequest,
+  type RepairRequest,
+} from '../../../../src/engine/machine/index.ts';
+import type { BranchCall } from '../../../../src/engine/participants/index.ts';
 import { replicaConfig } from '../../../../src/server/replica/config.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { SeededRandom, SILENT } from '../../../helpers/raft-memory.ts';
 import { configWith } from '../../server/fakes.ts';
-import { bareInput, DAY_MS, DEFAULTS, Replica, sagaInput } from '../machine/fixtures.ts';
+import {
+  bareInput,
+  bytes,
+  DAY_MS,
+  DEFAULTS,
+  Replica,
+  result,
+  sagaInput,
+} from '../machine/fixtures.ts';
 import { Disk, sourceOf, TARGET } from './fixture.ts';
 
 const ignore = (): undefined => undefined;
@@ -39,6 +54,7 @@ describe('a node that was restored from a backup of last week', () => {
   let replica: LocalReplica;
   let rescue: Rescue;
   let callCount: number;
+  let called: string[];
 
   async function of<T>(promise: Promise<T>): Promise<T> {
     let isSettled = false;
@@ -60,7 +76,8 @@ describe('a node that was restored from a backup of last week', () => {
       throw error;
     };
     const caller = {
-      call: () => {
+      call: ({ gid, op, branchId }: BranchCall) => {
+        called.push(`${gid} ${op} ${branchId}`);
         callCount += 1;
       },
       targets: () => [],
@@ -82,6 +99,7 @@ describe('a node that was restored from a backup of last week', () => {
     clock = new ManualClock();
     disk = new Disk();
     callCount = 0;
+    called = [];
     const old = new Replica();
     old.nowMs = clock.wallMs() - 7 * DAY_MS;
     old.submit(sagaInput('running', 1));
@@ -197,6 +215,168 @@ describe('a node that was restored from a backup of last week', () => {
     await start();
     expect(replica.scheduler.stats().leading).toBe(true);
     expect(await of(rescue.release(5_000, ASKER))).toBeUndefined();
+  });
+
+  describe('with transactions that are uncertain', () => {
+    const registration = {
+      kind: 'tcc',
+      confirm: 'http://a/confirm',
+      cancel: 'http://a/cancel',
+    } as const;
+    const branchOf = (gid: string) =>
+      ({
+        kind: 'registerBranch',
+        gid,
+        branchId: '01',
+        registration,
+        payload: bytes('{}'),
+      }) as const;
+    const submitOf = (gid: string, type: 'tcc' | 'saga' | 'msg' = 'tcc') =>
+      ({ kind: 'submit', transaction: bareInput(gid, { type }), defaults: DEFAULTS }) as const;
+    const abortOf = (gid: string) =>
+      ({ kind: 'abort', gid, type: 'tcc', rollbackReason: '' }) as const;
+    const ask = (request: OperationRequest) => of(replica.coordinator.execute(request, 5_000));
+    const repair = (gid: string, request: RepairRequest) =>
+      of(replica.directives.give('repairTransaction', { gid, ...request }, ASKER));
+    const report = async () => {
+      const read = await of(rescue.report('', 1_000, async () => undefined));
+      return read.kind === 'value' ? read.value.unfinished : [];
+    };
+
+    async function recover(fill: (old: Replica) => void, uncertainGids: string[] = []) {
+      await of(replica.stop());
+      disk = new Disk();
+      const old = new Replica();
+      old.nowMs = clock.wallMs() - DAY_MS;
+      old.prepare(bareInput('open', { type: 'tcc' }));
+      old.operate(branchOf('open'));
+      fill(old);
+      const voters = TARGET.identity.voters.map((voter) => ({ ...voter, address: 'a:1' }));
+      const identity = { ...TARGET.identity, voters, version: INTEGRITY_VERSION };
+      const survivor = { ...sourceOf(old), storedIndex: 1, uncertainGids, problems: [] };
+      await foundCluster(disk, survivor, { ...TARGET, identity });
+      await start();
+    }
+
+    it('lets none time out or go on without its own release, whoever asks, and also after a restart', async () => {
+      await recover((old) => {
+        for (let at = 0; at < 250; at += 1) old.submit(sagaInput(`s${at}`, 1));
+      });
+      await repair('s0', { action: 'release' });
+      expect((await report()).filter(({ uncertain }) => !uncertain)).toMatchObject([{ gid: 's0' }]);
+      await of(rescue.release(5_000, ASKER));
+      await of(replica.stop());
+      await start();
+      const prepare = { ...submitOf('open'), kind: 'prepare' } as const;
+      for (const request of [
+        submitOf('open'),
+        abortOf('open'),
+        branchOf('open'),
+        prepare,
+        submitOf('s1', 'saga'),
+      ])
+        expect(await ask(request)).toMatchObject({
+          result: { kind: 'error', code: 'QUARANTINED' },
+        });
+      await ask({ kind: 'resetNextCronTime', gids: ['open', 's1'], mustExist: true });
+      expect(await repair('s1', { action: 'retry' })).toMatchObject({ code: 'NOT_POSSIBLE' });
+      const moved = {
+        action: 'edit-branch',
+        branchId: '01',
+        op: 'action',
+        url: 'http://b/do',
+      } as const;
+      expect(await repair('s1', moved)).toMatchObject({ answer: { changed: true } });
+      expect(
+        await repair('s2', { action: 'resolve-branch', branchId: '01', op: 'action' }),
+      ).toMatchObject({ answer: { changed: true } });
+      await pass(2_000);
+      expect(new Set(called)).toEqual(new Set(['s0 action 01']));
+      expect([await statusOf('open'), await statusOf('s2')]).toEqual(['prepared', 'submitted']);
+      expect(await report()).toHaveLength(250);
+
+      for (const gid of ['s1', 's2', 'open']) await repair(gid, { action: 'release' });
+      await pass(1_000);
+      expect(new Set(called)).toEqual(new Set(['s0 action 01', 's1 action 01', 'open cancel 01']));
+      expect(await statusOf('s2')).toBe('succeed');
+    });
+
+    it.each(['submit', 'abort'] as const)(
+      'takes a lost branch, which then follows the %s',
+      async (verb) => {
+        await recover(() => undefined);
+        await of(rescue.release(5_000, ASKER));
+        const lost = { action: 'add-branch', branchId: '02', registration } as const;
+        expect(await repair('open', lost)).toMatchObject({ answer: { changed: true } });
+        await pass(500);
+        expect(called).toEqual([]);
+        await of(
+          verb === 'submit'
+            ? rescue.submit('open', DEFAULTS, 5_000, ASKER)
+            : rescue.abort('open', 5_000, ASKER),
+        );
+        await pass(500);
+        // Both go from the last branch to the first.
+        expect(called).toEqual([verb === 'submit' ? 'open confirm 02' : 'open cancel 02']);
+        expect(await repair('open', { ...lost, branchId: '03' })).toMatchObject({
+          code: 'NOT_POSSIBLE',
+        });
+      },
+    );
+
+    it('reverses a decision only if it may not have been committed', async () => {
+      await recover(
+        (old) => {
+          for (const gid of ['aborted', 'submitted', 'obeyed', 'committed']) {
+            old.prepare(bareInput(gid, { type: 'tcc' }));
+            old.operate(branchOf(gid));
+            old.operate(gid === 'aborted' ? abortOf(gid) : submitOf(gid));
+          }
+          old.advance('obeyed', 'submitted', [result(1, 'unknown')]);
+          old.submit(sagaInput('message', 1, { type: 'msg' }));
+          for (const gid of ['saga', 'undone']) {
+            old.submit(sagaInput(gid, 3));
+            old.advance(gid, 'submitted', [result(1, 'failure')], {
+              to: 'aborting',
+              reason: 'no',
+              compensate: [],
+            });
+          }
+        },
+        ['aborted', 'submitted', 'obeyed', 'message', 'saga', 'undone'],
+      );
+      await repair('aborted', { action: 'reverse' });
+      await of(rescue.release(5_000, ASKER));
+      expect(
+        (await report()).filter(({ uncommitted }) => !uncommitted).map(({ gid }) => gid),
+      ).toEqual(['committed', 'open']);
+      for (const gid of ['obeyed', 'committed', 'open'])
+        expect(await repair(gid, { action: 'reverse' }), gid).toMatchObject({
+          code: 'NOT_POSSIBLE',
+        });
+      for (const gid of ['submitted', 'message', 'saga']) await repair(gid, { action: 'reverse' });
+      await pass(500);
+      expect([called, await statusOf('message')]).toEqual([[], 'failed']);
+      for (const gid of ['aborted', 'submitted', 'saga', 'undone'])
+        await repair(gid, { action: 'release' });
+      await pass(500);
+      expect(called.toSorted()).toEqual([
+        'aborted confirm 01',
+        'saga action 01',
+        'submitted cancel 01',
+        'undone compensate 03',
+      ]);
+    });
+
+    it.each(['tcc', 'saga', 'msg'] as const)(
+      'refuses the bare submit of a %s whose prepare is lost',
+      async (type) => {
+        await recover(() => undefined);
+        await of(rescue.release(5_000, ASKER));
+        expect(await ask(submitOf('lost', type))).toMatchObject({ result: { kind: 'error' } });
+        expect(await statusOf('lost')).toBeUndefined();
+      },
+    );
   });
 
   it('B1: refuses a backup rather than give an older state when its disk is nearly full', async () => {

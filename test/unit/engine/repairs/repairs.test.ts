@@ -101,7 +101,7 @@ describe('a correction', () => {
       await node.submit(transaction);
       await node.clock.advance(50);
       const text = 'x'.repeat(length);
-      const edit = { ...EDIT, payloadBase64: btoa(text) };
+      const edit = { ...EDIT, force: true, payloadBase64: btoa(text) };
       expect([node.repair(edit).changed, node.repair(edit).changed]).toEqual([true, false]);
       expect(node.ask({ kind: 'submit', transaction, defaults }).kind).toBe('success');
       await node.clock.advance(50);
@@ -117,7 +117,7 @@ describe('a correction', () => {
     const node = new OperatedNode();
     await node.submit(saga('g', 127, { type: 'msg' }));
     for (let count = 1; count <= 32; count++)
-      node.repair({ ...EDIT, payloadBase64: btoa(`${count}`) });
+      node.repair({ ...EDIT, force: true, payloadBase64: btoa(`${count}`) });
     expect(() => node.repair({ ...EDIT, url: 'http://b' })).toThrow('at most 32 times');
     node.lead();
     await node.clock.advance(2);
@@ -131,7 +131,7 @@ describe('a correction', () => {
     await node.submit(
       saga('g', 1, { type: 'msg', steps: [{ action: 'topic://t', compensate: '' }] }),
     );
-    node.repair({ ...EDIT, branchId: '01-02', payloadBase64: btoa('new') });
+    node.repair({ ...EDIT, branchId: '01-02', force: true, payloadBase64: btoa('new') });
     node.lead();
     await node.clock.advance(50);
     expect([...payloadsSent(node, '01-01'), ...payloadsSent(node, '01-02')]).toEqual([
@@ -145,7 +145,7 @@ describe('a correction', () => {
     node.caller.answer = () => ({ kind: 'success', afterMs: 100 });
     await node.submit(saga('g', 1));
     await node.clock.advance(10);
-    node.repair({ ...EDIT, payloadBase64: btoa('new') });
+    node.repair({ ...EDIT, force: true, payloadBase64: btoa('new') });
     node.repair(ABORT);
     await node.clock.advance(400);
     expect(payloadsSent(node)).toEqual(['action {}', 'compensate {}']);

@@ -1,0 +1,34 @@
+// An operator at a bare state machine, where nothing is called unless the test records it.
+
+import type {
+  DirectiveAnswer,
+  DirectiveInput,
+  DirectiveName,
+  Occasion,
+} from '../../../../src/engine/machine/index.ts';
+import type { Replica } from '../machine/fixtures.ts';
+
+export const occasionOf = ({ state, nowMs }: Replica): Occasion => ({
+  state,
+  timeMs: nowMs,
+  by: 'ann',
+  reason: '',
+});
+
+/** @throws the message of a refusal. */
+export function direct<N extends DirectiveName>(
+  replica: Replica,
+  name: N,
+  input: DirectiveInput<N>,
+): DirectiveAnswer<N> {
+  const actor = { method: 'local', name: 'ann', roles: ['admin'], address: '' } as const;
+  const result = replica.operate({
+    kind: 'directive',
+    name,
+    input: JSON.stringify(input),
+    actor,
+    reason: 'why',
+  });
+  if (result.kind !== 'success') throw new Error(result.message);
+  return (JSON.parse(result.answer!) as { answer: DirectiveAnswer<N> }).answer;
+}

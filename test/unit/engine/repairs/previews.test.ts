@@ -1,0 +1,160 @@
+// A repair or a job does what its operator was shown, or nothing.
+
+import { describe, expect, it } from 'vitest';
+import { previewJob } from '../../../../src/engine/jobs/index.ts';
+import {
+  JOB_FAILURES,
+  jobOf,
+  planRepair,
+  type RepairRequest,
+  repairReport,
+} from '../../../../src/engine/machine/index.ts';
+import { bytes, Replica, result, sagaInput } from '../machine/fixtures.ts';
+import { direct, occasionOf } from './operated-replica.ts';
+
+const STEPS = [0, 1, 2].map((at) => ({
+  action: `http://s${at}/do`,
+  compensate: at === 2 ? '' : `http://s${at}/undo`,
+}));
+
+function dryRun(replica: Replica, request: RepairRequest) {
+  const stored = replica.get('g');
+  const plan = planRepair(stored, request, occasionOf(replica));
+  if (plan.kind === 'refused') throw new Error(plan.message);
+  return repairReport(stored, request, plan, occasionOf(replica));
+}
+
+describe('the hash of a dry run', () => {
+  it.each(['abort', 'force-stop'] as const)(
+    'refuses to %s a saga that has meanwhile reached a step without a compensation',
+    (action) => {
+      const replica = new Replica();
+      replica.submit(sagaInput('g', 3, { steps: STEPS }));
+      const { planHash } = dryRun(replica, { action });
+      replica.advance('g', 'submitted', [result(1, 'success')]);
+      const repair = (hash: string) =>
+        direct(replica, 'repairTransaction', { action, gid: 'g', planHash: hash });
+      expect(() => repair(planHash)).toThrow(/changed since the dry run.*NOT undone/);
+      expect(replica.get('g').state.status).toBe('submitted');
+      const fresh = dryRun(replica, { action }).planHash;
+      expect([repair(fresh).changed, repair(fresh).changed]).toEqual([true, false]);
+    },
+  );
+
+  it('outlasts further attempts that change nothing', () => {
+    const replica = new Replica();
+    replica.submit(sagaInput('g', 3));
+    const { planHash } = dryRun(replica, { action: 'abort' });
+    replica.nowMs += 5_000;
+    replica.advance('g', 'submitted', [result(1, 'unknown')]);
+    expect(
+      direct(replica, 'repairTransaction', { action: 'abort', gid: 'g', planHash }).changed,
+    ).toBe(true);
+  });
+});
+
+describe('a corrected payload', () => {
+  const REFUSED = 'POST /do got no answer: connection refused';
+  const BAD = 'POST /do answered 400; only 200 means done';
+  const LOST = 'POST /do did not answer within 3000 ms';
+
+  function attempted(details: readonly string[]) {
+    const replica = new Replica();
+    replica.submit(sagaInput('g', 3));
+    for (const [at, detail] of details.entries())
+      replica.advance('g', 'submitted', [result(1, 'unknown', { attempt: at + 1, detail })]);
+    const edit = (more = {}) =>
+      direct(replica, 'repairTransaction', {
+        gid: 'g',
+        action: 'edit-branch',
+        branchId: '01',
+        op: 'action',
+        payloadBase64: btoa('50'),
+        ...more,
+      });
+    return { replica, edit };
+  }
+
+  it.each([
+    ['a call may be on its way', []],
+    ['an answer was lost', [LOST]],
+    ['an earlier answer was lost', [LOST, REFUSED, BAD]],
+    ['the service has failed', ['POST /do answered 500; only 200 means done']],
+    ['not all attempts are kept', Array.from({ length: 8 }, () => BAD)],
+  ])('needs force if %s', (_when, details) => {
+    const { replica, edit } = attempted(details);
+    expect(edit).toThrow('may have taken effect');
+    expect(edit({ force: true }).changed).toBe(true);
+    expect(replica.get('g').definition.payloads.at(-1)).toEqual(bytes('50'));
+  });
+
+  it('needs none if every call was rejected and none can be running, or if its step cannot have begun', () => {
+    expect(attempted([REFUSED, BAD]).edit().changed).toBe(true);
+    expect(attempted([LOST]).edit({ branchId: '03' }).changed).toBe(true);
+    const { replica, edit } = attempted([BAD]);
+    replica.nowMs += 10_000;
+    expect(edit).toThrow('is running');
+  });
+});
+
+describe('a job with the members of its preview', () => {
+  async function previewed(replica: Replica, filter: object) {
+    replica.nowMs += 5;
+    const { state } = replica;
+    const reader = {
+      get: async (key: string) => state.get(key),
+      range: async (range: Parameters<typeof state.keys>[0]) =>
+        state.keys(range).map((key) => [key, state.get(key)!] as const),
+    };
+    const order = { id: 'j', action: 'abort', filter, ratePerSecond: 10 } as const;
+    const preview = await previewJob(
+      () => reader,
+      order,
+      occasionOf(replica),
+      async () => undefined,
+    );
+    const { count, newestMs, notUndoneCount: notUndoneMax, members } = preview!;
+    return (gids: string[]) => {
+      const { index } = direct(replica, 'startJob', {
+        ...order,
+        total: count,
+        countMax: count,
+        newestMs,
+        notUndoneMax,
+        members,
+      });
+      direct(replica, 'advanceJob', { id: 'j', index, from: '', gids, to: null });
+      return jobOf(state, 'j');
+    };
+  }
+
+  it('leaves one alone that has taken the place of another', async () => {
+    const replica = new Replica();
+    for (const gid of ['older', 'seen', 'healed']) replica.submit(sagaInput(gid, 1));
+    for (const gid of ['seen', 'healed']) replica.advance(gid, 'submitted', [result(1, 'unknown')]);
+    const run = await previewed(replica, { attemptsMin: 1 });
+    replica.advance('healed', 'submitted', [result(1, 'success', { attempt: 2 })], {
+      to: 'succeed',
+    });
+    replica.advance('older', 'submitted', [result(1, 'unknown')]);
+    expect(run(['older', 'seen'])).toMatchObject({ done: 1, failed: 1 });
+    expect(['older', 'seen'].map((gid) => replica.get(gid).state.status)).toEqual([
+      'submitted',
+      'aborting',
+    ]);
+    expect(JOB_FAILURES.newest(replica.state)).toMatchObject({ gid: 'older' });
+    expect([...replica.state.values.keys()].filter((key) => key.includes('job-members\0'))).toEqual(
+      [],
+    );
+  });
+
+  it('does not apply the warning for one saga to another', async () => {
+    const replica = new Replica();
+    for (const gid of ['warned', 'other']) replica.submit(sagaInput(gid, 3, { steps: STEPS }));
+    replica.advance('warned', 'submitted', [result(1, 'success')]);
+    const run = await previewed(replica, {});
+    replica.advance('other', 'submitted', [result(1, 'success')]);
+    expect(run(['other', 'warned'])).toMatchObject({ done: 1, failed: 1 });
+    expect(replica.get('other').state.status).toBe('submitted');
+  });
+});
