@@ -1,12 +1,13 @@
 // Every command of `assent` against real nodes: what it shows people, what it gives scripts, and how it is refused.
 
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { COMMANDS } from '../../src/cli/commands/index.ts';
-import { parseCommandLine } from '../../src/server/command-line.ts';
-import { runDataCommand } from '../../src/server/data/index.ts';
+import { foundCluster, LevelKvOpener, NodeFiles, openBackup } from '../../src/engine/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
+import { replicaConfig } from '../../src/server/replica/config.ts';
 import { assent, assertFits, definitionOf, exampleOf } from '../helpers/command.ts';
 import { freePorts } from '../helpers/free-ports.ts';
 import { configWith } from '../unit/server/fakes.ts';
@@ -22,21 +23,31 @@ function temporaryFolder(): string {
   return folder;
 }
 
+/** As a recovery would leave it that is in doubt about t-2. */
 async function restored(cluster: RealCluster, file: string): Promise<RealNode> {
   const [port] = await freePorts(1);
-  const flags = { 'node.dataDir': `${file}.data`, 'listen.peerPort': String(port) };
-  const line = parseCommandLine(['data', 'restore', file, '--accept-data-loss']);
-  if (line.kind !== 'data') throw new Error('this is a command for data');
-  const all = {
-    ...cluster.nodes[0]!.flags,
-    ...flags,
-    'cluster.peers': `1=127.0.0.1:${String(port)}`,
+  const directory = `${file}.data`;
+  mkdirSync(directory);
+  const { store } = replicaConfig(configWith({}));
+  const ports = { files: new NodeFiles(), opener: new LevelKvOpener(store), store };
+  const backup = await openBackup(ports.files, file);
+  const survivor = { ...backup, storedIndex: 0, uncertainGids: ['t-2'], problems: [] };
+  const self = { nodeId: 1, birthId: 'restored' };
+  const voters = [{ ...self, address: `127.0.0.1:${String(port)}` }];
+  const identity = {
+    clusterId: 'restored',
+    ...self,
+    voters,
+    version: CLUSTER_VERSION_MAX,
+    isIdAssigned: true,
   };
-  await runDataCommand(line.command, configWith(all), {
-    say: () => undefined,
-    progress: () => undefined,
+  await foundCluster(ports, survivor, {
+    directory,
+    identity,
+    segmentBytes: cluster.nodes[0]!.config.log.segmentBytes,
   });
-  return cluster.startAnother(flags);
+  await backup.close();
+  return cluster.startAnother({ 'node.dataDir': directory, 'listen.peerPort': String(port) });
 }
 
 it.each(['people', 'scripts'])(
@@ -252,10 +263,10 @@ it.each(['people', 'scripts'])(
       `txn add-branch t-2 01 --confirm ${bank.url('yes')} --cancel ${bank.url('no')} --reason lost --yes`,
       /Branch 01 is added/,
     );
-    await step('txn reverse t-1 --reason wrong --yes', /no decision to reverse/, 7);
     await step('txn release t-1 --yes', /goes on as prepared/);
     await step('quarantine submit t-1 --yes', /t-1 is submitted/);
     await step('quarantine abort t-2 --yes', /t-2 is aborting/);
+    await step('txn reverse t-2 --reason wrong --yes', /becomes submitted/);
     await step('webhook test ledger', /in quarantine/, 7);
     expect(bank.callsOf('events')).toHaveLength(4);
     await step('quarantine release --yes', /is released/);

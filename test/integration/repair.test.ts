@@ -194,7 +194,7 @@ describe('one transaction', () => {
     for (const { status, text } of replies)
       expect([status, text]).toEqual([504, expect.not.stringMatching(/FAILURE|ONGOING/)]);
     await expect.poll(() => statusOf('paused-0')).toBe('succeed');
-    const { clusterId } = await node.v1('GET /v1/node', {});
+    const { clusterId } = await node.v1('GET /v1/members', {});
     expect([...clusterIds]).toEqual([clusterId]);
   });
 

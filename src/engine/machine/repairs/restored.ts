@@ -96,6 +96,9 @@ function fits({ kind }: Registration, { state }: Transaction): boolean {
 }
 
 export function planReverse(stored: Transaction, occasion: Occasion): Plan {
+  // A request that is repeated must not reverse it back.
+  if (stored.state.repairs?.some(({ action }) => action === 'reverse') === true)
+    return unchanged(stored, 'its decision was reversed already');
   const refused = refusalUnlessInherited(stored, occasion);
   if (refused !== undefined) return refused;
   const { type, status } = stored.state;

@@ -346,6 +346,9 @@ describe('a node that was restored from a backup of last week', () => {
         ['aborted', 'submitted', 'obeyed', 'message', 'saga', 'undone'],
       );
       await repair('aborted', { action: 'reverse' });
+      expect(await repair('aborted', { action: 'reverse' })).toMatchObject({
+        answer: { changed: false },
+      });
       await of(rescue.release(5_000, ASKER));
       expect(
         (await report()).filter(({ uncommitted }) => !uncommitted).map(({ gid }) => gid),
