@@ -4,6 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isToItself } from '../engine/index.ts';
 import type { Logger } from '../raft/index.ts';
+import { clientOf, FairShare } from './fair-share.ts';
 
 export class ListenError extends Error {
   override readonly name = 'ListenError';
@@ -109,7 +110,8 @@ function codeOf(error: unknown): unknown {
 //
 // Owns: which of them are idle, and since when; which requests wait for their answers to leave; which
 // clients do not take what they were answered.
-// Invariant: a connection with a request under way is closed only when its client does not read (P8).
+// Invariant: a connection with a request under way is closed only when its client does not read (P8), or when the port is
+// full and its address has more than its share.
 
 export interface ConnectionLimits {
   readonly connectionsMax: number;
@@ -144,6 +146,7 @@ export class Connections<Request> {
   readonly #all = new Map<Socket, Connection<Request>>();
   /** Those without a request; the longest idle first. */
   readonly #idle = new Set<Socket>();
+  readonly #shares = new FairShare<Socket>();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(limits: ConnectionLimits) {
@@ -154,17 +157,19 @@ export class Connections<Request> {
     return this.#all.size;
   }
 
-  /** When there are too many, the longest idle one makes room. False: none could, the new one is closed. */
+  /** When there are too many, another one makes room. False: none could, the new one is closed. */
   accept(socket: Socket): boolean {
+    const client = clientOf(socket);
     if (this.#all.size >= this.#limits.connectionsMax) {
-      const [idle] = this.#idle;
-      if (idle === undefined) {
+      const displaced = this.#displacedBy(client);
+      if (displaced === undefined) {
         socket.destroy();
         return false;
       }
-      this.forget(idle);
-      idle.destroy();
+      this.forget(displaced);
+      displaced.destroy();
     }
+    this.#shares.add(client, socket);
     this.#all.set(socket, {
       requests: [],
       last: undefined,
@@ -273,11 +278,29 @@ export class Connections<Request> {
   forget(socket: Socket): void {
     const requests = this.#all.get(socket)?.requests ?? [];
     this.#all.delete(socket);
+    this.#shares.delete(socket);
     this.#idle.delete(socket);
     for (const { done } of requests.splice(0)) done?.();
     if (this.#all.size > 0) return;
     clearTimeout(this.#timer);
     this.#timer = undefined;
+  }
+
+  /** Idle ones go first, and those of the address that has the most. An address with more than its share displaces only its own. */
+  #displacedBy(client: string): Socket | undefined {
+    const own = this.#shares.of(client);
+    const richer = this.#shares.richerThan(client);
+    const idle = this.#longestIdleOf(richer) ?? this.#longestIdleOf(own);
+    if (idle !== undefined) return idle;
+    const [anyIdle] = own.size * this.#shares.clientCount > this.#all.size ? [] : this.#idle;
+    const [busy] = richer;
+    return anyIdle ?? busy;
+  }
+
+  #longestIdleOf(sockets: ReadonlySet<Socket>): Socket | undefined {
+    if (sockets.size === 0) return undefined;
+    for (const socket of this.#idle) if (sockets.has(socket)) return socket;
+    return undefined;
   }
 
   #checkLater(): void {

@@ -45,11 +45,20 @@ export class Admission {
     return this.#requests > inflightRequestsMax || this.#bytes > inflightBytesMax;
   }
 
+  get isHalfFull(): boolean {
+    return 2 * this.#requests >= this.#limits.inflightRequestsMax;
+  }
+
   /** False: refused. After true, `leave` must follow. */
   enter(lane: Lane): boolean {
     if (this.#requests >= roomOf(lane, this.#limits.inflightRequestsMax)) return false;
     this.#requests += 1;
     return true;
+  }
+
+  /** The other one is about to leave. */
+  enterInsteadOfAnother(): void {
+    this.#requests += 1;
   }
 
   leave(): void {

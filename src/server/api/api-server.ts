@@ -32,6 +32,7 @@ import { discardBeforeClosing, Parameters, readRequestBody } from './request-bod
 import { RequestTurns } from './request-turns.ts';
 import type { ApiRequest, Route } from './route.ts';
 import { sendStream } from './stream.ts';
+import { Uploads } from './uploads.ts';
 
 export interface ApiServerLimits {
   readonly bodyBytesMax: number;
@@ -91,8 +92,9 @@ export class ApiServer {
   readonly #limits: ApiServerLimits;
   readonly #deps: ApiServerDeps;
   readonly #admission: Admission;
+  readonly #uploads: Uploads;
   /** Anybody can begin a login and hold its body back. That must not take the places of those who have a role. */
-  readonly #ofStrangers: Admission;
+  readonly #ofStrangers: Uploads;
   readonly #checkpoint: Checkpoint;
   readonly #app: FastifyInstance;
   readonly #connections: Connections<IncomingMessage>;
@@ -106,7 +108,8 @@ export class ApiServer {
     this.#limits = limits;
     this.#deps = deps;
     this.#admission = new Admission(limits);
-    this.#ofStrangers = new Admission(limits);
+    this.#uploads = new Uploads(this.#admission);
+    this.#ofStrangers = new Uploads(new Admission(limits));
     this.#connections = new Connections(limits);
     this.#checkpoint = new Checkpoint({ ...deps, limits, send: this.#send.bind(this) });
     this.#app = this.#createApp();
@@ -298,8 +301,9 @@ export class ApiServer {
   #serve(route: Route, exchange: Exchange, permit: Permit): void {
     const startedMs = performance.now();
     const isStranger = !permit.rule.isOpen && permit.actor.roles.length === 0;
-    const admission = isStranger ? this.#ofStrangers : this.#admission;
-    if (!admission.enter(route.lane)) {
+    const uploads = isStranger ? this.#ofStrangers : this.#uploads;
+    const { admission } = uploads;
+    if (!uploads.enter(route.lane, exchange.request, permit.actor.address)) {
       this.#send(
         exchange,
         overloadedAnswer('this node serves too many requests at the moment'),
@@ -328,6 +332,7 @@ export class ApiServer {
     }
     const bytesMax = isStranger ? STRANGER_BODY_BYTES_MAX : this.#limits.bodyBytesMax;
     readRequestBody(exchange.request, { bytesMax, lane: route.lane }, admission, (outcome) => {
+      uploads.arrived(exchange.request);
       switch (outcome.kind) {
         case 'body':
           bytes = outcome.bytes.length;

@@ -1,7 +1,8 @@
 // The optional port for probes and metrics: plain HTTP without credentials, whatever the API demands.
 //
-// Invariants: nothing else is served here. A connection carries one request, and the oldest connection makes room for a
-// new one, so that connections which are merely held open cannot make a probe fail.
+// Invariants: nothing else is served here. A connection carries one request, and the oldest connection of the address with
+// the most makes room for a new one,
+// so that connections which are merely held open cannot make a probe fail.
 
 import type { Socket } from 'node:net';
 import Fastify, { type FastifyInstance } from 'fastify';

@@ -5,6 +5,11 @@
 //
 // HTTP/2 has frames that a server may ignore, of 9 bytes each. Node takes them apart without telling anybody, ten
 // million a second, and does nothing else meanwhile. The only trace is the number of bytes that it has read.
+//
+// Each connection has a budget, and so has each address, and the port. An address that has exceeded one gets one new connection
+// for each look, for a while, because each new one can send at full speed until the next.
+
+import { clientOf, FairShare } from '../fair-share.ts';
 
 /**
  * At full speed, twenty such connections are closed at the first look. Rarer looks let more of it arrive, which is then
@@ -15,17 +20,23 @@ const LOOK_MS = 100;
 const EMPTY_BYTES_PER_LOOK = 32 * 1024;
 /** How much may come beyond that. */
 const EMPTY_BYTES_MAX = 256 * 1024;
+/** For all connections of one address together, and of the port, in multiples of the two limits above. */
+const ADDRESS_FACTOR = 8;
+const PORT_FACTOR = 32;
+const SUSPECT_LOOKS = 100;
 /** What a client may have sent of a call before it learns that the call was refused. */
 const WINDOW_BYTES = 64 * 1024;
 
 /** What is needed of a socket. */
 interface Watched {
   readonly bytesRead: number;
+  readonly remoteAddress?: string | undefined;
   destroy(): unknown;
   once(event: 'close', closed: () => void): unknown;
 }
 
 interface Traffic {
+  readonly client: string;
   /** Below TLS, whose records can be empty as well. */
   readonly wire: Watched;
   /** Until the last look. */
@@ -36,23 +47,43 @@ interface Traffic {
   emptyBytes: number;
 }
 
+/** What some connections without calls have sent since the last look. */
+type Senders = Map<Watched, number>;
+
 export class EmptyFrames {
   readonly #headerBytesMax: number;
   readonly #all = new Map<Watched, Traffic>();
+  /** As `emptyBytes`, by address, and under undefined for the port. */
+  #shared = new Map<string | undefined, number>();
+  /** For how many more looks. */
+  readonly #suspects = new Map<string, number>();
+  readonly #delayed = new FairShare<() => void>();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(headerBytesMax: number) {
     this.#headerBytesMax = headerBytesMax;
   }
 
+  /** Calls `begin` when a new connection may be read. */
+  admit(socket: Watched, begin: () => void): void {
+    const client = clientOf(socket);
+    if (!this.#suspects.has(client)) {
+      begin();
+      return;
+    }
+    this.#delayed.add(client, begin);
+    socket.once('close', () => this.#delayed.delete(begin));
+  }
+
   watch(socket: Watched, wire = socket): void {
-    this.#all.set(socket, { wire, readBytes: wire.bytesRead, callBytes: 0, emptyBytes: 0 });
-    socket.once('close', () => {
-      this.#all.delete(socket);
-      if (this.#all.size > 0) return;
-      clearInterval(this.#timer);
-      this.#timer = undefined;
+    this.#all.set(socket, {
+      client: clientOf(socket),
+      wire,
+      readBytes: wire.bytesRead,
+      callBytes: 0,
+      emptyBytes: 0,
     });
+    socket.once('close', () => this.#all.delete(socket));
     this.#timer ??= setInterval(() => this.look(), LOOK_MS).unref();
   }
 
@@ -76,14 +107,61 @@ export class EmptyFrames {
 
   /** Closes those that have sent too much. The timer calls it. */
   look(): void {
+    this.#admitDelayed();
+    const groups = new Map<string | undefined, Senders>();
     for (const [socket, traffic] of this.#all) {
-      const { bytesRead } = traffic.wire;
-      const explainedBytes = traffic.callBytes + EMPTY_BYTES_PER_LOOK;
-      const emptyBytes = traffic.emptyBytes + bytesRead - traffic.readBytes - explainedBytes;
-      traffic.readBytes = bytesRead;
+      const { callBytes, client, wire } = traffic;
+      const newBytes = wire.bytesRead - traffic.readBytes;
+      traffic.readBytes += newBytes;
       traffic.callBytes = 0;
-      traffic.emptyBytes = Math.max(0, emptyBytes);
-      if (emptyBytes > EMPTY_BYTES_MAX) socket.destroy();
+      traffic.emptyBytes = Math.max(
+        0,
+        traffic.emptyBytes + newBytes - callBytes - EMPTY_BYTES_PER_LOOK,
+      );
+      if (traffic.emptyBytes > EMPTY_BYTES_MAX) this.#close(socket);
+      else if (newBytes > 0 && callBytes === 0) {
+        for (const key of [client, undefined]) {
+          groups.set(key, (groups.get(key) ?? new Map<Watched, number>()).set(socket, newBytes));
+        }
+      }
+    }
+    this.#judgeTogether(groups);
+    if (this.#all.size + this.#suspects.size > 0) return;
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+
+  #judgeTogether(groups: ReadonlyMap<string | undefined, Senders>): void {
+    const before = this.#shared;
+    this.#shared = new Map();
+    for (const key of new Set([...before.keys(), ...groups.keys()])) {
+      const senders = groups.get(key) ?? new Map<Watched, number>();
+      const factor = key === undefined ? PORT_FACTOR : ADDRESS_FACTOR;
+      const allowedBytes = factor * EMPTY_BYTES_PER_LOOK;
+      let emptyBytes = (before.get(key) ?? 0) - allowedBytes;
+      for (const bytes of senders.values()) emptyBytes += bytes;
+      if (emptyBytes > 0) this.#shared.set(key, Math.min(emptyBytes, factor * EMPTY_BYTES_MAX));
+      if (emptyBytes <= factor * EMPTY_BYTES_MAX) continue;
+      for (const [socket, bytes] of senders) {
+        if (bytes > allowedBytes / senders.size) this.#close(socket);
+      }
+    }
+  }
+
+  #close(socket: Watched): void {
+    const client = this.#all.get(socket)?.client;
+    if (client !== undefined) this.#suspects.set(client, SUSPECT_LOOKS);
+    socket.destroy();
+  }
+
+  #admitDelayed(): void {
+    for (const [client, looks] of this.#suspects) {
+      const [begin] = this.#delayed.of(client);
+      if (begin !== undefined) {
+        this.#delayed.delete(begin);
+        begin();
+      } else if (looks > 1) this.#suspects.set(client, looks - 1);
+      else this.#suspects.delete(client);
     }
   }
 }

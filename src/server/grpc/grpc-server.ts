@@ -244,8 +244,12 @@ export class GrpcServer {
     if (!this.#keep(socket)) return;
     const { httpPort } = this.#deps;
     const accept = () => this.#inject(socket, socket);
-    if (this.#handshakes === undefined) readFirstBytes(socket, { httpPort, timeoutMs, accept });
-    else this.#handshakes.accept(socket);
+    this.#emptyFrames.admit(socket, () => {
+      if (!this.#listener.listening) socket.destroy();
+      else if (this.#handshakes === undefined)
+        readFirstBytes(socket, { httpPort, timeoutMs, accept });
+      else this.#handshakes.accept(socket);
+    });
   }
 
   /** False: there is no room for it. */

@@ -8,7 +8,8 @@ import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
 import type { Cancel, Clock } from '../../raft/index.ts';
-import { RequestTurns } from '../api/request-turns.ts';
+import { clientOf, FairShare } from '../fair-share.ts';
+import { HandshakeTurns } from './handshake-turns.ts';
 import type { Keyring, Retire } from './keyring.ts';
 import { type Material, optionsOf } from './material.ts';
 import { type Rejection, rejectionOf, shownBy, type Trust } from './trust.ts';
@@ -23,7 +24,7 @@ export interface PortTls extends Trust {
 export interface HandshakesOptions {
   readonly protocol: Pick<TlsOptions, 'ALPNProtocols' | 'minVersion'>;
   readonly timeoutMs: number;
-  /** Beyond it the oldest is closed. Absent: the port counts them among its connections. */
+  /** Beyond it the oldest of the address with the most is closed. Absent: the port counts them among its connections. */
   readonly pendingMax?: number;
   /** Takes over a connection. `wire` is the one that the port had accepted. */
   readonly secured: (socket: TLSSocket, wire: Socket) => Retire;
@@ -55,20 +56,28 @@ export class Handshakes {
   readonly #tls: PortTls;
   readonly #options: HandshakesOptions;
   readonly #pending = new Map<Socket, Pending>();
+  readonly #shares = new FairShare<Socket>();
   /** A handshake costs a millisecond or more, and thousands of clients may connect at once. */
-  readonly #turns: RequestTurns;
+  readonly #turns: HandshakeTurns<Socket>;
   readonly #servers = new WeakMap<Material, Server>();
 
   constructor(tls: PortTls, options: HandshakesOptions) {
     this.#tls = tls;
     this.#options = options;
-    this.#turns = new RequestTurns(tls.clock);
+    this.#turns = new HandshakeTurns({
+      clock: tls.clock,
+      begin: (wire) => {
+        if (!wire.destroyed) this.#server().emit('connection', wire);
+      },
+      displace: (wire) => this.#drop(wire, 'crowded'),
+    });
   }
 
   accept(wire: Socket): void {
     const { timeoutMs, pendingMax = Infinity } = this.#options;
-    const [oldest] = this.#pending.keys();
-    if (oldest !== undefined && this.#pending.size >= pendingMax) this.#drop(oldest, 'crowded');
+    const [oldest] = this.#pending.size >= pendingMax ? this.#shares.largest() : [];
+    if (oldest !== undefined) this.#drop(oldest, 'crowded');
+    this.#shares.add(clientOf(wire), wire);
     const cancel = this.#tls.clock.after(timeoutMs, () => this.#drop(wire, 'timeout'));
     this.#pending.set(wire, { address: wire.remoteAddress, cancel, isCountable: false });
     for (const event of ['error', 'end', 'close']) {
@@ -93,9 +102,7 @@ export class Handshakes {
     wire.unshift(bytes);
     const { plain } = this.#options;
     if (bytes[0] === HANDSHAKE_RECORD) {
-      this.#turns.take(() => {
-        if (!wire.destroyed) this.#server().emit('connection', wire);
-      });
+      this.#turns.add(clientOf(wire), wire);
     } else if (plain === undefined) {
       this.#reject(wire, wire, 'plain_text');
     } else {
@@ -160,6 +167,8 @@ export class Handshakes {
 
   #release(wire: Socket): boolean {
     this.#pending.get(wire)?.cancel();
+    this.#shares.delete(wire);
+    this.#turns.delete(wire);
     return this.#pending.delete(wire);
   }
 }

@@ -74,7 +74,7 @@ export const SERVING_SECTIONS = {
       10_000,
       1,
       1_000_000,
-      'How many connections each port may have. Beyond it a new one takes the place of the one that has been idle the longest.',
+      'How many connections each port may have. Beyond it a new one takes the place of an idle one, or of one from the address that has the most.',
     ),
     operationTimeoutMs: ms(
       5_000,

@@ -25,6 +25,7 @@ const HEADER_BYTES_MAX = 16 * KIB;
 class FakeSocket extends EventEmitter {
   bytesRead = 0;
   isClosed = false;
+  remoteAddress = '10.0.0.1';
 
   destroy(): this {
     this.isClosed = true;
@@ -35,8 +36,8 @@ class FakeSocket extends EventEmitter {
 
 function fixture() {
   const frames = new EmptyFrames(HEADER_BYTES_MAX);
-  const connection = (): FakeSocket => {
-    const socket = new FakeSocket();
+  const connection = (remoteAddress = '10.0.0.1'): FakeSocket => {
+    const socket = Object.assign(new FakeSocket(), { remoteAddress });
     frames.watch(socket);
     return socket;
   };
@@ -80,6 +81,39 @@ describe('which connections are closed', () => {
     flood.bytesRead += 2 * MIB;
     frames.look();
     expect(flood.isClosed).toBe(true);
+  });
+
+  it.each([
+    ['one address', 20, () => '10.0.0.1'],
+    ['many addresses', 100, (at: number) => `10.0.1.${at}`],
+  ])('many of %s that each stay within their own budget', (_, length, addressOf) => {
+    const { frames, connection } = fixture();
+    const floods = Array.from({ length }, (_, at) => connection(addressOf(at)));
+    const pinging = connection();
+    for (let looks = 0; looks < 10; looks += 1) {
+      for (const flood of floods) flood.bytesRead += 30 * KIB;
+      pinging.bytesRead += 17;
+      frames.look();
+    }
+    expect([floods.every(({ isClosed }) => isClosed), pinging.isClosed]).toEqual([true, false]);
+    pinging.destroy();
+  });
+
+  it('and an address that has flooded gets its next connections one at a time, for a while', () => {
+    const { frames, connection } = fixture();
+    connection().bytesRead += 2 * MIB;
+    frames.look();
+    const begun: string[] = [];
+    const admit = (remoteAddress: string) =>
+      frames.admit(Object.assign(new FakeSocket(), { remoteAddress }), () =>
+        begun.push(remoteAddress),
+      );
+    for (const address of ['10.0.0.1', '10.0.0.1', '10.0.0.2']) admit(address);
+    frames.look();
+    expect(begun).toEqual(['10.0.0.2', '10.0.0.1']);
+    for (let looks = 0; looks < 101; looks += 1) frames.look();
+    admit('10.0.0.1');
+    expect(begun).toHaveLength(4);
   });
 
   it('none whose bytes are the content of calls', () => {

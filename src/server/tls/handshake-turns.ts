@@ -1,0 +1,100 @@
+// When the TLS handshakes of a port begin. Their computing runs in the thread that also sends heartbeats.
+//
+// Invariants: only a few begin in one turn of the event loop, and addresses take turns. The number under way is bounded for each
+// address and in total, because a client can hold its last messages back and then send them all at once.
+
+import type { Cancel, Clock } from '../../raft/index.ts';
+import { FairShare } from '../fair-share.ts';
+
+const STARTS_PER_TURN = 4;
+const RUNNING_PER_ADDRESS_MAX = 64;
+const RUNNING_MAX = 256;
+/** A handshake that is older gives its place to one that waits for it. */
+const STALLED_MS = 1_000;
+const RETRY_MS = 100;
+
+interface TurnsPorts<T> {
+  readonly clock: Clock;
+  readonly begin: (handshake: T) => void;
+  readonly displace: (handshake: T) => void;
+}
+
+export class HandshakeTurns<T> {
+  readonly #ports: TurnsPorts<T>;
+  readonly #waiting = new FairShare<T>();
+  /** The addresses with waiting handshakes, the next one first. */
+  readonly #clients = new Set<string>();
+  readonly #running = new FairShare<T>();
+  readonly #beganAtMs = new Map<T, number>();
+  /** In this turn of the event loop. */
+  #starts = 0;
+  #isScheduled = false;
+  #cancelRetry: Cancel | undefined;
+
+  constructor(ports: TurnsPorts<T>) {
+    this.#ports = ports;
+  }
+
+  add(client: string, handshake: T): void {
+    this.#waiting.add(client, handshake);
+    this.#clients.add(client);
+    this.#turn();
+  }
+
+  /** It has ended, in whatever way. */
+  delete(handshake: T): void {
+    this.#waiting.delete(handshake);
+    this.#running.delete(handshake);
+    this.#beganAtMs.delete(handshake);
+    if (this.#clients.size > 0) this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#cancelRetry?.();
+    this.#ports.clock.defer(() => {
+      this.#isScheduled = false;
+      this.#starts = 0;
+      this.#turn();
+    });
+  }
+
+  #turn(): void {
+    // An address that has had its turn is added again, and so is visited again.
+    for (const client of this.#clients) {
+      if (this.#starts === STARTS_PER_TURN) break;
+      const [next] = this.#waiting.of(client);
+      if (next !== undefined && !this.#makeRoom(client)) {
+        if (this.#running.of(client).size < RUNNING_PER_ADDRESS_MAX) break;
+        continue;
+      }
+      this.#clients.delete(client);
+      if (next === undefined) continue;
+      this.#clients.add(client);
+      this.#waiting.delete(next);
+      this.#running.add(client, next);
+      this.#beganAtMs.set(next, this.#ports.clock.monotonicMs());
+      this.#starts += 1;
+      this.#ports.begin(next);
+    }
+    if (this.#starts > 0) this.#schedule();
+    else if (this.#clients.size > 0 && !this.#isScheduled) {
+      this.#cancelRetry?.();
+      this.#cancelRetry = this.#ports.clock.after(RETRY_MS, () => this.#schedule());
+    }
+  }
+
+  #makeRoom(client: string): boolean {
+    const own = this.#running.of(client);
+    const hasOwnRoom = own.size < RUNNING_PER_ADDRESS_MAX;
+    if (hasOwnRoom && this.#running.size < RUNNING_MAX) return true;
+    const [oldest] = hasOwnRoom ? this.#running.all() : own;
+    if (oldest === undefined) return false;
+    const ageMs = this.#ports.clock.monotonicMs() - (this.#beganAtMs.get(oldest) ?? 0);
+    if (ageMs < STALLED_MS) return false;
+    this.delete(oldest);
+    this.#ports.displace(oldest);
+    return true;
+  }
+}
