@@ -40,6 +40,15 @@ const issued = z.object({
   index: raftIndex.nullable(),
 });
 
+const login = z.object({
+  id: z.string(),
+  method: z.string().describe('`token`, or `jwt` for a JWT and for OIDC.'),
+  name: z.string(),
+  roles: z.array(role).describe('By the present settings of the node that is asked.'),
+  address: z.string().describe('From where it was made.'),
+  expiresAtMs: z.int(),
+});
+
 const identity = z.object({
   actor: z.object({
     method: z.string(),
@@ -136,5 +145,18 @@ export const ACCESS_ENDPOINTS = {
     summary: 'Ends the login of the cookie, on every node.',
     input: NOTHING,
     answer: z.object({ index: raftIndex.nullable() }),
+  },
+  'GET /v1/logins': {
+    summary: 'Lists the logins of browsers.',
+    input: NOTHING,
+    answer: z.object({ logins: z.array(login) }),
+  },
+  'POST /v1/logins/{id}/revoke': {
+    summary: 'Ends a login and its streams of events, on every node.',
+    input: z.strictObject({
+      id: z.string().regex(/^[0-9a-f]{16}$/, 'must be 16 hex digits'),
+      ...changing,
+    }),
+    answer: z.object({ login, index: raftIndex.nullable() }),
   },
 } as const satisfies Endpoints;

@@ -82,6 +82,7 @@ export {
   type JobOrder,
   jobOf,
   LOGINS,
+  type Login,
   lackForSettings,
   lackOf,
   lastError,

@@ -167,6 +167,14 @@ describe('a client without credentials', () => {
       'OVERLOADED',
     );
     expect((await send(node, 'GET /v1/whoami', ADMIN)).status).toBe(200);
+    const other = connect({
+      port: node.config.listen.httpPort,
+      host: '127.0.0.1',
+      localAddress: '127.0.0.2',
+    });
+    sockets.push(other);
+    other.write('GET /v1/login HTTP/1.1\r\nHost: a\r\n\r\n');
+    expect(String(await once(other, 'data'))).toMatch(/^HTTP\/1.1 200/);
   });
 
   it('can send only a short body', async () => {
@@ -242,6 +250,50 @@ describe('a login', () => {
       roles: ['operator'],
     });
     expect((await finish(browser, back)).status).toBe(401);
+  });
+
+  it('by OIDC can be ended by an admin, and by nobody else', async () => {
+    provider.person = { email: 'eve@example.com', email_verified: true };
+    const { browser, back } = await begin();
+    const { cookie } = await finish(browser, back);
+    expect((await send(one, 'GET /v1/logins', { cookie })).status).toBe(403);
+    const { logins } = await one.v1('GET /v1/logins', {}, ADMIN);
+    const { id, ...login } = logins.find(({ name }) => name === 'eve@example.com')!;
+    expect(login).toMatchObject({ method: 'jwt', roles: ['operator'] });
+    await one.v1('POST /v1/logins/{id}/revoke', { id, dryRun: true }, ADMIN);
+    expect(await everywhere({ cookie })).toEqual([200, 200, 200]);
+    await one.v1('POST /v1/logins/{id}/revoke', { id }, ADMIN);
+    await ends({ cookie });
+    expect(await recordsAt(one, { action: 'login.revoke' })).toMatchObject([
+      { subject: 'eve@example.com' },
+    ]);
+    expect((await send(one, `POST /v1/logins/${id}/revoke`, ADMIN, {})).status).toBe(404);
+  });
+
+  it('by OIDC has the role that the settings give now', async () => {
+    const flags = { ...STRICT, ...provider.flags };
+    const own = await startCluster([1], flags);
+    onTestFinished(() => own.close());
+    let [node] = own.nodes as [RealNode];
+    provider.person = { roles: ['on-call'] };
+    const restart = async (jwtRoles: string) => {
+      await node.node.stop();
+      node = await own.startAnother({ ...flags, 'security.jwtRoles': jwtRoles }, node);
+      await until(async () => node.node.isReady);
+    };
+    await restart('on-call=admin');
+    const begun = await send(node, 'POST /v1/login/oidc');
+    const back = await provider.visit((JSON.parse(begun.text) as { url: string }).url);
+    const { cookie } = await send(
+      node,
+      'POST /v1/login/oidc/finish',
+      { cookie: begun.cookie },
+      back,
+    );
+    await restart('on-call=viewer,others=admin');
+    expect((await node.v1('GET /v1/whoami', {}, { cookie })).actor.roles).toEqual(['viewer']);
+    await restart('others=admin');
+    expect((await send(node, 'GET /v1/whoami', { cookie })).status).toBe(401);
   });
 
   it('by OIDC takes neither the state nor the code of another browser', async () => {

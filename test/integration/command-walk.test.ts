@@ -206,6 +206,13 @@ it.each(['people', 'scripts'])(
     await step('token create alice --role viewer --expires-in 2d', /only this once.\n\S+\n$/);
     await step('token rotate alice', /former secret ends/);
     await step('token list', /alice +viewer +- +in [12]d/);
+    const { secret } = await cluster.nodes[0]!.v1('POST /v1/tokens/{name}/rotate', {
+      name: 'alice',
+    });
+    await cluster.nodes[0]!.v1('POST /v1/login', {}, { authorization: `Bearer ${secret!}` });
+    await step('login list', /[0-9a-f]{16} +alice +viewer +token/);
+    const { logins } = await cluster.nodes[0]!.v1('GET /v1/logins');
+    await step(`login revoke ${logins[0]!.id} --yes`, /login of alice .* is revoked/);
     await step('token revoke alice --yes', /is revoked/);
     await step('whoami', /roles +admin/);
     await step('cert show', /uses no certificates/);

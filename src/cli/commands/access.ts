@@ -1,4 +1,4 @@
-// assent token and assent whoami.
+// assent token, assent login and assent whoami.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -33,6 +33,12 @@ function showRevoked({ token, index }: AnswerOf<'POST /v1/tokens/{name}/revoke'>
   return index === null
     ? [tokenText(token), 'Whoever uses it will be refused at once.']
     : [`The token ${token.name} is revoked.`];
+}
+
+function showEnded({ login, index }: AnswerOf<'POST /v1/logins/{id}/revoke'>): string[] {
+  return [
+    `The login of ${login.name} from ${login.address} ${index === null ? 'will end at once' : 'is revoked'}.`,
+  ];
 }
 
 export const ACCESS_COMMANDS = [
@@ -121,6 +127,37 @@ export const ACCESS_COMMANDS = [
         showRevoked,
       ),
     show: showRevoked,
+  }),
+  command({
+    name: 'login list',
+    summary: 'Lists the logins of browsers, by token and by OIDC.',
+    prints: ['GET /v1/logins'],
+    run: (_input, { cluster }) => cluster.call('GET /v1/logins', {}),
+    show: ({ logins }, view) => [
+      logins.length === 0 && 'Nobody is logged in.',
+      view.table(logins, {
+        id: ({ id }) => id,
+        name: ({ name }) => name,
+        roles: ({ roles }) => roles.join(', ') || 'none',
+        'known by': ({ method }) => method,
+        address: ({ address }) => address,
+        expires: ({ expiresAtMs }) => view.when(expiresAtMs),
+      }),
+    ],
+  }),
+  command({
+    name: 'login revoke',
+    summary: 'Ends a login at once.',
+    example: '3f2a9c41d07be865',
+    args: { id: text('id', 'The id that `assent login list` shows.') },
+    options: CHANGE_OPTIONS,
+    prints: ['POST /v1/logins/{id}/revoke'],
+    run: ({ id, reason }, session) =>
+      session.previewed(
+        (dryRun) => session.cluster.call('POST /v1/logins/{id}/revoke', { id, reason, dryRun }),
+        showEnded,
+      ),
+    show: showEnded,
   }),
   command({
     name: 'whoami',

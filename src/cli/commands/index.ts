@@ -38,6 +38,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   config: 'Shows and changes settings.',
   audit: 'Shows, exports and verifies the audit log.',
   token: 'Makes, rotates and revokes tokens.',
+  login: 'Lists and ends the logins of browsers.',
   cert: 'Shows and reloads the certificates of the nodes.',
   log: 'Shows what the nodes log, and changes how much.',
   debug: 'Collects what is needed to find a fault.',

@@ -9,7 +9,7 @@ import { audit } from './directives/audit.ts';
 import { stands } from './directives/credentials.ts';
 import type { DirectiveName } from './directives/directives.ts';
 import { isOwnGid, lackOf, type Permission } from './directives/permissions.ts';
-import type { Actor } from './directives/types.ts';
+import type { Actor, Deed } from './directives/types.ts';
 import { gidsOf, runOperation } from './operations.ts';
 import { originOf } from './origin.ts';
 import type { OperationRequest } from './types.ts';
@@ -21,6 +21,7 @@ const DIRECTIVE_NEEDS: Readonly<Record<DirectiveName, Permission | null>> = {
   changeToken: 'security:admin',
   logIn: null,
   logOut: null,
+  revokeLogin: 'security:admin',
   note: null,
   addWebhook: 'security:admin',
   rotateWebhook: 'security:admin',
@@ -38,6 +39,17 @@ const DIRECTIVE_NEEDS: Readonly<Record<DirectiveName, Permission | null>> = {
   recordAlerts: 'cluster:admin',
   recordReaches: 'cluster:admin',
 };
+
+/** For work outside of the state, by the first word of its action. */
+const BEGINNING_NEEDS: ReadonlyMap<string, Permission> = new Map([
+  ['member', 'cluster:admin'],
+  ['upgrade', 'cluster:admin'],
+  ['raft', 'cluster:operate'],
+  ['debug', 'cluster:operate'],
+  ['backup', 'backup:read'],
+  ['log', 'settings:write'],
+  ['webhook', 'txn:operate'],
+]);
 
 const OPERATION_NEEDS: Readonly<
   Record<Exclude<OperationRequest['kind'], 'directive'>, Permission>
@@ -59,6 +71,7 @@ const OPERATION_NEEDS: Readonly<
 export function objectionTo(request: OperationRequest, actor: Actor): string | undefined {
   if (request.kind === 'directive') {
     const { name } = request;
+    if (name === 'note') return objectionToNote(request.input, actor);
     const needed = Object.hasOwn(DIRECTIVE_NEEDS, name)
       ? DIRECTIVE_NEEDS[name as DirectiveName]
       : null;
@@ -105,6 +118,13 @@ export function runIfAllowed(
 /** Work outside of the state, such as a change of members, begins only after such a note. So this is its check. */
 function isBeginning(deed: string): boolean {
   return (JSON.parse(deed) as { readonly outcome?: string }).outcome === 'begun';
+}
+
+function objectionToNote(deed: string, actor: Actor): string | undefined {
+  if (!isBeginning(deed)) return undefined;
+  const [word = ''] = (JSON.parse(deed) as Deed).action.split('.');
+  const needed = BEGINNING_NEEDS.get(word);
+  return needed && lackOf(actor, needed);
 }
 
 interface Audited {

@@ -10,6 +10,7 @@ export { AUDIT_LOG, type AuditRecord } from './directives/audit.ts';
 export {
   BOOTSTRAP_NAME,
   LOGINS,
+  type Login,
   shownToken,
   TOKENS,
   type Token,

@@ -7,6 +7,7 @@ import {
   BOOTSTRAP_NAME,
   LOGINS,
   type LocalReplica,
+  type Login,
   type Role,
   TOKENS,
 } from '../../engine/index.ts';
@@ -15,7 +16,7 @@ import type { Config } from '../config/index.ts';
 import { hashOf } from './secrets.ts';
 
 /** An actor, wherever it asks from. */
-export type Identity = Omit<Actor, 'address'>;
+export type Identity = Omit<Actor, 'address'> & Pick<Login, 'grounds'>;
 
 export function rolesOf(grants: readonly Grant[], names: readonly unknown[]): readonly Role[] {
   return [...new Set(grants.filter(({ name }) => names.includes(name)).map(({ role }) => role))];
@@ -23,7 +24,9 @@ export function rolesOf(grants: readonly Grant[], names: readonly unknown[]): re
 
 export class Credentials {
   readonly #nowMs: () => number;
+  readonly #security: Config['security'];
   readonly #grants: readonly Grant[];
+  readonly #jwtGrants: readonly Grant[];
   readonly #certified = new WeakMap<Socket, Identity | undefined>();
   /** These three are by the hash of the secret. */
   readonly #ofSettings = new Map<string, Identity>();
@@ -32,7 +35,9 @@ export class Credentials {
 
   constructor({ security }: Config, nowMs: () => number) {
     this.#nowMs = nowMs;
+    this.#security = security;
     this.#grants = grantsOf(security.certificateRoles);
+    this.#jwtGrants = grantsOf(security.jwtRoles);
     for (const secretHash of itemsOf(security.adminToken).map(hashOf)) {
       this.#ofSettings.set(secretHash, {
         method: 'token',
@@ -61,8 +66,23 @@ export class Credentials {
     });
     directives.watch(LOGINS, (state) => {
       this.#logins.clear();
-      for (const login of LOGINS.all(state)) this.#logins.set(login.loginHash, login);
+      for (const login of LOGINS.all(state)) {
+        const roles = this.rolesOfLogin(login);
+        if (roles.length > 0) this.#logins.set(login.loginHash, { ...login, roles });
+      }
     });
+  }
+
+  /** By the settings of this node. Without a role, the login counts as ended. */
+  rolesOfLogin({ method, roles, grounds }: Login): readonly Role[] {
+    if (method !== 'jwt') return roles;
+    // A login that 0.8 has made has only its roles.
+    if (grounds === undefined) {
+      return roles.filter((role) => this.#jwtGrants.some((grant) => grant.role === role));
+    }
+    const { jwtIssuer, jwtRolesClaim } = this.#security;
+    const holds = grounds.issuer === jwtIssuer && grounds.claim === jwtRolesClaim;
+    return holds ? rolesOf(this.#jwtGrants, grounds.values) : [];
   }
 
   token(hash: string): Identity | undefined {

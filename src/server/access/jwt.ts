@@ -182,11 +182,16 @@ export class Jwts {
     const names =
       path === 'scope' && typeof values === 'string' ? values.split(' ') : [values].flat();
     const name = isVerified === true && typeof email === 'string' ? email : sub;
+    // At many providers, people can enter any address as their own.
+    const believed: readonly unknown[] = path === 'email' && isVerified !== true ? [] : names;
+    const granting = this.#grants
+      .map((grant) => grant.name)
+      .filter((one) => believed.includes(one));
     return {
       method: 'jwt',
       name: wellFormed(name.slice(0, 256)),
-      // At many providers, people can enter any address as their own.
-      roles: path === 'email' && isVerified !== true ? [] : rolesOf(this.#grants, names),
+      roles: rolesOf(this.#grants, granting),
+      grounds: { issuer: this.#security.jwtIssuer, claim: path, values: granting },
     };
   }
 }

@@ -24,6 +24,8 @@ const V1: Readonly<Record<EndpointName, Rule> & Record<string, Rule>> = {
   'POST /v1/login': closed('credentials'),
   'POST /v1/logout': closed('credentials'),
   'GET /v1/whoami': closed('credentials'),
+  'GET /v1/logins': closed('security:admin'),
+  'POST /v1/logins/{id}/revoke': closed('security:admin'),
   'GET /v1/tokens': closed('security:admin'),
   'POST /v1/tokens': closed('security:admin'),
   'POST /v1/tokens/{name}/rotate': closed('security:admin'),

@@ -25,7 +25,19 @@ export interface Token {
 }
 
 /** It is the actor that its cookie proves. */
-export type Login = Actor & { readonly loginHash: string; readonly expiresAtMs: number };
+export type Login = Actor & {
+  readonly loginHash: string;
+  readonly expiresAtMs: number;
+  readonly grounds?: Grounds | undefined;
+};
+
+/** What the identity provider has said of a person. Each node derives the roles of the login from it, by its present settings. */
+export interface Grounds {
+  readonly issuer: string;
+  readonly claim: string;
+  /** Those that gave a role at the login. */
+  readonly values: readonly string[];
+}
 
 export const TOKENS = new Catalog<Token>('tokens', 1_000);
 export const LOGINS = new Catalog<Login>('logins', 500);
@@ -91,7 +103,7 @@ export function changeToken(
 /** Anybody with a role can log in and out at will, so the server audits these within bounds, and they have no deed. */
 export function logIn(
   { state, actor, timeMs }: DirectiveContext,
-  { loginHash, expiresAtMs }: Pick<Login, 'loginHash' | 'expiresAtMs'>,
+  { loginHash, expiresAtMs, grounds }: Pick<Login, 'loginHash' | 'expiresAtMs' | 'grounds'>,
 ): DirectiveOutcome<null> {
   const all = LOGINS.all(state);
   const own = all.filter(({ method, name }) => method === actor.method && name === actor.name);
@@ -99,8 +111,20 @@ export function logIn(
   const oldest = all.length >= LOGINS.countMax ? all[0] : undefined;
   const ended = own.length >= LOGINS_PER_ACTOR_MAX ? own[0] : (expired ?? oldest);
   if (ended !== undefined) LOGINS.delete(state, ended.loginHash);
-  LOGINS.put(state, loginHash, { ...actor, loginHash, expiresAtMs });
+  LOGINS.put(state, loginHash, { ...actor, loginHash, expiresAtMs, grounds });
   return { kind: 'done', answer: null };
+}
+
+export function revokeLogin(
+  { state }: DirectiveContext,
+  { loginHash }: Pick<Login, 'loginHash'>,
+): DirectiveOutcome<null> {
+  const login = LOGINS.get(state, loginHash);
+  if (login === undefined) return refuse('NO_SUCH_THING', 'the login has ended already');
+  LOGINS.delete(state, loginHash);
+  const { method, name, address } = login;
+  const deed = { action: 'login.revoke', subject: name, before: { method, address } };
+  return { kind: 'done', answer: null, deed };
 }
 
 export const logOut: (context: DirectiveContext, input: null) => DirectiveOutcome<null> = ({

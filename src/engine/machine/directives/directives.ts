@@ -8,7 +8,7 @@ import type { DirectiveContext, OperationContext } from '../creation.ts';
 import type { DirectiveRequest } from '../types.ts';
 import { recordAlerts } from './alerts.ts';
 import { audit, note } from './audit.ts';
-import { changeToken, logIn, logOut } from './credentials.ts';
+import { changeToken, logIn, logOut, revokeLogin } from './credentials.ts';
 import { advanceJob, startJob, stopJob } from './jobs.ts';
 import { holdInherited, repairTransaction } from './repairs.ts';
 import { purgeArchived, recordSafekeeping } from './safekeeping.ts';
@@ -31,6 +31,7 @@ const DIRECTIVES = {
   changeToken,
   logIn,
   logOut,
+  revokeLogin,
   changeTarget,
   addWebhook,
   rotateWebhook,

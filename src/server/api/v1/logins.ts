@@ -1,7 +1,7 @@
 // Logs browsers in and out, and tells a client who it is (docs/security.md).
 
 import type { AnswerOf } from '../../../contract/index.ts';
-import { type Actor, may, PERMISSIONS } from '../../../engine/index.ts';
+import { type Actor, LOGINS, type Login, may, PERMISSIONS } from '../../../engine/index.ts';
 import {
   actorAt,
   Buckets,
@@ -39,14 +39,18 @@ export function loginHandlers() {
       return { profile, ways: (['local', 'token', 'oidc'] as const).filter((way) => has[way]) };
     },
 
-    'POST /v1/login': (_input, call) => {
+    'POST /v1/login': async (_input, call) => {
+      const { actor, parts, request } = call;
       // A cookie must not renew itself, and nothing would end the login of a machine or a certificate.
-      if (call.request.arrival.headers.authorization !== undefined)
-        return logIn(call.actor, call, rate);
-      throw new ApiError(
-        'BAD_REQUEST',
-        'a login needs a token or a JWT in the header Authorization',
-      );
+      if (request.arrival.headers.authorization === undefined) {
+        throw new ApiError(
+          'BAD_REQUEST',
+          'a login needs a token or a JWT in the header Authorization',
+        );
+      }
+      const found = await parts.gate.identities.required(request.arrival, actor.address, false);
+      if ('code' in found) throw errorOf(found);
+      return logIn(actor, found.grounds, call, rate);
     },
 
     'POST /v1/login/oidc': async (_input, call) => {
@@ -66,7 +70,7 @@ export function loginHandlers() {
         identities.jwts.finishLogin(secret, input),
       );
       if ('code' in found) throw errorOf(found);
-      return logIn(actorAt(address, found), call, rate);
+      return logIn(actorAt(address, found), found.grounds, call, rate);
     },
 
     'POST /v1/logout': async (_input, call) => {
@@ -78,7 +82,32 @@ export function loginHandlers() {
       parts.gate.witness.saw(actor, { action: 'login.end', subject: actor.name });
       return { index };
     },
+
+    'GET /v1/logins': async (_input, call) => {
+      const logins = await call.read((state) => LOGINS.all(state));
+      const current = logins.filter(({ expiresAtMs }) => expiresAtMs > Date.now());
+      return { logins: current.map((login) => shownLogin(login, call)) };
+    },
+
+    'POST /v1/logins/{id}/revoke': async ({ id, reason, dryRun }, call) => {
+      const found = await call.read((state) => LOGINS.all(state).find((one) => idOf(one) === id));
+      if (found === undefined) throw new ApiError('NO_SUCH_THING', `there is no login ${id}`);
+      const login = shownLogin(found, call);
+      if (dryRun) return { login, index: null };
+      const { index } = await call.direct('revokeLogin', { loginHash: found.loginHash }, reason);
+      return { login, index };
+    },
   } satisfies Partial<Handlers>;
+}
+
+function idOf({ loginHash }: Login): string {
+  return hashOf(loginHash).slice(0, 16);
+}
+
+function shownLogin(login: Login, { parts }: Call): AnswerOf<'GET /v1/logins'>['logins'][number] {
+  const { method, name, address, expiresAtMs } = login;
+  const roles = parts.gate.identities.credentials.rolesOfLogin(login);
+  return { id: idOf(login), method, name, roles, address, expiresAtMs };
 }
 
 function errorOf({ code, message, retryAfterMs }: Refusal): ApiError {
@@ -104,7 +133,12 @@ function withOidc({ parts }: Call) {
   );
 }
 
-async function logIn(actor: Actor, call: Call, rate: Buckets): Promise<AnswerOf<'POST /v1/login'>> {
+async function logIn(
+  actor: Actor,
+  grounds: Login['grounds'],
+  call: Call,
+  rate: Buckets,
+): Promise<AnswerOf<'POST /v1/login'>> {
   const { method, name, roles, expiresAtMs: endMs = Number.POSITIVE_INFINITY } = actor;
   if (roles.length === 0)
     throw new ApiError('FORBIDDEN', `security.jwtRoles gives ${name} no role`);
@@ -114,7 +148,7 @@ async function logIn(actor: Actor, call: Call, rate: Buckets): Promise<AnswerOf<
   const expiresAtMs = Math.min(endMs, nowMs + call.parts.settings.current.security.loginMs);
   const given = await call.replica.directives.give(
     'logIn',
-    { loginHash: hashOf(secret), expiresAtMs },
+    { loginHash: hashOf(secret), expiresAtMs, grounds },
     { actor },
   );
   if (given.kind === 'failed') throw errorOf(given);
