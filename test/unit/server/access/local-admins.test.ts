@@ -73,7 +73,8 @@ describe('a table of sockets', () => {
     localAddress: '127.0.0.1',
     localPort: 80,
   };
-  const socket = { ...ends, destroyed: false } as Socket;
+  const socket = new Socket();
+  for (const [name, value] of Object.entries(ends)) Object.defineProperty(socket, name, { value });
   const row = (local: string, remote: string, state: string, uid: number, inode: number) =>
     `0: ${local} ${remote} ${state} 0:0 0:0 0 ${uid} 0 ${inode} 1\n`;
   const client = (uid: number, inode: number) =>
