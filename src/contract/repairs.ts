@@ -87,6 +87,15 @@ export const REPAIR_ENDPOINTS = {
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
   },
+  'POST /v1/transactions/{gid}/discard': {
+    summary: 'Removes what is left of a transaction that lacks records. Its gid is then new again.',
+    input: z.strictObject({ gid, reason: givenReason, dryRun }),
+    answer: z.object({
+      gid: z.string(),
+      keyCount: z.int().describe('Its index keys and parts.'),
+      index: raftIndex.nullable(),
+    }),
+  },
   'POST /v1/transactions/{gid}/force-stop': {
     summary: 'Ends a transaction as failed where it is, and undoes nothing.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),

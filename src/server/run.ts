@@ -6,6 +6,7 @@ import { VERSION } from './command-line.ts';
 import { exposureWarnings, type LoadedConfig } from './config/index.ts';
 import { EXIT, exitCodeOf } from './exit.ts';
 import { keepSessionsForTheirStreams } from './http2-sessions.ts';
+import { exitProcess } from './hung-calls.ts';
 import { nodeLog } from './logger.ts';
 import { Node } from './node.ts';
 import { openFilesWarning, processLimits } from './open-files.ts';
@@ -36,7 +37,7 @@ function createFatal(logger: Logger): Fatal {
   return (error, context) => {
     const code = exitCodeOf(error);
     logger.error({ ...context, err: error, code }, 'the node cannot go on');
-    process.exit(code);
+    exitProcess(code);
   };
 }
 
@@ -68,7 +69,7 @@ export async function runNode(loaded: LoadedConfig): Promise<Node> {
   const removed = (): void =>
     stop(() => {
       logger.error({ code: EXIT.dataRefused }, 'this node was removed from the cluster');
-      process.exit(EXIT.dataRefused);
+      exitProcess(EXIT.dataRefused);
     });
   const node = new Node({
     config,
@@ -83,7 +84,7 @@ export async function runNode(loaded: LoadedConfig): Promise<Node> {
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     process.on(signal, () => {
       logger.info({ signal }, 'asked to stop');
-      stop(() => process.exit(EXIT.ok));
+      stop(() => exitProcess(EXIT.ok));
     });
   }
   process.on('SIGHUP', (signal) => {

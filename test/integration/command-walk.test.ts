@@ -166,6 +166,7 @@ it.each(['people', 'scripts'])(
     await step('txn abort a-3 --reason cancelled --yes', /Done/);
     await becomes('a-3', 'failed');
     await step('txn force-stop a-4 --reason refunded --yes', /Done/);
+    await step('txn discard a-4 --reason mistake --yes', /is intact/, 7);
     await becomes('a-4', 'failed');
     await step('txn force-stop --all --dry-run', /3 transactions match.*Nothing was changed/s);
     await step('txn force-stop --all --reason tired', /3 transactions match.*--yes/s, 10);

@@ -185,6 +185,7 @@ export interface ReplicaOptions {
   readonly operator?: OperatorOptions;
   /** Clients have worked for so long a day earlier. The retention of their transactions ends during the run. */
   readonly yesterdayMs?: number;
+  readonly scheduler?: { readonly unfinishedMax?: number; readonly unfinishedBytesMax?: number };
   readonly nodes: number;
   readonly durationMs: number;
   readonly clockSkewMax: number;

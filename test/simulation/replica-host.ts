@@ -259,8 +259,11 @@ export class ReplicaHost {
         return { transport: this.transport, forward: this.transport };
       },
       onApplied: (entry) => {
-        if (isCurrent()) {
-          this.#world.applied(this, entry);
+        // The replica only logs what an observer throws.
+        try {
+          if (isCurrent()) this.#world.applied(this, entry);
+        } catch (error) {
+          this.#fatal(life, error, {});
         }
       },
       onExecuted: (entry, applied) => this.#world.executed(entry, applied),
@@ -326,6 +329,7 @@ export class ReplicaHost {
         // What backed off during the faults ends soon after them.
         retryIntervalMsMax: 8_000,
         ...((options.yesterdayMs ?? 0) > 0 ? { purgeIntervalMs: 700, purgeBatchMax: 3 } : {}),
+        ...options.scheduler,
       },
       coordinator: {
         openOperationsMax: 1_000,
@@ -357,6 +361,7 @@ export class ReplicaHost {
         this.#trace(level, `${message} ${describeFields(fields)}`);
         this.#checkRebuild(message, fields);
         this.#checkComparison(message, fields);
+        if (message.startsWith('an observer')) this.#world.fail((fields as { error: Error }).error);
       }
     };
     return {

@@ -8,6 +8,7 @@ import { CERTIFICATE_COMMANDS } from './certificates.ts';
 import { CHECK_COMMANDS } from './check.ts';
 import { CONFIG_COMMANDS } from './config.ts';
 import { DEBUGGING_COMMANDS } from './debugging.ts';
+import { DISCARD_COMMAND } from './discard.ts';
 import { EVENTS_COMMAND } from './events.ts';
 import { JOB_COMMANDS } from './jobs.ts';
 import { MEMBER_COMMANDS } from './members.ts';
@@ -66,6 +67,7 @@ export const COMMANDS: readonly Definition[] = [
   EVENTS_COMMAND,
   ...TRANSACTION_COMMANDS,
   ...REPAIR_COMMANDS,
+  DISCARD_COMMAND,
   ...JOB_COMMANDS,
   ...TARGET_COMMANDS,
   ...TOPIC_COMMANDS,

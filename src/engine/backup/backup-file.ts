@@ -13,7 +13,7 @@ import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { CLUSTER_VERSION_MAX, clusterVersionOf } from '../../raft/index.ts';
 import type { FileHandle, Files } from '../log/index.ts';
-import type { StatePair } from '../store/index.ts';
+import { RECORD_BYTES_MAX, type StatePair } from '../store/index.ts';
 import { BackupError, type Source } from './types.ts';
 
 const MAGIC = 'ASSENTBK';
@@ -25,10 +25,11 @@ const PAIR_HEAD_BYTES = 6;
 /** A frame ends with the pair that reaches this size. */
 const FRAME_BYTES = 128 * 1024;
 /** Above the largest record that a state can be given. Nothing is allocated for a longer frame. */
-const FRAME_BYTES_MAX = 65 * 1024 * 1024;
+const FRAME_BYTES_MAX = RECORD_BYTES_MAX + FRAME_BYTES;
 /** No cluster gets this far, and a restored one has room to count on from here. */
 const HEADER_NUMBER_MAX = 2 ** 47;
 
+type ReadableFile = Pick<FileHandle, 'path' | 'readAt' | 'size' | 'close'>;
 type Header = Pick<Source, 'clusterId' | 'nodeId' | 'meta'>;
 
 function hashOf(before: Uint8Array, lengthAndContent: Uint8Array): Buffer {
@@ -76,7 +77,12 @@ interface Frame {
  * @throws {BACKUP_DAMAGED, UNKNOWN_FORMAT}
  */
 export async function openBackup(files: Files, path: string): Promise<Source> {
-  const file = await files.open(path, 'read');
+  return readBackup(await files.open(path, 'read'));
+}
+
+/** The same for a file that is open. It is closed with the source, or at an error. */
+export async function readBackup(file: ReadableFile): Promise<Source> {
+  const { path } = file;
   try {
     const start = await readExactly(file, 0, START.length);
     if (start.toString('latin1', 0, MAGIC.length) !== MAGIC)
@@ -111,7 +117,7 @@ export async function openBackup(files: Files, path: string): Promise<Source> {
 }
 
 /** Anybody can compute the hashes, so they do not prove that a node wrote the header. */
-function headerOf(file: FileHandle, { content }: Frame): Header {
+function headerOf(file: ReadableFile, { content }: Frame): Header {
   let header: unknown;
   try {
     header = JSON.parse(content.toString());
@@ -159,7 +165,7 @@ function isInRange(value: unknown): boolean {
   );
 }
 
-async function* pairsAfter(file: FileHandle, header: Frame): AsyncGenerator<StatePair, void> {
+async function* pairsAfter(file: ReadableFile, header: Frame): AsyncGenerator<StatePair, void> {
   let frame = await frameAfter(file, header);
   for (; frame.content.length > 0; frame = await frameAfter(file, frame)) {
     const { content } = frame;
@@ -175,10 +181,12 @@ async function* pairsAfter(file: FileHandle, header: Frame): AsyncGenerator<Stat
   }
 }
 
-async function frameAfter(file: FileHandle, before: Omit<Frame, 'content'>): Promise<Frame> {
+async function frameAfter(file: ReadableFile, before: Omit<Frame, 'content'>): Promise<Frame> {
   const offset = before.endOffset;
   const length = (await readExactly(file, offset, LENGTH_BYTES)).readUInt32BE();
   if (length > FRAME_BYTES_MAX) throw damaged(file, `is damaged at byte ${offset}`);
+  const size = length > 2 * FRAME_BYTES ? await file.size() : Number.POSITIVE_INFINITY;
+  if (offset + length > size) throw damaged(file, `is cut off after ${size} bytes`);
   const bytes = await readExactly(file, offset, LENGTH_BYTES + length + HASH_BYTES);
   const endOffset = offset + bytes.length;
   const hash = hashOf(before.hash, bytes.subarray(0, -HASH_BYTES));
@@ -188,12 +196,12 @@ async function frameAfter(file: FileHandle, before: Omit<Frame, 'content'>): Pro
   return { content: bytes.subarray(LENGTH_BYTES, -HASH_BYTES), hash, endOffset };
 }
 
-async function readExactly(file: FileHandle, offset: number, length: number): Promise<Buffer> {
+async function readExactly(file: ReadableFile, offset: number, length: number): Promise<Buffer> {
   const bytes = await file.readAt(offset, length);
   if (bytes.length < length) throw damaged(file, `is cut off after ${offset + bytes.length} bytes`);
   return Buffer.from(bytes.buffer, bytes.byteOffset, length);
 }
 
-function damaged({ path }: FileHandle, what: string): BackupError {
+function damaged({ path }: ReadableFile, what: string): BackupError {
   return new BackupError('BACKUP_DAMAGED', `${path} ${what}`);
 }

@@ -1,7 +1,8 @@
 // Reads a whole state, and counts what is in it.
 //
 // Checksums show that a value is as it was written, but not that none has vanished. Every transaction has a
-// definition, a state, a place in the listing, and a due time or an expiry. So these four counts must agree.
+// definition, a state, a place in the listing, and a due time or an expiry. So these four counts must agree, and
+// the parts that the states name must be there.
 
 import {
   activeRange,
@@ -14,6 +15,8 @@ import {
   type KeyRange,
   ORIGIN_KEY,
   type Origin,
+  partCountOfState,
+  recordKeysOf,
 } from '../machine/index.ts';
 import type { StateImage } from '../store/index.ts';
 
@@ -45,6 +48,8 @@ export async function takeCensus(image: StateImage): Promise<Census> {
     unfinished: 0,
     finished: 0,
     recent: 0,
+    parts: 0,
+    partsNamed: 0,
   };
   let origin: Origin | undefined;
   for await (const [key, value] of image.pairs()) {
@@ -54,7 +59,10 @@ export async function takeCensus(image: StateImage): Promise<Census> {
       count.listed += 1;
       if (createTimeMs > image.meta.timeMs - MINUTE_MS) count.recent += 1;
     } else if (isWithin(key, DEFINITIONS)) count.definitions += 1;
-    else if (gidOfStateKey(key) !== undefined) count.states += 1;
+    else if (gidOfStateKey(key) !== undefined) {
+      count.states += 1;
+      count.partsNamed += partCountOfState(value);
+    } else if (recordKeysOf(key) !== undefined) count.parts += 1;
     else if (isWithin(key, UNFINISHED)) count.unfinished += 1;
     else if (isWithin(key, FINISHED)) count.finished += 1;
     else if (key === ORIGIN_KEY) origin = decodeOrigin(value);
@@ -63,12 +71,18 @@ export async function takeCensus(image: StateImage): Promise<Census> {
   const timed = count.unfinished + count.finished;
   const agrees = [states, listed, timed].every((other) => other === definitions);
   const problem = `Records are missing: ${definitions} transactions have a definition, ${states} a state, ${listed} a place in the listing, and ${timed} a due time or an expiry.`;
+  const problems = agrees ? [] : [problem];
+  if (count.parts !== count.partsNamed) {
+    problems.push(
+      `Large transactions name ${count.partsNamed} parts, and there are ${count.parts}.`,
+    );
+  }
   return {
     keyCount: count.keys,
     transactionCount: definitions,
     unfinishedCount: count.unfinished,
     lastMinuteCount: count.recent,
     origin,
-    problems: agrees ? [] : [problem],
+    problems,
   };
 }

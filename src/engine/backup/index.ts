@@ -1,5 +1,5 @@
 // The door of backups, and of making a new cluster from what is left of an old one.
-export { openBackup } from './backup-file.ts';
+export { openBackup, readBackup } from './backup-file.ts';
 export { type Census, takeCensus } from './census.ts';
 export { foundCluster, requireEmpty, resetDirectory, UNCERTAIN_NAME } from './directory.ts';
 export { type Expired, firstExpiryMs, readExpired } from './expired.ts';

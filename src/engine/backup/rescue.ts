@@ -25,7 +25,7 @@ import {
 } from '../machine/index.ts';
 import type { OperationOutcome, Read, RefusalCode } from '../operations/index.ts';
 import type { LocalReplica } from '../replica/index.ts';
-import { readTransaction, StoreError } from '../store/index.ts';
+import { readListed, readTransaction, StoreError } from '../store/index.ts';
 import {
   error,
   success,
@@ -102,11 +102,7 @@ export class Rescue {
       const from = position === '' ? first : gte + Buffer.from(position, 'hex').toString('latin1');
       const pairs = await store.reader.range({ gte: from, lt, limit: limit + 1 });
       for (const [key] of pairs.slice(0, limit)) {
-        const transaction = await readTransaction(
-          store.reader,
-          dueOfKey(key).gid,
-          'withoutPayloads',
-        );
+        const transaction = await readListed(store.reader, dueOfKey(key).gid);
         if (transaction !== undefined && (origin.isQuarantined || isHeld(transaction)))
           unfinished.push(this.#inherited(origin, transaction, nowMs));
         await breathe();

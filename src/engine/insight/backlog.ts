@@ -20,7 +20,7 @@ import {
   type StateReader,
   targetOfRow,
 } from '../machine/index.ts';
-import { readTransaction } from '../store/index.ts';
+import { readListed } from '../store/index.ts';
 import {
   isFinal,
   TRANSACTION_STATUSES,
@@ -126,8 +126,7 @@ function add(group: BacklogGroup, ageMs: number): void {
 
 async function* unfinished(source: BacklogSource): AsyncGenerator<Transaction> {
   const breathe = pace(source);
-  const read = (key: Key) =>
-    readTransaction(source.reader(), gidOfListingOrder(listingOrder(key)), 'withoutPayloads');
+  const read = (key: Key) => readListed(source.reader(), gidOfListingOrder(listingOrder(key)));
   for (const kind of KINDS) {
     for await (const keys of pagesOf(source, kind)) {
       for (let at = 0; at < keys.length; at += READS_AT_ONCE) {

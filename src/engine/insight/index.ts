@@ -9,6 +9,7 @@ export {
 } from './backlog.ts';
 export { type Circumstances, explain } from './explanation.ts';
 export { Insight } from './insight.ts';
+export { findRemains } from './remains.ts';
 export { searchTransactions } from './search.ts';
 export type { Count } from './survey.ts';
 export { rollbackWords, spanText } from './words.ts';

@@ -20,7 +20,7 @@ import {
   type StateReader,
   type TransactionFilter,
 } from '../machine/index.ts';
-import { readTransaction } from '../store/index.ts';
+import { readListed } from '../store/index.ts';
 import { isFinal, TRANSACTION_STATUSES, type Transaction } from '../transaction/index.ts';
 
 export interface Search {
@@ -77,9 +77,7 @@ export async function searchTransactions(
       if (room <= 0 || bytes >= BYTES_MAX) return { transactions, cursor, scanned };
       await breathe?.();
       const slice = wanted.splice(0, Math.min(room, READS_AT_ONCE));
-      const read = await Promise.all(
-        slice.map(({ gid }) => readTransaction({ get }, gid, 'withoutPayloads')),
-      );
+      const read = await Promise.all(slice.map(({ gid }) => readListed({ get }, gid)));
       const found = read.filter((one) => one !== undefined);
       transactions.push(...found.filter((one) => matches(filter, one, nowMs, isHeld)));
       scanned += slice.length;

@@ -11,9 +11,10 @@ import type { Clock } from '../../raft/index.ts';
 import {
   activeRange,
   dueOfKey,
+  IncompleteTransactionError,
   type Key,
   type ReadableState,
-  readingOf,
+  readNow,
   type StateReader,
 } from '../machine/index.ts';
 import type { Transaction } from '../transaction/index.ts';
@@ -160,10 +161,12 @@ function weightOf({ obstacles, ifHeld }: Sketch): number {
   return Math.max(1, obstacles.length + ifHeld.length);
 }
 
-/** No entry can be applied between this read and the use of what it gives. */
+/** One that lacks records is left out. */
 function readAtOnce(state: ReadableState, gid: string): Transaction | undefined {
-  const reading = readingOf(gid, 'withoutPayloads');
-  let step = reading.next();
-  while (step.done !== true) step = reading.next(step.value.map((key) => state.get(key)));
-  return step.value;
+  try {
+    return readNow(state, gid, 'withoutPayloads');
+  } catch (error) {
+    if (error instanceof IncompleteTransactionError) return undefined;
+    throw error;
+  }
 }

@@ -182,20 +182,14 @@ export function postpone({ table, timeMs }: AdvanceContext, command: PostponeCom
   table.save(stored, stored, { dueMs: untilMs });
 }
 
-/**
- * A node does nothing else while it deletes, so a command ends after this many parts. All parts of one
- * transaction are deleted at once.
- */
-export const PURGED_PARTS_MAX = 2_000;
-
-/** Deletes what is over (A4). Returns of how many parts it was. */
-export function purge(context: AdvanceContext, gid: string, jumps: readonly TimeJump[]): number {
+/** Deletes what is over (A4). All parts of a transaction go at once. */
+export function purge(context: AdvanceContext, gid: string, jumps: readonly TimeJump[]): void {
   const { table } = context;
   const stored = table.loadToRemove(gid);
   const expiry = stored === undefined ? undefined : expiresMs(stored);
-  if (stored === undefined || expiry === undefined) return 0;
-  if (expiry > retentionTimeMs(jumps, endedMs(stored.state), context)) return 0;
-  return table.remove(stored);
+  if (stored === undefined || expiry === undefined) return;
+  if (expiry > retentionTimeMs(jumps, endedMs(stored.state), context)) return;
+  table.remove(stored);
 }
 
 function bounded(reason: string): string {

@@ -31,6 +31,7 @@ const DIRECTIVE_NEEDS: Readonly<Record<DirectiveName, Permission | null>> = {
   sweepOutbox: 'cluster:admin',
   repairTransaction: 'txn:operate',
   holdInherited: 'cluster:admin',
+  discardTransaction: 'cluster:admin',
   startJob: 'txn:operate',
   advanceJob: 'txn:operate',
   stopJob: 'txn:operate',

@@ -14,6 +14,7 @@ import {
   type TransactionDefaults,
   type TransactionInput,
   type TransactionTrace,
+  targetNameOf,
   transportOf,
 } from '../transaction/index.ts';
 import type { Actor } from './directives/types.ts';
@@ -34,6 +35,7 @@ export interface OperationContext {
   /** Of the entry in the log. */
   readonly index: number;
   readonly opId: OperationId;
+  readonly fullTargets?: ReadonlySet<string> | undefined;
 }
 
 export interface DirectiveContext extends OperationContext {
@@ -100,6 +102,18 @@ export function uncallable(
   return undefined;
 }
 
+/** Refuses new rows for a target that has too many unfinished transactions (P8). */
+export function overloaded(
+  { fullTargets }: OperationContext,
+  rows: readonly { readonly url: string }[],
+): OperationResult | undefined {
+  if (fullTargets === undefined) return undefined;
+  const full = rows.map(({ url }) => targetNameOf(url)).find((target) => fullTargets.has(target));
+  if (full === undefined) return undefined;
+  const message = `too many unfinished transactions wait for ${full} (targets.unfinishedMax, targets.unfinishedBytesMax); nothing was changed`;
+  return { kind: 'error', code: 'OVERLOADED', message };
+}
+
 // ------------------------------------------------------------------------------------------------
 // Makes a new transaction of what a client sent.
 
@@ -124,7 +138,7 @@ export function create(
     submitted,
     subscribersOf: (topic) => subscribers.get(topic),
   });
-  const inVain = uncallable(created, pattern);
+  const inVain = uncallable(created, pattern) ?? overloaded(context, created.definition.branches);
   if (inVain !== undefined) return inVain;
   const saved = input.trace === undefined ? created : traced(created, input.trace, context.term);
   return success(context.table.save(replaced, saved, { opId: context.opId }));

@@ -26,6 +26,17 @@ export class FormatError extends Error {
   }
 }
 
+/** Some records of a transaction exist, and others are missing. This concerns one transaction, and not the node. */
+export class IncompleteTransactionError extends Error {
+  override readonly name = 'IncompleteTransactionError';
+  readonly gid: string;
+
+  constructor(gid: string, missing: string) {
+    super(`transaction ${gid} lacks ${missing}; "assent txn discard" removes what is left of it`);
+    this.gid = gid;
+  }
+}
+
 // Small values are cut from shared blocks, because an allocation for each would cost more than encoding it. A
 // block stays in memory as long as one of its values. Values that are made together are also flushed
 // together, so this is not long. Whoever keeps some of them for longer counts the blocks. Larger values, and the

@@ -16,6 +16,7 @@ export {
   type Token,
 } from './directives/credentials.ts';
 export type { DirectiveAnswer, DirectiveInput, DirectiveName } from './directives/directives.ts';
+export { objectionToDiscard } from './directives/discard.ts';
 export { JOB_MEMBERS_MAX, type JobMembers, memberOf, membersOf } from './directives/job-members.ts';
 export {
   ENDED_JOBS,
@@ -75,7 +76,7 @@ export {
 export type { ReadableState } from './documents.ts';
 export { errorKindOf, isUnreached } from './error-kind.ts';
 export { matches, type TransactionFilter } from './filter.ts';
-export { FormatError } from './format.ts';
+export { FormatError, IncompleteTransactionError } from './format.ts';
 export type { ErrorClass, KeyRange } from './keyspace.ts';
 export {
   activeRange,
@@ -86,6 +87,7 @@ export {
   dueOfKey,
   dueRange,
   expiryRange,
+  gidBytes,
   gidOfBytes,
   gidOfDefinitionKey,
   gidOfExpiryKey,
@@ -96,10 +98,12 @@ export {
   isTopicKey,
   listingOrder,
   listingRange,
+  nameInKey,
   ORIGIN_KEY,
   payloadKey,
   recordKeysOf,
   recordRange,
+  remainsRanges,
   restOfKind,
   sessionRange,
   stateKey,
@@ -152,11 +156,11 @@ export {
 } from './outbox.ts';
 export { decodeOutcomes, encodeOutcomes, type Outcomes } from './outcome-codec.ts';
 export { isParked, parkedUntilMs, unparked } from './parking.ts';
-export { decodePayloadPart, isInParts } from './parts-codec.ts';
+export { decodePayloadPart, isInParts, partCountOfState } from './parts-codec.ts';
 export {
   endedMsOfState,
-  IncompleteTransactionError,
   readingOf,
+  readNow,
   statusOfState,
   type WithPayloads,
 } from './reading.ts';

@@ -166,6 +166,18 @@ export function recordKeysOf(key: Key): readonly [Key, Key] | undefined {
   return [DEFINITION + gid, STATE + gid];
 }
 
+/** All index keys, and all parts of large transactions. */
+export function remainsRanges(): readonly KeyRange[] {
+  return [LISTING, DUE, EXPIRY, STUCK, ROWS, PROGRESS, PAYLOAD].map(prefixRange);
+}
+
+/** The bytes of the gid in a key of `remainsRanges`. */
+export function nameInKey(key: Key): string {
+  if (key.startsWith(STUCK)) return key.slice(key.indexOf('\x00\x01') + 3);
+  if (key.startsWith(LISTING)) return key.slice(LISTING_TIME_AT + TIME_BYTES);
+  return key.slice(1 + (key >= ROWS ? PART_BYTES : TIME_BYTES));
+}
+
 /** All definitions, by gid. */
 export function definitionRange(): KeyRange {
   return prefixRange(DEFINITION);

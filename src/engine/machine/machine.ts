@@ -12,13 +12,15 @@
 //       transaction only.
 
 import { createPatterns, type Patterns } from '../patterns/index.ts';
-import { error, type OperationResult } from '../transaction/index.ts';
-import { advance, PURGED_PARTS_MAX, park, postpone, purge } from './advance.ts';
+import { ACCEPTED_BEFORE, error, type OperationResult } from '../transaction/index.ts';
+import { advance, park, postpone, purge } from './advance.ts';
 import { runIfAllowed } from './authority.ts';
 import { hasArchive } from './directives/safekeeping.ts';
+import { IncompleteTransactionError } from './format.ts';
 import { gidsOf } from './operations.ts';
 import { Announcer } from './outbox.ts';
 import { guardPatterns, PatternFault, parkedUntilMs } from './parking.ts';
+import { ReadBudget } from './read-budget.ts';
 import { Sessions } from './sessions.ts';
 import { recordTimeJump, timeJumpsOf } from './time-jumps.ts';
 import { TopicTable } from './topics.ts';
@@ -51,6 +53,7 @@ export class Machine {
       remembered: new RememberedParts(),
       running: new RunningTransactions(),
       announcer: new Announcer(),
+      budget: new ReadBudget(),
     };
   }
 
@@ -101,6 +104,7 @@ export class Execution {
   }
 
   run(command: Command): void {
+    this.#basis.budget.renew();
     switch (command.kind) {
       case 'openSession': {
         const { nodeId, bootId } = command;
@@ -161,14 +165,13 @@ export class Execution {
     };
   }
 
-  /** Ends early after many parts. The leader finds the others at its next look. */
+  /** Ends early when it has read enough. The leader finds the others at its next look. */
   #purge(gids: readonly string[]): void {
     if (hasArchive(this.#state)) return;
     const jumps = timeJumpsOf(this.#state);
-    let partCount = 0;
     for (const gid of gids) {
-      if (partCount >= PURGED_PARTS_MAX) return;
-      partCount += this.#try(gid, () => purge(this.#context, gid, jumps)) ?? 0;
+      if (this.#table.hasReadEnough) return;
+      this.#try(gid, () => purge(this.#context, gid, jumps));
     }
   }
 
@@ -178,8 +181,19 @@ export class Execution {
     if (admission.kind === 'repeat') this.#operations.push({ opId, result: admission.result });
     if (admission.kind !== 'run') return;
     const { state, table, topics, patterns, timeMs, aheadMs, term } = this.#context;
-    const { index } = this.#position;
-    const context = { state, table, topics, patterns, timeMs, aheadMs, term, index, opId };
+    const { index, fullTargets } = this.#position;
+    const context = {
+      state,
+      table,
+      topics,
+      patterns,
+      timeMs,
+      aheadMs,
+      term,
+      index,
+      opId,
+      fullTargets,
+    };
     const run = (): OperationResult => runIfAllowed(context, request);
     const result = this.#try(gidsOf(request)[0] ?? '', run) ?? this.#unchanged();
     if (request.kind === 'directive') this.#basis.announcer.forget();
@@ -189,6 +203,8 @@ export class Execution {
 
   #unchanged(): OperationResult {
     const fault = this.#faults.at(-1)?.fault;
+    if (fault instanceof IncompleteTransactionError)
+      return { kind: 'error', code: ACCEPTED_BEFORE, message: fault.message };
     const reason = fault instanceof PatternFault ? fault.reason : 'the program failed';
     return error(`nothing was changed: ${reason}`);
   }

@@ -32,7 +32,14 @@ import {
   urlProblem,
   withoutFailure,
 } from '../transaction/index.ts';
-import { create, load, type OperationContext, uncallable, validateInput } from './creation.ts';
+import {
+  create,
+  load,
+  type OperationContext,
+  overloaded,
+  uncallable,
+  validateInput,
+} from './creation.ts';
 import { runDirective } from './directives/directives.ts';
 import { originOf, releaseQuarantine } from './origin.ts';
 import { forceStopped } from './repairs/giving-up.ts';
@@ -306,9 +313,12 @@ function registerBranch(context: OperationContext, request: RegisterRequest): Op
     stored?.definition.type === registration.kind ? context.patterns[registration.kind] : undefined;
   const answer =
     stored === undefined ? undefined : pattern?.register?.(stored, request, context.timeMs);
-  return answer === undefined
-    ? failure(`no trans with gid: ${gid} status: prepared found`)
-    : carryOut(context, stored, answer);
+  if (answer === undefined) return failure(`no trans with gid: ${gid} status: prepared found`);
+  // The steps of a workflow are records of what its program has done, and nobody calls them.
+  const isCounted = context.fullTargets !== undefined && registration.kind !== 'workflow';
+  const rows = isCounted ? answer.after?.definition.branches : undefined;
+  const added = rows?.slice(stored?.definition.branches.length) ?? [];
+  return overloaded(context, added) ?? carryOut(context, stored, answer);
 }
 
 /**

@@ -170,3 +170,10 @@ export function decodeProgressPart(bytes: Uint8Array, createTimeMs: number): Pro
   ];
   return { revision, branches: rows.map((row) => unpackProgress(row, createTimeMs)) };
 }
+
+/** How many rows, progress and payload records belong to this state. */
+export function partCountOfState(bytes: Uint8Array): number {
+  if (!isInParts(bytes)) return 0;
+  const { extent } = decodeStateHead(bytes);
+  return 2 * partCount(extent) + extent.payloadParts;
+}

@@ -2,6 +2,7 @@
 // its parts.
 
 import type { Transaction, TransactionStatus } from '../transaction/index.ts';
+import { IncompleteTransactionError } from './format.ts';
 import { packSteps } from './input-codec.ts';
 import { definitionKey, payloadKey, stateKey } from './keyspace.ts';
 import {
@@ -15,20 +16,9 @@ import {
 import { decodeState, decodeTransaction } from './record-codec.ts';
 import { partKeys } from './transaction-parts.ts';
 import { endedMs } from './transaction-table.ts';
-import type { Key } from './types.ts';
+import type { Key, MutableState } from './types.ts';
 
 export type WithPayloads = 'withPayloads' | 'withoutPayloads';
-
-/** Some records of a transaction exist, and others are missing. This concerns one transaction, and not the node. */
-export class IncompleteTransactionError extends Error {
-  override readonly name = 'IncompleteTransactionError';
-  readonly gid: string;
-
-  constructor(gid: string, missing: string) {
-    super(`transaction ${gid} lacks ${missing}`);
-    this.gid = gid;
-  }
-}
 
 /** A generator that yields keys, gets their values, and returns the transaction in the end. */
 type Reading<T> = Generator<readonly Key[], T, readonly (Uint8Array | undefined)[]>;
@@ -39,9 +29,16 @@ type Reading<T> = Generator<readonly Key[], T, readonly (Uint8Array | undefined)
  */
 export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transaction | undefined> {
   let revisionBefore: number | undefined;
+  let halfCount = 0;
   for (;;) {
     const [definition, state] = yield [definitionKey(gid), stateKey(gid)];
-    if (definition === undefined || state === undefined) return undefined;
+    if (definition === undefined && state === undefined) return undefined;
+    if (definition === undefined || state === undefined) {
+      // It may have been created or deleted between the two reads.
+      halfCount += 1;
+      if (halfCount === 3) throw new IncompleteTransactionError(gid, 'one of its two records');
+      continue;
+    }
     if (!isInParts(state)) return decodeTransaction(definition, state);
     const joined = yield* joinParts(gid, definition, state);
     const isEnough = joined === undefined || payloads === 'withoutPayloads';
@@ -52,6 +49,18 @@ export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transac
     if (revision === revisionBefore) throw new IncompleteTransactionError(gid, 'one of its parts');
     revisionBefore = revision;
   }
+}
+
+/** No entry can be applied between this read and the use of what it gives. @throws {IncompleteTransactionError} */
+export function readNow(
+  state: Pick<MutableState, 'get'>,
+  gid: string,
+  payloads: WithPayloads,
+): Transaction | undefined {
+  const reading = readingOf(gid, payloads);
+  let step = reading.next();
+  while (step.done !== true) step = reading.next(step.value.map((key) => state.get(key)));
+  return step.value;
 }
 
 /** Returns undefined if the parts were written at different times and do not belong together. */

@@ -17,6 +17,7 @@ import {
   type Transaction,
   type TransactionDefinition,
 } from '../transaction/index.ts';
+import { IncompleteTransactionError } from './format.ts';
 import { packSteps } from './input-codec.ts';
 import { definitionKey, payloadKey, progressKey, rowsKey, stateKey } from './keyspace.ts';
 import {
@@ -35,6 +36,7 @@ import {
   partCount,
   type RowsPart,
 } from './parts-codec.ts';
+import type { ReadBudget } from './read-budget.ts';
 import type { Key, MutableState } from './types.ts';
 
 /** A transaction with more rows, or bytes of payloads and texts, is stored in parts. */
@@ -105,10 +107,12 @@ export function partKeys(gid: string, state: Uint8Array): readonly Key[] {
 export class TransactionParts {
   readonly #state: MutableState;
   readonly #remembered: RememberedParts;
+  readonly #budget: ReadBudget;
   /** Of those loaded or saved in this entry. */
   readonly #extents = new Map<string, Extent>();
 
-  constructor(state: MutableState, remembered: RememberedParts) {
+  constructor(state: MutableState, remembered: RememberedParts, budget: ReadBudget) {
+    this.#budget = budget;
     this.#state = state;
     this.#remembered = remembered;
   }
@@ -130,10 +134,10 @@ export class TransactionParts {
     let isSame = old !== undefined && partCount(head.extent) === known?.rows.length;
     for (let part = 0; part < partCount(head.extent); part += 1) {
       const knownRows = old === undefined ? undefined : known?.rows[part];
-      const readRows = this.#read(rowsKey(gid, part), knownRows, (bytes) =>
+      const readRows = this.#read(gid, rowsKey(gid, part), knownRows, (bytes) =>
         decodeRowsPart(bytes, steps),
       );
-      const readProgress = this.#read(progressKey(gid, part), known?.progress[part], (bytes) =>
+      const readProgress = this.#read(gid, progressKey(gid, part), known?.progress[part], (bytes) =>
         decodeProgressPart(bytes, head.createTimeMs),
       );
       isSame &&= readRows === knownRows;
@@ -217,9 +221,15 @@ export class TransactionParts {
     return 2 * partCount(extent) + extent.payloadParts;
   }
 
-  #read<T>(key: Key, known: Read<T> | undefined, decode: (bytes: Uint8Array) => T): Read<T> {
+  #read<T>(
+    gid: string,
+    key: Key,
+    known: Read<T> | undefined,
+    decode: (bytes: Uint8Array) => T,
+  ): Read<T> {
     const bytes = this.#state.get(key);
-    if (bytes === undefined) throw new Error(`a part of a transaction is missing: ${key}`);
+    if (bytes === undefined) throw new IncompleteTransactionError(gid, 'one of its parts');
+    this.#budget.spend(1, bytes.length);
     return known?.bytes === bytes ? known : { bytes, value: decode(bytes) };
   }
 

@@ -14,7 +14,7 @@ import type { Patterns } from '../patterns/index.ts';
 import { SlotMap } from '../slot-map.ts';
 import { draftOf, isFinal, lastAttempt, type Transaction } from '../transaction/index.ts';
 import { holdsUp } from './describe.ts';
-import { SHARED_BLOCK_BYTES, sharedBlockNumber } from './format.ts';
+import { IncompleteTransactionError, SHARED_BLOCK_BYTES, sharedBlockNumber } from './format.ts';
 import {
   definitionKey,
   dueIndex,
@@ -29,6 +29,7 @@ import {
 import type { Announcer } from './outbox.ts';
 import { settled } from './parking.ts';
 import { isInParts } from './parts-codec.ts';
+import type { ReadBudget } from './read-budget.ts';
 import { decodeTransaction, encodeDefinition, encodeState } from './record-codec.ts';
 import { type IsLarge, type RememberedParts, TransactionParts } from './transaction-parts.ts';
 import type { Key, MutableState, OperationId, TransactionChange } from './types.ts';
@@ -40,6 +41,7 @@ export interface TableBasis {
   readonly remembered: RememberedParts;
   readonly running: RunningTransactions;
   readonly announcer: Announcer;
+  readonly budget: ReadBudget;
 }
 
 interface Records {
@@ -130,8 +132,13 @@ export class TransactionTable {
     this.#changes = changes;
     this.#state = state;
     this.#basis = basis;
-    this.#parts = new TransactionParts(state, basis.remembered);
+    this.#parts = new TransactionParts(state, basis.remembered, basis.budget);
     this.#timeMs = timeMs;
+  }
+
+  /** A command that goes through many transactions ends when this is true. */
+  get hasReadEnough(): boolean {
+    return this.#basis.budget.isSpent;
   }
 
   load(gid: string): Transaction | undefined {
@@ -143,6 +150,13 @@ export class TransactionTable {
     return known?.state === state && known.definition === definition
       ? known.transaction
       : decodeTransaction(definition, state);
+  }
+
+  /** The bytes of its state, which change with every change of the transaction. */
+  readState(gid: string): Uint8Array | undefined {
+    const bytes = this.#state.get(stateKey(gid));
+    this.#basis.budget.spend(1, bytes?.length);
+    return bytes;
   }
 
   /** What `remove` needs to know; the rows of a large transaction are left out. */
@@ -167,10 +181,11 @@ export class TransactionTable {
     const keys = this.#keysOf(gid);
     const definition = this.#state.get(keys.definition);
     const state = this.#state.get(keys.state);
+    this.#basis.budget.spend(2, (definition?.length ?? 0) + (state?.length ?? 0));
     if (definition === undefined && state === undefined) return undefined;
     // A transaction that has lost one of them must not count as new: it would run again.
     if (definition === undefined || state === undefined) {
-      throw new Error(`transaction ${gid} has only one of its two records`);
+      throw new IncompleteTransactionError(gid, 'one of its two records');
     }
     return { definition, state };
   }
@@ -222,15 +237,13 @@ export class TransactionTable {
     running.set(keys.gid, { keys, definition, state, transaction, blockNumber });
   }
 
-  /** Returns how many parts it had. */
-  remove(transaction: Transaction): number {
+  remove(transaction: Transaction): void {
     const { gid } = transaction.definition;
     this.#state.delete(definitionKey(gid));
     this.#state.delete(stateKey(gid));
-    const partCount = this.#parts.remove(gid);
+    this.#basis.budget.spend(this.#parts.remove(gid));
     this.#writeIndexes(transaction, undefined);
     this.#report(transaction, undefined, undefined);
-    return partCount;
   }
 
   #dueMs(transaction: Transaction): number | undefined {

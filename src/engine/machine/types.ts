@@ -185,6 +185,8 @@ export interface CommandEntry {
   readonly timeMs: number;
   /** How far `timeMs` is ahead of the wall clocks. */
   readonly aheadMs?: number;
+  /** The targets that have as many unfinished transactions as they may. Absent: none. */
+  readonly fullTargets?: ReadonlySet<string> | undefined;
   /** To be recorded before the commands run. */
   readonly timeJump?: TimeJump | undefined;
   readonly commands: readonly Command[];

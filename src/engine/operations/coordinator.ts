@@ -5,6 +5,7 @@
 
 import type { Clock } from '../../raft/index.ts';
 import type { AppliedEntry, OperationRequest, TopicPage } from '../machine/index.ts';
+import { IncompleteTransactionError } from '../machine/index.ts';
 import { isStateLost, StoreError } from '../store/index.ts';
 import { headerOptionsOf, type Transaction } from '../transaction/index.ts';
 import { NOT_FINALIZED } from './directives.ts';
@@ -259,6 +260,8 @@ function readRefusal(error: unknown): {
       message: 'the state of this node is damaged and will be rebuilt; ask another node',
     };
   }
+  if (error instanceof IncompleteTransactionError)
+    return { code: 'INTERNAL', message: error.message };
   if (error instanceof StoreError && error.code === 'STATE_NO_RESOURCES') {
     return { code: 'OVERLOADED', message: `${error.message} at this node; ask another node` };
   }

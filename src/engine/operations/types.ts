@@ -14,6 +14,8 @@ export type RefusalCode =
   | 'NO_LEADER'
   | 'OVERLOADED'
   | 'NO_SPACE'
+  /** A transaction lacks records. */
+  | 'INTERNAL'
   | 'BODY_TOO_LARGE'
   | 'DRAINING'
   | 'STARTING'

@@ -3,9 +3,5 @@
 export { applyEffects } from './effects.ts';
 export { changesOf } from './log-changes.ts';
 export { COPY_MARK, clearMark, hasMark, REBUILD_MARK, setMark } from './marks.ts';
-export {
-  LocalReplica,
-  type ReplicaConfig,
-  type ReplicaPorts,
-  type ReplicaSelf,
-} from './replica.ts';
+export type { ReplicaConfig, ReplicaPorts, ReplicaSelf } from './ports.ts';
+export { LocalReplica } from './replica.ts';

@@ -51,6 +51,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #limits: LeaderExecutionLimits;
   readonly #read: (key: Key) => Uint8Array | undefined;
+  readonly #fullTargets: (() => ReadonlySet<string> | undefined) | undefined;
   /** Only tests listen. */
   readonly #executed: ((entry: CommandEntry, applied: AppliedEntry) => void) | undefined;
   #term: Term | undefined;
@@ -65,6 +66,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
       readonly clock: Pick<Clock, 'monotonicMs'>;
       /** The applied state of this node. */
       readonly read: (key: Key) => Uint8Array | undefined;
+      readonly fullTargets?: () => ReadonlySet<string> | undefined;
       readonly executed?: ((entry: CommandEntry, applied: AppliedEntry) => void) | undefined;
     },
     limits: LeaderExecutionLimits,
@@ -72,6 +74,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
     this.#machine = machine;
     this.#clock = ports.clock;
     this.#read = ports.read;
+    this.#fullTargets = ports.fullTargets;
     this.#executed = ports.executed;
     this.#limits = limits;
     this.#view = new LeaderView(ports.read);
@@ -101,7 +104,8 @@ export class LeaderExecution implements EntryBuilder<Command> {
     const view = this.#view;
     view.begin(at.index);
     const { index, term, timeMs, aheadMs = 0 } = at;
-    const position = { index, term, timeMs, aheadMs, timeJump: this.#timeJumpOf(at) };
+    const fullTargets = this.#fullTargets?.();
+    const position = { index, term, timeMs, aheadMs, fullTargets, timeJump: this.#timeJumpOf(at) };
     const execution = this.#machine.begin(position, view);
     let takenCount = 0;
     for (const command of commands) {

@@ -20,118 +20,53 @@ import {
   type LogIndex,
   type NodeId,
   RaftNode,
-  type RaftNodeConfig,
-  type RaftObserver,
-  type Random,
   type RoleChange,
   type Term,
-  type Transport,
 } from '../../raft/index.ts';
-import { AlertDesk, type AlertSender, type AlertsConfig } from '../alerts/index.ts';
+import { AlertDesk } from '../alerts/index.ts';
 import { Insight } from '../insight/index.ts';
 import { JobRunner } from '../jobs/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
 import {
-  type AppliedEntry,
   type Command,
-  type CommandEntry,
   hasArchive,
   INTEGRITY_VERSION,
   Machine,
   sizeOfCommand,
-  type Webhook,
 } from '../machine/index.ts';
 import { Members } from '../members/index.ts';
 import {
   type Consensus,
-  type CoordinatorConfig,
   Directives,
   type ForwardTransport,
-  forwardAnswer,
   forwardLateResult,
   LocalCoordinator,
   Questions,
   RemoteWaits,
 } from '../operations/index.ts';
-import type { ParticipantCaller } from '../participants/index.ts';
 import { createPatterns } from '../patterns/index.ts';
 import {
-  type EndedCall,
   type ProposeOutcome,
   Scheduler,
-  type SchedulerConfig,
-  type SchedulerPorts,
   StateTransactionSource,
   type TransactionSource,
 } from '../scheduler/index.ts';
-import { isStateLost, type LostRecord, type Store } from '../store/index.ts';
+import { isStateLost, type LostRecord, type Store, StoreError } from '../store/index.ts';
 import { Targets } from '../targets/index.ts';
-import { WebhookDispatcher, type WebhookReceiver } from '../webhooks/index.ts';
+import { WebhookDispatcher } from '../webhooks/index.ts';
 import { diskFigures, keepRoom } from './disk-room.ts';
 import { expiryHorizonMs } from './expiry-horizon.ts';
+import { integrityChecks } from './integrity.ts';
 import { LeaderExecution } from './leader-execution.ts';
-import { LostRecordCheck } from './lost-record-check.ts';
-import { COPY_MARK, clearMark, REBUILD_MARK, restartWith } from './marks.ts';
-import { openStorage, type StorageConfig, type StoragePorts } from './open-storage.ts';
+import type { LostRecordCheck } from './lost-record-check.ts';
+import { REBUILD_MARK, restartWith } from './marks.ts';
+import { openStorage } from './open-storage.ts';
+import type { LoggingPart, ReplicaConfig, ReplicaPorts } from './ports.ts';
 import { Quarantine } from './quarantine.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
-import { StartCheck } from './start-check.ts';
-import { StateComparison } from './state-comparison.ts';
+import type { StartCheck } from './start-check.ts';
+import type { StateComparison } from './state-comparison.ts';
 import { StateQueries } from './state-queries.ts';
-
-/**
- * Who this replica is. It is known when its log is open, and is the first thing that connections to other
- * nodes say.
- */
-export interface ReplicaSelf {
-  readonly identity: Identity;
-  readonly bootId: number;
-}
-
-type LoggingPart = 'raft' | 'txn' | 'jobs' | 'alerts' | 'webhooks';
-
-export interface ReplicaPorts extends StoragePorts, Pick<SchedulerPorts, 'withContext'> {
-  readonly random: Random;
-  /** Called once, when the log is open and before consensus starts. */
-  readonly connect: (self: ReplicaSelf) => {
-    readonly transport: Transport;
-    readonly forward: ForwardTransport;
-  };
-  readonly caller: ParticipantCaller;
-  /** Absent: alerts are only recorded. */
-  readonly alerts?: AlertSender;
-  /** Absent: the events of web hooks only gather. */
-  readonly receiverOf?: ((hook: Webhook) => WebhookReceiver) | undefined;
-  /** Told of every call that was sent. */
-  readonly callEnded?: (ended: EndedCall) => void;
-  /** Told when the gate of a target does not let a call start. Must not throw. */
-  readonly heldBack?: ((gid: string, target: string) => void) | undefined;
-  /** For the lines that are not about storage. Absent: `logger` takes them, too. */
-  readonly loggerOf?: (module: LoggingPart) => Logger;
-  readonly raftObserver?: RaftObserver;
-  /** Every applied entry, before anything follows from it. So a log has a decision before its calls. */
-  readonly announceApplied?: (entry: AppliedEntry) => void;
-  /** Every applied entry, after the parts of this replica have heard of it. */
-  readonly onApplied?: (entry: AppliedEntry) => void;
-  /** Every entry that this node makes as a leader, before it is appended; for tests. */
-  readonly onExecuted?: (entry: CommandEntry, applied: AppliedEntry) => void;
-}
-
-export interface ReplicaConfig extends StorageConfig {
-  readonly raft: RaftNodeConfig;
-  /** Entries kept behind a compaction, for followers that lag. */
-  readonly trailingEntries: number;
-  readonly scheduler: SchedulerConfig;
-  /** Absent: there are no alerts. */
-  readonly alerts?: AlertsConfig;
-  readonly coordinator: CoordinatorConfig;
-  /** Where the nodes are by the settings. A cluster of version 1 records them when its upgrade is finalized. */
-  readonly addresses?: ReadonlyMap<NodeId, string>;
-  /** For the simulator, whose runs are shorter than the default. */
-  readonly outageProbationMs?: number;
-  /** The release of the program, which the list of members shows. */
-  readonly version?: string;
-}
 
 export class LocalReplica {
   readonly identity: Identity;
@@ -200,7 +135,12 @@ export class LocalReplica {
     const fatal: Fatal = (error, context) => this.#fatal(error, context);
     this.#execution = new LeaderExecution(
       new Machine(),
-      { clock, read: (key) => store.apply.get(key), executed: ports.onExecuted },
+      {
+        clock,
+        read: (key) => store.apply.get(key),
+        fullTargets: () => this.scheduler.backlog.fullTargets(),
+        executed: ports.onExecuted,
+      },
       {
         entryBytesMax: config.raft.entryBytesMax,
         sliceMsMax: config.raft.appendSliceMsMax,
@@ -209,7 +149,15 @@ export class LocalReplica {
       },
     );
     this.questions = this.#makeQuestions(forward);
-    this.startCheck = this.#makeStartCheck(storage.isCopy, fatal);
+    const checks = integrityChecks(
+      this,
+      { ports, config, fatal, forward },
+      storage.isCopy,
+      this.#consensus(),
+    );
+    this.startCheck = checks.start;
+    this.comparison = checks.comparison;
+    this.#lostRecords = checks.lostRecords;
     this.raft = new RaftNode<Command>({
       opened,
       appliedIndex: store.appliedIndex,
@@ -233,13 +181,11 @@ export class LocalReplica {
       timeoutMs: config.coordinator.waitLeaderMs,
     });
     const source = new StateTransactionSource(() => store.reader);
-    this.#lostRecords = this.#makeLostRecordCheck();
     this.targets = this.#makeTargets();
     this.alerts = this.#makeAlertDesk();
     this.scheduler = this.#makeScheduler(source, forward);
     this.quarantine = new Quarantine({ store, scheduler: this.scheduler, logger, fatal });
     this.insight = this.#makeInsight();
-    this.comparison = this.#makeComparison(forward);
     this.members = this.#makeMembers();
     this.coordinator = this.#makeCoordinator(forward);
     this.#jobs = this.#makeJobRunner(fatal);
@@ -311,12 +257,18 @@ export class LocalReplica {
 
   /** If the state cannot be read, a note to rebuild it is written to disk before the process ends. */
   #fatal(error: Error, context: Readonly<Record<string, unknown>>): void {
-    if (isStateLost(error)) this.#rebuild(context);
+    if (isStateLost(error)) restartWith(REBUILD_MARK, this.#ports, this.#config.directory, context);
     else this.#ports.fatal(error, context);
   }
 
-  #rebuild(context: Readonly<Record<string, unknown>>): void {
-    restartWith(REBUILD_MARK, this.#ports, this.#config.directory, context);
+  /** An error in what only watches would otherwise end every node at the same entry. */
+  #observe(watch: () => void): void {
+    try {
+      watch();
+    } catch (error) {
+      if (error instanceof StoreError) throw error;
+      this.#ports.logger.error({ error }, 'an observer of entries has failed; nothing else stops');
+    }
   }
 
   #loggerOf(module: LoggingPart): Logger {
@@ -331,7 +283,7 @@ export class LocalReplica {
       sliceMsMax: this.#config.raft.applySliceMsMax,
       fatal,
       onApplied: (entry) => {
-        this.#ports.announceApplied?.(entry);
+        this.#observe(() => this.#ports.announceApplied?.(entry));
         for (const { gid, fault } of entry.faults) {
           this.#loggerOf('txn').error(
             { gid, error: fault },
@@ -341,14 +293,14 @@ export class LocalReplica {
         if (this.#leadingTerm !== undefined) this.#remoteWaits.applied(entry);
         this.scheduler.onApplied(entry);
         this.quarantine.look();
-        this.insight.applied(entry);
+        this.#observe(() => this.insight.applied(entry));
         this.coordinator.applied(entry);
         this.comparison.applied(entry);
         this.#webhooks.look();
-        this.#ports.onApplied?.(entry);
+        this.#observe(() => this.#ports.onApplied?.(entry));
       },
       onReindexed: (name, before, after, timeMs) =>
-        this.insight.reindexed(name, before, after, timeMs),
+        this.#observe(() => this.insight.reindexed(name, before, after, timeMs)),
       onDocuments: (collections) => this.directives.changed(collections),
       onNoop: (term) => {
         if (term !== this.#leadingTerm) return;
@@ -438,64 +390,6 @@ export class LocalReplica {
     });
   }
 
-  #makeComparison(forward: ForwardTransport): StateComparison {
-    const { clock, logger, fatal } = this.#ports;
-    return new StateComparison(
-      {
-        nodeId: this.identity.nodeId,
-        bootId: this.bootId,
-        store: this.store,
-        consensus: this.#consensus(),
-        clock,
-        logger,
-        fatal,
-        hasRoom: () => !this.log.isSpaceLow(),
-        send: (to, answer) => forwardAnswer(forward, to, answer),
-        rebuild: (context) => this.#rebuild(context),
-      },
-      this.#config.store,
-    );
-  }
-
-  #makeStartCheck(isCopy: boolean, fatal: Fatal): StartCheck {
-    const { store, questions, bootId } = this;
-    const { files, clock, logger } = this.#ports;
-    const { directory } = this.#config;
-    return new StartCheck({
-      nodeId: this.identity.nodeId,
-      bootId,
-      isCopy,
-      store,
-      raft: () => this.raft,
-      questions,
-      clock,
-      logger,
-      fatal,
-      electionTimeoutMs: this.#config.raft.electionTimeoutMs,
-      onVerified: () => {
-        this.coordinator.start();
-        if (!isCopy) return;
-        logger.info({}, 'the copied data directory has caught up');
-        // If the mark stays, the next start is only as careful as this one.
-        clearMark(files, directory, COPY_MARK).catch(() => undefined);
-      },
-      onRolledBack: (context) => restartWith(COPY_MARK, this.#ports, directory, context),
-    });
-  }
-
-  #makeLostRecordCheck(): LostRecordCheck {
-    const { store, questions } = this;
-    const { clock, logger } = this.#ports;
-    return new LostRecordCheck({
-      nodeId: this.identity.nodeId,
-      store,
-      questions,
-      clock,
-      logger,
-      rebuild: (context) => this.#rebuild(context),
-    });
-  }
-
   #makeMembers(): Members {
     const { electionTimeoutMs } = this.#config.raft;
     return new Members({
@@ -575,6 +469,8 @@ export class LocalReplica {
         alerts: this.alerts,
         ...(callEnded === undefined ? {} : { callEnded }),
         heldBack,
+        incomplete: ({ gid, message }) =>
+          logger.error({ gid, reason: message }, 'a transaction cannot go on'),
         drivingFailed: ({ definition: { gid } }, error) => {
           logger.error(
             { gid, error },

@@ -20,7 +20,7 @@ import {
   topicProblem,
 } from '../machine/index.ts';
 import type { ListFilter, ListPage, TopicFilter, TransactionReads } from '../operations/index.ts';
-import { readTransaction } from '../store/index.ts';
+import { readListed, readTransaction } from '../store/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 
 /** Later than any cluster time that a due key can hold. */
@@ -74,7 +74,7 @@ export class StateQueries implements TransactionReads {
       bytes += value?.length ?? 0;
       return value;
     };
-    const value = await readTransaction({ get }, gid, 'withoutPayloads');
+    const value = await readListed({ get }, gid);
     return { value, bytes };
   }
 

@@ -1,8 +1,8 @@
 // The limits of the scheduler. Every queue and cache in this folder has one.
 
-import type { GateConfig } from '../targets/index.ts';
+import type { BacklogConfig, GateConfig } from '../targets/index.ts';
 
-export interface SchedulerConfig extends GateConfig {
+export interface SchedulerConfig extends GateConfig, BacklogConfig {
   /** How many transactions are driven at once: with calls, held results or a proposal under way. */
   readonly transactionsInFlightMax: number;
   /** Calls of one transaction that are under way or wait in the queue of their target. */
@@ -69,6 +69,8 @@ export const DEFAULT_SCHEDULER_CONFIG: SchedulerConfig = {
   refusedCallsPerSecondMax: 500,
   releasePerSecond: 500,
   heldBackMax: 400_000,
+  unfinishedMax: 200_000,
+  unfinishedBytesMax: 2 * 1024 ** 3,
   forwardedResultsMax: 10_000,
   purgeIntervalMs: 10_000,
   purgeBatchMax: 500,

@@ -2,7 +2,7 @@
 
 import type { Clock, Fatal, Random } from '../../raft/index.ts';
 import type { AlertDesk } from '../alerts/index.ts';
-import type { Command } from '../machine/index.ts';
+import type { Command, IncompleteTransactionError } from '../machine/index.ts';
 import type { BranchCall, ParticipantCaller } from '../participants/index.ts';
 import type { Patterns } from '../patterns/index.ts';
 import type { Targets } from '../targets/index.ts';
@@ -22,7 +22,8 @@ export interface Page<T> {
 
 /**
  * Reads the applied state of this node. A read sees every entry that was applied before it was asked for. If
- * it is rejected, the state is damaged or the program is wrong, and the node stops.
+ * it is rejected, the state is damaged or the program is wrong, and the node stops. A transaction that lacks records
+ * stops nothing.
  */
 export interface TransactionSource {
   load(gid: string): Promise<Transaction | undefined>;
@@ -83,6 +84,8 @@ export interface SchedulerPorts {
   readonly callEnded?: (ended: EndedCall) => void;
   /** Called when the work on a transaction has caused an error, and it is parked. Must not throw. */
   readonly drivingFailed?: (transaction: Transaction, error: Error) => void;
+  /** Told of a transaction that lacks records, each time it is due. Must not throw. */
+  readonly incomplete?: (error: IncompleteTransactionError) => void;
   /** Told when the gate of a target does not let a call start. Must not throw. */
   readonly heldBack?: ((gid: string, target: string) => void) | undefined;
   readonly fatal: Fatal;

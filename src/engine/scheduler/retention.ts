@@ -14,6 +14,8 @@ export class Retention {
   readonly #ports: SchedulerPorts;
   readonly #config: SchedulerConfig;
   #leadershipId = 0;
+  #lastBatch = '';
+  #repeatCount = 0;
   #cancelTimer: Cancel | undefined;
 
   constructor(ports: SchedulerPorts, config: SchedulerConfig) {
@@ -30,6 +32,15 @@ export class Retention {
     this.#leadershipId += 1;
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
+  }
+
+  /** Exponential backoff while a purge deletes nothing, as when a transaction lacks records. */
+  #busyMs(gids: readonly string[]): number {
+    const batch = `${gids.length} ${gids[0]} ${gids.at(-1)}`;
+    this.#repeatCount = batch === this.#lastBatch ? this.#repeatCount + 1 : 0;
+    this.#lastBatch = batch;
+    const delayMs = BUSY_INTERVAL_MS * 2 ** this.#repeatCount;
+    return Math.min(delayMs, Math.max(BUSY_INTERVAL_MS, this.#config.purgeIntervalMs));
   }
 
   #sleep(delayMs: number): void {
@@ -57,7 +68,7 @@ export class Retention {
         this.#ports.proposer.propose({ kind: 'purge', gids }, (outcome) => {
           if (leadershipId === this.#leadershipId) {
             const isAppended = outcome.kind === 'appended';
-            this.#sleep(isAppended ? BUSY_INTERVAL_MS : this.#config.purgeIntervalMs);
+            this.#sleep(isAppended ? this.#busyMs(gids) : this.#config.purgeIntervalMs);
           }
         });
       },

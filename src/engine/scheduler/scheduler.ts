@@ -12,9 +12,9 @@
 //   3. Everything in memory is limited. When a limit is reached, a transaction waits for its due time.
 
 import { GidQueue } from '../gid-queue.ts';
-import type { AppliedEntry } from '../machine/index.ts';
+import { type AppliedEntry, IncompleteTransactionError } from '../machine/index.ts';
 import { SlotMap } from '../slot-map.ts';
-import { TargetGate } from '../targets/index.ts';
+import { TargetBacklog, TargetGate } from '../targets/index.ts';
 import {
   type BranchResult,
   isWhole,
@@ -36,6 +36,7 @@ import type { Room } from './target-places.ts';
 const RAMP_STEP_MS = 10;
 const SETTLE_POLL_MS = 5;
 /** If a due transaction finds the queue full, it is looked at again after this time. */
+const INCOMPLETE_RETRY_MS = 60_000;
 const READY_RETRY_MS = 1000;
 
 /** A transaction whose state is being read. If commands change it meanwhile, the newer state counts. */
@@ -46,6 +47,7 @@ interface Loading {
 
 export class Scheduler {
   readonly gate: TargetGate;
+  readonly backlog: TargetBacklog;
   readonly #ports: SchedulerPorts;
   readonly #config: SchedulerConfig;
   readonly #driver: Driver;
@@ -111,6 +113,7 @@ export class Scheduler {
       },
       config,
     );
+    this.backlog = new TargetBacklog(config);
     this.#retention = new Retention(ports, config);
   }
 
@@ -173,6 +176,7 @@ export class Scheduler {
     this.#driver.stop();
     this.#window.close();
     this.#retention.stop();
+    this.backlog.clear();
     this.#ports.targets.stopLeading();
     this.#ports.alerts?.stopLeading();
     this.#cancelRamp?.();
@@ -208,6 +212,7 @@ export class Scheduler {
     const changed = new Set<Run>();
     for (const { gid, after } of entry.changes) {
       if (after !== undefined) this.#ports.alerts?.see(after);
+      if (after === undefined || isFinal(after)) this.backlog.forget(gid);
       const run = this.#runs.get(gid);
       if (run !== undefined && after !== undefined) {
         this.#memoryBytes -= run.memoryBytes;
@@ -479,8 +484,23 @@ export class Scheduler {
         }
         this.#pump();
       },
-      (error: unknown) => this.#failed(error, 'reading a transaction'),
+      (error: unknown) => {
+        if (!(error instanceof IncompleteTransactionError))
+          this.#failed(error, 'reading a transaction');
+        else if (leadershipId === this.#leadershipId) this.#setAside(error, resumed);
+      },
     );
+  }
+
+  /** Every leader would fail on it in turn. So it waits for an operator, and nothing waits for it. */
+  #setAside(error: IncompleteTransactionError, resumed: boolean): void {
+    const { gid } = error;
+    this.#loading.delete(gid);
+    this.#resumedCount -= resumed ? 1 : 0;
+    this.#forgetForwarded(gid);
+    this.#ports.incomplete?.(error);
+    this.#window.rest(gid, this.#ports.logTimeNowMs() + INCOMPLETE_RETRY_MS, undefined);
+    this.#pump();
   }
 
   #start(transaction: Transaction, resumed: boolean): void {
@@ -521,6 +541,7 @@ export class Scheduler {
   }
 
   #resting(run: Run, lookMs: number | undefined): void {
+    if (!run.isFinal) this.backlog.rests(run.transaction, run.actions?.call ?? []);
     if (this.#runs.get(run.gid) !== run) {
       return;
     }

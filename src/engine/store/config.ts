@@ -39,6 +39,9 @@ export interface StoreConfig {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
+/** As much as a frame between nodes carries. Every record has come in one, whatever the settings were. */
+export const RECORD_BYTES_MAX = 520 * MIB;
+
 export const DEFAULT_STORE_CONFIG: StoreConfig = {
   flushIntervalMs: 500,
   flushBytes: 8 * MIB,
@@ -57,5 +60,5 @@ export const DEFAULT_STORE_CONFIG: StoreConfig = {
   compareKeysMax: 2_000,
   chunkBytesMax: 256 * KIB,
   receiveBatchBytes: MIB,
-  recordBytesMax: 64 * MIB,
+  recordBytesMax: RECORD_BYTES_MAX,
 };

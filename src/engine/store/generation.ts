@@ -64,6 +64,7 @@ export class Generation {
   readonly #lease: KvLease;
   readonly #sealed: SealedReader;
   readonly #records: RecordFilter;
+  readonly #lost: LostRecords;
   readonly #layers: StateLayers;
   readonly #apply: ApplyState;
   readonly #ledger: Ledger;
@@ -82,8 +83,9 @@ export class Generation {
     );
     this.#layers = new StateLayers(config.readCacheBytesMax, this.#records);
     const lost = new LostRecords(this.#layers, () => this.#lease.peek(), ports.onLostRecord);
+    this.#lost = lost;
     const parts = { layers: this.#layers, records: this.#records, lost, ...disk };
-    this.reader = new LayeredReader(parts, config);
+    this.reader = new LayeredReader(parts, config, ports.clock);
     const meta = start.meta ?? EMPTY_META;
     const { configuration } = start;
     this.#apply = new ApplyState(parts, { applied: meta, configuration }, config.overlayBytesMax);
@@ -165,7 +167,7 @@ export class Generation {
       flushingBytes: this.#layers.frozenBytes,
       readCacheBytes: this.#layers.cacheBytes,
       diskReadCount: this.#apply.diskReadCount,
-      damagedCount: this.#sealed.damagedCount,
+      damagedCount: this.#sealed.damagedCount + this.#lost.count,
       flush: this.#flusher.metrics,
       scrub: this.#scrub.metrics,
     };

@@ -1,7 +1,7 @@
 // The door of the state store.
 export type { ApplyTarget } from './apply-state.ts';
 export type { Stale, StaleReason } from './audit.ts';
-export { DEFAULT_STORE_CONFIG, type StoreConfig } from './config.ts';
+export { DEFAULT_STORE_CONFIG, RECORD_BYTES_MAX, type StoreConfig } from './config.ts';
 export { isStateLost, StoreError, type StoreErrorCode, StoreInvariantError } from './errors.ts';
 export { LevelKvOpener } from './level-kv.ts';
 export { lockFile } from './level-lock.ts';
@@ -28,7 +28,7 @@ export {
   type StoredImage,
   writeImage,
 } from './state-image.ts';
-export { readTransaction } from './state-reader.ts';
+export { readListed, readTransaction } from './state-reader.ts';
 export {
   generationPath,
   type OpenExpectation,

@@ -40,6 +40,11 @@ export class LostRecords {
     this.#onLost = onLost;
   }
 
+  /** Transactions that were found incomplete. */
+  get count(): number {
+    return this.#reported.size;
+  }
+
   /** @throws {IncompleteTransactionError} */
   requireNotBlocked(key: Key): void {
     const gid = this.#blocked.size === 0 ? undefined : this.#blocked.get(key);

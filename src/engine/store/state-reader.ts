@@ -3,7 +3,14 @@
 // The images (the overlays and a snapshot of LevelDB) are taken in the same turn of the event loop. So a read
 // never sees half of a flush or of an entry, however many pages it takes.
 
-import { type Key, readingOf, type StateReader, type WithPayloads } from '../machine/index.ts';
+import type { Clock } from '../../raft/index.ts';
+import {
+  IncompleteTransactionError,
+  type Key,
+  readingOf,
+  type StateReader,
+  type WithPayloads,
+} from '../machine/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import type { StoreConfig } from './config.ts';
 import type { KvLease } from './generation.ts';
@@ -14,12 +21,17 @@ import { type KeyRange, mergeRange } from './range-merge.ts';
 import type { SealedReader } from './sealed-reader.ts';
 import type { StateLayers } from './state-layers.ts';
 
+/** To decode so much takes about half a millisecond. */
+const LARGE_VALUE_BYTES = 128 * 1024;
+
 export class LayeredReader implements StateReader {
   readonly #layers: StateLayers;
   readonly #lease: KvLease;
   readonly #sealed: SealedReader;
   readonly #lost: LostRecords;
   readonly #config: StoreConfig;
+  readonly #clock: Pick<Clock, 'defer'>;
+  #largeTurn: Promise<void> = Promise.resolve();
 
   constructor(
     parts: {
@@ -29,7 +41,9 @@ export class LayeredReader implements StateReader {
       readonly lost: LostRecords;
     },
     config: StoreConfig,
+    clock: Pick<Clock, 'defer'>,
   ) {
+    this.#clock = clock;
     this.#layers = parts.layers;
     this.#lease = parts.lease;
     this.#sealed = parts.reader;
@@ -40,7 +54,7 @@ export class LayeredReader implements StateReader {
   /** @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED, IncompleteTransactionError} */
   async get(key: Key): Promise<Uint8Array | undefined> {
     const known = this.#layers.lookup(key);
-    if (known !== undefined) return known.value;
+    if (known !== undefined) return this.#inTurn(known.value);
     this.#lost.requireNotBlocked(key);
     try {
       return await this.#lease.use((kv) => this.#read(kv, key));
@@ -49,9 +63,16 @@ export class LayeredReader implements StateReader {
     }
   }
 
+  /** Large values are handed out one for each turn of the event loop, so that a burst of them delays no heartbeat. */
+  #inTurn<T extends Uint8Array | undefined>(value: T): T | Promise<T> {
+    if (value === undefined || value.length < LARGE_VALUE_BYTES) return value;
+    this.#largeTurn = this.#largeTurn.then(() => new Promise((done) => this.#clock.defer(done)));
+    return this.#largeTurn.then(() => value);
+  }
+
   async #read(kv: OrderedKv, key: Key): Promise<Uint8Array | undefined> {
     const name = toBytes(key);
-    const sealed = await kv.get(name);
+    const sealed = await this.#inTurn(await kv.get(name));
     if (sealed === undefined) this.#lost.missed(key);
     if (this.#sealed.isCurrent(kv, key, sealed)) return sealed && this.#sealed.open([name, sealed]);
     // Either it is stale, or it was written meanwhile. A synchronous read tells which.
@@ -93,7 +114,7 @@ function withoutBookkeeping(range: KeyRange): KeyRange {
 // ------------------------------------------------------------------------------------------------
 // Reads whole transactions: the machine says which keys one consists of, and this fetches them.
 
-/** Undefined: there is none. */
+/** Undefined: there is none. @throws {IncompleteTransactionError} */
 export async function readTransaction(
   reader: Pick<StateReader, 'get'>,
   gid: string,
@@ -105,4 +126,15 @@ export async function readTransaction(
     step = reading.next(await Promise.all(step.value.map((key) => reader.get(key))));
   }
   return step.value;
+}
+
+/** For whoever goes through many transactions, and must not fail because one of them lacks records. */
+export function readListed(
+  reader: Pick<StateReader, 'get'>,
+  gid: string,
+): Promise<Transaction | undefined> {
+  return readTransaction(reader, gid, 'withoutPayloads').catch((error: unknown) => {
+    if (error instanceof IncompleteTransactionError) return undefined;
+    throw error;
+  });
 }

@@ -78,6 +78,7 @@ const V1: Readonly<Record<EndpointName, Rule> & Record<string, Rule>> = {
   'GET /v1/transactions/{gid}/repairs': closed('txn:read'),
   'POST /v1/transactions/{gid}/retry': closed('txn:operate'),
   'POST /v1/transactions/{gid}/abort': closed('txn:operate'),
+  'POST /v1/transactions/{gid}/discard': closed('cluster:admin'),
   'POST /v1/transactions/{gid}/force-stop': closed('txn:operate'),
   // A new URL is sent the payload, and a dry run tells whether a guess of it is right.
   'POST /v1/transactions/{gid}/edit-branch': closed('payload:read'),

@@ -75,6 +75,8 @@ export function replicaConfig(config: Config): ReplicaConfig {
       callsPerTransactionMax: scheduler.callsPerTransactionMax,
       dueEntriesMax: scheduler.dueEntriesMax,
       dueWindowMs: scheduler.dueHorizonMs,
+      unfinishedMax: config.targets.unfinishedMax,
+      unfinishedBytesMax: config.targets.unfinishedBytesMax,
       releasePerSecond: config.targets.releasePerSecond,
       rampMs: scheduler.rampUpMs,
       commitEachResult: transactions.commitEachResult,

@@ -109,7 +109,7 @@ function resultReply(result: OperationResult): Reply {
     case 'error':
       // Every code of an invalid request tells clients that nothing is on record.
       if (result.code === ACCEPTED_BEFORE) return errorReply(undefined, result.message);
-      if (result.code === 'QUARANTINED')
+      if (result.code === 'QUARANTINED' || result.code === 'OVERLOADED')
         return errorReply(result.code, result.message, { retryAfterMs: 1000 });
       return result.code === 'FORBIDDEN' || result.code === 'UNAUTHENTICATED'
         ? errorReply(result.code, result.message)

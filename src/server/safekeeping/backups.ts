@@ -1,9 +1,10 @@
 // Makes a backup when its time has come, and deletes the old ones.
 //
-// Invariant: a file is deleted only if it has a name that a schedule gives, and `backup.keep` newer ones are whole.
+// Invariant: a file is deleted only if it has a name that a schedule gives, and `backup.keep` newer ones were read back.
 
 import { addAbortListener } from 'node:events';
 import { type StoredFile, stampOf } from './destination.ts';
+import { readBack } from './read-back.ts';
 import type { Shift } from './shift.ts';
 import { backupDueMs } from './status.ts';
 
@@ -24,6 +25,7 @@ export async function backUpIfDue(shift: Shift, isDoubted: boolean): Promise<num
   // A leader may have died after its file was whole, and before it could say so.
   const whole = (await shift.destination.list()).find(({ name }) => name === begun);
   const file = whole ?? (await backUp(shift, `${stampOf(nowMs)}.backup`));
+  await readBack(shift, file);
   await shift.succeeded(file, Date.parse(file.name.replace(NAME, '$1:$2:$3')));
   await deleteOld(shift);
   return 0;

@@ -84,6 +84,14 @@ export class Bucket implements Destination {
     throw new DestinationError('REFUSED', `${this.place} has too many files to list them`);
   }
 
+  async read(name: string, offset: number, length: number): Promise<Uint8Array> {
+    const headers = { range: `bytes=${offset}-${offset + length - 1}` };
+    const key = this.#prefix + name;
+    const { bytes } = await this.#ask({ method: 'GET', key, headers }, this.#signal);
+    // A store that ignores the range has sent the whole file.
+    return bytes.length > length ? bytes.subarray(offset, offset + length) : bytes;
+  }
+
   async remove(name: string): Promise<void> {
     await this.#ask({ method: 'DELETE', key: this.#prefix + name }, this.#signal);
   }

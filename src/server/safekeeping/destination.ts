@@ -20,6 +20,8 @@ export interface Destination {
   put(name: string, content: AsyncIterable<Uint8Array>): Promise<number>;
   /** The whole files that are in no further folder. */
   list(): Promise<readonly StoredFile[]>;
+  /** Up to `length` bytes from `offset`, which lies within the file. */
+  read(name: string, offset: number, length: number): Promise<Uint8Array>;
   remove(name: string): Promise<void>;
   /** Removes what is left if a process has died during the `put` of this name. A whole file stays. */
   tidy(name: string): Promise<void>;
@@ -28,9 +30,12 @@ export interface Destination {
 export class DestinationError extends Error {
   override readonly name = 'DestinationError';
   readonly code: 'UNAVAILABLE' | 'REFUSED';
+  /** What the store has answered. */
+  readonly status: number | undefined;
 
-  constructor(code: DestinationError['code'], message: string) {
+  constructor(code: DestinationError['code'], message: string, status?: number) {
     super(message);
+    this.status = status;
     this.code = code;
   }
 }

@@ -32,6 +32,7 @@ interface S3Request {
 
 interface S3Answer {
   readonly xml: string;
+  readonly bytes: Uint8Array;
   readonly etag: string;
 }
 
@@ -105,8 +106,9 @@ async function send(
   signal.addEventListener('abort', giveUp);
   try {
     const sent = await client.request({ method, path: url.pathname + url.search, headers, body });
-    const xml = (await wholeBody(sent.body, PIECES_MAX)).toString();
-    const answer = { xml, etag: String(sent.headers['etag'] ?? '') };
+    const bytes = await wholeBody(sent.body, PIECES_MAX);
+    const xml = sent.statusCode === 206 ? '' : bytes.toString();
+    const answer = { xml, bytes, etag: String(sent.headers['etag'] ?? '') };
     return failureOf(request, sent.statusCode, answer) ?? answer;
   } catch (error) {
     const { message, code = '' } = error as NodeJS.ErrnoException;
@@ -135,5 +137,6 @@ function failureOf(
   return new DestinationError(
     mayPass ? 'UNAVAILABLE' : 'REFUSED',
     `the store has answered a ${method} with status ${status} (${code})`,
+    status,
   );
 }

@@ -281,6 +281,8 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'alerts.retryDelayMs': number(1_001, 'replica.alerts.retryDelayMs'),
   'alerts.updateIntervalMs': number(1_002, 'replica.alerts.updateIntervalMs'),
   'alerts.quietMs': number(1_003, 'replica.alerts.quietMs'),
+  'targets.unfinishedMax': number(78, 'replica.scheduler.unfinishedMax'),
+  'targets.unfinishedBytesMax': number(7_900, 'replica.scheduler.unfinishedBytesMax'),
   'targets.releasePerSecond': number(77, 'replica.scheduler.releasePerSecond'),
   'alerts.inflightMax': number(7, 'replica.alerts.inflightMax'),
   'api.bodyBytesMax': {

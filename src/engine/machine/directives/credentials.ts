@@ -102,12 +102,12 @@ export function changeToken(
 
 /** Anybody with a role can log in and out at will, so the server audits these within bounds, and they have no deed. */
 export function logIn(
-  { state, actor, timeMs }: DirectiveContext,
+  { state, actor, timeMs, aheadMs = 0 }: DirectiveContext,
   { loginHash, expiresAtMs, grounds }: Pick<Login, 'loginHash' | 'expiresAtMs' | 'grounds'>,
 ): DirectiveOutcome<null> {
   const all = LOGINS.all(state);
   const own = all.filter(({ method, name }) => method === actor.method && name === actor.name);
-  const expired = all.find((login) => login.expiresAtMs <= timeMs);
+  const expired = all.find((login) => login.expiresAtMs <= timeMs - aheadMs);
   const oldest = all.length >= LOGINS.countMax ? all[0] : undefined;
   const ended = own.length >= LOGINS_PER_ACTOR_MAX ? own[0] : (expired ?? oldest);
   if (ended !== undefined) LOGINS.delete(state, ended.loginHash);

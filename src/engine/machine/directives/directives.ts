@@ -9,6 +9,7 @@ import type { DirectiveRequest } from '../types.ts';
 import { recordAlerts } from './alerts.ts';
 import { audit, note } from './audit.ts';
 import { changeToken, logIn, logOut, revokeLogin } from './credentials.ts';
+import { discardTransaction } from './discard.ts';
 import { advanceJob, startJob, stopJob } from './jobs.ts';
 import { holdInherited, repairTransaction } from './repairs.ts';
 import { purgeArchived, recordSafekeeping } from './safekeeping.ts';
@@ -41,6 +42,7 @@ const DIRECTIVES = {
   sweepOutbox,
   note,
   repairTransaction,
+  discardTransaction,
   holdInherited,
   startJob,
   advanceJob,

@@ -172,7 +172,7 @@ export function advanceJob(context: DirectiveContext, step: JobStep): DirectiveO
     job = touch(context, job, stored, members);
     count += 1;
     bytes += stateBytesOf(stored);
-    if (bytes < STEP_BYTES_MAX) continue;
+    if (bytes < STEP_BYTES_MAX && !context.table.hasReadEnough) continue;
     to = positionAfter(stored.state);
     break;
   }

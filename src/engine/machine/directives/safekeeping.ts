@@ -9,10 +9,9 @@
 //       a gid that is used again has another time of creation.
 
 import { hashPayload } from '../../transaction/index.ts';
-import { PURGED_PARTS_MAX, purge } from '../advance.ts';
+import { purge } from '../advance.ts';
 import type { DirectiveContext } from '../creation.ts';
 import { Catalog, type ReadableState } from '../documents.ts';
-import { stateKey } from '../keyspace.ts';
 import { timeJumpsOf } from '../time-jumps.ts';
 import { SETTINGS_HISTORY } from './settings.ts';
 import { OTHER_TERM } from './targets.ts';
@@ -64,19 +63,17 @@ export function recordSafekeeping(
   return { kind: 'done', answer: null };
 }
 
-/** Answers with the number of those that it has dealt with. It ends early after many parts. */
+/** Answers with the number of those that it has dealt with. It ends early when it has read enough. */
 export function purgeArchived(
   context: DirectiveContext,
   { archived }: { readonly archived: readonly Archived[] },
 ): DirectiveOutcome<number> {
   const jumps = timeJumpsOf(context.state);
-  let partCount = 0;
   let count = 0;
   for (const [gid, stateHash] of archived) {
-    if (partCount >= PURGED_PARTS_MAX) break;
-    const stored = context.state.get(stateKey(gid));
-    if (stored !== undefined && hashPayload(stored) === stateHash)
-      partCount += purge(context, gid, jumps);
+    if (context.table.hasReadEnough) break;
+    const stored = context.table.readState(gid);
+    if (stored !== undefined && hashPayload(stored) === stateHash) purge(context, gid, jumps);
     count += 1;
   }
   return { kind: 'done', answer: count };

@@ -1,9 +1,11 @@
 // Repairs of one transaction. A dry run plans on the newest state of this node what the leader plans again when it is meant.
 
-import type { AnswerOf } from '../../../contract/index.ts';
+import type { AnswerOf, CheckedInputOf } from '../../../contract/index.ts';
 import {
+  findRemains,
   INTEGRITY_VERSION,
   type Occasion,
+  objectionToDiscard,
   planMismatch,
   planRepair,
   possibleRepairs,
@@ -35,6 +37,7 @@ export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_
         repairs: shownRepairs(stored),
       };
     },
+    'POST /v1/transactions/{gid}/discard': discard,
     'POST /v1/transactions/{gid}/retry': (input, call) =>
       repair({ ...input, action: 'retry' }, call),
     'POST /v1/transactions/{gid}/abort': (input, call) =>
@@ -134,6 +137,18 @@ async function reportOf(request: RepairRequest & { readonly gid: string }, call:
   const plan = planRepair(stored, request, occasion);
   if (plan.kind === 'refused') throw new ApiError(plan.code, plan.message);
   return repairReport(stored, request, plan, occasion);
+}
+
+async function discard(
+  { gid, reason, dryRun }: CheckedInputOf<'POST /v1/transactions/{gid}/discard'>,
+  call: Call,
+): Promise<AnswerOf<'POST /v1/transactions/{gid}/discard'>> {
+  const { store, directives } = call.replica;
+  const remains = { gid, keys: await call.read(() => findRemains(store.reader, gid)) };
+  const objection = objectionToDiscard(directives.state, remains);
+  if (objection?.kind === 'refused') throw new ApiError(objection.code, objection.message);
+  const index = dryRun ? null : (await call.direct('discardTransaction', remains, reason)).index;
+  return { gid, keyCount: remains.keys.length, index };
 }
 
 async function find(gid: string, call: Call): Promise<Transaction> {

@@ -141,6 +141,17 @@ export const TRANSACTION_SECTIONS = {
     grpcTlsPrivateKeyFile: text('', 'PEM file with the private key of this certificate.'),
   },
   targets: {
+    unfinishedMax: live(
+      count(
+        200_000,
+        1,
+        1_000_000,
+        'How many unfinished transactions may wait for one target. New ones for it are then refused with `OVERLOADED`.',
+      ),
+    ),
+    unfinishedBytesMax: live(
+      bytes(2 * 1024 ** 3, 1024, 1024 ** 4, 'The same for the bytes of their payloads.'),
+    ),
     releasePerSecond: live(
       count(
         500,

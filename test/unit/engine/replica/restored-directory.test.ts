@@ -63,7 +63,7 @@ async function commitThenRestore(isNoticed: boolean) {
   return scene;
 }
 
-it('P1, SK3: a known copy waits for the only node that has the commit', async () => {
+it('P1, start-check.ts SK3: a known copy waits for the only node that has the commit', async () => {
   const { cluster, leader, restored, other } = await commitThenRestore(true);
   restored.start();
   other.start();
@@ -77,7 +77,7 @@ it('P1, SK3: a known copy waits for the only node that has the commit', async ()
   for (const at of [0, 1, 2]) expect(await cluster.statusOf(at, 'paid')).toBe('prepared');
 });
 
-it('P1, SK2: a copy that nobody has noticed elects no log that is behind a voter which it reaches', async () => {
+it('P1, start-check.ts SK2: a copy that nobody has noticed elects no log that is behind a voter which it reaches', async () => {
   const { cluster, leader, restored, other } = await commitThenRestore(false);
   restored.start();
   other.start();

@@ -80,7 +80,7 @@ test('a directory is repaired only once', async () => {
   expect(lines).toEqual([expect.stringContaining('compacting')]);
 });
 
-test('SF1: no snapshot outlives two batches', async () => {
+test('snapshot-fence.ts SF1: no snapshot outlives two batches', async () => {
   const kv = await opener.open(directory);
   const snapshot = kv.snapshot();
   await put(kv, 'k', '1');

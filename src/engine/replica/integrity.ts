@@ -1,0 +1,85 @@
+// Puts together the checks by which a replica finds out that its own data cannot be trusted.
+//
+// Each of them ends in a mark in the data directory and a restart (marks.ts).
+
+import type { Fatal, RaftNode } from '../../raft/index.ts';
+import type { Identity, SegmentedLog } from '../log/index.ts';
+import {
+  type Consensus,
+  type ForwardTransport,
+  forwardAnswer,
+  type Questions,
+} from '../operations/index.ts';
+import type { Store } from '../store/index.ts';
+import { LostRecordCheck } from './lost-record-check.ts';
+import { COPY_MARK, clearMark, REBUILD_MARK, restartWith } from './marks.ts';
+import type { ReplicaConfig, ReplicaPorts } from './ports.ts';
+import { StartCheck } from './start-check.ts';
+import { StateComparison } from './state-comparison.ts';
+
+/** `raft` and `coordinator` are read only once the replica has started. */
+interface Checked {
+  readonly identity: Identity;
+  readonly bootId: number;
+  readonly log: SegmentedLog;
+  readonly store: Store;
+  readonly questions: Questions;
+  readonly raft: Pick<RaftNode, 'status' | 'readIndex' | 'durableIndex'>;
+  readonly coordinator: { start(): void };
+}
+
+interface Surroundings {
+  readonly ports: ReplicaPorts;
+  readonly config: ReplicaConfig;
+  readonly fatal: Fatal;
+  readonly forward: ForwardTransport;
+}
+
+interface IntegrityChecks {
+  readonly start: StartCheck;
+  readonly lostRecords: LostRecordCheck;
+  readonly comparison: StateComparison;
+}
+
+export function integrityChecks(
+  replica: Checked,
+  { ports, config, fatal, forward }: Surroundings,
+  isCopy: boolean,
+  consensus: Consensus,
+): IntegrityChecks {
+  const { bootId, log, store, questions } = replica;
+  const { files, clock, logger } = ports;
+  const { directory } = config;
+  const shared = { nodeId: replica.identity.nodeId, bootId, store, questions, clock, logger };
+  const rebuild = (context: Readonly<Record<string, unknown>>): void =>
+    restartWith(REBUILD_MARK, ports, directory, context);
+  return {
+    start: new StartCheck({
+      ...shared,
+      isCopy,
+      raft: () => replica.raft,
+      fatal,
+      electionTimeoutMs: config.raft.electionTimeoutMs,
+      onVerified: () => {
+        replica.coordinator.start();
+        if (!isCopy) return;
+        logger.info({}, 'the copied data directory has caught up');
+        // If the mark stays, the next start is only as careful as this one.
+        clearMark(files, directory, COPY_MARK).catch(() => undefined);
+      },
+      onRolledBack: (context) => restartWith(COPY_MARK, ports, directory, context),
+    }),
+    lostRecords: new LostRecordCheck({ ...shared, rebuild }),
+    comparison: new StateComparison(
+      {
+        ...shared,
+        consensus,
+        fatal: ports.fatal,
+        hasRoom: () => !log.isSpaceLow(),
+        send: (to, answer) => forwardAnswer(forward, to, answer),
+        rebuild,
+      },
+      config.store,
+    ),
+  };
+}

@@ -1,0 +1,104 @@
+// Counts on the leader the unfinished transactions that wait for each target, so that a dead service cannot fill every disk.
+//
+// A transaction is counted when the scheduler puts it to rest, so those that end at once cost nothing here. A new leader
+// looks at every unfinished transaction, and so has counted them all when its takeover ends.
+
+import { type Transaction, targetNameOf } from '../transaction/index.ts';
+
+export interface BacklogConfig {
+  /** From this many unfinished transactions on, or this many bytes of them, a target gets no new ones. */
+  readonly unfinishedMax: number;
+  readonly unfinishedBytesMax: number;
+}
+
+interface Share {
+  readonly target: string;
+  count: number;
+  bytes: number;
+}
+
+/** One transaction counts for so many targets at most. */
+const TARGETS_OF_ONE_MAX = 4;
+/** So many full targets are counted exactly. Beyond that, the floor of free disk space is the limit. */
+const FULL_TARGETS_MAX = 4;
+
+export class TargetBacklog {
+  readonly #config: BacklogConfig;
+  readonly #shares = new Map<string, Share>();
+  readonly #byGid = new Map<
+    string,
+    { readonly shares: readonly Share[]; readonly bytes: number }
+  >();
+  /** Replaced, never changed, because an entry keeps the one that it was executed with. */
+  #full: ReadonlySet<string> | undefined;
+  #judgedBy = '';
+
+  constructor(config: BacklogConfig) {
+    this.#config = config;
+  }
+
+  /** Undefined: none. */
+  fullTargets(): ReadonlySet<string> | undefined {
+    if (this.#shares.size === 0) return undefined;
+    // The settings are live.
+    const limits = `${this.#config.unfinishedMax} ${this.#config.unfinishedBytesMax}`;
+    if (limits !== this.#judgedBy) for (const share of this.#shares.values()) this.#judge(share);
+    this.#judgedBy = limits;
+    return this.#full;
+  }
+
+  /** `wanted`: the rows that are due, and could not be called. */
+  rests({ definition, state }: Transaction, wanted: readonly number[]): void {
+    const { gid } = definition;
+    this.forget(gid);
+    const targets = new Set<string>();
+    for (const [row, { status, attemptCount }] of state.branches.entries()) {
+      if (targets.size === TARGETS_OF_ONE_MAX) break;
+      const isWaiting = status === 'prepared' && (attemptCount > 0 || row === wanted[0]);
+      if (isWaiting) targets.add(targetNameOf(definition.branches[row]?.url ?? ''));
+    }
+    targets.delete('');
+    if (targets.size === 0) return;
+    if (this.#byGid.size >= FULL_TARGETS_MAX * this.#config.unfinishedMax) return;
+    let bytes = definition.customData.length;
+    for (const { length } of definition.payloads) bytes += length;
+    const shares = [...targets].map((target) => this.#shareOf(target));
+    this.#byGid.set(gid, { shares, bytes });
+    for (const share of shares) this.#add(share, 1, bytes);
+  }
+
+  forget(gid: string): void {
+    const counted = this.#byGid.size === 0 ? undefined : this.#byGid.get(gid);
+    if (counted === undefined) return;
+    this.#byGid.delete(gid);
+    for (const share of counted.shares) this.#add(share, -1, -counted.bytes);
+  }
+
+  clear(): void {
+    this.#shares.clear();
+    this.#byGid.clear();
+    this.#full = undefined;
+  }
+
+  #shareOf(target: string): Share {
+    const share = this.#shares.get(target) ?? { target, count: 0, bytes: 0 };
+    this.#shares.set(target, share);
+    return share;
+  }
+
+  #add(share: Share, count: number, bytes: number): void {
+    share.count += count;
+    share.bytes += bytes;
+    if (share.count === 0) this.#shares.delete(share.target);
+    this.#judge(share);
+  }
+
+  #judge({ target, count, bytes }: Share): void {
+    const isFull = count >= this.#config.unfinishedMax || bytes >= this.#config.unfinishedBytesMax;
+    if (isFull === (this.#full?.has(target) ?? false)) return;
+    const full = new Set(this.#full);
+    if (isFull) full.add(target);
+    else full.delete(target);
+    this.#full = full.size === 0 ? undefined : full;
+  }
+}

@@ -1,0 +1,45 @@
+// Calls of a file system that may hang, such as a network mount, and how the process ends in spite of them.
+//
+// Such a call cannot be cancelled. It keeps a thread of Node's pool, and a normal exit waits for all of these threads.
+
+/** Of the pool's 16 threads, the log and the store need the rest. */
+const HUNG_MAX = 4;
+/** At an exit, a call that is this old is taken for hung. */
+const EXIT_PATIENCE_MS = 1_000;
+
+const running = new Set<{ readonly place: string; readonly sinceMs: number; isHung: boolean }>();
+
+/** Rejects when `call` has not ended in time, and at once while an earlier call at the same place still hangs. */
+export function watched<T>(place: string, timeoutMs: number, call: () => Promise<T>): Promise<T> {
+  const hung = [...running].filter(({ isHung }) => isHung);
+  const blocking = hung.length >= HUNG_MAX ? hung[0] : hung.find((one) => one.place === place);
+  if (blocking !== undefined) return Promise.reject(hangs(blocking.place));
+  const own = { place, sinceMs: performance.now(), isHung: false };
+  running.add(own);
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => {
+      own.isHung = true;
+      reject(hangs(place));
+    }, timeoutMs);
+    call()
+      .finally(() => {
+        clearTimeout(timer);
+        running.delete(own);
+      })
+      .then(resolve, reject);
+  });
+}
+
+/** With a call that hangs, only SIGKILL ends the process. Supervisors restart it then. */
+export function exitProcess(code: number): never {
+  const nowMs = performance.now();
+  if ([...running].some(({ sinceMs, isHung }) => isHung || nowMs - sinceMs >= EXIT_PATIENCE_MS)) {
+    // After the other listeners, which flush the log.
+    process.on('exit', () => process.kill(process.pid, 'SIGKILL'));
+  }
+  process.exit(code);
+}
+
+function hangs(place: string): Error {
+  return new Error(`the file system of ${place} does not answer`);
+}
