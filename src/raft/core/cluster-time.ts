@@ -9,8 +9,8 @@
 // leader, it steps forward by up to a minute.
 //
 // More than that is a jump. One bad time server can move a majority of the clocks, and cluster time cannot come back.
-// So it jumps at once only after an outage of up to a week, which no monotonic clock has measured. Otherwise the
-// clocks must stay ahead for a quarter of an hour first.
+// So it jumps at once only in a new or restored cluster, and after an outage of up to a week, which no monotonic clock
+// has measured. Otherwise the clocks must stay ahead for a quarter of an hour first.
 //
 // Invariants
 //   CT1. The time is an integer and never decreases. It never depends on one wall clock alone, except in a cluster
@@ -177,7 +177,7 @@ export class ClusterClock {
     if (!isAtOnce && nowMs - this.#heldSinceMs < JUMP_HOLD_MS) return;
     this.#heldSinceMs = undefined;
     this.#timeMs += byMs;
-    const isOutage = isAtOnce && this.#continuity === 'outage';
+    const isOutage = isAtOnce && byMs <= AT_ONCE_MS_MAX.outage;
     this.#jump = {
       byMs: byMs + (this.#jump?.byMs ?? 0),
       outageSinceMs: isOutage ? this.#startMs : undefined,

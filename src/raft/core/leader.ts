@@ -105,7 +105,10 @@ function newLeaderState(state: CoreState): LeaderState {
 function newClock(state: CoreState): ClusterClock {
   const { lastTimeMs, lastCommands, now } = state;
   if (lastTimeMs === 0) return new ClusterClock(firstTimeMs(state), now, 'newCluster');
-  if (lastCommands.atMs === undefined) return new ClusterClock(lastTimeMs, now, 'outage');
+  if (lastCommands.atMs === undefined) {
+    // In its first boot, it continues a backup, and an operator is at hand.
+    return new ClusterClock(lastTimeMs, now, state.bootId === 1 ? 'newCluster' : 'outage');
+  }
   // This process has measured the time without a leader, so no wall clock has to be believed for it.
   const measuredMs = lastCommands.timeMs + (now.monotonicMs - lastCommands.atMs);
   return new ClusterClock(Math.max(lastTimeMs, measuredMs), now, 'measured');

@@ -86,8 +86,13 @@ describe('a node that was restored from a backup of last week', () => {
     const ports = { files: disk.files, kvOpener: disk.opener, clock, fatal, caller };
     replica = await of(
       LocalReplica.open(
-        { ...ports, random: new SeededRandom(2), logger: SILENT, connect: () => ALONE },
-        CONFIG,
+        {
+          ...ports,
+          random: new SeededRandom(2),
+          logger: SILENT,
+          connect: () => ALONE,
+        },
+        { ...CONFIG, outageProbationMs: 1_000 },
       ),
     );
     replica.start();
@@ -101,7 +106,7 @@ describe('a node that was restored from a backup of last week', () => {
     callCount = 0;
     called = [];
     const old = new Replica();
-    old.nowMs = clock.wallMs() - 7 * DAY_MS;
+    old.nowMs = clock.wallMs() - 6 * DAY_MS;
     old.submit(sagaInput('running', 1));
     old.prepare(bareInput('late', { type: 'tcc' }));
     old.submit(sagaInput('expired', 1));

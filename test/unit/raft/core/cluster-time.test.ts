@@ -166,6 +166,12 @@ describe('when a majority of the clocks is far ahead', () => {
     },
   );
 
+  test('a restored cluster follows at once, but a long gap does not count for retention', () => {
+    const clock = new ClusterClock(EPOCH, at(0), 'newCluster');
+    expect(look(clock, 0, 30 * DAY)).toBe(30 * DAY);
+    expect(clock.takeJump()).toEqual({ byMs: 30 * DAY, outageSinceMs: undefined });
+  });
+
   test('clocks that are corrected meanwhile leave no trace', () => {
     const clock = new ClusterClock(EPOCH, at(0), 'measured');
     look(clock, 0, 365 * DAY);
