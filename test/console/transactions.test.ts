@@ -177,6 +177,8 @@ describe('one transaction', () => {
     await page.getByLabel('URL', { exact: true }).fill(` ${target}/pay?<b> `);
     await page.getByText('Replace the payload').click();
     await page.getByLabel('New payload').fill('三十');
+    await sees(page.getByRole('dialog'), 'may have taken effect');
+    await page.getByText('Force it').click();
     await carryOut(page, 'Edit the call');
     await sees(page, '/pay?<b>');
     await expect.poll(() => service.calls.at(-1)?.body).toBe('三十');

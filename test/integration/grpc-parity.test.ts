@@ -505,9 +505,7 @@ async function observe(scenario: Scenario, ask: Ask, nodeId: number): Promise<un
     path,
     message: message.toString('base64'),
     metadata: Object.fromEntries(
-      Object.entries(metadata.getMap()).filter(
-        ([key]) => key !== 'user-agent' && key !== 'assent-cluster-id',
-      ),
+      Object.entries(metadata.getMap()).filter(([key]) => key !== 'user-agent'),
     ),
   }));
   return normalised({ answers, view, calls: busi.order(gid), requests }, gid);
@@ -529,9 +527,11 @@ describe.each([
       answers: Answer[];
       view: { transaction: Body | null; branches: Body[] };
       calls: string[];
-      requests: { message: string }[];
+      requests: { message: string; metadata: object }[];
     }[];
     expect(first?.calls).toEqual(s.calls);
+    for (const { metadata } of first?.requests ?? [])
+      expect(metadata).toHaveProperty('assent-cluster-id', expect.stringMatching(/^\w/));
     if (s.messages !== undefined) {
       const messages = first?.requests.map(({ message }) => Buffer.from(message, 'base64'));
       expect(messages?.map(String)).toEqual(s.messages);

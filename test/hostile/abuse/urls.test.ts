@@ -29,7 +29,9 @@ describe('with the defaults', () => {
     const deny = (value: string | null) =>
       victim.node.v1('POST /v1/settings', { values: { 'egress.deny': value } });
     await deny(`127.0.0.1:${denied.port}`);
-    onTestFinished(async () => void (await deny(null)));
+    onTestFinished(async () => {
+      await deny(null);
+    });
     return denied;
   }
 
