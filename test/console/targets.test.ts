@@ -97,7 +97,10 @@ describe('the pages of targets and alerts', () => {
     await page.getByRole('main').getByRole('link', { name: 'Targets' }).click();
     await button(page, 'Check a URL').click();
     // No step may lead to the cluster itself.
-    await page.getByRole('dialog').getByLabel('URL').fill(new URL('/v1/node', page.url()).href);
+    await page
+      .getByRole('dialog')
+      .getByLabel('URL')
+      .fill(`${(await stage.cluster.leader()).url}/v1/node`);
     await page.keyboard.press('Enter');
     await shows(page.getByRole('dialog'), 'Denied');
   });
