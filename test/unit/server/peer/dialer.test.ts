@@ -26,6 +26,7 @@ it('a connection to itself means that nobody listens, and leaves the port to the
       {
         host: '127.0.0.1',
         port,
+        secrets: () => ({ keys: [], allowsUnsealed: true }),
         hello: () => Buffer.from('hello'),
         judge: () => {
           throw new Error('there is nobody to judge');
