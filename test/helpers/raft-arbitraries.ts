@@ -100,12 +100,20 @@ export function anyMessage(): fc.Arbitrary<Message> {
       ...commit,
       endedTransferId: anyUint(),
     }),
-    fc.record({
-      ...envelope,
-      ...kind('heartbeatResponse'),
-      round: anyUint(),
-      wallMs: anyUint(),
-    }),
+    fc
+      .record({
+        ...envelope,
+        ...kind('heartbeatResponse'),
+        round: anyUint(),
+        wallMs: anyUint(),
+      })
+      .chain((answer) =>
+        fc.constantFrom(
+          answer,
+          { ...answer, recovering: true as const },
+          { ...answer, lacksRoom: true as const, recovering: true as const },
+        ),
+      ),
     fc.record({ ...envelope, ...kind('timeoutNow'), transferId: anyUint() }),
     fc.record({ ...envelope, ...kind('readIndexRequest'), requestId: anyUint() }),
     fc.record({

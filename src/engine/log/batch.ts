@@ -19,6 +19,7 @@
 //       the last record of the batch before. So a batch is valid in one place only.
 //   C3. The header says how long the batch is, and how many of its sectors are almost empty by their content.
 //       If there are more empty ones, a sector was lost in a crash.
+//   C4. A batch ends with padding, which is not zero. So a write that ended within its last sector shows.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
@@ -91,7 +92,9 @@ export function sizeBatch(records: readonly LogRecord[]): Sized {
   for (const { payload } of fields) {
     recordsBytes += RECORD_HEADER_BYTES + alignUp(payload.length, RECORD_ALIGNMENT);
   }
-  return { fields, recordsBytes, extentBytes: alignUp(HEADER_BYTES + recordsBytes, SECTOR_BYTES) };
+  // Always with some padding (C4).
+  const extentBytes = alignUp(HEADER_BYTES + recordsBytes + RECORD_ALIGNMENT, SECTOR_BYTES);
+  return { fields, recordsBytes, extentBytes };
 }
 
 export class BatchEncoder {
@@ -208,6 +211,18 @@ export function parseBatchHeader(
     endChain: buffer.readUInt32BE(44),
     touchesFrom: readUint(buffer, 48),
   };
+}
+
+/** Whether the write of this batch stopped within its last sector (C4). Older versions did not always pad. */
+export function endsEarly(extent: Uint8Array, { recordsBytes, extentBytes }: BatchHeader): boolean {
+  if (HEADER_BYTES + recordsBytes === extentBytes) return false;
+  // The padding has four bits in each byte, so no flipped bit makes a zero of it.
+  return extent[extentBytes - 1] === 0;
+}
+
+/** Whether the write of a batch stopped within its header. Otherwise a record or padding follows that. */
+export function endsInHeader(sector: Uint8Array): boolean {
+  return sector.subarray(HEADER_BYTES).every((byte) => byte === 0);
 }
 
 interface CheckedRecord {

@@ -4,7 +4,7 @@
 // starts"). Does not own: what is done about it (opening.ts).
 //
 //   clean      nothing follows
-//   torn       the last batch, with a sector inside its extent that never reached the disk
+//   torn       the last batch, with a sector inside its extent that never reached the disk, or only in part
 //   damaged    something valid follows, so this was acknowledged
 //   ambiguous  the last batch, complete, and its checksums do not match
 //
@@ -13,7 +13,14 @@
 
 import { Buffer } from 'node:buffer';
 import type { RecoveringInfo } from '../../raft/index.ts';
-import { type BatchHeader, type PlacedRecord, parseBatchHeader, parseRecords } from './batch.ts';
+import {
+  type BatchHeader,
+  endsEarly,
+  endsInHeader,
+  type PlacedRecord,
+  parseBatchHeader,
+  parseRecords,
+} from './batch.ts';
 import { countZeroSectors, isThinSector, SECTOR_BYTES, segmentName } from './layout.ts';
 import type { Replay } from './replay.ts';
 import type { SectorReader } from './segment.ts';
@@ -106,16 +113,17 @@ async function inspectTail(
     const missing = countZeroSectors(extent) - header.thinSectors;
     const rest = await scanRest(context, offset + header.extentBytes);
     if (rest.validBatch) return { kind: 'damaged' };
-    return missing > 0
+    return missing > 0 || endsEarly(extent, header)
       ? { kind: 'torn', from: offset, to: rest.writtenEnd }
       : { kind: 'ambiguous' };
   }
   const sector = (await context.reader.read(offset, SECTOR_BYTES)).slice();
   const rest = await scanRest(context, offset + SECTOR_BYTES);
   if (rest.validBatch) return { kind: 'damaged' };
-  if (!isThinSector(sector, 0)) return { kind: 'ambiguous' };
+  const isBegun = !isThinSector(sector, 0);
+  if (isBegun && !endsInHeader(sector)) return { kind: 'ambiguous' };
   // Its first sector is one that is missing; the rest of the batch may stand.
-  if (rest.solid) return { kind: 'torn', from: offset, to: rest.writtenEnd };
+  if (isBegun || rest.solid) return { kind: 'torn', from: offset, to: rest.writtenEnd };
   return { kind: 'clean' };
 }
 

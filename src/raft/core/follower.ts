@@ -16,7 +16,7 @@
 
 import { assertThat } from './assert.ts';
 import { entryBytes } from './log/window.ts';
-import { isMember } from './membership.ts';
+import { clusterVersionOf, isMember } from './membership.ts';
 import { repeatForwardedReads } from './read-index.ts';
 import { becomeFollower, type CoreState } from './state.ts';
 import { noteEndedTransfers } from './transfer.ts';
@@ -31,6 +31,9 @@ import type {
   SnapshotMeta,
   Term,
 } from './types.ts';
+
+/** Older versions refuse a flag that they do not know. */
+const RECOVERING_FLAG_VERSION = 5;
 
 // ------------------------------------------------------------------------------------- the leader
 
@@ -71,6 +74,8 @@ function answerHeartbeat(state: CoreState, message: Heartbeat): void {
     round: message.round,
     wallMs: state.now.wallMs,
     ...(state.lacksRoomSinceMs !== undefined && { lacksRoom: true }),
+    ...(state.recovering &&
+      clusterVersionOf(state.configuration) >= RECOVERING_FLAG_VERSION && { recovering: true }),
   });
 }
 

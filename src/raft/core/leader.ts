@@ -243,6 +243,7 @@ export function onHeartbeatResponse(
   if (round >= leader.firstRound && round <= state.round) {
     if (round > peer.ackedRound) peer.ackedRound = round;
     peer.lacksRoom = message.lacksRoom === true;
+    peer.isRecovering = message.recovering === true;
     const sentAtMs = leader.roundTimes.sentAt(round);
     if (sentAtMs !== undefined) {
       leader.clock.sample(peer.nodeId, message.wallMs, sentAtMs, state.now);

@@ -188,6 +188,8 @@ export interface HeartbeatResponse extends MessageBase {
   readonly wallMs: WallMs;
   /** The log of the responder has no room for new work, so it would be a poor leader. */
   readonly lacksRoom?: true;
+  /** The responder does not vote at present. Said from cluster version 5 on. */
+  readonly recovering?: true;
 }
 export interface TimeoutNow extends MessageBase {
   readonly kind: 'timeoutNow';

@@ -9,7 +9,7 @@
 // Invariants: the entries of a decoded append follow its `prevLogIndex` without a gap, because a gap would
 // get into the log of the follower. Entry bytes are views of the frame.
 
-import type { AppendEntries, Entry, Message } from '../core/index.ts';
+import type { AppendEntries, Entry, HeartbeatResponse, Message } from '../core/index.ts';
 import { ByteReader, ByteWriter, CodecError } from './bytes.ts';
 import { decodeEntry, encodeEntry } from './entry-codec.ts';
 
@@ -17,6 +17,9 @@ const MESSAGE_VERSION = 2;
 const UINT_BYTES = 8;
 const HEADER_BYTES = 2 + 4 * UINT_BYTES;
 const APPEND_HEADER_BYTES = 4 * UINT_BYTES + 4;
+
+const LACKS_ROOM = 1;
+const RECOVERING = 2;
 
 const KIND_CODES = {
   preVote: 1,
@@ -72,7 +75,7 @@ function bodySize(message: Message): number {
     case 'heartbeat':
       return 4 * UINT_BYTES;
     case 'heartbeatResponse':
-      return 2 * UINT_BYTES + (message.lacksRoom ? 1 : 0);
+      return 2 * UINT_BYTES + (flagsOf(message) === 0 ? 0 : 1);
     case 'timeoutNow':
     case 'readIndexRequest':
       return UINT_BYTES;
@@ -125,7 +128,7 @@ function writeBody(writer: ByteWriter, message: Message): void {
       writer.uint(message.round);
       writer.uint(message.wallMs);
       // Left out otherwise, so that versions 0.3 and 0.4 can read the message.
-      if (message.lacksRoom) writer.u8(1);
+      if (flagsOf(message) !== 0) writer.u8(flagsOf(message));
       return;
     case 'timeoutNow':
       writer.uint(message.transferId);
@@ -223,7 +226,7 @@ function readBody(reader: ByteReader, kind: Message['kind'], envelope: Envelope)
         kind,
         round: reader.uint(),
         wallMs: reader.uint(),
-        ...(reader.remaining > 0 && readLacksRoom(reader)),
+        ...(reader.remaining > 0 && readFlags(reader)),
       };
     case 'timeoutNow':
       return { ...envelope, kind, transferId: reader.uint() };
@@ -290,8 +293,19 @@ function readAppendResponse(reader: ByteReader, envelope: Envelope): Message {
   };
 }
 
-function readLacksRoom(reader: ByteReader): { readonly lacksRoom: true } {
-  if (!reader.bool())
-    throw new CodecError('malformed', 'a flag that is only written when it is set');
-  return { lacksRoom: true };
+type Flags = Pick<HeartbeatResponse, 'lacksRoom' | 'recovering'>;
+
+function flagsOf({ lacksRoom, recovering }: Flags): number {
+  return (lacksRoom ? LACKS_ROOM : 0) | (recovering ? RECOVERING : 0);
+}
+
+function readFlags(reader: ByteReader): Flags {
+  const flags = reader.u8();
+  if (flags === 0 || flags > (LACKS_ROOM | RECOVERING)) {
+    throw new CodecError('malformed', `flags ${flags}, which are never written`);
+  }
+  return {
+    ...((flags & LACKS_ROOM) !== 0 && { lacksRoom: true }),
+    ...((flags & RECOVERING) !== 0 && { recovering: true }),
+  };
 }

@@ -59,10 +59,23 @@ interface Received {
   state: 'offered' | 'installing';
 }
 
+/** Streams in a row that have failed, to one start of a node. */
+interface Failures {
+  readonly toBoot: BootId;
+  readonly count: number;
+  readonly untilMs: number;
+}
+
+/** Exponential backoff begins after this many, so that a node without room is not sent the whole state again and again. */
+const FAILURES_FORGIVEN = 2;
+const BACKOFF_MS_MIN = 1_000;
+const BACKOFF_MS_MAX = 60_000;
+
 export class Snapshots {
   readonly #deps: SnapshotsDeps;
   readonly #sending = new Map<NodeId, Sending>();
   readonly #pins = new Map<NodeId, LogPin>();
+  readonly #failures = new Map<NodeId, Failures>();
   #receiving = false;
   #received: Received | undefined;
   #stopped = false;
@@ -100,8 +113,10 @@ export class Snapshots {
       this.#sending.delete(to);
       earlier.giveUp(receiverRestarted());
     }
+    const failures = this.#failures.get(to);
+    const isBackingOff = failures?.toBoot === toBoot && clock.monotonicMs() < failures.untilMs;
     // One to the same start of the node is left from an earlier time as the leader.
-    if (this.#sending.has(to) || this.#sending.size >= limits.snapshotSendsMax) {
+    if (isBackingOff || this.#sending.has(to) || this.#sending.size >= limits.snapshotSendsMax) {
       clock.defer(() => dispatch({ kind: 'snapshotSent', to, toBoot, meta: undefined, ok: false }));
       return;
     }
@@ -260,7 +275,17 @@ export class Snapshots {
     if (error === undefined) sending.pin.snapshotSent(this.#deps.clock.monotonicMs());
     else this.#pins.delete(to);
     const { toBoot } = sending;
+    if (error === undefined) this.#failures.delete(to);
+    else this.#noteFailure(to, toBoot);
     this.#deps.dispatch({ kind: 'snapshotSent', to, toBoot, meta, ok: meta !== undefined });
+  }
+
+  #noteFailure(to: NodeId, toBoot: BootId): void {
+    const before = this.#failures.get(to);
+    const count = before?.toBoot === toBoot ? before.count + 1 : 1;
+    const doublings = count - FAILURES_FORGIVEN - 1;
+    const delayMs = doublings < 0 ? 0 : Math.min(BACKOFF_MS_MIN * 2 ** doublings, BACKOFF_MS_MAX);
+    this.#failures.set(to, { toBoot, count, untilMs: this.#deps.clock.monotonicMs() + delayMs });
   }
 }
 

@@ -48,6 +48,7 @@ export const CONFIG: RaftConfig = {
 export interface ScenarioOptions {
   readonly nodes: number;
   readonly learners?: number;
+  readonly version?: number;
   /** Further nodes that run, and that no configuration names yet. */
   readonly newcomers?: number;
   readonly config?: Partial<RaftConfig>;
@@ -432,6 +433,7 @@ export class ScenarioCluster {
     this.configuration = {
       voters: ids.slice(0, options.nodes),
       outgoing: [],
+      ...(options.version === undefined ? {} : { version: options.version }),
       learners: ids.slice(options.nodes),
       learnersNext: [],
       members: ids.map((nodeId) => ({ nodeId, birthId: `birth${nodeId}` })),

@@ -22,6 +22,27 @@ describe('a new node', () => {
     expect(leader.commitIndex).toBe(lastIndex);
   });
 
+  test('is not promoted while it recovers, although it has the whole log', () => {
+    const { cluster, leader } = serving({ nodes: 3, learners: 1, version: 5 });
+    const node = cluster.node(4);
+    node.crash();
+    node.disk.damage(2);
+    node.start();
+    // Its request for the index that heals it is the one message that does not arrive.
+    const exchange = (): void => {
+      cluster.advanceOnly(1, HEARTBEAT);
+      exchangeHeartbeats(cluster);
+      exchangeAppends(cluster, [2, 3, 4]);
+    };
+    for (let round = 0; round < 4; round += 1) exchange();
+    expect([node.status.recovering, leader.peer(4).matchIndex]).toEqual([true, leader.commitIndex]);
+    leader.change({ promote: [4] });
+    exchange();
+    expect(votersInLog(leader)).toEqual([]);
+    cluster.advance(2 * ET);
+    expect(votersInLog(leader).at(-1)).toBe('1,2,3,4');
+  });
+
   test('S113: does not count as a learner (thesis §4.2.1)', () => {
     const { cluster, leader } = serving({ nodes: 2, newcomers: 1 });
     cluster.isolate(2);

@@ -105,7 +105,7 @@ function obstacleOf(state: CoreState, leader: LeaderState): ChangeRefusal | unde
 function isFollowing(state: CoreState, leader: LeaderState, id: NodeId): boolean {
   if (id === state.nodeId) return true;
   const peer = leader.progress.get(id);
-  if (peer?.state !== 'replicate') return false;
+  if (peer?.state !== 'replicate' || peer.isRecovering) return false;
   return state.nowMs < peer.lastContactMs + state.config.electionTimeoutMs;
 }
 
@@ -147,7 +147,7 @@ function changeRoles(state: CoreState, leader: LeaderState, change: PendingChang
 
 /**
  * Returns whether enough nodes are there (M3). A node is there if, within an election timeout, it answers a
- * new round and has all that was committed when the round was sent. After that time the roll is called again.
+ * new round, may vote, and has all that was committed when the round was sent. After that time the roll is called again.
  */
 function callRoll(state: CoreState, leader: LeaderState, change: PendingChange): boolean {
   if (change.rollCall === undefined || state.nowMs >= change.rollCall.untilMs) {
@@ -161,7 +161,8 @@ function callRoll(state: CoreState, leader: LeaderState, change: PendingChange):
   const isThere = (id: NodeId): boolean => {
     if (id === state.nodeId) return true;
     const peer = leader.progress.get(id);
-    return peer !== undefined && peer.ackedRound >= round && peer.matchIndex >= index;
+    if (peer === undefined || peer.isRecovering) return false;
+    return peer.ackedRound >= round && peer.matchIndex >= index;
   };
   if (!request.promote.every(isThere)) return false;
   const { before, after } = toleranceAround(state.configuration, request, isThere);

@@ -40,6 +40,8 @@ export class Progress {
   hasAnswered = false;
   /** By its last answer to a heartbeat, its log has no room for new work. */
   lacksRoom = false;
+  /** By the same answer, it does not vote. */
+  isRecovering = false;
   /** The newest heartbeat round of this leadership that was answered; 0 for none. */
   ackedRound = 0;
   /** Clients of the peer wait for indexes within `[interestFrom, interestTo]`; 0 for none. */

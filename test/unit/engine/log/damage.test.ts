@@ -232,6 +232,29 @@ describe('damage', () => {
     expect(opened.recovered.lastIndex).toBe(2);
   });
 
+  it('is not seen where a power cut has ended the last write within a sector', async () => {
+    for (let length = 280; length < 1_000; length += 8) {
+      const whole = await formatted();
+      const { log } = await open(whole);
+      await append(log, { entries: entries(1, 2) });
+      const start = whole.content(segmentPath(1)).findLastIndex((byte) => byte !== 0) + 1;
+      await append(log, { entries: [entry(3, 1, 'q'.repeat(length))] });
+      whole.crash();
+      const end = whole.content(segmentPath(1)).findLastIndex((byte) => byte !== 0) + 1;
+      for (const cut of [start + 30, start + 100, end - 300, end - 1]) {
+        const files = whole.clone();
+        files.corrupt(segmentPath(1), (bytes) => bytes.fill(0, cut));
+        const { opened } = await open(files);
+        expect([length, cut - start, opened.recovering, opened.recovered.lastIndex]).toEqual([
+          length,
+          cut - start,
+          undefined,
+          2,
+        ]);
+      }
+    }
+  });
+
   it('that hides a truncation says how far back it may reach', async () => {
     const files = await formatted();
     const { log, clock } = await open(files);

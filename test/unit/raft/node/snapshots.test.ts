@@ -37,6 +37,26 @@ describe('a snapshot', () => {
     expect(receiver.machine.commands).toEqual([]);
   });
 
+  it('P8: that its receiver cannot store is sent ever more seldom, and again when there is room', async () => {
+    const { cluster, receiver, writeAndCompact, ended } = await sending(1);
+    await ended();
+    const { machine } = receiver;
+    const receive = machine.receive.bind(machine);
+    machine.receive = () => Promise.reject(new Error('no space left'));
+    await writeAndCompact();
+    cluster.network.isolate(
+      receiver.nodeId,
+      [1, 2, 3].filter((id) => id !== receiver.nodeId),
+    );
+    await writeAndCompact();
+    cluster.network.heal();
+    await cluster.clock.advance(10_000);
+    expect(cluster.network.snapshotCount).toBeGreaterThan(3);
+    expect(cluster.network.snapshotCount).toBeLessThan(10);
+    machine.receive = receive;
+    await cluster.clock.until(() => machine.commands.length === 30);
+  });
+
   it('is the only one that its receiver needs, although the log is compacted before it has caught up', async () => {
     const { cluster, leader, receiver, writeAndCompact, ended } = await sending(1);
     await ended();
