@@ -11,7 +11,7 @@ import { PAGES_UNDER_LOAD, runPage } from './lib/operations-page.ts';
 import { type RunningLoad, startLoad } from './lib/running-load.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from './lib/script-cluster.ts';
 
-const LAST_RELEASE = '0.7.0';
+const LAST_RELEASE = '0.8.0';
 /** What cluster/build.sh ends with. */
 const COMMIT_IS_MISSING = 3;
 const SETTINGS = {
@@ -72,7 +72,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     skip(lacksRelease);
     await until('node 3 knows that the upgrade is finalized', 60_000, async () => {
       const response = await fetch(`http://127.0.0.1:${cluster.basePort + 20}/v1/members`);
-      return (await response.text()).includes('"clusterVersion":4') ? true : undefined;
+      return (await response.text()).includes('"clusterVersion":5') ? true : undefined;
     });
     await cluster.run('cluster/stop.sh 3');
     const folder = join(cluster.data, 'node-3');
@@ -81,7 +81,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     const { code, output } = await cluster.attempt(
       `UV_THREADPOOL_SIZE=16 timeout 60 node .releases/${LAST_RELEASE}/dist/server/main.js --config '${folder}/node.yaml'`,
     );
-    expect([code, output]).toEqual([65, expect.stringContaining('the cluster has version 4')]);
+    expect([code, output]).toEqual([65, expect.stringContaining('the cluster has version 5')]);
     expect(await checksums()).toBe(before);
   });
 

@@ -93,7 +93,7 @@ const RAFT: readonly Figure<RaftStatus>[] = [
   ),
   figure(
     'raft_time_adrift',
-    '1 on a leader that finds no majority of clocks that agree.',
+    '1 on a leader that finds no majority of clocks that agree with cluster time.',
     (raft) => +raft.timeAdrift,
   ),
 ];
