@@ -4,10 +4,11 @@
 // Source: docs/protocol.md §10.4 (parameters), §3.4 (metadata), §4.1 (which protocol).
 
 import { grpcBranchError, httpBranchError, httpStepError } from './branch-outcome.ts';
+import { isHttpUrl, splitGrpcUrl } from './branch-url.ts';
 import { AttemptError } from './coordinator/failover.ts';
 import type { GrpcChannels } from './coordinator/grpc-channels.ts';
 import { sendHttp } from './coordinator/http-request.ts';
-import { BranchError, CancelledError, messageOf, UsageError } from './errors.ts';
+import { BranchError, CancelledError, messageOf } from './errors.ts';
 
 export interface BranchCall {
   readonly url: string;
@@ -42,19 +43,6 @@ export class BranchReply {
   json(): unknown {
     return JSON.parse(this.text);
   }
-}
-
-/** `host:port/package.Service/Method` at its first slash. */
-export function splitGrpcUrl(url: string): { readonly target: string; readonly method: string } {
-  const slash = url.indexOf('/');
-  if (slash <= 0 || url.includes('://')) {
-    throw new UsageError(`"${url}" is neither an HTTP URL nor host:port/package.Service/Method`);
-  }
-  return { target: url.slice(0, slash), method: url.slice(slash) };
-}
-
-export function isHttpUrl(url: string): boolean {
-  return url.startsWith('http://') || url.startsWith('https://');
 }
 
 function parameters(call: BranchCall): [string, string][] {

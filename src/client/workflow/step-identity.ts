@@ -4,7 +4,7 @@
 // read that row only for an XA step, and write it without data.
 
 import { createHash } from 'node:crypto';
-import { type BranchCall, isHttpUrl, splitGrpcUrl } from '../branch-caller.ts';
+import { isHttpUrl, splitGrpcUrl } from '../branch-url.ts';
 import { jsonOf } from '../coordinator/http-answer.ts';
 
 const HASH_CHARS = 16;
@@ -34,9 +34,15 @@ function targetOf(url: string, method: string): string {
   return `${method.toUpperCase()} ${address}`;
 }
 
+interface Call {
+  readonly url: string;
+  readonly method?: string | undefined;
+  readonly payload?: Uint8Array | undefined;
+}
+
 export function callIdentity(
   name: string | undefined,
-  { url, method = 'POST', payload }: Pick<BranchCall, 'url' | 'method' | 'payload'>,
+  { url, method = 'POST', payload }: Call,
 ): StepIdentity {
   return { kind: 'call', name, target: targetOf(url, method), hash: hashOf(url, payload) };
 }

@@ -3,7 +3,8 @@
 // Source: docs/protocol.md §10.5.
 
 import type { Branch } from '../branch.ts';
-import { type BranchCall, BranchReply, isHttpUrl } from '../branch-caller.ts';
+import { type BranchCall, BranchReply } from '../branch-caller.ts';
+import { isHttpUrl } from '../branch-url.ts';
 import { FailureError, UsageError } from '../errors.ts';
 import { type Payload, payloadBytes } from '../payload.ts';
 import type { XaResource } from '../xa/resource.ts';

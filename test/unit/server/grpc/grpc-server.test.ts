@@ -329,6 +329,8 @@ describe('the methods (docs/protocol.md §3.1, §3.2)', () => {
         Result: 'b2s=',
         TransType: 'workflow',
         CustomedData: '{"name":"buy","data":null}',
+        LeaseRun: '',
+        LeaseMs: '',
       },
       Progresses: [
         { Status: 'succeed', BinData: Buffer.from([0, 255]), BranchID: '01', Op: 'action' },
