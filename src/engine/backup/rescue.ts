@@ -44,7 +44,7 @@ export interface Backup {
   close(): Promise<void>;
 }
 
-interface Inherited extends Forecast {
+export interface Inherited extends Forecast {
   readonly uncertain: boolean;
   readonly uncommitted: boolean;
 }
