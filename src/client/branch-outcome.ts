@@ -22,9 +22,25 @@ const PHP_ONGOING = 425;
 export function httpBranchError(answer: HttpAnswer, url: string): DtmError | undefined {
   const { status, text } = answer;
   const body = text.trim();
-  if (status === 425 || body.includes('ONGOING')) return new OngoingError(body);
-  if (status === 409 || body.includes('FAILURE')) return new FailureError(body);
+  const words = status < 300 || status === 409 || status === 425 ? body : wordInError(status, body);
+  if (status === 425 || words.includes('ONGOING')) return new OngoingError(body);
+  if (status === 409 || words.includes('FAILURE')) return new FailureError(body);
   return noResult(answer, url);
+}
+
+const DTM_RESULT = /^\{.*?"dtm_result"\s*:\s*"(SUCCESS|FAILURE|ONGOING)"/s;
+const LAST_WORD = /(?:^|[\s:])(FAILURE|ONGOING)$/;
+const LAST_WORD_OF_MESSAGE =
+  /^\{.*?"(?:message|error)"\s*:\s*"(?:(?:[^"\\]|\\.)*[ :])?(FAILURE|ONGOING)"/s;
+const SEARCHED_LENGTH_MAX = 4096;
+
+/** An error page may be that of a gateway, so a word counts only in the forms that services use. The server has the same rule. */
+function wordInError(status: number, text: string): string {
+  const beginning = text.slice(0, SEARCHED_LENGTH_MAX);
+  const stated = DTM_RESULT.exec(beginning)?.[1];
+  if (stated !== undefined) return stated;
+  if ((status !== 500 && status !== 400) || text.startsWith('<')) return '';
+  return (LAST_WORD_OF_MESSAGE.exec(beginning) ?? LAST_WORD.exec(text))?.[1] ?? '';
 }
 
 export function httpStepError(answer: HttpAnswer, url: string): DtmError | undefined {

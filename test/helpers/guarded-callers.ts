@@ -45,11 +45,12 @@ export function policyWith(flags: Flags = {}, dockerHost = false) {
   return { egress, names, settings, logger, counted };
 }
 
-/** The thread for TLS, which trusts the authority of the tests. */
-async function trustingThread(): Promise<URL> {
+/** The thread for TLS, which trusts the authority of the tests. `prelude` runs in it first. */
+export async function trustingThread(prelude = ''): Promise<URL> {
   const { TLS_THREAD } = await import('./tls-thread.ts');
   const program = `import { workerData } from 'node:worker_threads';
     workerData.authorities = ${JSON.stringify(pemOf('authority.pem'))};
+    ${prelude}
     await import(${JSON.stringify(TLS_THREAD.href)});`;
   return new URL(`data:text/javascript,${encodeURIComponent(program)}`);
 }
@@ -74,8 +75,9 @@ export async function guardedCallers(flags: Flags = {}, dockerHost = false) {
     connectTimeoutMs: PATIENCE_MS,
     sendDelayMsMax: PATIENCE_MS,
   };
-  const http = new HttpCaller({ ...ports, tlsThreadFile: await trustingThread() }, config);
-  const grpc = new GrpcCaller(ports, config);
+  const tlsThreadFile = await trustingThread();
+  const http = new HttpCaller({ ...ports, tlsThreadFile }, config);
+  const grpc = new GrpcCaller({ ...ports, tlsThreadFile }, config);
   const caller = new ProtocolCaller({ http, grpc, 'json-rpc': new JsonRpcCaller(http, random) });
   onTestFinished(() => caller.close());
   const call = async (url: string, mayWrite = () => true): Promise<string | undefined> => {

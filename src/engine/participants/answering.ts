@@ -32,7 +32,7 @@ export class Answering {
     try {
       done(outcome);
     } catch (error) {
-      // undici swallows the errors of its handlers, but a broken invariant must reach the process.
+      // A library may swallow the errors of its handlers, but a broken invariant must reach the process.
       this.#clock.defer(() => {
         throw error;
       });

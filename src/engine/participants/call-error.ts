@@ -48,8 +48,16 @@ export function noAnswerWithin(timeoutMs: number, isConnected: boolean): string 
     : `found no connection within ${timeoutMs} ms`;
 }
 
+/** An answer began, and could not be read to its end. `status`: 0 if it had none. */
+export function unreadableAnswer(status: number): string {
+  return status === 0
+    ? 'sent an answer in a form that cannot be read'
+    : `answered ${status} in a form that cannot be read`;
+}
+
 /** `text`: the error text of the network or of a library. */
-export function brokenOff(text: string): string {
+export function brokenOff(text: string, status = 0): string {
   const words = NETWORK_WORDS.find(([pattern]) => pattern.test(text))?.[1];
-  return `got no answer: ${words ?? 'the call broke off'}`;
+  const what = status === 0 ? 'got no answer' : `sent an answer (${status}) that is not complete`;
+  return `${what}: ${words ?? 'the call broke off'}`;
 }

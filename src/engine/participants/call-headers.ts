@@ -1,5 +1,5 @@
 // The headers of an HTTP call (docs/protocol.md §4.2): JSON in both directions unless the branch headers of
-// the transaction say otherwise, and our own User-Agent. There is never an Accept-Encoding, so that answers are
+// the transaction say otherwise, and our own User-Agent. Accept-Encoding is always identity, so that answers are
 // not compressed: unpacking them costs the leader time.
 
 import { DEFAULT_PARTICIPANTS_CONFIG } from './config.ts';
@@ -67,6 +67,7 @@ export class CallHeaders {
     const headers = new Map<string, readonly [string, string]>([
       ['content-type', ['Content-Type', 'application/json']],
       ['accept', ['Accept', 'application/json']],
+      ['accept-encoding', ['Accept-Encoding', 'identity']],
       ['user-agent', ['User-Agent', this.#userAgent]],
     ]);
     for (const [name, value] of Object.entries(branchHeaders)) {

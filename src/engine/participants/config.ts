@@ -23,8 +23,12 @@ export interface ParticipantsConfig {
   readonly connectTimeoutMs: number;
   /** A request over TLS that would be sent later than this after it was written is not sent: another node may lead by then. */
   readonly sendDelayMsMax: number;
-  /** Idle connections are closed after this long, unless the service announces a shorter time. */
+  /** Idle connections are closed after this long, unless the service announces a shorter time. 0: none is used again. */
   readonly keepAliveMs: number;
+  /** The first connections on which a path answers are watched so long for a second response, and not used again. 0: none. */
+  readonly watchMs: number;
+  /** Error pages and pages behind redirects are read like any answer, as dtm does. */
+  readonly trustsAnyPage: boolean;
   /** Consecutive failures to connect that open a target's circuit. */
   readonly circuitFailuresMax: number;
   readonly circuitDelayMsMin: number;
@@ -62,6 +66,8 @@ export const DEFAULT_PARTICIPANTS_CONFIG: ParticipantsConfig = {
   connectTimeoutMs: 3000,
   sendDelayMsMax: 150,
   keepAliveMs: 4000,
+  watchMs: 2000,
+  trustsAnyPage: false,
   circuitFailuresMax: 5,
   circuitDelayMsMin: 250,
   circuitDelayMsMax: 10_000,

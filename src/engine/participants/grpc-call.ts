@@ -18,7 +18,8 @@ import type { GrpcRequest } from './grpc-request.ts';
 import type { AnswerKind } from './http-form.ts';
 import type { QueuedCall, Target } from './target.ts';
 import type { NotSent, Reach } from './target-table.ts';
-import { type CallOutcome, EGRESS_REFUSAL, type EgressPolicy } from './types.ts';
+import { EXTENSION_MS, EXTENSIONS_MAX } from './tls-threads.ts';
+import { type CallOutcome, EGRESS_REFUSAL, type EgressPolicy, NOT_SENT } from './types.ts';
 
 export type GrpcTarget = Target<GrpcChannel, GrpcCall>;
 
@@ -53,6 +54,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
   /** The lease was checked in this turn. */
   #isAllowed = false;
   #refusalCount = 0;
+  #extensionCount = 0;
   #deadline: Deadline | undefined;
   #connection: GrpcConnection | undefined;
   #endpoint: Endpoint | undefined;
@@ -113,6 +115,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     // A refusal says nothing of the service, and an open circuit would hide its reason.
     if (why.startsWith(EGRESS_REFUSAL))
       this.#end('nothing', unknownOutcome(why, '', this.#durationMs()));
+    else if (why.startsWith(NOT_SENT)) this.#neverWritten('queueFull');
     else this.#end('notConnected', this.#unknown(brokenOff(why), why));
   }
 
@@ -152,13 +155,16 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     // When this has ended, the next call may be written at once, and should find a better connection.
     if (this.#exchange === undefined) {
       connections.withdraw(this);
-      if (connections.isConnected) {
-        // The service takes only a few calls at once.
+      if (connections.isConnected || connections.isHeldUp) {
+        // The service takes only a few calls at once, or this node is busy.
         this.#neverWritten('queueFull');
         return;
       }
       connections.giveUpConnecting();
       this.#end('notConnected', this.#unknown(noAnswerWithin(this.#waitMsMax, false)));
+    } else if (connections.isHeldUp && this.#extensionCount < EXTENSIONS_MAX) {
+      this.#extensionCount += 1;
+      this.#endAfter(EXTENSION_MS);
     } else {
       this.#exchange.cancel();
       this.#report('failed');
@@ -189,6 +195,9 @@ export class GrpcCall implements QueuedCall, ChannelCall {
         return;
       case 'unusable':
         this.#end('answered', this.#unknown(answer.how));
+        return;
+      case 'unsent':
+        this.#neverWritten('queueFull');
         return;
       case 'brokenOff':
         // The service may just be restarting.
@@ -263,6 +272,7 @@ const SERVER_ERRORS: ReadonlySet<number> = new Set([
 ]);
 
 function verdictOf(answer: GrpcAnswer, hasConnectionEnded: boolean): Verdict | undefined {
+  if (answer.kind === 'unsent') return undefined;
   if (answer.kind === 'status') return SERVER_ERRORS.has(answer.code) ? 'failed' : 'worked';
   if (!hasConnectionEnded || answer.kind === 'unusable') return 'failed';
   // Healthy services renew their connections, and refuse the calls that cross their goodbye.

@@ -9,7 +9,6 @@
 //
 // Source: docs/protocol.md §3.4, §3.5, §4.4, §12.31, §12.33.
 
-import type { ConnectionOptions } from 'node:tls';
 import type { Cancel, Clock, Random } from '../../raft/index.ts';
 import { SlotMap } from '../slot-map.ts';
 import { Answering, type Done } from './answering.ts';
@@ -17,6 +16,7 @@ import { unknownOutcome } from './call-error.ts';
 import type { ParticipantsConfig } from './config.ts';
 import { Deadlines } from './deadlines.ts';
 import type { EndpointPorts } from './endpoints.ts';
+import { FrameBudget } from './frame-budget.ts';
 import { GrpcCall, type GrpcCallOwner } from './grpc-call.ts';
 import { GrpcChannel } from './grpc-channel.ts';
 import { STREAMS_MAX } from './grpc-connection.ts';
@@ -28,6 +28,8 @@ import {
   GrpcUrlCache,
 } from './grpc-request.ts';
 import { QUEUE_FULL, TargetTable } from './target-table.ts';
+import { TlsConnections } from './tls-connections.ts';
+import type { Credentials } from './tls-thread.ts';
 import type {
   BranchCall,
   EgressPolicy,
@@ -38,6 +40,8 @@ import type {
 
 export interface GrpcCallerPorts extends EndpointPorts {
   readonly random: Random;
+  /** Instead of the program that the build has made. */
+  readonly tlsThreadFile?: URL;
 }
 
 export class GrpcCaller implements ParticipantCaller {
@@ -53,7 +57,8 @@ export class GrpcCaller implements ParticipantCaller {
   readonly #inflight = new SlotMap<number, GrpcCall>();
   #lastDispatch = 0;
   readonly #deadlines: Deadlines;
-  #tls: ConnectionOptions | undefined;
+  readonly #secure: TlsConnections;
+  #tls: Credentials | undefined;
   #closed = false;
   #cancelIdleCheck: Cancel | undefined;
 
@@ -67,8 +72,16 @@ export class GrpcCaller implements ParticipantCaller {
     this.#urls = new GrpcUrlCache(config.parsedUrlsMax, config.dockerHost);
     this.#metadata = new CallMetadata(config.userAgent, config.clusterId);
     this.#tls = tlsOf(config.grpcTls);
+    this.#secure = new TlsConnections({
+      clock,
+      connectTimeoutMs: config.connectTimeoutMs,
+      sendDelayMsMax: config.sendDelayMsMax,
+      ...(ports.tlsThreadFile === undefined ? {} : { threadFile: ports.tlsThreadFile }),
+    });
     const channelParts = {
       ...ports,
+      secure: this.#secure,
+      budget: new FrameBudget(clock),
       addressRefreshMs: config.addressRefreshMs,
       tls: () => this.#tls,
       answerBytesMax: config.answerBytesMax,
@@ -132,6 +145,7 @@ export class GrpcCaller implements ParticipantCaller {
     for (const call of [...this.#inflight.values()]) {
       call.cancel();
     }
+    await this.#secure.close();
     this.#deadlines.close();
   }
 
@@ -193,13 +207,13 @@ export class GrpcCaller implements ParticipantCaller {
   }
 }
 
-function tlsOf(grpcTls: ParticipantsConfig['grpcTls']): ConnectionOptions | undefined {
+function tlsOf(grpcTls: ParticipantsConfig['grpcTls']): Credentials | undefined {
   if (grpcTls === undefined) return undefined;
   const { authorities, certificates, privateKey } = grpcTls;
-  const bytes = (pem: Uint8Array): Buffer => Buffer.from(pem);
+  const text = (pem: Uint8Array): string => Buffer.from(pem).toString();
   return {
-    ...(authorities === undefined ? {} : { ca: bytes(authorities) }),
-    ...(certificates === undefined ? {} : { cert: bytes(certificates) }),
-    ...(privateKey === undefined ? {} : { key: bytes(privateKey) }),
+    ...(authorities === undefined ? {} : { ca: text(authorities) }),
+    ...(certificates === undefined ? {} : { cert: text(certificates) }),
+    ...(privateKey === undefined ? {} : { key: text(privateKey) }),
   };
 }

@@ -5,15 +5,20 @@
 // Invariant: a call that waits is handed a connection, or told that there is none, unless it is withdrawn.
 
 import { isIP } from 'node:net';
-import type { ConnectionOptions } from 'node:tls';
 import type { Cancel } from '../../raft/index.ts';
 import { choose, type Endpoint, PATIENCE_MS } from './endpoint.ts';
 import { type EndpointPorts, Endpoints } from './endpoints.ts';
-import { GrpcConnection } from './grpc-connection.ts';
+import type { FrameBudget } from './frame-budget.ts';
+import { FLOODED, GrpcConnection } from './grpc-connection.ts';
 import type { Connections } from './target.ts';
+import type { TlsConnections } from './tls-connections.ts';
+import type { Credentials } from './tls-thread.ts';
+import { NOT_SENT } from './types.ts';
 
 /** A name may have any number of addresses, and these connections stay open for long (P8). */
 const CONNECTIONS_MAX = 16;
+/** An address that has flooded a connection gets no new one for so long, because each can flood until the next look. */
+const FLOOD_PAUSE_MS = 10_000;
 
 export interface ChannelCall {
   /** `connection` takes a call now. */
@@ -24,7 +29,9 @@ export interface ChannelCall {
 
 export interface GrpcChannelParts extends EndpointPorts {
   /** The same object until the certificates are replaced. Undefined: plain text. */
-  readonly tls: () => ConnectionOptions | undefined;
+  readonly tls: () => Credentials | undefined;
+  readonly secure: TlsConnections;
+  readonly budget: FrameBudget;
   readonly answerBytesMax: number;
   readonly connectTimeoutMs: number;
   readonly addressRefreshMs: number;
@@ -38,7 +45,9 @@ export class GrpcChannel implements Connections {
   /** Those that take no further call are not among them. */
   readonly #connections = new Map<Endpoint, GrpcConnection>();
   /** With which the connections were made. */
-  #tls: ConnectionOptions | undefined;
+  #tls: Credentials | undefined;
+  readonly #target: string;
+  readonly #floodedUntilMs = new WeakMap<Endpoint, number>();
   #waiting: ChannelCall[] = [];
   /** Until the next call. What a look-up finds is of no interest then. */
   #isClosed = false;
@@ -48,6 +57,7 @@ export class GrpcChannel implements Connections {
 
   constructor(target: string, parts: GrpcChannelParts) {
     this.#parts = parts;
+    this.#target = target;
     this.endpoints = new Endpoints(target, parts, {
       addressRefreshMs: parts.addressRefreshMs,
       countMax: CONNECTIONS_MAX,
@@ -63,6 +73,11 @@ export class GrpcChannel implements Connections {
   /** Some address of the service has spoken. */
   get isConnected(): boolean {
     return this.endpoints.list.some(this.#hasSpoken);
+  }
+
+  /** Its TLS waits for that of another target. */
+  get isHeldUp(): boolean {
+    return this.#parts.secure.isHeldUp(this.#target);
   }
 
   /** Hands the call a connection, or tells it that there is none. False: it waits. */
@@ -146,32 +161,41 @@ export class GrpcChannel implements Connections {
     else this.#fail(why);
   }
 
-  /** Returns the refusal of the egress policy, if there is one. */
+  /** Returns why no connection may be made, such as the refusal of the egress policy. */
   #connect(): string | undefined {
     const nowMs = this.#parts.clock.monotonicMs();
     const { isConnected } = this;
+    let isAnyPaused = false;
     for (const endpoint of this.endpoints.list) {
       if (this.#connections.has(endpoint) || (isConnected && endpoint.isLeftOut(nowMs))) continue;
+      if ((this.#floodedUntilMs.get(endpoint) ?? 0) > nowMs) {
+        isAnyPaused = true;
+        continue;
+      }
       const refusal = this.endpoints.refusal(endpoint);
       if (refusal !== undefined) return refusal;
       // To connect is its probe, so no call has to be one.
       if (endpoint.health === 'unreachable') endpoint.tried(nowMs);
       this.#dial(endpoint);
     }
-    return undefined;
+    return isAnyPaused && this.#connections.size === 0 ? FLOODED : undefined;
   }
 
   #dial(endpoint: Endpoint): void {
-    const { clock, answerBytesMax } = this.#parts;
+    const { clock, answerBytesMax, budget, secure, lookup } = this.#parts;
     const { address, port, name } = endpoint.place;
-    const tls = this.#tls;
+    const http2 = this.#tls;
+    // The certificate must be for the name, which the connection would not know.
+    const servername = isIP(name) === 0 ? name : undefined;
+    const to = { hostname: address, port: String(port), servername, target: this.#target };
     const connection = new GrpcConnection({
       clock,
       host: address,
       port,
       authority: endpoint.url.host,
-      // The certificate must be for the name, which the connection would not know.
-      tls: tls && (isIP(name) === 0 ? { ...tls, servername: name } : tls),
+      // The session hears of its errors.
+      dialTls: http2 && (() => secure.connect({ ...to, http2 }, lookup, () => undefined)),
+      budget,
       answerBytesMax,
       free: () => {
         if (endpoint.health === 'unreachable') endpoint.worked();
@@ -207,10 +231,13 @@ export class GrpcChannel implements Connections {
   }
 
   #ended(endpoint: Endpoint, connection: GrpcConnection, why: string): void {
+    if (connection.hasFlooded)
+      this.#floodedUntilMs.set(endpoint, this.#parts.clock.monotonicMs() + FLOOD_PAUSE_MS);
     if (this.#connections.get(endpoint) !== connection) return;
     this.#connections.delete(endpoint);
     const { endpoints } = this;
-    if (!connection.isConnected) endpoints.report(endpoint, 'unreachable');
+    if (!connection.isConnected && !why.startsWith(NOT_SENT))
+      endpoints.report(endpoint, 'unreachable');
     else if (!this.isConnected) endpoints.doubt();
     if (this.#waiting.length === 0 || endpoints.isAwaited) return;
     if (connection.isConnected) {

@@ -11,9 +11,10 @@ import {
   type Settings,
 } from 'node:http2';
 import { connect as connectPlain, type Socket } from 'node:net';
-import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import type { Cancel, Clock } from '../../raft/index.ts';
+import type { Budgeted, FrameBudget } from './frame-budget.ts';
 import { type GrpcAnswer, GrpcExchange } from './grpc-exchange.ts';
+import { ThreadStream } from './tls-connections.ts';
 
 /**
  * How many calls one connection has at once. A server may allow only 100 (RFC 9113 §6.5.2), and says so after the first calls could
@@ -25,6 +26,11 @@ export const STREAMS_MAX = 100;
 const STREAM_ID_MAX = 2 ** 31 - 1_000;
 /** A service that no longer reads does not hear the end of its calls. */
 const CLOSE_GRACE_MS = 1_000;
+/** What the headers of an answer explain of the bytes that are read, and so does its end, with what was on its way then. */
+const HEADER_BYTES = 32 * 1024;
+const END_BYTES = 64 * 1024;
+
+export const FLOODED = 'the service sends too many frames that belong to no call';
 
 export interface GrpcConnectionParts {
   readonly clock: Clock;
@@ -33,7 +39,8 @@ export interface GrpcConnectionParts {
   /** For calls whose URL names no host. */
   readonly authority: string;
   /** Undefined: plain text. */
-  readonly tls: ConnectionOptions | undefined;
+  readonly dialTls: (() => ThreadStream) | undefined;
+  readonly budget: FrameBudget;
   readonly answerBytesMax: number;
   /** It takes calls, or takes them again. */
   readonly free: (connection: GrpcConnection) => void;
@@ -41,10 +48,12 @@ export interface GrpcConnectionParts {
   readonly ended: (connection: GrpcConnection, why: string) => void;
 }
 
-export class GrpcConnection {
+export class GrpcConnection implements Budgeted {
   readonly #parts: GrpcConnectionParts;
   readonly #session: ClientHttp2Session;
-  readonly #socket: Socket;
+  readonly #socket: Socket | ThreadStream;
+  #explainedBytes = 0;
+  hasFlooded = false;
   /** The service has spoken. */
   isConnected = false;
   /** It may change this at any time, also to 0. */
@@ -62,12 +71,10 @@ export class GrpcConnection {
   constructor(parts: GrpcConnectionParts) {
     this.#parts = parts;
     this.beganAtMs = parts.clock.monotonicMs();
-    const { host, port, tls } = parts;
-    this.#socket =
-      tls === undefined
-        ? connectPlain({ host, port, noDelay: true })
-        : connectTls({ ...tls, host, port, ALPNProtocols: ['h2'] }).setNoDelay(true);
-    this.#session = connect(tls === undefined ? 'http://service' : 'https://service', {
+    const { host, port, dialTls, budget } = parts;
+    this.#socket = dialTls?.() ?? connectPlain({ host, port, noDelay: true });
+    budget.watch(this);
+    this.#session = connect(dialTls === undefined ? 'http://service' : 'https://service', {
       createConnection: () => this.#socket,
       settings: { enablePush: false },
       // What may be under way is limited for all services together.
@@ -83,7 +90,23 @@ export class GrpcConnection {
     });
     this.#session.on('goaway', () => this.retire());
     this.#session.on('close', () => this.#end());
-    this.#socket.on('close', () => this.#cancelGrace?.());
+    this.#socket.on('close', () => {
+      this.#cancelGrace?.();
+      budget.forget(this);
+    });
+  }
+
+  get unexplainedBytes(): number {
+    return this.#socket.bytesRead - this.#explainedBytes;
+  }
+
+  flooded(): void {
+    this.hasFlooded = true;
+    this.#error = FLOODED;
+    // Also if it has ended before: a service may say goodbye and go on sending.
+    this.#hasEnded = true;
+    this.#parts.ended(this, FLOODED);
+    this.#socket.destroy(new Error(FLOODED));
   }
 
   /** It takes no further call. */
@@ -107,18 +130,24 @@ export class GrpcConnection {
         ? { ...headers, ':authority': this.#parts.authority }
         : headers,
     );
+    const isUnsent = this.#socket instanceof ThreadStream ? this.#socket.beginRequest() : undefined;
     this.#streamCount += 1;
     this.#callCount += 1;
     if ((stream.id ?? 0) >= STREAM_ID_MAX) this.retire();
     stream.once('response', () => {
       this.answerCount += 1;
+      this.#explainedBytes += HEADER_BYTES;
     });
+    stream.on('data', this.#explain);
     stream.once('close', () => {
       this.#streamCount -= 1;
+      this.#explainedBytes += END_BYTES;
       if (this.isFree) this.#parts.free(this);
       else this.#closeWhenIdle();
     });
-    return new GrpcExchange(stream, message, this.#parts.answerBytesMax, ended, () => {
+    const heard = (answer: GrpcAnswer): void =>
+      ended(answer.kind === 'brokenOff' && isUnsent?.() === true ? { kind: 'unsent' } : answer);
+    return new GrpcExchange(stream, message, this.#parts.answerBytesMax, heard, () => {
       this.#callCount -= 1;
       this.#closeWhenIdle();
     });
@@ -130,6 +159,10 @@ export class GrpcConnection {
     this.#end();
     this.#closeWhenIdle();
   }
+
+  readonly #explain = (chunk: Buffer): void => {
+    this.#explainedBytes += chunk.length;
+  };
 
   #closeWhenIdle(): void {
     if (!this.#hasEnded || this.#callCount > 0 || this.#socket.destroyed) return;

@@ -11,6 +11,8 @@ export type GrpcAnswer =
   | { readonly kind: 'unusable'; readonly how: string }
   /** By its own word, the service has not looked at the request. */
   | { readonly kind: 'refused' }
+  /** It was held up in this node, and has not left it. */
+  | { readonly kind: 'unsent' }
   | { readonly kind: 'brokenOff'; readonly why: string };
 
 const OK = 0;
@@ -47,6 +49,8 @@ export class GrpcExchange {
     this.#over = over;
     stream.on('response', (headers, flags: number) => {
       this.#httpStatus = headers[':status'] ?? 0;
+      const how = foreignAnswer(this.#httpStatus, headers['content-type']);
+      if (how !== undefined) this.#end({ kind: 'unusable', how });
       // A status counts only where the answer ends.
       if ((flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0) this.#readStatus(headers);
     });
@@ -126,6 +130,12 @@ export class GrpcExchange {
     this.#over();
     ended(answer);
   }
+}
+
+/** The page of a gateway has no messages, and decides nothing. */
+function foreignAnswer(status: number, type: string | undefined): string | undefined {
+  if (type === undefined ? status === HTTP_OK : /^application\/grpc/i.test(type)) return undefined;
+  return `answered ${status} of HTTP, and no gRPC`;
 }
 
 function send(stream: ClientHttp2Stream, message: Uint8Array): void {

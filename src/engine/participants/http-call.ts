@@ -4,24 +4,33 @@
 // `dispatch`, `slotFreed` is called exactly once. The outcome is `notSent` only if no byte was written, not
 // even before a redirect.
 
-import { brotliDecompressSync, gunzipSync, inflateSync } from 'node:zlib';
+import { errors } from 'undici';
 import { truncateText } from '../transaction/index.ts';
+import type { AnswerDecoder } from './answer-coding.ts';
 import { type AnswerMemory, AnswerText, type Said } from './answer-text.ts';
 import {
   brokenOff,
   noAnswerWithin,
   requestName,
   unknownOutcome,
+  unreadableAnswer,
   unusableAnswer,
 } from './call-error.ts';
 import type { Deadline } from './deadlines.ts';
 import type { Endpoint, Verdict } from './endpoint.ts';
 import type { Endpoints } from './endpoints.ts';
+import { isAnswerToCall, type Redirection } from './gateway-pages.ts';
 import type { HttpBody, HttpForm, HttpRequest } from './http-form.ts';
 import type { RequestController, ResponseHandler } from './plain-http-connection.ts';
 import type { Connections, QueuedCall, Target } from './target.ts';
-import type { NotSent, Reach } from './target-table.ts';
-import { type BranchCall, type CallOutcome, EGRESS_REFUSAL, type EgressPolicy } from './types.ts';
+import { type NotSent, QUEUE_FULL, type Reach } from './target-table.ts';
+import {
+  type BranchCall,
+  type CallOutcome,
+  EGRESS_REFUSAL,
+  type EgressPolicy,
+  NOT_SENT,
+} from './types.ts';
 
 /**
  * There are as many connections as calls in flight. So a request is written at once, or as soon as its own
@@ -33,6 +42,8 @@ export interface HttpConnections extends Connections {
 }
 
 export interface DispatchedCall extends ResponseHandler {
+  /** For reports. */
+  readonly gid: string | undefined;
   readonly path: string;
   readonly method: 'GET' | 'POST';
   /** Names and values, alternating. */
@@ -68,6 +79,8 @@ export interface HttpCallOwner {
   readonly answerBytesMax: number;
   readonly detailBytesMax: number;
   readonly answerMemory: AnswerMemory;
+  readonly decoder: AnswerDecoder;
+  readonly trustsAnyPage: boolean;
   nowMs(): number;
   /** The call's time begins to run. */
   started(call: HttpCall): void;
@@ -81,32 +94,7 @@ export interface HttpCallOwner {
 }
 
 export const GIVEN_UP = new Error('given up');
-/** Some services name the encoding of characters here, which is a mistake that changes nothing. */
-const PLAIN_ENCODING = /^(?:identity|utf-?8)?$/i;
-
-const KIB = 1024;
-/**
- * Nobody asked for a compressed answer, but some services compress all the same, and dtm reads it. Each form has a
- * length up to which a few milliseconds are enough, whatever is in it.
- */
-const UNPACKING = new Map([
-  ['gzip', { bytesMax: 64 * KIB, unpack: gunzipSync }],
-  ['x-gzip', { bytesMax: 64 * KIB, unpack: gunzipSync }],
-  ['deflate', { bytesMax: 64 * KIB, unpack: inflateSync }],
-  ['br', { bytesMax: 16 * KIB, unpack: brotliDecompressSync }],
-]);
-
-/** Undefined: it is damaged, too large, or in another form. */
-function unpacked(bytes: Buffer, encoding: string, maxOutputLength: number): Buffer | undefined {
-  if (bytes.length === 0) return bytes;
-  const form = UNPACKING.get(encoding.toLowerCase());
-  if (form === undefined || bytes.length > form.bytesMax) return undefined;
-  try {
-    return form.unpack(bytes, { maxOutputLength });
-  } catch {
-    return undefined;
-  }
-}
+const PLAIN_ENCODING = /^(?:identity|none|utf-?8)?$/;
 
 export class HttpCall implements RoutedCall, QueuedCall {
   readonly call: BranchCall;
@@ -140,6 +128,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
   #encoding = '';
   #answer: AnswerText | undefined;
   #answerBytes = 0;
+  #redirection: Redirection | undefined;
 
   constructor(
     callbacks: {
@@ -168,6 +157,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.headers = at.headers;
   }
 
+  get gid(): string {
+    return this.call.gid;
+  }
+
   /** Hands the current hop to a connection; from now on it reports to this call. */
   dispatch(): void {
     if (this.#startedAtMs === undefined) {
@@ -184,6 +177,13 @@ export class HttpCall implements RoutedCall, QueuedCall {
     readonly headers: string[];
     readonly keepBody: boolean;
   }): void {
+    const before = this.#redirection;
+    this.#redirection = {
+      from: before?.from ?? new URL(this.url.origin + this.path),
+      to: hop.url,
+      lostBody: before?.lostBody === true || (!hop.keepBody && this.method === 'POST'),
+      isRepeated: before?.isRepeated !== false && hop.keepBody,
+    };
     this.target = hop.target;
     this.url = hop.url;
     this.path = hop.url.pathname + hop.url.search;
@@ -234,9 +234,11 @@ export class HttpCall implements RoutedCall, QueuedCall {
     return this.#controller?.hasUnread === true;
   }
 
-  /** The time for the whole call is over. The request is broken off, and its connection is free. */
-  timedOut(): void {
-    this.settle(this.unknown(noAnswerWithin(this.call.timeoutMs, this.#anythingWritten)));
+  /** The time for the whole call is over. The request is broken off, and its connection is free. `isHeldUp`: by this node. */
+  timedOut(isHeldUp: boolean): void {
+    const { timeoutMs } = this.call;
+    if (isHeldUp && !this.#anythingWritten) this.refuse(QUEUE_FULL);
+    else this.settle(this.unknown(noAnswerWithin(timeoutMs, this.#anythingWritten)));
     this.#controller?.abort(GIVEN_UP);
   }
 
@@ -283,7 +285,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     const { answerBytesMax, answerMemory, detailBytesMax } = this.#owner;
     this.#answerBytes += chunk.length;
     if (this.#answerBytes > answerBytesMax) {
-      this.settle(this.unknown(`sent an answer too large to read: over ${answerBytesMax} bytes`));
+      this.settle(this.#byStatus(`sent an answer too large to read: over ${answerBytesMax} bytes`));
       controller.abort(GIVEN_UP);
       return;
     }
@@ -293,7 +295,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
       this.#form.readsWholeAnswers || !PLAIN_ENCODING.test(this.#encoding),
     );
     if (this.#answer.add(chunk)) return;
-    this.settle(this.unknown('sent an answer for which this node has no room at the moment'));
+    this.settle(this.#byStatus('sent an answer for which this node has no room at the moment'));
     controller.abort(GIVEN_UP);
   }
 
@@ -307,8 +309,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
     const location = this.#location;
     if (location !== undefined && location !== '' && isRedirect(this.#status)) {
       this.#owner.redirected(this, this.#status, location);
+    } else if (this.#answer === undefined || PLAIN_ENCODING.test(this.#encoding)) {
+      this.settle(this.#outcomeOf(this.#answer ?? ''));
     } else {
-      this.settle(this.#readAnswer());
+      void this.#readCoded(this.#answer.bytes());
     }
   }
 
@@ -321,15 +325,20 @@ export class HttpCall implements RoutedCall, QueuedCall {
       this.target.connections.tryElsewhere(this, route, error);
       return;
     }
-    this.#leaveRoute(this.#hopWritten ? 'failed' : undefined);
+    const isUnsent = error.message.startsWith(NOT_SENT);
+    this.#leaveRoute(this.#hopWritten && !isUnsent ? 'failed' : undefined);
     this.#owner.slotFreed(this, reach);
     if (this.#leaseEnded) {
       this.refuseWrite();
+    } else if (isUnsent) {
+      this.refuse(QUEUE_FULL);
+    } else if (isMalformed(error)) {
+      this.settle(this.unknown(unreadableAnswer(this.#status), error.message));
     } else if (error.message.startsWith(EGRESS_REFUSAL)) {
       this.settle(unknownOutcome(error.message, '', this.#durationMs()));
     } else {
       const text = errorText(error);
-      this.settle(this.unknown(brokenOff(text), text));
+      this.settle(this.unknown(brokenOff(text, this.#status), text));
     }
   }
 
@@ -345,23 +354,32 @@ export class HttpCall implements RoutedCall, QueuedCall {
     return this.#owner.egress.refusal(isFromDirectory ? url : this.url, place.address);
   }
 
-  #readAnswer(): CallOutcome {
-    const { answerBytesMax, detailBytesMax } = this.#owner;
-    let said: Said = this.#answer ?? '';
-    if (this.#answer !== undefined && !PLAIN_ENCODING.test(this.#encoding)) {
-      const bytes = unpacked(this.#answer.bytes(), this.#encoding, answerBytesMax);
-      if (bytes === undefined) {
-        // There may be a refusal in it.
-        const reason = `answered ${this.#status} in a form that cannot be read`;
-        return this.unknown(reason, `Content-Encoding: ${this.#encoding}`);
-      }
-      said = bytes.toString('utf8').trim();
-    }
-    const kind = this.#form.read(this.#status, said);
+  async #readCoded(coded: Buffer): Promise<void> {
+    const bytes = await this.#owner.decoder.decode(coded, this.#encoding, () => !this.isSettled);
+    this.settle(
+      bytes === undefined
+        ? this.#byStatus(unreadableAnswer(this.#status), `Content-Encoding: ${this.#encoding}`)
+        : this.#outcomeOf(bytes.toString('utf8').trim()),
+    );
+  }
+
+  /** The body cannot be read whole. There may be a refusal in it, so a 200 is no success. */
+  #byStatus(what: string, said = ''): CallOutcome {
+    if (this.#status !== 409 && this.#status !== 425) return this.unknown(what, said);
+    return this.#outcomeOf(PLAIN_ENCODING.test(this.#encoding) ? (this.#answer ?? '') : '');
+  }
+
+  #outcomeOf(said: Said): CallOutcome {
+    const { detailBytesMax, trustsAnyPage } = this.#owner;
+    const kind = this.#form.read(this.#status, said, trustsAnyPage);
     const detail = truncateText(said.toString(), detailBytesMax);
-    return kind === 'unknown'
-      ? this.unknown(unusableAnswer(this.#status), detail)
-      : { kind, detail, durationMs: this.#durationMs() };
+    if (kind === 'unknown') return this.unknown(unusableAnswer(this.#status), detail);
+    const way = this.#redirection;
+    if (way !== undefined && !trustsAnyPage && !isAnswerToCall(way, said.toString())) {
+      const what = `answered ${this.#status} after a redirect and without a dtm_result, like a login page`;
+      return this.unknown(what, detail);
+    }
+    return { kind, detail, durationMs: this.#durationMs() };
   }
 
   #dropAnswer(): void {
@@ -390,9 +408,14 @@ export class HttpCall implements RoutedCall, QueuedCall {
 export function isOurs(error: Error): boolean {
   return (
     error === GIVEN_UP ||
+    error.message.startsWith(NOT_SENT) ||
     error.message.startsWith(EGRESS_REFUSAL) ||
     codeOf(error) === 'UND_ERR_INVALID_ARG'
   );
+}
+
+function isMalformed(error: Error): boolean {
+  return error instanceof errors.HTTPParserError || error instanceof errors.HeadersOverflowError;
 }
 
 function isRedirect(status: number): boolean {

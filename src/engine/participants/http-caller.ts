@@ -6,6 +6,7 @@
 
 import type { LookupFunction } from 'node:net';
 import type { Clock, Random } from '../../raft/index.ts';
+import { AnswerDecoder } from './answer-coding.ts';
 import { AnswerMemory } from './answer-text.ts';
 import { Answering, type Done } from './answering.ts';
 import { unknownOutcome } from './call-error.ts';
@@ -14,15 +15,16 @@ import { authorizationOf, type CallUrl, CallUrlCache } from './call-url.ts';
 import type { ParticipantsConfig } from './config.ts';
 import { Deadlines } from './deadlines.ts';
 import type { EndpointPorts } from './endpoints.ts';
-import { FairTurns, PacedReading } from './fair-turns.ts';
+import { FairTurns } from './fair-turns.ts';
 import { HttpCall, type HttpCallOwner, type HttpTarget, type Routes } from './http-call.ts';
 import { branchForm, type HttpForm } from './http-form.ts';
 import { HttpSpread } from './http-spread.ts';
 import { markedForRedirect } from './own-calls.ts';
 import { PlainHttpPool } from './plain-http-pool.ts';
-import { securePool } from './secure-pool.ts';
+import { ReusePolicy } from './reuse-policy.ts';
 import { QUEUE_FULL, TargetTable } from './target-table.ts';
 import { TlsConnections } from './tls-connections.ts';
+import { EXTENSION_MS, EXTENSIONS_MAX } from './tls-threads.ts';
 import type {
   BranchCall,
   CallOutcome,
@@ -34,6 +36,8 @@ import type {
 
 export interface HttpCallerPorts extends EndpointPorts {
   readonly random: Random;
+  /** A target has sent a response that nobody asked for, after the call of this transaction. */
+  readonly answeredTwice?: (target: string, gid: string | undefined) => void;
   /** Instead of the program that the build has made. */
   readonly tlsThreadFile?: URL;
 }
@@ -59,7 +63,6 @@ export class HttpCaller implements ParticipantCaller {
     this.#deadlines = new Deadlines(ports.clock);
     this.#urls = new CallUrlCache(config.parsedUrlsMax, config.dockerHost);
     this.#headers = new CallHeaders(config.userAgent, config.clusterId);
-    const reading = new PacedReading(ports.clock);
     const { connectTimeoutMs, sendDelayMsMax } = config;
     this.#secure = new TlsConnections({
       clock: ports.clock,
@@ -68,23 +71,27 @@ export class HttpCaller implements ParticipantCaller {
       ...(ports.tlsThreadFile === undefined ? {} : { threadFile: ports.tlsThreadFile }),
     });
     const turns = new FairTurns(ports.clock);
-    const pool = (origin: string, lookup: LookupFunction) =>
-      origin.startsWith('http:')
-        ? new PlainHttpPool(origin, { clock: ports.clock, turns, lookup }, config)
-        : securePool(origin, { tls: this.#secure, reading, lookup }, config);
+    const connect = (target: string): Routes => {
+      const reuse = new ReusePolicy(config.watchMs, (gid) => ports.answeredTwice?.(target, gid));
+      const shared = { clock: ports.clock, turns, reuse, tls: this.#secure };
+      const pool = (origin: string, lookup: LookupFunction) =>
+        new PlainHttpPool(origin, { ...shared, lookup }, config);
+      return new HttpSpread(target, { ports, config, deadlines: this.#deadlines, pool });
+    };
     this.#targets = new TargetTable({
       clock: ports.clock,
       random: ports.random,
       config,
       inflightPerTargetMax: config.connectionsPerTargetMax,
-      connect: (origin) =>
-        new HttpSpread(origin, { ports, config, deadlines: this.#deadlines, pool }),
+      connect,
     });
     this.#owner = {
       egress: ports.egress,
       answerBytesMax: config.answerBytesMax,
       detailBytesMax: config.detailBytesMax,
       answerMemory: new AnswerMemory(config.answersBytesMax),
+      decoder: new AnswerDecoder(config.answerBytesMax),
+      trustsAnyPage: config.trustsAnyPage,
       nowMs: () => this.#clock.monotonicMs(),
       started: (call) => {
         call.deadline = this.#deadlines.add(call.call.timeoutMs, () => this.#timedOut(call));
@@ -187,9 +194,14 @@ export class HttpCaller implements ParticipantCaller {
   }
 
   /** If this process was held up, many answers wait to be read. Those that came in time count. */
-  #timedOut(call: HttpCall): void {
+  #timedOut(call: HttpCall, extensionCount = 0): void {
+    const isHeldUp = this.#secure.isHeldUp(call.target.name);
     if (call.hasUnread) call.deadline = this.#deadlines.add(0, () => this.#timedOut(call));
-    else call.timedOut();
+    else if (isHeldUp && extensionCount < EXTENSIONS_MAX) {
+      call.deadline = this.#deadlines.add(EXTENSION_MS, () =>
+        this.#timedOut(call, extensionCount + 1),
+      );
+    } else call.timedOut(isHeldUp);
   }
 
   #settled(call: HttpCall, outcome: CallOutcome): void {
@@ -207,7 +219,8 @@ function notFollowed(status: number): string {
 function redirectUrl(location: string, from: URL): URL | string {
   let url: URL;
   try {
-    url = new URL(location, from);
+    // Header values are read as latin1, and a path that is not ASCII is in UTF-8.
+    url = new URL(Buffer.from(location, 'latin1').toString(), from);
   } catch {
     return 'invalid url';
   }

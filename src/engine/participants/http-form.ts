@@ -5,6 +5,7 @@
 
 import type { Said } from './answer-text.ts';
 import { branchQuery, type CallUrl } from './call-url.ts';
+import { wordInError } from './gateway-pages.ts';
 import type { BranchCall } from './types.ts';
 
 export interface HttpRequest {
@@ -26,7 +27,7 @@ export function lengthOf(body: HttpBody): number {
 export interface HttpForm {
   /** A string says why nothing can be sent. */
   request(call: BranchCall, url: CallUrl): HttpRequest | string;
-  readonly read: (status: number, answer: Said) => AnswerKind;
+  readonly read: (status: number, answer: Said, trustsAnyPage: boolean) => AnswerKind;
   /** Its answers are more than the words that they contain. */
   readonly readsWholeAnswers: boolean;
 }
@@ -51,10 +52,16 @@ export const branchForm: HttpForm = {
 //
 // The order matters (docs/protocol.md §4.4). First the reserved words are looked for in the body, ONGOING
 // before FAILURE, and only then the status counts. Only 200 is a success: 201, 202 and 204 are not.
+// An error status may be that of a gateway, so there the words count only in the forms that services use.
 
 export type AnswerKind = 'success' | 'failure' | 'ongoing' | 'unknown';
 
-export function readHttpAnswer(status: number, answer: Said): AnswerKind {
+export function readHttpAnswer(status: number, answer: Said, trustsAnyPage = false): AnswerKind {
+  if (status >= 300 && status !== 409 && status !== 425 && !trustsAnyPage) {
+    const word = wordInError(status, answer.toString());
+    if (word === 'ONGOING') return 'ongoing';
+    if (word !== 'FAILURE') return 'unknown';
+  }
   if (status === 425 || answer.includes('ONGOING')) {
     return 'ongoing';
   }

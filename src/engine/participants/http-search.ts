@@ -105,6 +105,7 @@ export class HttpSearch {
     const call = this.#call;
     let isChosen = false;
     return {
+      gid: call.gid,
       path: call.path,
       method: call.method,
       headers: call.headers,

@@ -1,27 +1,29 @@
-// One connection to a service without TLS. It writes a request, reads the response, and can then be used
+// One connection to a service over HTTP/1.1, with TLS or without. It writes a request, reads the response, and can then be used
 // again.
 //
 // Does not own: which call uses it when (plain-http-pool.ts). Invariants: it has one call at a time, and
-// reports to it what undici would report. `onRequestStart` comes when the connection stands, right before the
+// reports to it. `onRequestStart` comes when the connection stands, right before the
 // request is written. Then exactly one of `onResponseEnd` and `onResponseError` follows. Before that, the
 // connection is back in the pool, or closed. No request is written twice.
 
 import { connect, type LookupFunction, type Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { errors } from 'undici';
 import type { Cancel, Clock } from '../../raft/index.ts';
 import { isConnectionHeader } from './call-headers.ts';
 import type { FairTurns, Worker } from './fair-turns.ts';
 import type { HttpBody } from './http-form.ts';
 import { type LastHead, ResponseReader } from './plain-http-response.ts';
+import type { TlsConnections } from './tls-connections.ts';
 
 /** Breaks the current request off. May be used from `onRequestStart` until the request has ended. */
 export interface RequestController {
   abort(reason: Error): void;
-  /** A part of the answer has arrived and waits for its turn to be read. undici does not tell. */
+  /** A part of the answer has arrived and waits for its turn to be read. */
   readonly hasUnread?: boolean;
 }
 
-/** What a connection reports. The events have the same meaning as those of undici. */
+/** What a connection reports. */
 export interface ResponseHandler {
   onRequestStart(controller: RequestController): void;
   onResponseStart(
@@ -36,6 +38,8 @@ export interface ResponseHandler {
 
 export interface WrittenRequest {
   readonly handler: ResponseHandler;
+  readonly path: string;
+  readonly gid: string | undefined;
   /** In latin1. */
   readonly head: string;
   readonly body: HttpBody;
@@ -46,6 +50,8 @@ export interface ConnectionParts {
   readonly clock: Clock;
   readonly turns: FairTurns;
   readonly lookup: LookupFunction;
+  /** Undefined: plain text. */
+  readonly tls: TlsConnections | undefined;
   /** For `turns`. */
   readonly target: string;
   readonly hostname: string;
@@ -54,6 +60,8 @@ export interface ConnectionParts {
   readonly lastHead: LastHead;
   /** The connection stands, and has no call any more. */
   readonly freed: (connection: PlainHttpConnection) => void;
+  /** A response has come that nobody asked for, after the call of this transaction. */
+  readonly answeredTwice: (gid: string | undefined) => void;
   /** The connection is closed. */
   readonly closed: (connection: PlainHttpConnection) => void;
 }
@@ -64,14 +72,19 @@ const READ_BUFFER = Buffer.allocUnsafeSlow(READ_BYTES);
 /** Smaller requests are copied together, which costs less than to write them in parts. */
 const COPIED_BYTES_MAX = 16 * 1024;
 const TCP_KEEP_ALIVE_MS = 60_000;
+/** Some servers say 408 when they close an idle connection. */
+const UNASKED_RESPONSE = /HTTP\/\d\.\d +(?!408)\d{3}/;
+const UNASKED_BYTES_MAX = 1024;
 const NO_HEADERS: Readonly<Record<string, string>> = {};
 
 export class PlainHttpConnection implements RequestController {
   /** After this time it must not be used any more. */
   idleUntilMs = Infinity;
+  /** Of the last request that was answered. Undefined: there was none. */
+  lastPath: string | undefined;
 
   readonly #parts: ConnectionParts;
-  readonly #socket: Socket;
+  readonly #socket: Duplex;
   readonly #reader: ResponseReader;
   readonly #worker: Worker;
   /** Bytes that were read before it was this connection's turn. Until then nothing more is read. */
@@ -82,6 +95,9 @@ export class PlainHttpConnection implements RequestController {
   #request: WrittenRequest | undefined;
   #isWritten = false;
   #isAnswered = false;
+  #lastGid: string | undefined;
+  /** The service has ended the connection behind the bytes that are held. */
+  #hasEnded = false;
 
   /** Connects in order to write this request. */
   constructor(parts: ConnectionParts, first: WrittenRequest) {
@@ -89,16 +105,7 @@ export class PlainHttpConnection implements RequestController {
     this.#reader = new ResponseReader(parts.lastHead);
     this.#request = first;
     this.#worker = { target: parts.target, goOn: () => this.#goOn(), isWaiting: false };
-    this.#socket = connect({
-      host: parts.hostname,
-      port: parts.port,
-      lookup: parts.lookup,
-      noDelay: true,
-      keepAlive: true,
-      keepAliveInitialDelay: TCP_KEEP_ALIVE_MS,
-      onread: { buffer: READ_BUFFER, callback: (length, buffer) => this.#read(length, buffer) },
-    });
-    this.#socket.on('connect', () => this.#connected());
+    this.#socket = parts.tls === undefined ? this.#dial() : this.#dialTls(parts.tls);
     this.#socket.on('end', () => this.#ended());
     this.#socket.on('error', (error) => this.#breakOff(error));
     this.#socket.on('close', () => {
@@ -106,10 +113,52 @@ export class PlainHttpConnection implements RequestController {
       // Until its call has been told, the pool must know it.
       if (this.#broken === undefined) parts.closed(this);
     });
-    this.#cancelConnectTimeout = parts.clock.after(parts.connectTimeoutMs, () => {
-      // If this process was held up, the connection may stand already, and the socket says so first.
-      parts.clock.defer(() => this.#connectTimedOut());
+  }
+
+  #dial(): Socket {
+    const { hostname, port, lookup, clock, connectTimeoutMs } = this.#parts;
+    const socket = connect({
+      host: hostname,
+      port,
+      lookup,
+      noDelay: true,
+      keepAlive: true,
+      keepAliveInitialDelay: TCP_KEEP_ALIVE_MS,
+      onread: { buffer: READ_BUFFER, callback: (length, buffer) => this.#read(length, buffer) },
     });
+    socket.on('connect', () => {
+      if (isToItself(socket)) {
+        socket.resetAndDestroy();
+        this.close(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }));
+      } else this.#connected();
+    });
+    this.#cancelConnectTimeout = clock.after(connectTimeoutMs, () => {
+      // If this process was held up, the connection may stand already, and the socket says so first.
+      clock.defer(() => this.#connectTimedOut());
+    });
+    return socket;
+  }
+
+  #dialTls(tls: TlsConnections): Duplex {
+    const { hostname, port, lookup, target } = this.#parts;
+    const stream = tls.connect({ hostname, port: String(port), target }, lookup, (...[error]) => {
+      if (error === null) this.#connected();
+    });
+    stream.on('data', (bytes: Buffer) => {
+      if (!this.#read(bytes.length, bytes)) stream.pause();
+    });
+    stream.on('unasked', (bytes: Buffer) => this.#noteUnasked(bytes));
+    return stream;
+  }
+
+  /** Of the last response. */
+  get status(): number {
+    return this.#reader.status;
+  }
+
+  /** Its request was written behind an earlier one, whose second response could be taken for the answer. */
+  get isReused(): boolean {
+    return this.#isWritten && this.lastPath !== undefined;
   }
 
   /** How long it may wait for its next request. */
@@ -160,11 +209,6 @@ export class PlainHttpConnection implements RequestController {
   }
 
   #connected(): void {
-    if (isToItself(this.#socket)) {
-      this.#socket.resetAndDestroy();
-      this.close(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }));
-      return;
-    }
     this.#cancelConnectTimeout?.();
     this.#cancelConnectTimeout = undefined;
     if (this.#request !== undefined) this.send(this.#request);
@@ -189,7 +233,8 @@ export class PlainHttpConnection implements RequestController {
       return;
     }
     const parts = body instanceof Uint8Array ? [body] : body;
-    if (head.length + bodyBytes > COPIED_BYTES_MAX) {
+    // The thread for TLS sends or refuses a request as a whole.
+    if (head.length + bodyBytes > COPIED_BYTES_MAX && this.#parts.tls === undefined) {
       socket.cork();
       socket.write(head, 'latin1');
       for (const part of parts) socket.write(part);
@@ -210,6 +255,7 @@ export class PlainHttpConnection implements RequestController {
     // They must not wait for their turn: by then there may be a request, and they would be its answer.
     if (!this.#isWritten) {
       this.close(new errors.SocketError('bytes that nobody asked for'));
+      this.#noteUnasked(Buffer.from(buffer.buffer, buffer.byteOffset, length));
       return false;
     }
     if (this.#parts.turns.mayGoOn(this.#worker)) {
@@ -218,6 +264,10 @@ export class PlainHttpConnection implements RequestController {
     }
     this.#held = Buffer.from(buffer.subarray(0, length));
     return false;
+  }
+
+  #noteUnasked(bytes: Buffer): void {
+    if (isResponse(bytes) && this.lastPath !== undefined) this.#parts.answeredTwice(this.#lastGid);
   }
 
   /** If a service dies, a thousand calls may end at the same moment. They take turns like all others. */
@@ -234,7 +284,8 @@ export class PlainHttpConnection implements RequestController {
     // What arrived before it broke may be a complete answer.
     if (held !== undefined && (broken !== undefined || !this.isClosed)) {
       this.#take(held, held.length);
-      this.#socket.resume();
+      if (this.#hasEnded) this.#ended();
+      else this.#socket.resume();
     }
     if (broken === undefined) return;
     this.close(broken);
@@ -256,6 +307,14 @@ export class PlainHttpConnection implements RequestController {
         error instanceof errors.HTTPParserError || error instanceof errors.HeadersOverflowError;
       if (!isRefused) throw error;
       this.close(error);
+      return;
+    }
+    const { surplus } = this.#reader;
+    if (surplus !== undefined && this.isReused && isResponse(surplus)) {
+      // The first of the two may be the second answer to the call before.
+      const gid = this.#request?.gid;
+      this.close(new errors.SocketError('two responses to one request'));
+      this.#parts.answeredTwice(gid);
       return;
     }
     this.#report(handler, data);
@@ -282,22 +341,32 @@ export class PlainHttpConnection implements RequestController {
   }
 
   #complete(handler: ResponseHandler): void {
+    this.lastPath = this.#request?.path;
+    this.#lastGid = this.#request?.gid;
     this.#request = undefined;
     this.#isWritten = false;
     // If a service answers before it has read the whole request, it may never read the rest.
     this.idleUntilMs = Infinity;
-    if (this.#reader.keepsAlive && this.#socket.writableLength === 0) this.#parts.freed(this);
+    const { keepsAlive, surplus } = this.#reader;
+    if (keepsAlive && this.#socket.writableLength === 0) this.#parts.freed(this);
     else this.#socket.destroy();
+    if (surplus !== undefined) this.#noteUnasked(surplus);
     handler.onResponseEnd();
   }
 
   #ended(): void {
-    if (this.#request !== undefined && this.#isWritten && this.#reader.endsWithConnection) {
+    if (this.#held !== undefined) {
+      this.#hasEnded = true;
+    } else if (this.#request !== undefined && this.#isWritten && this.#reader.endsWithConnection) {
       this.#complete(this.#request.handler);
     } else {
       this.#breakOff(new errors.SocketError('other side closed'));
     }
   }
+}
+
+function isResponse(bytes: Buffer): boolean {
+  return UNASKED_RESPONSE.test(bytes.toString('latin1', 0, UNASKED_BYTES_MAX));
 }
 
 /**

@@ -1,6 +1,6 @@
-// The connections to one service without TLS: which call uses which, and how long idle ones are kept.
+// The connections to one address of a service: which call uses which, and how long idle ones are kept.
 //
-// undici can do the same, but takes about twice the processor time. Does not own: how many calls there are at
+// undici takes about twice the processor time, and refuses answers that dtm reads. Does not own: how many calls there are at
 // once. Its owner limits them, and every call has a connection of its own.
 //
 // Invariant: before a request is written to a connection that was used before, the event loop has looked at
@@ -18,15 +18,27 @@ import {
   RequestHeads,
   type WrittenRequest,
 } from './plain-http-connection.ts';
+import type { ReusePolicy } from './reuse-policy.ts';
+import type { TlsConnections } from './tls-connections.ts';
 
 /**
  * A connection is given up this long before the service would close it, so that no request comes too late.
  */
 const BEFORE_CLOSE_MS = 2000;
 
+interface PoolPorts extends Pick<ConnectionParts, 'clock' | 'turns' | 'lookup'> {
+  /** Shared by all addresses of the target. */
+  readonly reuse: ReusePolicy;
+  /** For a target with https. */
+  readonly tls?: TlsConnections;
+}
+
 export class PlainHttpPool implements HttpConnections {
   readonly #clock: Clock;
   readonly #keepAliveMs: number;
+  readonly #reuse: ReusePolicy;
+  /** They wait for a response that nobody asked for, and are closed then. */
+  readonly #watched = new Map<PlainHttpConnection, Cancel>();
   readonly #heads: RequestHeads;
   readonly #parts: ConnectionParts;
   readonly #all = new Set<PlainHttpConnection>();
@@ -42,23 +54,25 @@ export class PlainHttpPool implements HttpConnections {
   #isClosed = false;
   #allClosed: (() => void) | undefined;
 
-  constructor(
-    origin: string,
-    ports: Pick<ConnectionParts, 'clock' | 'turns' | 'lookup'>,
-    config: ParticipantsConfig,
-  ) {
-    const { host, hostname, port } = new URL(origin);
+  constructor(origin: string, ports: PoolPorts, config: ParticipantsConfig) {
+    const { host, hostname, port, protocol } = new URL(origin);
+    const isSecure = protocol === 'https:';
+    if (isSecure && ports.tls === undefined) throw new Error(`${origin} needs TLS`);
+    const usualPort = isSecure ? 443 : 80;
+    this.#reuse = ports.reuse;
     this.#clock = ports.clock;
     this.#keepAliveMs = config.keepAliveMs;
     this.#heads = new RequestHeads(host);
     this.#parts = {
       ...ports,
+      tls: isSecure ? ports.tls : undefined,
       target: origin,
       hostname: hostname.replace(/^\[(.*)\]$/, '$1'),
-      port: port === '' ? 80 : Number(port),
+      port: port === '' ? usualPort : Number(port),
       connectTimeoutMs: config.connectTimeoutMs,
       lastHead: { known: undefined },
       freed: (connection) => this.#freed(connection),
+      answeredTwice: (gid) => this.#answeredTwice(gid),
       closed: (connection) => this.#forget(connection),
     };
   }
@@ -126,7 +140,9 @@ export class PlainHttpPool implements HttpConnections {
     const { method, path, headers, body } = call;
     const bodyBytes = lengthOf(body);
     const head = this.#heads.make(method, path, headers, bodyBytes);
-    return head instanceof Error ? head : { handler: call, head, body, bodyBytes };
+    return head instanceof Error
+      ? head
+      : { handler: call, path, gid: call.gid, head, body, bodyBytes };
   }
 
   #takeIdle(nowMs: number): PlainHttpConnection | undefined {
@@ -134,7 +150,7 @@ export class PlainHttpPool implements HttpConnections {
       const connection = this.#idle.pop();
       if (connection === undefined) return undefined;
       if (connection.isClosed) continue;
-      if (connection.idleUntilMs > nowMs) return connection;
+      if (connection.idleUntilMs > nowMs && !this.#reuse.isDistrusted(nowMs)) return connection;
       connection.close(idleTooLong());
     }
   }
@@ -144,11 +160,22 @@ export class PlainHttpPool implements HttpConnections {
     this.#awaitTurn();
   }
 
+  #answeredTwice(gid: string | undefined): void {
+    this.#reuse.answeredTwice(gid, this.#clock.monotonicMs());
+    const error = new errors.SocketError('the service has answered another call twice');
+    for (const connection of [...this.#all]) if (connection.isReused) connection.close(error);
+  }
+
   #keep(connection: PlainHttpConnection, nowMs: number): void {
     const idleMs = Math.min(this.#keepAliveMs, connection.keepAliveMs - BEFORE_CLOSE_MS);
-    if (idleMs <= 0) {
-      connection.close(idleTooLong());
-    } else if (!connection.isClosed) {
+    if (idleMs <= 0 || this.#reuse.isDistrusted(nowMs)) connection.close(idleTooLong());
+    if (connection.isClosed) return;
+    const { lastPath, status } = connection;
+    const watchMs = lastPath === undefined ? 0 : this.#reuse.watchMsAfter(lastPath, status, nowMs);
+    if (watchMs > 0) {
+      const cancel = this.#clock.after(watchMs, () => connection.close(idleTooLong()));
+      this.#watched.set(connection, cancel);
+    } else {
       // Where no request was written to it, the service counts from the one before.
       connection.idleUntilMs = Math.min(connection.idleUntilMs, nowMs + idleMs);
       this.#idle.push(connection);
@@ -174,6 +201,8 @@ export class PlainHttpPool implements HttpConnections {
 
   #forget(connection: PlainHttpConnection): void {
     this.#all.delete(connection);
+    this.#watched.get(connection)?.();
+    this.#watched.delete(connection);
     const at = this.#idle.indexOf(connection);
     if (at !== -1) this.#idle.splice(at, 1);
     if (this.#all.size === 0) this.#allClosed?.();

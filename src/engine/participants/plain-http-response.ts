@@ -3,10 +3,15 @@
 // Does not own: the connection. Invariants: the time is proportional to the number of bytes, and only a line
 // that is not complete is kept in memory. If it is not certain where a response ends, it is refused with a
 // `HTTPParserError`, and the connection cannot be used any more.
+//
+// Services were written against dtm, so whatever Go's client reads is read. Where the form is doubtful, the connection is not
+// used again.
 
 import { errors } from 'undici';
 
-/** The limit for a status line with all its headers, for the line of a chunk, and for all trailers. */
+/** The limit for a status line with all its headers, as in Go. */
+const HEAD_BYTES_MAX = 10 * 1024 * 1024;
+/** The limit for the line of a chunk, for all trailers, and for the headers that matter. Of other lines, no more is kept. */
 const LINES_BYTES_MAX = 16 * 1024;
 
 /** What comes next. */
@@ -33,12 +38,28 @@ const CHARACTERS = Uint8Array.from({ length: 256 }, (_, code) => {
   return code === TAB || (code >= SPACE && code !== 127) ? 1 : 0;
 });
 
-const STATUS_LINE = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: .*)?$/;
-const LENGTH = /^\d{1,15}$/;
-const CHUNK_SIZE = /^([0-9a-f]{1,12})(?:;.*)?$/i;
+const STATUS_LINE = /^HTTP\/(\d\.\d) +([1-9]\d\d)(?:[ \t].*)?$/s;
+const LENGTH = /^0*\d{1,15}$/;
+const CHUNK_SIZE = /^0*([0-9a-f]{1,12})[ \t]*(?:;.*)?$/is;
+const FIELDS: ReadonlySet<string> = new Set([
+  'connection',
+  'content-encoding',
+  'content-length',
+  'keep-alive',
+  'location',
+  'transfer-encoding',
+]);
 const CLOSES = /,[ \t]*close[ \t]*(?:,|$)/;
 const KEEPS_ALIVE = /^,[ \t]*keep-alive[ \t]*$/;
 const ANNOUNCED_TIMEOUT = /timeout=(\d{1,9})/i;
+
+/** A header that matters here. */
+interface Field {
+  readonly name: string;
+  value: string;
+  /** No blank stands before its colon. */
+  readonly isExact: boolean;
+}
 
 /** What the status line and the headers of a response have said. */
 interface KnownHead {
@@ -66,25 +87,29 @@ export class ResponseReader {
   /** 0 until all headers are read. Responses before the final one (1xx) are passed over. */
   status = 0;
   location: string | undefined;
-  /** The values of all Content-Encoding headers. */
+  /** The codings of the body that is returned, in the order in which they were applied. */
   contentEncoding: string | undefined;
   /** The connection may be used again when the response is complete. */
   keepsAlive = false;
   /** After so long without a request, the other side closes the connection. */
   keepAliveMs = Infinity;
+  /** What followed the response in the last `read`. It shares the memory of what was read. */
+  surplus: Buffer | undefined;
 
   #phase: Phase = 'status';
   #statusRead = 0;
-  #minorVersion = '';
-  /** The options of the connection. */
-  #connection = '';
-  #length: number | undefined;
-  #isChunked: boolean | undefined;
+  #version = '';
+  #fields: Field[] = [];
+  #fieldsBytes = 0;
+  /** The header that a folded line continues, if it matters. */
+  #lastField: Field | undefined;
+  #isDoubtful = false;
   /** Bytes that are still to come of the body, or of its current chunk. */
   #leftBytes = 0;
   #linesBytes = 0;
   /** The beginning of a line, in the pieces in which it came. */
   #begun: Buffer[] = [];
+  #begunBytes = 0;
   /** In `read`: the first byte that was not looked at. */
   #at = 0;
   readonly #lastHead: LastHead;
@@ -99,12 +124,13 @@ export class ResponseReader {
 
   /** The end of the connection is the end of the response. */
   get endsWithConnection(): boolean {
-    return this.#phase === 'untilClose';
+    return this.#phase === 'untilClose' || this.#phase === 'trailer';
   }
 
   /** The next response may come. */
   reset(): void {
     this.status = 0;
+    this.surplus = undefined;
     this.#linesBytes = 0;
     this.#beginHead();
   }
@@ -120,6 +146,7 @@ export class ResponseReader {
         // Nobody has asked for this. It is not clear what it belongs to, so the connection cannot be used
         // again.
         this.keepsAlive = false;
+        this.surplus = bytes.subarray(this.#at, length);
         break;
       }
       const dataBytes = this.#dataBytes(length - this.#at);
@@ -191,27 +218,25 @@ export class ResponseReader {
     while (end < length && bytes[end] !== LINE_FEED) end += 1;
     this.#at = Math.min(length, end + 1);
     this.#linesBytes += this.#at - from;
-    if (this.#linesBytes > LINES_BYTES_MAX) {
-      throw new errors.HeadersOverflowError('Headers are too long');
-    }
+    if (this.#linesBytes > (this.status === 0 ? HEAD_BYTES_MAX : LINES_BYTES_MAX)) throw tooLong();
+    const keptEnd = Math.min(end, from + LINES_BYTES_MAX + 1 - this.#begunBytes);
     if (end === length) {
-      this.#begun.push(Buffer.from(bytes.subarray(from, length)));
+      if (keptEnd > from) this.#begun.push(Buffer.from(bytes.subarray(from, keptEnd)));
+      this.#begunBytes += keptEnd - from;
     } else if (this.#begun.length === 0) {
-      this.#takeLine(bytes, from, end);
+      this.#takeLine(bytes, from, keptEnd);
     } else {
-      const line = Buffer.concat([...this.#begun, bytes.subarray(from, end)]);
+      const line = Buffer.concat([...this.#begun, bytes.subarray(from, keptEnd)]);
       this.#begun = [];
+      this.#begunBytes = 0;
       this.#takeLine(line, 0, line.length);
     }
   }
 
-  /** `end`: where the line feed is. */
+  /** `end`: where the line feed is, or where a long line was cut. */
   #takeLine(bytes: Buffer, from: number, end: number): void {
-    const to = end - 1;
-    if (to < from || bytes[to] !== CARRIAGE_RETURN) throw violation('a line ends without CR');
-    for (let at = from; at < to; at += 1) {
-      if (CHARACTERS[bytes[at] ?? 0] === 0) throw violation('a control character');
-    }
+    const to = end > from && bytes[end - 1] === CARRIAGE_RETURN ? end - 1 : end;
+    if (to === end && end - from <= LINES_BYTES_MAX) this.#doubt();
     switch (this.#phase) {
       case 'status':
         // Some services send an empty line too many after a response.
@@ -229,8 +254,8 @@ export class ResponseReader {
         this.#phase = 'chunkSize';
         break;
       case 'trailer':
-        if (to > from) nameEndIn(bytes, from, to);
-        else this.#phase = 'nothing';
+        if (to === from) this.#phase = 'nothing';
+        else if (!isBlank(bytes[from])) colonIn(bytes, from, to);
         break;
       case 'body':
       case 'chunk':
@@ -240,94 +265,91 @@ export class ResponseReader {
     }
   }
 
+  #doubt(): void {
+    this.#isDoubtful = true;
+    this.keepsAlive = false;
+  }
+
   #beginHead(): void {
     this.#phase = 'status';
     this.location = undefined;
     this.contentEncoding = undefined;
     this.keepAliveMs = Infinity;
-    this.#connection = '';
-    this.#length = undefined;
-    this.#isChunked = undefined;
+    if (this.#fields.length > 0) this.#fields = [];
+    this.#fieldsBytes = 0;
+    this.#lastField = undefined;
+    this.#isDoubtful = false;
   }
 
   #takeStatus(line: string): void {
-    const [, minorVersion, status] = STATUS_LINE.exec(line) ?? [];
+    const [, version, status] = STATUS_LINE.exec(line) ?? [];
     if (status === undefined) throw violation('no status line');
     this.#statusRead = Number(status);
-    this.#minorVersion = minorVersion ?? '';
+    this.#version = version ?? '';
     this.#phase = 'header';
   }
 
   #takeHeader(bytes: Buffer, from: number, to: number): void {
-    const nameEnd = nameEndIn(bytes, from, to);
-    // Most headers do not matter here. Those that do have names of these lengths.
-    switch (nameEnd - from) {
-      case 8:
-      case 10:
-      case 14:
-      case 16:
-      case 17:
-        this.#takeField(
-          bytes.toString('latin1', from, nameEnd).toLowerCase(),
-          valueIn(bytes, nameEnd + 1, to),
-        );
+    for (let at = from; at < to; at += 1) {
+      if (CHARACTERS[bytes[at] ?? 0] === 0) throw violation('a control character');
     }
+    if (isBlank(bytes[from])) {
+      this.#doubt();
+      this.#addToField(bytes, from, to);
+      return;
+    }
+    let nameEnd = from;
+    while (nameEnd < to && CHARACTERS[bytes[nameEnd] ?? 0] === 2) nameEnd += 1;
+    const colon = colonIn(bytes, nameEnd, to);
+    const isExact = colon === nameEnd && nameEnd > from;
+    if (!isExact) this.#doubt();
+    this.#lastField = undefined;
+    // Most headers do not matter here. Those that do have names of these lengths.
+    if (nameEnd - from < 8 || nameEnd - from > 17) return;
+    const name = valueIn(bytes, from, colon).toLowerCase();
+    if (!FIELDS.has(name)) return;
+    this.#lastField = { name, value: '', isExact };
+    this.#fields.push(this.#lastField);
+    this.#fieldsBytes += colon + 1 - from;
+    this.#addToField(bytes, colon + 1, to);
   }
 
-  #takeField(name: string, value: string): void {
-    switch (name) {
-      case 'location':
-        this.location ??= value;
-        break;
-      case 'connection':
-        this.#connection += `,${value.toLowerCase()}`;
-        break;
-      case 'keep-alive':
-        this.keepAliveMs = Number(ANNOUNCED_TIMEOUT.exec(value)?.[1] ?? Infinity) * 1000;
-        break;
-      case 'content-length':
-        if (this.#length !== undefined || !LENGTH.test(value)) {
-          throw violation('Content-Length is repeated or no number');
-        }
-        this.#length = Number(value);
-        break;
-      case 'content-encoding':
-        this.contentEncoding =
-          this.contentEncoding === undefined ? value : `${this.contentEncoding}, ${value}`;
-        break;
-      case 'transfer-encoding':
-        this.#isChunked = /(?:^|,)[ \t]*chunked$/i.test(value);
-        break;
-    }
+  #addToField(bytes: Buffer, from: number, to: number): void {
+    const field = this.#lastField;
+    if (field === undefined) return;
+    this.#fieldsBytes += to - from;
+    if (this.#fieldsBytes >= LINES_BYTES_MAX) throw tooLong();
+    const more = valueIn(bytes, from, to);
+    field.value = field.value === '' || more === '' ? field.value + more : `${field.value} ${more}`;
   }
 
   #endHead(): void {
-    if (this.#isChunked !== undefined && this.#length !== undefined) {
-      throw violation('both Content-Length and Transfer-Encoding');
-    }
     const status = this.#statusRead;
     if (status === 101) throw violation('another protocol, which nobody asked for');
     if (status < 200) {
       this.#beginHead();
       return;
     }
+    const fields = this.#fields;
+    const connection = `,${listOf(fields, 'connection').join(',')}`;
+    const timeout = ANNOUNCED_TIMEOUT.exec(listOf(fields, 'keep-alive').join(','))?.[1];
+    const { phase, length, codings, isDoubtful } = framingOf(fields, this.#version);
+    const allCodings = [...listOf(fields, 'content-encoding'), ...codings];
+    const hasNoBody = status === 204 || status === 304;
     this.status = status;
+    this.location = fields.find(({ name }) => name === 'location')?.value;
+    this.contentEncoding = allCodings.length === 0 ? undefined : allCodings.join(', ');
+    this.keepAliveMs = Number(timeout ?? Infinity) * 1000;
     this.keepsAlive =
-      this.#minorVersion === '1'
-        ? !CLOSES.test(this.#connection)
-        : KEEPS_ALIVE.test(this.#connection) && this.#isChunked === undefined;
+      this.#version === '1.1'
+        ? !CLOSES.test(connection)
+        : this.#version === '1.0' && KEEPS_ALIVE.test(connection);
     this.#linesBytes = 0;
-    this.#leftBytes = this.#length ?? 0;
-    if (status === 204 || status === 304 || this.#length === 0) {
-      this.#phase = 'nothing';
-    } else if (this.#isChunked === true) {
-      this.#phase = 'chunkSize';
-    } else if (this.#length !== undefined) {
-      this.#phase = 'body';
-    } else {
-      this.#phase = 'untilClose';
-      this.keepsAlive = false;
-    }
+    this.#leftBytes = length;
+    this.#phase = hasNoBody ? 'nothing' : phase;
+    // The body that a 204 announces may come all the same.
+    const mayGoOn = status === 204 && (length > 0 || phase === 'chunkSize');
+    if (this.#isDoubtful || isDoubtful || mayGoOn || this.#phase === 'untilClose') this.#doubt();
   }
 
   #takeChunkSize(line: string): void {
@@ -344,12 +366,58 @@ function beginsWith(bytes: Buffer, length: number, head: Uint8Array): boolean {
   return true;
 }
 
-/** Where the colon is. */
-function nameEndIn(bytes: Buffer, from: number, to: number): number {
-  let end = from;
-  while (end < to && CHARACTERS[bytes[end] ?? 0] === 2) end += 1;
-  if (end === from || bytes[end] !== COLON) throw violation('no name of a header');
-  return end;
+/** The members of all headers with this name, in lower case. */
+function listOf(fields: readonly Field[], name: string): string[] {
+  return fields
+    .filter((field) => field.name === name)
+    .flatMap(({ value }) => value.toLowerCase().split(','))
+    .map((member) => member.trim())
+    .filter((member) => member !== '');
+}
+
+interface Framing {
+  readonly phase: Phase;
+  readonly length: number;
+  /** Transfer codings that are left in the body. */
+  readonly codings: readonly string[];
+  readonly isDoubtful: boolean;
+}
+
+/** Where the body ends (RFC 9112 §6.3). */
+function framingOf(all: readonly Field[], version: string): Framing {
+  const stated = all.filter(
+    ({ name }) => name === 'content-length' || name === 'transfer-encoding',
+  );
+  // Go ignores a header with a blank before its colon. Here it counts if nothing else says where the body ends.
+  const exact = stated.filter(({ isExact }) => isExact);
+  const fields = exact.length > 0 ? exact : stated;
+  const lengths = listOf(fields, 'content-length');
+  const transfer = listOf(fields, 'transfer-encoding').filter((coding) => coding !== 'identity');
+  const [first] = lengths;
+  if (lengths.some((one) => !LENGTH.test(one) || Number(one) !== Number(first))) {
+    throw violation('Content-Length is no number, or there are different ones');
+  }
+  // HTTP/1.0 has no chunks, so there the header may be one that a proxy has passed on.
+  const isChunked = transfer.at(-1) === 'chunked' && version !== '1.0';
+  const codings = (isChunked ? transfer.slice(0, -1) : transfer).map((coding) =>
+    /^(?:chunked|(?:x-)?gzip|deflate)$/.test(coding) ? coding : `transfer-${coding}`,
+  );
+  const isDoubtful = stated.length > 1 || lengths.length > 1 || codings.length > 0;
+  if (isChunked) return { phase: 'chunkSize', length: 0, codings, isDoubtful };
+  if (first === undefined) return { phase: 'untilClose', length: 0, codings, isDoubtful };
+  const length = Number(first);
+  return { phase: length === 0 ? 'nothing' : 'body', length, codings, isDoubtful };
+}
+
+function colonIn(bytes: Buffer, from: number, to: number): number {
+  let at = from;
+  while (at < to && bytes[at] !== COLON) at += 1;
+  if (at === to) throw violation('a header without a colon');
+  return at;
+}
+
+function tooLong(): Error {
+  return new errors.HeadersOverflowError('Headers are too long');
 }
 
 function valueIn(bytes: Buffer, from: number, to: number): string {

@@ -1,129 +1,131 @@
-// Connections to services with TLS, for undici. Their encryption is done in a thread of its own (tls-thread.ts says
-// why), and here each of them is a stream of plain bytes.
+// Connections to services with TLS. Their encryption is done in other threads (tls-thread.ts says why), and here each of them
+// is a stream of plain bytes.
 //
-// Owns: the thread, which begins with the first connection. Invariant: `connect` reports once, and a connection that it
-// has handed over ends with an error if the thread does.
+// Does not own: which thread serves which target (tls-threads.ts). Invariant: `connect` reports once, and a connection that it
+// has handed over ends with an error if its thread does.
 
 import { isIP, type LookupFunction, type Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import { Worker } from 'node:worker_threads';
 import { type buildConnector, errors } from 'undici';
-import type { Cancel, Clock } from '../../raft/index.ts';
-import type { Address, ErrorText, FromThread, ThreadData, ToThread } from './tls-thread.ts';
+import type { Cancel } from '../../raft/index.ts';
+import type { Address, Credentials, ErrorText, FromThread, ToThread } from './tls-thread.ts';
+import {
+  LONG_WRITE_BYTES,
+  type ThreadParts,
+  TlsThreads,
+  UNTAKEN_BYTES_MAX,
+} from './tls-threads.ts';
+import { NOT_SENT } from './types.ts';
 
-export interface TlsConnectionsParts {
-  readonly clock: Clock;
+export interface TlsConnectionsParts extends ThreadParts {
   readonly connectTimeoutMs: number;
-  readonly sendDelayMsMax: number;
-  /** PEM text; undefined: those of Node. */
-  readonly authorities?: string;
-  /** The program of the thread. */
-  readonly threadFile?: URL;
 }
 
-const THREAD_FILE = new URL('./tls-thread.js', import.meta.url);
+export interface TlsDestination {
+  readonly hostname: string;
+  readonly port: string;
+  /** Default: the host, unless it is an address. */
+  readonly servername?: string | null | undefined;
+  /** Whom slow handshakes are attributed to. Default: host and port. */
+  readonly target?: string;
+  /** Present: for HTTP/2, with these certificates. Then `connectTimeoutMs` is left to the caller. */
+  readonly http2?: Credentials;
+}
+
 const HTTPS_PORT = 443;
-const UNTAKEN_BYTES_MAX = 64 * 1024;
-const LONG_WRITE_BYTES = 16 * 1024;
 
 export class TlsConnections {
   readonly #parts: TlsConnectionsParts;
-  readonly #streams = new Map<number, ThreadStream>();
-  #thread: Worker | undefined;
+  readonly #threads: TlsThreads;
   #lastId = 0;
 
   constructor(parts: TlsConnectionsParts) {
     this.#parts = parts;
+    this.#threads = new TlsThreads(parts);
   }
 
   /** The thread dials the addresses that `lookup` gives, and never looks a name up itself. */
   connect(
-    { hostname, port, servername }: buildConnector.Options,
+    to: TlsDestination,
     lookup: LookupFunction,
     callback: buildConnector.Callback,
-  ): void {
-    const { clock, connectTimeoutMs } = this.#parts;
-    const at = { hostname, port: port === '' ? HTTPS_PORT : Number(port) };
+  ): ThreadStream {
+    const { hostname, http2 } = to;
+    const port = to.port === '' ? HTTPS_PORT : Number(to.port);
+    const target = to.target ?? `${hostname}:${port}`;
     this.#lastId += 1;
     const id = this.#lastId;
     const attempt = new Attempt(callback);
-    const stream = new ThreadStream(id, (message) => this.#tell(message), attempt);
-    this.#streams.set(id, stream);
-    stream.once('close', () => this.#streams.delete(id));
-    attempt.cancelTimeout = clock.after(connectTimeoutMs, () => {
-      // If this process was held up, the connection may stand already, and the thread's message says so first.
-      clock.defer(() => {
-        if (attempt.isOver) return;
-        const attempted = `attempted address: ${hostname}:${at.port}, timeout: ${connectTimeoutMs}ms`;
-        stream.destroy(new errors.ConnectTimeoutError(`Connect Timeout Error (${attempted})`));
-      });
-    });
-    this.#addressesOf(hostname, lookup, (error, addresses) => {
+    const thread = this.#threads.choose(target);
+    const stream = new ThreadStream(
+      id,
+      (message) => thread.tell(message),
+      attempt,
+      http2 !== undefined,
+    );
+    thread.add(id, target, stream);
+    const { clock, connectTimeoutMs } = this.#parts;
+    const timedOut = (): void => {
+      if (attempt.isOver) return;
+      const attempted = `attempted address: ${hostname}:${port}, timeout: ${connectTimeoutMs}ms`;
+      stream.destroy(
+        this.isHeldUp(target)
+          ? unsent('its handshake waited for those of other services')
+          : new errors.ConnectTimeoutError(`Connect Timeout Error (${attempted})`),
+      );
+    };
+    // If this process was held up, the connection may stand already, and the thread's message says so first.
+    if (http2 === undefined)
+      attempt.cancelTimeout = clock.after(connectTimeoutMs, () => clock.defer(timedOut));
+    addressesOf(hostname, lookup, (error, addresses) => {
       if (error !== null) stream.destroy(error);
       if (stream.destroyed) return;
-      const name = isIP(hostname) === 0 ? (servername ?? hostname) : undefined;
+      const servername = to.servername ?? (isIP(hostname) === 0 ? hostname : undefined);
       try {
-        this.#tell({ kind: 'open', id, ...at, servername: name, addresses });
+        thread.tell({
+          kind: 'open',
+          id,
+          target,
+          hostname,
+          port,
+          servername,
+          addresses,
+          ...(http2 && { http2 }),
+        });
       } catch (cause) {
         // The system may allow no further thread.
-        stream.destroy(asError(cause));
+        stream.destroy(cause instanceof Error ? cause : new Error(String(cause)));
       }
     });
+    return stream;
+  }
+
+  /** A connection of the target waits, or has just waited, for the handshake of another target. */
+  isHeldUp(target: string): boolean {
+    return this.#threads.isHeldUp(target);
   }
 
   async close(): Promise<void> {
-    this.#breakAll(new Error('closed'));
-    const thread = this.#thread;
-    this.#thread = undefined;
-    await thread?.terminate();
+    await this.#threads.close();
   }
+}
 
-  #addressesOf(
-    hostname: string,
-    lookup: LookupFunction,
-    done: (error: Error | null, addresses: readonly Address[]) => void,
-  ): void {
-    if (isIP(hostname) !== 0) {
-      done(null, []);
-      return;
-    }
-    lookup(hostname, { all: true }, (error, found) => {
-      done(error, Array.isArray(found) ? found : []);
-    });
+function addressesOf(
+  hostname: string,
+  lookup: LookupFunction,
+  done: (error: Error | null, addresses: readonly Address[]) => void,
+): void {
+  if (isIP(hostname) !== 0) {
+    done(null, []);
+    return;
   }
+  lookup(hostname, { all: true }, (error, found) => {
+    done(error, Array.isArray(found) ? found : []);
+  });
+}
 
-  #tell(message: ToThread): void {
-    if (message.kind === 'open') this.#thread ??= this.#startThread();
-    this.#thread?.postMessage(message, message.kind === 'write' ? [message.bytes.buffer] : []);
-  }
-
-  #startThread(): Worker {
-    const workerData: ThreadData = {
-      authorities: this.#parts.authorities,
-      untakenBytesMax: UNTAKEN_BYTES_MAX,
-      longWriteBytes: LONG_WRITE_BYTES,
-      sendDelayMsMax: this.#parts.sendDelayMsMax,
-    };
-    const { threadFile = THREAD_FILE } = this.#parts;
-    const thread = new Worker(threadFile, { workerData, name: 'tls' });
-    thread.unref();
-    thread.on('message', (message: FromThread) => this.#streams.get(message.id)?.hear(message));
-    let cause = new Error('the thread for TLS has ended');
-    thread.on('error', (error) => {
-      cause = asError(error);
-    });
-    thread.on('exit', () => {
-      if (this.#thread !== thread) return;
-      // The next connection starts another one.
-      this.#thread = undefined;
-      this.#breakAll(cause);
-    });
-    return thread;
-  }
-
-  #breakAll(error: Error): void {
-    for (const stream of this.#streams.values()) stream.destroy(error);
-  }
+function unsent(why: string): Error {
+  return new Error(`${NOT_SENT}: ${why}`);
 }
 
 /** Tells once whether a connection stands. */
@@ -140,7 +142,7 @@ class Attempt {
   }
 
   succeeded(stream: ThreadStream): void {
-    // undici only needs what every stream has, and the few functions of a socket below.
+    // Its users only need what every stream has, and the few functions of a socket below.
     this.#end()?.(null, stream as unknown as Socket);
   }
 
@@ -156,7 +158,13 @@ class Attempt {
   }
 }
 
-class ThreadStream extends Duplex {
+/** Emits `unasked` with bytes that came before the request that was written. */
+export class ThreadStream extends Duplex {
+  readonly #isMultiplexed: boolean;
+  /** How many requests the thread had sent when the connection ended. */
+  #requestsSent = Infinity;
+  /** Of HTTP/2: when the first request was made that the next write contains, in nanoseconds. */
+  #requestedAt: bigint | undefined;
   readonly #id: number;
   readonly #tell: (message: ToThread) => void;
   readonly #attempt: Attempt;
@@ -176,25 +184,49 @@ class ThreadStream extends Duplex {
   #answeredEarlyAt: bigint | undefined;
   #written: (() => void) | undefined;
 
-  constructor(id: number, tell: (message: ToThread) => void, attempt: Attempt) {
+  constructor(
+    id: number,
+    tell: (message: ToThread) => void,
+    attempt: Attempt,
+    isMultiplexed: boolean,
+  ) {
     super({ allowHalfOpen: false, highWaterMark: LONG_WRITE_BYTES });
     this.#id = id;
+    this.#isMultiplexed = isMultiplexed;
     this.#tell = tell;
     this.#attempt = attempt;
     // Whoever has the connection listens as well. Before, it is the attempt that fails.
     this.on('error', (error) => attempt.failed(error));
   }
 
+  get bytesRead(): number {
+    return this.#receivedBytes;
+  }
+
+  /** Of HTTP/2: the next write contains a request. What is returned tells whether it is certain that it was never sent. */
+  beginRequest(): () => boolean {
+    this.#requestedAt ??= process.hrtime.bigint();
+    const number = this.#requestsWritten + 1;
+    return () => this.#requestsSent < number;
+  }
+
   hear(message: FromThread): void {
     if (this.destroyed) return;
     switch (message.kind) {
+      case 'checked':
+        return;
       case 'opened':
         this.#attempt.succeeded(this);
         return;
       case 'read':
         // The thread is about to find out, and will not send the request. This would be taken for its answer.
-        if (message.requestsSent !== this.#requestsWritten || this.#isRequestQueued()) {
-          this.destroy(new errors.SocketError('bytes that nobody asked for'));
+        if (
+          !this.#isMultiplexed &&
+          (message.requestsSent !== this.#requestsWritten || this.#isRequestQueued())
+        ) {
+          const { buffer, byteOffset, length } = message.bytes;
+          this.destroy(this.#endError('bytes that nobody asked for', message.requestsSent));
+          this.emit('unasked', Buffer.from(buffer, byteOffset, length));
           return;
         }
         this.#untakenBytes += message.bytes.length;
@@ -208,13 +240,16 @@ class ThreadStream extends Duplex {
         return;
       case 'ended':
         this.#hasEnded = true;
-        this.push(null);
+        if (this.#isOvertaken(message.requestsSent)) this.destroy(unsent('other side closed'));
+        else this.push(null);
         return;
       case 'closed':
         this.#isClosedThere = true;
+        if (message.error?.code === 'HELD_UP') this.#requestsSent = message.requestsSent;
         this.#confirm();
         // What arrived before a proper end is still to be read.
-        if (message.error !== undefined) this.destroy(this.#errorOf(message.error));
+        if (message.error !== undefined)
+          this.destroy(this.#errorOf(message.error, message.requestsSent));
         else if (!this.#hasEnded) this.destroy(new errors.SocketError('closed'));
     }
   }
@@ -226,15 +261,16 @@ class ThreadStream extends Duplex {
   }
 
   override _write(bytes: Uint8Array, _encoding: string, done: (error?: Error) => void): void {
-    if (this.#isBetweenRequests && this.readableLength > 0) {
+    if (!this.#isMultiplexed && this.#isBetweenRequests && this.readableLength > 0) {
       done(new errors.SocketError('bytes that nobody asked for'));
       return;
     }
     // A copy of its own, which the thread then gets: whoever wrote it may write it again to another connection.
     const write = { kind: 'write', id: this.#id, bytes: new Uint8Array(bytes) } as const;
-    if (this.#isBetweenRequests) {
+    if (this.#isMultiplexed ? this.#requestedAt !== undefined : this.#isBetweenRequests) {
       // It may have waited since then, and another node may lead by now. The thread does not send it if that was long.
-      const at = this.#answeredEarlyAt ?? process.hrtime.bigint();
+      const at = this.#requestedAt ?? this.#answeredEarlyAt ?? process.hrtime.bigint();
+      this.#requestedAt = undefined;
       this.#answeredEarlyAt = undefined;
       const begins = { at, receivedBytes: this.#receivedBytes };
       this.#tell({ ...write, begins });
@@ -248,6 +284,11 @@ class ThreadStream extends Duplex {
       this.#written = done;
       this.#unconfirmedBytes = bytes.length;
     }
+  }
+
+  /** All that HTTP/2 writes at once is sent or refused together. */
+  override _writev(parts: { chunk: Uint8Array }[], done: (error?: Error) => void): void {
+    this._write(Buffer.concat(parts.map(({ chunk }) => chunk)), 'buffer', done);
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
@@ -268,9 +309,20 @@ class ThreadStream extends Duplex {
     return this.#answeredEarlyAt !== undefined && this.writableLength > this.#unconfirmedBytes;
   }
 
-  /** undici takes an answer without a length for whole if the connection ends with the code ECONNRESET. */
-  #errorOf({ message, code }: ErrorText): Error {
-    if (this.#attempt.isOver) return new errors.SocketError(message);
+  /** The connection had worked, and ended before the thread sent the last request. A service that never takes one is at fault. */
+  #isOvertaken(requestsSent: number): boolean {
+    return !this.#isMultiplexed && requestsSent > 0 && requestsSent < this.#requestsWritten;
+  }
+
+  #endError(why: string, requestsSent: number): Error {
+    return this.#isOvertaken(requestsSent) ? unsent(why) : new errors.SocketError(why);
+  }
+
+  #errorOf({ message, code }: ErrorText, requestsSent: number): Error {
+    // Of HTTP/2, other requests may be under way.
+    if (code === 'HELD_UP' && !(this.#isMultiplexed && this.#requestsWritten > 0))
+      return unsent(message);
+    if (this.#attempt.isOver) return this.#endError(message, requestsSent);
     return Object.assign(new Error(message), code === undefined ? {} : { code });
   }
 
@@ -281,8 +333,4 @@ class ThreadStream extends Duplex {
     this.#unconfirmedBytes = 0;
     written?.();
   }
-}
-
-function asError(cause: unknown): Error {
-  return cause instanceof Error ? cause : new Error(String(cause));
 }

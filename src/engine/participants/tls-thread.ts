@@ -1,4 +1,4 @@
-// The thread that speaks TLS with services: one connection for each that tls-connections.ts asks for.
+// A thread that speaks TLS with services: one connection for each that tls-connections.ts asks for.
 //
 // Owns: the sockets and their encryption. Does not own: when there is a connection, what is written to it, and
 // which addresses a name has (all in the main thread).
@@ -14,16 +14,26 @@ export interface Address {
   readonly family: number;
 }
 
+/** PEM texts. */
+export interface Credentials {
+  readonly ca?: string;
+  readonly cert?: string;
+  readonly key?: string;
+}
+
 /** Each connection has a number. */
 export type ToThread =
   | {
       readonly kind: 'open';
       readonly id: number;
+      readonly target: string;
       readonly hostname: string;
       readonly port: number;
       /** Undefined: the host is an address. */
       readonly servername: string | undefined;
       readonly addresses: readonly Address[];
+      /** Present: it speaks HTTP/2 with these certificates, and the service may send at any time. */
+      readonly http2?: Credentials;
     }
   | {
       readonly kind: 'write';
@@ -45,6 +55,13 @@ export interface Beginning {
 }
 
 export type FromThread =
+  /** The handshake has ended, well or not. `wasSlow`: the thread stood still meanwhile. */
+  | {
+      readonly kind: 'checked';
+      readonly id: number;
+      readonly target: string;
+      readonly wasSlow: boolean;
+    }
   | { readonly kind: 'opened'; readonly id: number }
   | {
       readonly kind: 'read';
@@ -55,8 +72,13 @@ export type FromThread =
     }
   /** The service has got what was written. Only said of long writes. */
   | { readonly kind: 'written'; readonly id: number }
-  | { readonly kind: 'ended'; readonly id: number }
-  | { readonly kind: 'closed'; readonly id: number; readonly error?: ErrorText };
+  | { readonly kind: 'ended'; readonly id: number; readonly requestsSent: number }
+  | {
+      readonly kind: 'closed';
+      readonly id: number;
+      readonly requestsSent: number;
+      readonly error?: ErrorText;
+    };
 
 export interface ErrorText {
   readonly message: string;
@@ -72,6 +94,12 @@ export interface ThreadData {
   readonly longWriteBytes: number;
   /** A request that would be sent later than this after it was written is not sent. */
   readonly sendDelayMsMax: number;
+  /** To stand still for longer is a stall. */
+  readonly stallMs: number;
+  /** While there are handshakes: when the thread last ran, in nanoseconds. Otherwise 0. */
+  readonly pulse: BigInt64Array;
+  /** It serves the targets whose handshakes are quick. */
+  readonly isShared: boolean;
 }
 
 /** Services whose last session is kept, so that the next handshake is a short one. */
@@ -79,6 +107,7 @@ const SESSIONS_MAX = 1_000;
 
 interface Connection {
   readonly socket: TLSSocket;
+  readonly isMultiplexed: boolean;
   untakenBytes: number;
   readBytes: number;
   requestsSent: number;
@@ -86,7 +115,8 @@ interface Connection {
 
 const connections = new Map<number, Connection>();
 const sessions = new Map<string, Buffer>();
-const { authorities, untakenBytesMax, longWriteBytes, sendDelayMsMax } = workerData as ThreadData;
+const { authorities, untakenBytesMax, longWriteBytes, sendDelayMsMax, stallMs, pulse, isShared } =
+  workerData as ThreadData;
 /**
  * The main thread writes a request only while this node may call services (docs/architecture.md §Consensus). A request that
  * is sent much later than it was written could come after those of the next leader.
@@ -97,9 +127,60 @@ function tell(message: FromThread): void {
   parentPort?.postMessage(message, message.kind === 'read' ? [message.bytes.buffer] : []);
 }
 
-function open({ id, hostname, port, servername, addresses }: ToThread & { kind: 'open' }): void {
+function heldUp(): Error {
+  return Object.assign(new Error('it was held up in this node'), { code: 'HELD_UP' });
+}
+
+/** The target of each handshake that is under way. */
+const handshakes = new Map<TLSSocket, string>();
+let pulseTimer: NodeJS.Timeout | undefined;
+let stallCount = 0;
+
+function beat(): void {
+  const now = process.hrtime.bigint();
+  const before = Atomics.exchange(pulse, 0, handshakes.size === 0 ? 0n : now);
+  if (before !== 0n && Number(now - before) / 1e6 > stallMs) stallCount += 1;
+  if (handshakes.size > 0) pulseTimer ??= setInterval(beat, stallMs / 10);
+  else {
+    clearInterval(pulseTimer);
+    pulseTimer = undefined;
+  }
+}
+
+/** Tells whether this thread stood still during the handshake. */
+function timeHandshake(id: number, socket: TLSSocket, target: string): void {
+  let stallsBefore = 0;
+  socket.once('connect', () => {
+    handshakes.set(socket, target);
+    beat();
+    stallsBefore = stallCount;
+  });
+  const over = (hasWorked: boolean): void => {
+    if (!handshakes.delete(socket)) return;
+    beat();
+    const wasSlow = stallCount > stallsBefore;
+    if (wasSlow || hasWorked) tell({ kind: 'checked', id, target, wasSlow });
+    if (!wasSlow || !isShared) return;
+    // Each of them would stall the other targets again. They are made anew in another thread.
+    for (const [other, name] of handshakes) if (name === target) other.destroy(heldUp());
+  };
+  socket.once('secureConnect', () => over(true));
+  socket.once('error', () => over(false));
+  socket.once('close', () => over(false));
+}
+
+function open({
+  id,
+  target,
+  hostname,
+  port,
+  servername,
+  addresses,
+  http2,
+}: ToThread & { kind: 'open' }): void {
   const service = `${hostname}:${port}`;
-  const session = sessions.get(service);
+  // A resumed session would outlast certificates that were replaced.
+  const session = http2 === undefined ? sessions.get(service) : undefined;
   const socket = connect({
     host: hostname,
     port,
@@ -109,17 +190,26 @@ function open({ id, hostname, port, servername, addresses }: ToThread & { kind: 
       if (options.all === true) process.nextTick(done, null, [...addresses]);
       else process.nextTick(done, null, first?.address ?? '', first?.family);
     },
-    ALPNProtocols: ['http/1.1'],
+    ALPNProtocols: [http2 === undefined ? 'http/1.1' : 'h2'],
     ...(servername === undefined ? {} : { servername }),
     ...(session === undefined ? {} : { session }),
     ...(authorities === undefined ? {} : { ca: authorities }),
+    ...http2,
   });
-  const connection: Connection = { socket, untakenBytes: 0, readBytes: 0, requestsSent: 0 };
+  timeHandshake(id, socket, target);
+  const isMultiplexed = http2 !== undefined;
+  const connection: Connection = {
+    socket,
+    isMultiplexed,
+    untakenBytes: 0,
+    readBytes: 0,
+    requestsSent: 0,
+  };
   connections.set(id, connection);
   let error: ErrorText | undefined;
   socket.setNoDelay(true);
   socket.setKeepAlive(true, 60_000);
-  socket.on('session', (next) => remember(service, next));
+  if (!isMultiplexed) socket.on('session', (next) => remember(service, next));
   socket.on('secureConnect', () => tell({ kind: 'opened', id }));
   socket.on('data', (bytes: Buffer) => {
     // A copy of its own: the buffer may hold other data as well, and would be copied whole.
@@ -130,7 +220,7 @@ function open({ id, hostname, port, servername, addresses }: ToThread & { kind: 
     if (connection.untakenBytes >= untakenBytesMax) socket.pause();
   });
   socket.on('end', () => {
-    tell({ kind: 'ended', id });
+    tell({ kind: 'ended', id, requestsSent: connection.requestsSent });
     // Node would end this side as well, and send a request that is held back with it.
     if (socket.writableCorked > 0) socket.destroy();
   });
@@ -139,7 +229,8 @@ function open({ id, hostname, port, servername, addresses }: ToThread & { kind: 
   });
   socket.on('close', () => {
     connections.delete(id);
-    tell({ kind: 'closed', id, ...(error === undefined ? {} : { error }) });
+    const { requestsSent } = connection;
+    tell({ kind: 'closed', id, requestsSent, ...(error === undefined ? {} : { error }) });
   });
 }
 
@@ -153,10 +244,11 @@ function holdUntilRead(connection: Connection, { at, receivedBytes }: Beginning)
   // What arrived while this thread was busy is read between the first and the second.
   setImmediate(() =>
     setImmediate(() => {
+      if (socket.destroyed) return;
       if (connection.readBytes > receivedBytes) {
         socket.destroy(new Error('bytes that nobody asked for'));
       } else if (process.hrtime.bigint() - at > lateNs) {
-        socket.destroy(new Error('the request was held up, and was not sent'));
+        socket.destroy(heldUp());
       } else {
         connection.requestsSent += 1;
         socket.uncork();
@@ -177,7 +269,16 @@ function remember(service: string, session: Buffer): void {
 
 parentPort?.on('message', (message: ToThread) => {
   if (message.kind === 'open') {
-    open(message);
+    try {
+      open(message);
+    } catch (cause) {
+      // A key that does not fit must not end the other connections.
+      const error = {
+        message: cause instanceof Error ? cause.message : String(cause),
+        code: undefined,
+      };
+      tell({ kind: 'closed', id: message.id, requestsSent: 0, error });
+    }
     return;
   }
   const connection = connections.get(message.id);
@@ -188,7 +289,15 @@ parentPort?.on('message', (message: ToThread) => {
     socket.destroy();
   } else if (message.kind === 'write') {
     const { id, bytes, begins } = message;
-    if (begins !== undefined) holdUntilRead(connection, begins);
+    if (socket.destroyed) return;
+    if (begins !== undefined && !connection.isMultiplexed) holdUntilRead(connection, begins);
+    else if (begins !== undefined) {
+      if (process.hrtime.bigint() - begins.at > lateNs) {
+        socket.destroy(heldUp());
+        return;
+      }
+      connection.requestsSent += 1;
+    }
     if (bytes.length < longWriteBytes) socket.write(bytes);
     else socket.write(bytes, () => tell({ kind: 'written', id }));
   } else {

@@ -94,3 +94,6 @@ export interface EgressPolicy {
   /** For a connection, whatever will be asked on it. `origin`: its scheme, name and port. */
   refusalToDial(origin: URL, address: string): string | undefined;
 }
+
+/** An error begins with these words if no byte of the request has left this node, and the service is not to blame. */
+export const NOT_SENT = 'the request was not sent';

@@ -142,6 +142,11 @@ export class Metrics {
     'Times that one of several addresses of a target was left out (unreachable, failing), or that old addresses stayed in use because a look-up failed (stale).',
     ['event'],
   );
+  readonly #secondResponses = this.#tally(
+    'assent_second_responses_total',
+    'HTTP responses that a service sent without a request. The log names the target and the last gid.',
+    [],
+  );
   readonly #egressRefusals = this.#tally(
     'assent_egress_refusals_total',
     'URLs and calls that the egress policy has refused, or would refuse outside the audit mode.',
@@ -283,6 +288,10 @@ export class Metrics {
     this.#discoveryEvents.add([event]);
   }
 
+  secondResponse(): void {
+    this.#secondResponses.add([]);
+  }
+
   egressRefused(stage: string, check: string, result: string): void {
     this.#egressRefusals.add([stage, check, result]);
   }
@@ -339,6 +348,7 @@ export class Metrics {
         this.#egressRefusals.add([stage, check, 'denied'], 0);
     }
     this.#requests.add(['submit', '200'], 0);
+    this.#secondResponses.add([], 0);
     this.#timersLateSeconds.add([], 0);
   }
 

@@ -125,6 +125,8 @@ export function participantsConfig(config: Config, certificates: Certificates): 
     queuePerTargetMax: participants.queuePerTargetMax,
     queueTotalMax: participants.queueTotalMax,
     answerBytesMax: participants.answerBytesMax,
+    keepAliveMs: participants.keepAliveMs,
+    trustsAnyPage: config.compat.trustAnyPage,
     circuitFailuresMax: participants.circuitFailuresMax,
     circuitDelayMsMin: participants.circuitDelayMsMin,
     circuitDelayMsMax: participants.circuitDelayMsMax,

@@ -370,8 +370,11 @@ function checkPeersSetting(
   }
 }
 
+const SECOND_RESPONSE =
+  'a service sent a response that nobody asked for, so its connections are not reused for an hour; check the result of this transaction with the service';
+
 function participantCaller(
-  { config, egress, etcd, certificates, metrics }: ReplicaPorts,
+  { config, egress, etcd, certificates, metrics, logger }: ReplicaPorts,
   clusterId: () => string,
 ): ParticipantCaller {
   const ports = {
@@ -381,6 +384,10 @@ function participantCaller(
     ...egress.services,
     directories: egress.services.directories.concat(etcd ?? []),
     noticed: metrics.discoveryNoticed.bind(metrics),
+    answeredTwice: (target: string, gid: string | undefined) => {
+      metrics.secondResponse();
+      logger.error({ target, gid }, SECOND_RESPONSE);
+    },
   };
   const settings = { ...participantsConfig(config, certificates), clusterId };
   const http = new HttpCaller(ports, settings);

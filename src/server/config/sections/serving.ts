@@ -140,6 +140,10 @@ export const SERVING_SECTIONS = {
     purgeBatchMax: live(count(500, 1, 10_000, 'How many are deleted at a time.')),
   },
   compat: {
+    trustAnyPage: flag(
+      false,
+      'Lets error pages and pages behind redirects decide a call, as dtm does. Then the login page of a gateway counts as a success.',
+    ),
     strictResubmit: live(
       flag(
         false,

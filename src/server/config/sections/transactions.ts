@@ -95,7 +95,13 @@ export const TRANSACTION_SECTIONS = {
       1 * MIB,
       1 * KIB,
       64 * MIB,
-      'Longest answer of a service. If it is longer, the result counts as unknown.',
+      'Longest answer of a service. If it is longer, the result counts as unknown, unless the status is 409 or 425.',
+    ),
+    keepAliveMs: ms(
+      4_000,
+      0,
+      600_000,
+      'How long an idle HTTP connection to a service is kept for the next call. With 0, every call has a connection of its own.',
     ),
     circuitFailuresMax: count(
       5,

@@ -37,7 +37,7 @@ describe('the answer of a gRPC service', () => {
     [
       'OK that comes with an error of HTTP is no result',
       (stream) => stream.respond({ ':status': 404, 'grpc-status': '0' }, { endStream: true }),
-      'answered OK without a message',
+      'answered 404 of HTTP, and no gRPC',
     ],
     [
       'OK behind an error of HTTP is no result, even with a message',

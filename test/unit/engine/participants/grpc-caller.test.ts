@@ -37,6 +37,7 @@ import {
 import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
 import { realClock, seededRandom } from '../../../helpers/scheduler-clock.ts';
 import { branchCall, callOnce, until } from '../../../helpers/scheduler-http.ts';
+import { TLS_THREAD } from '../../../helpers/tls-thread.ts';
 import { turnClock } from '../../../helpers/turn-clock.ts';
 
 const services: GrpcTestService[] = [];
@@ -70,7 +71,7 @@ function caller(
   clock = turnClock,
 ) {
   const made = new GrpcCaller(
-    { clock, random: seededRandom(1), egress, lookup },
+    { tlsThreadFile: TLS_THREAD, clock, random: seededRandom(1), egress, lookup },
     { ...DEFAULT_PARTICIPANTS_CONFIG, userAgent: 'assent/test', ...over },
   );
   callers.push(made);

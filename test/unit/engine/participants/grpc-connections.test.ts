@@ -10,12 +10,14 @@ import {
   type Socket,
 } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
+import { FrameBudget } from '../../../../src/engine/participants/frame-budget.ts';
 import { GrpcChannel } from '../../../../src/engine/participants/grpc-channel.ts';
 import type { GrpcAnswer } from '../../../../src/engine/participants/grpc-exchange.ts';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
   GrpcCaller,
 } from '../../../../src/engine/participants/index.ts';
+import { TlsConnections } from '../../../../src/engine/participants/tls-connections.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
 import {
@@ -268,6 +270,8 @@ describe('the connections of a gRPC target', () => {
       egress: OPEN_EGRESS,
       addressRefreshMs: 5_000,
       tls: () => undefined,
+      secure: new TlsConnections({ clock, connectTimeoutMs: 3_000, sendDelayMsMax: 150 }),
+      budget: new FrameBudget(clock),
       answerBytesMax: 1_000,
       connectTimeoutMs: 3_000,
       breakOff: () => undefined,

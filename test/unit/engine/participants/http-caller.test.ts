@@ -87,7 +87,7 @@ describe('the request', () => {
       accept: 'application/json',
       'user-agent': 'assent/test',
     });
-    expect(s.seen[0]?.headers['accept-encoding']).toBeUndefined();
+    expect(s.seen[0]?.headers['accept-encoding']).toBe('identity');
     expect(s.seen[0]?.headers['content-length']).toBeUndefined();
   });
 
@@ -251,7 +251,7 @@ describe('the answer (docs/protocol.md §4.4)', () => {
   it('is never compressed, whatever the branch headers say', async () => {
     const s = await service((request, response) => {
       const accepted = request.headers['accept-encoding'];
-      if (accepted === undefined) response.end('{"dtm_result":"FAILURE"}');
+      if (accepted === 'identity') response.end('{"dtm_result":"FAILURE"}');
       else compressed(request, response);
     });
     const call = branchCall(s.origin, { headers: { 'Accept-Encoding': 'gzip', 'X-Test': '1' } });
@@ -276,12 +276,11 @@ describe('the answer (docs/protocol.md §4.4)', () => {
   });
 
   it.each([
-    ['zstd', 'FAILURE'],
+    ['zstd', Buffer.from('28b52ffd04583900004641494c555245', 'hex')],
     ['gzip', 'FAILURE'],
     ['gzip', gzipSync('x'.repeat(2 * 1024 * 1024))],
-    // It could take seconds to unpack a long one.
-    ['gzip', gzipSync(randomBytes(65 * 1024))],
-    ['br', brotliCompressSync(randomBytes(17 * 1024))],
+    ['gzip', gzipSync(randomBytes(65 * 1024)).subarray(0, -100)],
+    ['br', brotliCompressSync(randomBytes(17 * 1024)).subarray(0, -100)],
   ])('is unknown when its form is %s and it cannot be unpacked', async (encoding, body) => {
     const s = await service((_request, response) => {
       response.setHeader('Content-Encoding', encoding);
@@ -365,13 +364,14 @@ describe('the answer (docs/protocol.md §4.4)', () => {
 });
 
 describe('redirects', () => {
+  const DONE = '{"dtm_result":"SUCCESS"}';
   const redirecting =
     (status: number, location: string): Answer =>
     (request, response) => {
       if (request.url.startsWith('/from')) {
         response.writeHead(status, { location });
       }
-      response.end('done');
+      response.end(DONE);
     };
 
   it.each([301, 302, 303])('%i turns a POST into a GET without a body', async (status) => {
@@ -380,7 +380,7 @@ describe('redirects', () => {
       caller(),
       branchCall(`${s.origin}/from`, { payload: encode('{}') }),
     );
-    expect(outcome).toMatchObject({ kind: 'success', detail: 'done' });
+    expect(outcome).toMatchObject({ kind: 'success', detail: DONE });
     expect(s.seen[1]).toMatchObject({ method: 'GET', url: '/to?z=1', body: '' });
   });
 
@@ -403,7 +403,7 @@ describe('redirects', () => {
   it('without an address are read as the answer', async () => {
     const s = await service((_request, response) => {
       response.statusCode = 302;
-      response.end('FAILURE');
+      response.end('{"dtm_result":"FAILURE"}');
     });
     expect((await callOnce(caller(), branchCall(s.origin))).kind).toBe('failure');
     const lost = await service((_request, response) => {

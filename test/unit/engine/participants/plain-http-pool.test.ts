@@ -9,7 +9,7 @@ import { text as textOf } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { Pool } from 'undici';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
   type ParticipantsConfig,
@@ -22,13 +22,18 @@ import type {
 import { NameLookups } from '../../../../src/engine/participants/names.ts';
 import type { RequestController } from '../../../../src/engine/participants/plain-http-connection.ts';
 import { PlainHttpPool } from '../../../../src/engine/participants/plain-http-pool.ts';
-import { UndiciConnections } from '../../../../src/engine/participants/secure-pool.ts';
+import { ReusePolicy } from '../../../../src/engine/participants/reuse-policy.ts';
+import { TlsConnections } from '../../../../src/engine/participants/tls-connections.ts';
 import { realClock } from '../../../helpers/scheduler-clock.ts';
 import { holdUp, until } from '../../../helpers/scheduler-http.ts';
+import { TLS_THREAD } from '../../../helpers/tls-thread.ts';
 
 const OK = 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok';
 
 const { lookup } = new NameLookups();
+
+/** No connection is set aside to be watched. */
+const trusting = () => new ReusePolicy(0, () => undefined);
 
 const servers: Server[] = [];
 const pools: HttpConnections[] = [];
@@ -69,7 +74,7 @@ async function service(answer: (socket: Socket, text: string) => void): Promise<
 const answering = (text: string) => service((socket) => void socket.write(text, 'latin1'));
 
 function pool(origin: string, over: Partial<ParticipantsConfig> = {}, clock = realClock) {
-  const ports = { clock, turns: new FairTurns(realClock), lookup };
+  const ports = { clock, turns: new FairTurns(realClock), lookup, reuse: trusting() };
   const made = new PlainHttpPool(origin, ports, { ...DEFAULT_PARTICIPANTS_CONFIG, ...over });
   pools.push(made);
   return made;
@@ -77,6 +82,7 @@ function pool(origin: string, over: Partial<ParticipantsConfig> = {}, clock = re
 
 /** Writes down what is reported to it. */
 class Call implements DispatchedCall {
+  readonly gid = '1';
   readonly path: string = '/act?gid=1';
   readonly method: 'GET' | 'POST' = 'POST';
   readonly headers: string[] = ['X-Test', 'a'];
@@ -251,7 +257,7 @@ describe('a connection', () => {
       nowMs += 1;
       for (const run of deferred.splice(0)) run();
     };
-    const ports = { clock: realClock, turns, lookup };
+    const ports = { clock: realClock, turns, lookup, reuse: trusting() };
     const p = new PlainHttpPool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
     pools.push(p);
     await called(p);
@@ -508,7 +514,7 @@ it('tells the calls of a service that dies one by one, and lets others go on in 
   expect(mostAtOnce).toBeLessThan(10);
 });
 
-it('leaves services with TLS to undici, which sends them the same', async () => {
+it('sends the same to services with TLS', async () => {
   const pem = (name: string): Buffer =>
     readFileSync(fileURLToPath(new URL(`../../../fixtures/tls/${name}`, import.meta.url)));
   const bodies: string[] = [];
@@ -523,7 +529,22 @@ it('leaves services with TLS to undici, which sends them the same', async () => 
   await once(server, 'listening');
   // By name: an address is none in TLS.
   const origin = `https://localhost:${(server.address() as AddressInfo).port}`;
-  const secure = new UndiciConnections(new Pool(origin, { connect: { ca: pem('authority.pem') } }));
+  const patient = { connectTimeoutMs: 30_000, sendDelayMsMax: 30_000 };
+  const tls = new TlsConnections({
+    clock: realClock,
+    ...patient,
+    authorities: pem('authority.pem').toString(),
+    threadFile: TLS_THREAD,
+  });
+  onTestFinished(() => tls.close());
+  const ports = {
+    clock: realClock,
+    turns: new FairTurns(realClock),
+    lookup,
+    reuse: trusting(),
+    tls,
+  };
+  const secure = new PlainHttpPool(origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   pools.push(secure);
   const parts = [Buffer.from('{"a":'), Buffer.from('1}')];
   for (const body of [parts, Buffer.concat(parts)]) {
@@ -567,7 +588,9 @@ function responses(): fc.Arbitrary<{ text: string; cuts: number[] }> {
   const text = fc
     .tuple(interim, version, status, fc.constantFrom('', ' ', ' Fine'), headers, body)
     .map(([first, minor, code, reason, lines, rest]) => {
-      return `${first}HTTP/${minor} ${code}${reason}\r\n${lines}${rest}`;
+      // HTTP/1.0 has no chunks.
+      const known = rest.startsWith('Transfer-Encoding') ? '1.1' : minor;
+      return `${first}HTTP/${known} ${code}${reason}\r\n${lines}${rest}`;
     });
   return fc.record({ text, cuts: fc.array(fc.nat(300), { maxLength: 3 }) });
 }
@@ -584,7 +607,11 @@ it('reads every valid response as undici does', async () => {
     send(0);
   });
   const own = pool(s.origin);
-  const undici = new UndiciConnections(new Pool(s.origin, { pipelining: 1 }));
+  const reference = new Pool(s.origin, { pipelining: 1 });
+  const undici: HttpConnections = {
+    dispatch: (call) => void reference.dispatch({ path: call.path, method: call.method }, call),
+    close: () => reference.destroy(),
+  };
   pools.push(undici);
   await fc.assert(
     fc.asyncProperty(responses(), async ({ text, cuts }) => {

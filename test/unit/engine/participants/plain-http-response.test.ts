@@ -79,6 +79,25 @@ describe('a response', () => {
       whole,
     ],
     ['with more behind it', `${OK}Content-Length: 4\r\n\r\ndone\r\n`, closing],
+    ['of another version', 'HTTP/2.0 200 OK\r\nContent-Length: 4\r\n\r\ndone', closing],
+    ['whose lines end without CR', 'HTTP/1.1 200 OK\nContent-Length: 4\n\ndone', closing],
+    ['with a header without a name', `${OK}: x\r\nContent-Length: 4\r\n\r\ndone`, closing],
+    ['with a space before a colon', `${OK}Content-Length : 4\r\n\r\ndone`, closing],
+    [
+      'with a folded header',
+      `${OK}Content-Length:\r\n 4\r\nX: a\r\n Content-Length: 1\r\n\r\ndone`,
+      closing,
+    ],
+    [
+      'with the same length twice',
+      `${OK}Content-Length: 4\r\nContent-Length: 4\r\n\r\ndone`,
+      closing,
+    ],
+    [
+      'with a length beside chunks',
+      `${OK}Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n4\r\ndone\r\n0\r\n\r\n`,
+      closing,
+    ],
     ['that is not whole', `${OK}Content-Length: 5\r\n\r\ndone`, { ...whole, end: 'partial' }],
   ];
 
@@ -115,22 +134,16 @@ describe('refuses, however it is cut,', () => {
   const long = 'x'.repeat(16 * 1024);
   it.each([
     ['garbage', 'SSH-2.0-OpenSSH_9.2\r\n'],
-    ['another version', 'HTTP/2.0 200 OK\r\n'],
+    ['no version', 'HTTP/2 200 OK\r\n'],
     ['an impossible status', 'HTTP/1.1 099 OK\r\n'],
     ['another protocol', 'HTTP/1.1 101 Switching\r\nUpgrade: x\r\n\r\n'],
-    ['a line that ends without CR', 'HTTP/1.1 200 OK\nContent-Length: 0\r\n\r\n'],
-    ['an empty line without CR', `${OK}\n`],
     ['a CR within a line', `${OK}X: a\rContent-Length: 0\r\n\r\n`],
     ['a NUL', `${OK}X: a\0b\r\n`],
-    ['a header without a name', `${OK}: x\r\n`],
     ['a header without a colon', `${OK}x\r\n`],
-    ['a space before the colon', `${OK}Content-Length : 4\r\n`],
-    ['a header that goes on in the next line', `${OK}X: a\r\n b: c\r\n`],
-    ['two lengths', `${OK}Content-Length: 4\r\nContent-Length: 4\r\n`],
-    ['two lengths in one', `${OK}Content-Length: 4, 4\r\n`],
-    ['a length below zero', `${OK}Content-Length: -4\r\n`],
-    ['a length beyond all numbers', `${OK}Content-Length: 9999999999999999\r\n`],
-    ['a length beside chunks', `${OK}Content-Length: 4\r\nTransfer-Encoding: chunked\r\n\r\n`],
+    ['two lengths', `${OK}Content-Length: 4\r\nContent-Length: 5\r\n\r\n`],
+    ['two lengths in one', `${OK}Content-Length: 4, 5\r\n\r\n`],
+    ['a length below zero', `${OK}Content-Length: -4\r\n\r\n`],
+    ['a length beyond all numbers', `${OK}Content-Length: 9999999999999999\r\n\r\n`],
     ['a chunk without a size', `${CHUNKED}\r\n`],
     ['a chunk whose size is no number', `${CHUNKED}0x4\r\n`],
     ['a chunk of endless size', `${CHUNKED}fffffffffffff\r\n`],
@@ -143,15 +156,23 @@ describe('refuses, however it is cut,', () => {
   });
 
   it.each([
-    ['an endless status line', `HTTP/1.1 200 ${long}`],
-    ['an endless header', `${OK}X: ${long}`],
-    ['endless headers', `${OK}${'a:\r\n'.repeat(4096)}`],
-    ['endless responses that are not final', 'HTTP/1.1 102 P\r\n\r\n'.repeat(1000)],
+    ['an endless status line', `HTTP/1.1 200 ${long.repeat(640)}`],
+    ['an endless header', `${OK}X: ${long.repeat(640)}`],
+    ['a long header that matters', `${OK}Location: ${long}\r\n`],
+    ['endless headers that matter', `${OK}${'Connection:\r\n'.repeat(4096)}`],
+    ['endless headers', `${OK}${'a:\r\n'.repeat(4096 * 640)}`],
+    [
+      'endless responses that are not final',
+      `HTTP/1.1 102 ${'P'.repeat(100)}\r\n\r\n`.repeat(100_000),
+    ],
     ['an endless extension of a chunk', `${CHUNKED}1;${long}`],
     ['endless trailers', `${CHUNKED}0\r\n${'a:\r\n'.repeat(4097)}`],
   ])('%s', (_name, text) => {
     const bytes = bytesOf(text);
-    const pieces = [...bytes].map((byte) => Buffer.of(byte));
+    const size = Math.ceil(bytes.length / 20_000);
+    const pieces = Array.from({ length: 20_000 }, (_, i) =>
+      bytes.subarray(i * size, (i + 1) * size),
+    );
     for (const cut of [[bytes], pieces]) expect(() => readAll(cut)).toThrow('Headers are too long');
   });
 });

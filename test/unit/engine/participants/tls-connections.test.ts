@@ -213,12 +213,13 @@ it('makes connections while this thread is held up', async () => {
   const [port] = (await once(thread, 'message')) as [number];
   const tls = connections(fixture('authority.pem'));
   const connect = (): Promise<Socket> => connectedTo(String(port), tls);
-  // The first one also starts the thread for TLS.
+  // The first one is made on trial, and the next starts the thread that the others share.
   await connect();
-  await expect.poll(() => Atomics.load(count, 0)).toBe(1);
+  await connect();
+  await expect.poll(() => Atomics.load(count, 0)).toBe(2);
   const second = connect();
-  while (Atomics.load(count, 0) === 1) {
-    expect(Atomics.wait(count, 0, 1, 30_000)).not.toBe('timed-out');
+  while (Atomics.load(count, 0) === 2) {
+    expect(Atomics.wait(count, 0, 2, 30_000)).not.toBe('timed-out');
   }
   (await second).destroy();
 });
@@ -230,6 +231,9 @@ function threadTo(origin: string, program = TLS_THREAD) {
     untakenBytesMax: 65_536,
     longWriteBytes: 16_384,
     sendDelayMsMax: SEND_DELAY_MS_MAX,
+    stallMs: 100,
+    pulse: new BigInt64Array(new SharedArrayBuffer(8)),
+    isShared: false,
   };
   const thread = new Worker(program, { workerData });
   ends.push(() => thread.terminate());
@@ -242,7 +246,7 @@ function threadTo(origin: string, program = TLS_THREAD) {
   const tell = (message: ToThread): void => thread.postMessage(message);
   const addresses = [{ address: '127.0.0.1', family: 4 }];
   const at = { hostname: 'localhost', port: Number(new URL(origin).port), addresses };
-  tell({ kind: 'open', id: 1, servername: 'localhost', ...at });
+  tell({ kind: 'open', id: 1, target: origin, servername: 'localhost', ...at });
   return { thread, heard, tell };
 }
 

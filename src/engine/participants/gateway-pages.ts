@@ -1,0 +1,52 @@
+// Tells the answer of a service from the page of a gateway in front of it (docs/protocol.md §4.4, §12.44). Pure.
+//
+// The client has the same rule for error statuses (src/client/branch-outcome.ts).
+
+const DTM_RESULT = /^\{.*?"dtm_result"\s*:\s*"(SUCCESS|FAILURE|ONGOING)"/s;
+/** dtm's libraries end the text of an error with the word. */
+const LAST_WORD = /(?:^|[\s:])(FAILURE|ONGOING)$/;
+const LAST_WORD_OF_MESSAGE =
+  /^\{.*?"(?:message|error)"\s*:\s*"(?:(?:[^"\\]|\\.)*[ :])?(FAILURE|ONGOING)"/s;
+/** The searches take quadratic time at worst. */
+const SEARCHED_LENGTH_MAX = 4096;
+
+/** The result that a service itself has put into an answer with an error status. */
+export function wordInError(status: number, text: string): string | undefined {
+  const beginning = text.slice(0, SEARCHED_LENGTH_MAX);
+  const stated = DTM_RESULT.exec(beginning)?.[1];
+  if (stated !== undefined) return stated;
+  // Frameworks answer the errors of a handler with these.
+  if ((status !== 500 && status !== 400) || isPage(text)) return undefined;
+  return (LAST_WORD_OF_MESSAGE.exec(beginning) ?? LAST_WORD.exec(text))?.[1];
+}
+
+/** How a call came to the address that answered. */
+export interface Redirection {
+  /** The URL of the call, with its query. */
+  readonly from: URL;
+  readonly to: URL;
+  /** A POST became a GET. */
+  readonly lostBody: boolean;
+  /** All redirects were 307 or 308, which ask for the same request again. */
+  readonly isRepeated: boolean;
+}
+
+/** Whether the answer behind a redirect is that of the service to this call, and not a login page. */
+export function isAnswerToCall(way: Redirection, text: string): boolean {
+  if (DTM_RESULT.test(text.slice(0, SEARCHED_LENGTH_MAX))) return true;
+  if (way.lostBody || isPage(text)) return false;
+  const { from, to } = way;
+  const keptIds = ['gid', 'branch_id', 'op'].every(
+    (id) => from.searchParams.get(id) === to.searchParams.get(id),
+  );
+  if (keptIds && pathOf(from) === pathOf(to)) return true;
+  return (keptIds || way.isRepeated) && /^(?:$|[{[]|(?:null|SUCCESS|FAILURE|ONGOING)$)/.test(text);
+}
+
+function isPage(text: string): boolean {
+  return text.startsWith('<');
+}
+
+function pathOf({ pathname }: URL): string {
+  return pathname.endsWith('/') ? pathname.slice(0, -1) : pathname;
+}

@@ -1,0 +1,57 @@
+// Whether the connections of one HTTP target may be used again. Pure: time is passed in.
+//
+// HTTP/1.1 does not say which request a response belongs to. So if a service answers a call twice, the second response is taken
+// for that of the next call on the connection. That is a bug of a handler, and shows when the handler is called. So the first
+// connections on which a path answers with a status are not used again, but watched. A target that is caught gets a new
+// connection for each call.
+
+/** Of one path and status. */
+const WATCHED_PER_ROUTE = 3;
+/** Paths may contain ids, so that each is new. This bounds the connections that are made for them. */
+const WATCHED_AT_ONCE_MAX = 16;
+const ROUTES_MAX = 256;
+const ROUTE_LENGTH_MAX = 200;
+const DISTRUST_MS = 3_600_000;
+
+export class ReusePolicy {
+  readonly #watchMs: number;
+  readonly #caught: (gid: string | undefined) => void;
+  /** How many connections were watched for each. */
+  readonly #routes = new Map<string, number>();
+  /** When each of the present watches ends, in order. */
+  readonly #watchEndsMs: number[] = [];
+  #distrustedUntilMs = -Infinity;
+
+  constructor(watchMs: number, caught: (gid: string | undefined) => void) {
+    this.#watchMs = watchMs;
+    this.#caught = caught;
+  }
+
+  isDistrusted(nowMs: number): boolean {
+    return nowMs < this.#distrustedUntilMs;
+  }
+
+  /** For how long a connection is watched, and then closed, after this answer. 0: it may be used again. */
+  watchMsAfter(path: string, status: number, nowMs: number): number {
+    if (this.#watchMs === 0) return 0;
+    const queryAt = path.indexOf('?');
+    const bare = path.slice(0, Math.min(queryAt === -1 ? path.length : queryAt, ROUTE_LENGTH_MAX));
+    const route = status === 200 ? bare : `${status}${bare}`;
+    const count = this.#routes.get(route) ?? 0;
+    if (count >= WATCHED_PER_ROUTE) return 0;
+    const ends = this.#watchEndsMs;
+    while ((ends[0] ?? Infinity) <= nowMs) ends.shift();
+    if (ends.length >= WATCHED_AT_ONCE_MAX) return 0;
+    ends.push(nowMs + this.#watchMs);
+    if (this.#routes.size >= ROUTES_MAX) this.#routes.clear();
+    this.#routes.set(route, count + 1);
+    return this.#watchMs;
+  }
+
+  /** `gid`: of the last call on the connection. */
+  answeredTwice(gid: string | undefined, nowMs: number): void {
+    this.#distrustedUntilMs = nowMs + DISTRUST_MS;
+    this.#routes.clear();
+    this.#caught(gid);
+  }
+}
