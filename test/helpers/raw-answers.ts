@@ -98,7 +98,7 @@ const FORMS: readonly Form[] = [
   [
     'HTTP/1.0 in chunks',
     (h, b) =>
-      `${h.replace('1.1', '1.0')}${CHUNKED}\r\n${[...b].map((c) => `1\r\n${c}\r\n`).join('')}0\r\n\r\n`,
+      `${h.replace('1.1', '1.0')}${CHUNKED}\r\n${b.replaceAll(/./g, '1\r\n$&\r\n')}0\r\n\r\n`,
     'ends',
     'blind',
   ],

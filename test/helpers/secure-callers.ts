@@ -36,7 +36,8 @@ export async function secureCallers(over: Partial<ParticipantsConfig> = {}, prel
   const config = { ...DEFAULT_PARTICIPANTS_CONFIG, ...patient, ...over };
   const http = new HttpCaller(ports, config);
   const grpc = new GrpcCaller(ports, config);
-  onTestFinished(async () => void (await Promise.all([http.close(), grpc.close()])));
+  onTestFinished(() => http.close());
+  onTestFinished(() => grpc.close());
   return { http, grpc, jsonRpc: new JsonRpcCaller(http, ports.random), caught };
 }
 

@@ -30,7 +30,7 @@ const CODINGS_MAX = 4;
 /** Compressions and ciphers that Node cannot undo. */
 const FOREIGN = /zstd|compress|lz|snappy|xz|zip|zlib|brotli|sdch|^dc[bz]$|^aes|^exi$|^transfer-/;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they tell binary data from text.
-const CONTROL = /[\0-\x08\x0e-\x1f]/; // eslint-disable-line no-control-regex -- They tell binary data from text.
+const CONTROL = /[\0-\x08\x0e-\x1f]/;
 const CHUNKED_HEAD = Buffer.from('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n');
 
 export class AnswerDecoder {

@@ -5,10 +5,11 @@
 // connections on which a path answers with a status are not used again, but watched. A target that is caught gets a new
 // connection for each call.
 
-/** Of one path and status. */
-const WATCHED_PER_ROUTE = 3;
+/** Of one path and status: all until the first watch has ended, within these bounds. */
+const WATCHED_PER_ROUTE_MIN = 3;
+const WATCHED_PER_ROUTE_MAX = 16;
 /** Paths may contain ids, so that each is new. This bounds the connections that are made for them. */
-const WATCHED_AT_ONCE_MAX = 16;
+const WATCHED_AT_ONCE_MAX = 32;
 const ROUTES_MAX = 256;
 const ROUTE_LENGTH_MAX = 200;
 const DISTRUST_MS = 3_600_000;
@@ -16,8 +17,8 @@ const DISTRUST_MS = 3_600_000;
 export class ReusePolicy {
   readonly #watchMs: number;
   readonly #caught: (gid: string | undefined) => void;
-  /** How many connections were watched for each. */
-  readonly #routes = new Map<string, number>();
+  /** How many connections were watched for each, and when the first watch ends. */
+  readonly #routes = new Map<string, { count: number; readonly untilMs: number }>();
   /** When each of the present watches ends, in order. */
   readonly #watchEndsMs: number[] = [];
   #distrustedUntilMs = -Infinity;
@@ -37,14 +38,16 @@ export class ReusePolicy {
     const queryAt = path.indexOf('?');
     const bare = path.slice(0, Math.min(queryAt === -1 ? path.length : queryAt, ROUTE_LENGTH_MAX));
     const route = status === 200 ? bare : `${status}${bare}`;
-    const count = this.#routes.get(route) ?? 0;
-    if (count >= WATCHED_PER_ROUTE) return 0;
+    const watched = this.#routes.get(route) ?? { count: 0, untilMs: nowMs + this.#watchMs };
+    const countMax = nowMs < watched.untilMs ? WATCHED_PER_ROUTE_MAX : WATCHED_PER_ROUTE_MIN;
+    if (watched.count >= countMax) return 0;
     const ends = this.#watchEndsMs;
     while ((ends[0] ?? Infinity) <= nowMs) ends.shift();
     if (ends.length >= WATCHED_AT_ONCE_MAX) return 0;
     ends.push(nowMs + this.#watchMs);
     if (this.#routes.size >= ROUTES_MAX) this.#routes.clear();
-    this.#routes.set(route, count + 1);
+    watched.count += 1;
+    this.#routes.set(route, watched);
     return this.#watchMs;
   }
 

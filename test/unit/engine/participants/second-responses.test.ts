@@ -29,8 +29,9 @@ describe.each(SCHEMES)('over %s', (scheme) => {
 
   it('a handler that answers twice is caught before it spoils a call, and ends the reuse of connections', async () => {
     const { call, caught, origin, connections } = await scene({});
-    for (let i = 0; i < 10; i += 1) await call('/fine');
-    expect(connections).toHaveLength(4);
+    for (let i = 0; i < 30; i += 1) await call('/fine');
+    expect(connections).toHaveLength(17);
+    for (let i = 0; i < 9; i += 1) await call('/twice');
     expect([await call('/twice'), await call('/refuse')]).toEqual(['success', 'failure']);
     await until(() => caught.length > 0);
     expect(caught).toEqual([{ target: origin, gid: '/twice' }]);
@@ -66,13 +67,13 @@ it('paths that are all different cost a bounded number of connections', () => {
     Array.from({ length: 1000 }, (_, id) =>
       policy.watchMsAfter(`/${nowMs}/${id}`, 200, nowMs),
     ).filter(Boolean).length;
-  expect([watched(0), watched(1999), watched(2000)]).toEqual([16, 0, 16]);
+  expect([watched(0), watched(1999), watched(2000)]).toEqual([32, 0, 32]);
 });
 
 it('each status of a path is watched by itself, and distrust ends after an hour', () => {
   const policy = new ReusePolicy(1, () => undefined);
   const watches = [200, 200, 200, 200, 500].map((status, i) =>
-    policy.watchMsAfter(`/a?gid=${i}`, status, 0),
+    policy.watchMsAfter(`/a?gid=${i}`, status, i),
   );
   expect(watches).toEqual([1, 1, 1, 0, 1]);
   policy.answeredTwice('g', 0);
