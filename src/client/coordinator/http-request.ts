@@ -105,6 +105,11 @@ export async function sendHttp(request: HttpRequest): Promise<HttpAnswer> {
       ...(signal === undefined ? {} : { signal }),
     });
     const bytes = Buffer.from(await response.arrayBuffer());
+    const coding = response.headers.get('transfer-encoding') ?? '';
+    // fetch leaves such a body packed, and there may be a refusal in it.
+    if (response.status === 200 && coding.replaceAll(/chunked|identity|[\s,]/gi, '') !== '') {
+      throw new Error(`answered 200 in a form that cannot be read: Transfer-Encoding: ${coding}`);
+    }
     const assentCode = response.headers.get('assent-code') ?? undefined;
     return { status: response.status, assentCode, bytes, text: bytes.toString() };
   } catch (error) {

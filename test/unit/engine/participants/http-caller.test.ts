@@ -156,7 +156,7 @@ describe('the request', () => {
       if (request.url.startsWith('/near')) response.writeHead(307, { location: '/to' });
       const location = `http://bob:b@127.0.0.1:${port}/to`;
       if (request.url.startsWith('/new')) response.writeHead(307, { location });
-      response.end('ok');
+      response.end('{}');
     });
     const basic = (text: string) => `Basic ${Buffer.from(text).toString('base64')}`;
     const sent = async (path: string, headers: Readonly<Record<string, string>> = {}) => {

@@ -1,6 +1,7 @@
 // Whatever dtm reads is read, over HTTP and HTTPS (docs/protocol.md §4.4).
 
 import { describe, expect, it } from 'vitest';
+import { sendHttp } from '../../../../src/client/coordinator/http-request.ts';
 import { RAW_ANSWERS } from '../../../helpers/raw-answers.ts';
 import { branchCall, callOnce } from '../../../helpers/scheduler-http.ts';
 import { rawService, response, SCHEMES, secureCallers } from '../../../helpers/secure-callers.ts';
@@ -35,4 +36,13 @@ describe.each(SCHEMES)('over %s', (scheme) => {
     expect((await callOnce(http, branchCall(origin))).kind).toBe('success');
     expect(connections).toHaveLength(count);
   });
+});
+
+it('the client takes no packed refusal for a success', async () => {
+  const { text } = RAW_ANSWERS.find(
+    ({ name }) => name === 'gzip as a transfer coding: 200 that refuses',
+  )!;
+  const { port } = await rawService('http', (socket) => socket.end(text, 'latin1'));
+  const answer = sendHttp({ method: 'GET', url: `http://127.0.0.1:${port}/` });
+  await expect(answer).rejects.toThrow('in a form that cannot be read');
 });
