@@ -21,8 +21,8 @@ const CLIENTS = 96;
 const CHANGE_LAG = 5_000;
 /** More than the read cache holds. */
 const READ_LAG = 50_000;
-/** A backup is read at no more than 2 MB a second. */
-const BACKUP_BYTES_PER_PAUSE = 1_000_000;
+/** A backup is read at no more than 400 kB a second. */
+const BACKUP_BYTES_PER_PAUSE = 200_000;
 const BACKUP_PAUSE_MS = 500;
 const ATTEMPTS_MAX = 20;
 
