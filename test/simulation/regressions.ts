@@ -84,4 +84,15 @@ export const REGRESSIONS: readonly Regression[] = [
     found:
       'a promise was over by one sum and not by another, so a timer ran for ever in one moment',
   },
+  {
+    seed: 300_000,
+    level: 'webhook',
+    found: 'the late success of a corrected action changed the payload of a finished compensation',
+  },
+  {
+    seed: 301_006,
+    level: 'webhook',
+    found:
+      'a reader got one record from before a transaction was split into parts, and one from after',
+  },
 ];

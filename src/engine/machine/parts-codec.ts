@@ -47,8 +47,9 @@ export function partCount({ rows, payloads }: Extent): number {
   return Math.ceil(Math.max(rows, payloads) / PART_ROWS);
 }
 
-export function isInParts(state: Uint8Array): boolean {
-  return state[0] === HEAD_VERSION;
+/** `record`: the state or the definition of a transaction. */
+export function isInParts(record: Uint8Array): boolean {
+  return record[0] === HEAD_VERSION;
 }
 
 // --------------------------------------------------------------------------- the two heads

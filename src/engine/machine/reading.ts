@@ -1,7 +1,7 @@
 // How a whole transaction is put together for everybody who only reads it: from its two records, or from all
 // its parts.
 
-import type { Transaction, TransactionStatus } from '../transaction/index.ts';
+import { hashPayload, type Transaction, type TransactionStatus } from '../transaction/index.ts';
 import { IncompleteTransactionError } from './format.ts';
 import { packSteps } from './input-codec.ts';
 import { definitionKey, payloadKey, stateKey } from './keyspace.ts';
@@ -30,6 +30,7 @@ type Reading<T> = Generator<readonly Key[], T, readonly (Uint8Array | undefined)
 export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transaction | undefined> {
   let revisionBefore: number | undefined;
   let halfCount = 0;
+  let unfitBefore: string | undefined;
   for (;;) {
     const [definition, state] = yield [definitionKey(gid), stateKey(gid)];
     if (definition === undefined && state === undefined) return undefined;
@@ -39,7 +40,21 @@ export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transac
       if (halfCount === 3) throw new IncompleteTransactionError(gid, 'one of its two records');
       continue;
     }
-    if (!isInParts(state)) return decodeTransaction(definition, state);
+    const isLarge = isInParts(state);
+    const small =
+      isLarge || isInParts(definition) ? undefined : decodeTransaction(definition, state);
+    const fit = isLarge
+      ? isInParts(definition)
+      : small !== undefined && small.definition.branches.length === small.state.branches.length;
+    if (!fit) {
+      // An entry between the two reads has added a row, or has moved the transaction into parts.
+      const pair = hashPayload(definition) + hashPayload(state);
+      if (pair === unfitBefore)
+        throw new IncompleteTransactionError(gid, 'a record that fits the other');
+      unfitBefore = pair;
+      continue;
+    }
+    if (small !== undefined) return small;
     const joined = yield* joinParts(gid, definition, state);
     const isEnough = joined === undefined || payloads === 'withoutPayloads';
     const read = isEnough ? joined : yield* joinPayloads(joined);

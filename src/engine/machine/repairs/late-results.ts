@@ -43,21 +43,25 @@ export function withLateResults(
         branches: state.branches.with(row, { ...progress, retryAtMs: state.updateTimeMs }),
       };
     } else if (progress.status === 'succeed') {
-      definition = withPayloadAt(definition, row, missed.payloadBefore);
+      definition = withPayloadAt({ definition, state }, row, missed.payloadBefore);
     }
   }
   return { definition, state };
 }
 
-/** Lets a row point to another payload. A compensation follows its action, unless it was corrected on its own (rows.ts E2). */
+/**
+ * Lets a row point to another payload. A compensation follows its action (rows.ts E2), unless it was corrected on its own,
+ * or has ended: its row then says what the service was sent.
+ */
 export function withPayloadAt(
-  definition: TransactionDefinition,
+  { definition, state }: Transaction,
   row: number,
   payload: number | undefined,
 ): TransactionDefinition {
   const own = definition.branches[row];
   const branches = definition.branches.map((branch, at) => {
-    const follows = at === row - 1 && branch.op === 'compensate' && branch.payload === own?.payload;
+    const isOpenUndo = branch.op === 'compensate' && state.branches[at]?.status === 'prepared';
+    const follows = at === row - 1 && isOpenUndo && branch.payload === own?.payload;
     return at === row || follows ? { ...branch, payload } : branch;
   });
   return { ...definition, branches };

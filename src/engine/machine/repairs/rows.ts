@@ -122,7 +122,7 @@ export function planEdit(stored: Transaction, correction: Correction, occasion: 
   if (payload !== undefined) {
     const { payloads, branches } = definition;
     definition = withPayloadAt(
-      { ...definition, payloads: [...payloads, payload] },
+      { definition: { ...definition, payloads: [...payloads, payload] }, state: stored.state },
       row,
       payloads.length,
     );

@@ -4,7 +4,7 @@ import assert from 'node:assert';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Command, OperationRequest } from '../../../../src/engine/machine/index.ts';
-import { Machine } from '../../../../src/engine/machine/index.ts';
+import { definitionKey, Machine, stateKey } from '../../../../src/engine/machine/index.ts';
 import { readTransaction } from '../../../../src/engine/store/index.ts';
 import {
   type BranchResult,
@@ -232,6 +232,32 @@ describe('a transaction in parts', () => {
       [...replica.state.values.keys()].find((key) => key.startsWith('\x0b')) ?? '',
     );
     await expect(readTransaction(reader, 'g')).rejects.toThrow('lacks one of its parts');
+  });
+});
+
+describe.each([
+  ['adds a row', 10],
+  ['moves the transaction into parts', 20 * KIB],
+])('an entry that %s between the reads of the two records', (_what, length) => {
+  test.each([
+    ['definition', definitionKey('g')],
+    ['state', stateKey('g')],
+  ])('is seen whole by a reader that has got the old %s', async (_record, oldKey) => {
+    const replica = new Replica();
+    replica.prepare(bareInput('g', { type: 'tcc' }));
+    const old = new Map([[oldKey, replica.state.get(oldKey)]]);
+    const registration = { kind: 'tcc', confirm: 'http://a/ok', cancel: 'http://a/no' } as const;
+    replica.operate({
+      kind: 'registerBranch',
+      gid: 'g',
+      branchId: '01',
+      registration,
+      payload: payload(length),
+    });
+    const stuck = { get: async (key: string) => old.get(key) ?? replica.state.get(key) };
+    await expect(readTransaction(stuck, 'g')).rejects.toThrow('lacks a record that fits');
+    const overtaken = { get: (key: string) => stuck.get(key).finally(() => old.delete(key)) };
+    expect(plain(await readTransaction(overtaken, 'g'))).toEqual(plain(replica.find('g')));
   });
 });
 

@@ -75,6 +75,18 @@ describe('a corrected payload', () => {
     return { replica, edit };
   }
 
+  it('stays on record for a compensation that has ended, although the old action succeeds late', () => {
+    const { replica, edit } = attempted([]);
+    edit({ force: true });
+    replica.advance('g', 'submitted', [result(3, 'unknown')]);
+    direct(replica, 'repairTransaction', { action: 'abort', gid: 'g' });
+    replica.advance('g', 'aborting', [result(0, 'success', { repairSeq: 2 })]);
+    replica.advance('g', 'aborting', [result(1, 'success')]);
+    expect(replica.get('g').state.branches[1]?.status).toBe('succeed');
+    const [compensation, action] = replica.get('g').definition.branches;
+    expect([compensation?.payload, action?.payload]).toEqual([3, 0]);
+  });
+
   it.each([
     ['a call may be on its way', []],
     ['an answer was lost', [LOST]],
