@@ -49,6 +49,7 @@ const FIELDS: ReadonlySet<string> = new Set([
   'location',
   'transfer-encoding',
 ]);
+const FIELD_LENGTHS: ReadonlySet<number> = new Set([...FIELDS].map(({ length }) => length));
 const CLOSES = /,[ \t]*close[ \t]*(?:,|$)/;
 const KEEPS_ALIVE = /^,[ \t]*keep-alive[ \t]*$/;
 const ANNOUNCED_TIMEOUT = /timeout=(\d{1,9})/i;
@@ -305,7 +306,7 @@ export class ResponseReader {
     if (!isExact) this.#doubt();
     this.#lastField = undefined;
     // Most headers do not matter here. Those that do have names of these lengths.
-    if (nameEnd - from < 8 || nameEnd - from > 17) return;
+    if (!FIELD_LENGTHS.has(nameEnd - from)) return;
     const name = valueIn(bytes, from, colon).toLowerCase();
     if (!FIELDS.has(name)) return;
     this.#lastField = { name, value: '', isExact };
@@ -334,7 +335,8 @@ export class ResponseReader {
     const connection = `,${listOf(fields, 'connection').join(',')}`;
     const timeout = ANNOUNCED_TIMEOUT.exec(listOf(fields, 'keep-alive').join(','))?.[1];
     const { phase, length, codings, isDoubtful } = framingOf(fields, this.#version);
-    const allCodings = [...listOf(fields, 'content-encoding'), ...codings];
+    const allCodings = listOf(fields, 'content-encoding');
+    if (codings.length > 0) allCodings.push(...codings);
     const hasNoBody = status === 204 || status === 304;
     this.status = status;
     this.location = fields.find(({ name }) => name === 'location')?.value;
@@ -368,11 +370,18 @@ function beginsWith(bytes: Buffer, length: number, head: Uint8Array): boolean {
 
 /** The members of all headers with this name, in lower case. */
 function listOf(fields: readonly Field[], name: string): string[] {
-  return fields
-    .filter((field) => field.name === name)
-    .flatMap(({ value }) => value.toLowerCase().split(','))
-    .map((member) => member.trim())
-    .filter((member) => member !== '');
+  const members: string[] = [];
+  for (const field of fields) {
+    if (field.name !== name) continue;
+    const value = field.value.toLowerCase();
+    // Most have one member, and to split costs more than all the rest.
+    for (const member of value.includes(',')
+      ? value.split(',').map((one) => one.trim())
+      : [value]) {
+      if (member !== '') members.push(member);
+    }
+  }
+  return members;
 }
 
 interface Framing {
@@ -388,6 +397,11 @@ function framingOf(all: readonly Field[], version: string): Framing {
   const stated = all.filter(
     ({ name }) => name === 'content-length' || name === 'transfer-encoding',
   );
+  const [only] = stated;
+  // The usual case, at less cost.
+  if (stated.length === 1 && only?.name === 'content-length' && LENGTH.test(only.value)) {
+    return byLength(Number(only.value), [], false);
+  }
   // Go ignores a header with a blank before its colon. Here it counts if nothing else says where the body ends.
   const exact = stated.filter(({ isExact }) => isExact);
   const fields = exact.length > 0 ? exact : stated;
@@ -405,7 +419,10 @@ function framingOf(all: readonly Field[], version: string): Framing {
   const isDoubtful = stated.length > 1 || lengths.length > 1 || codings.length > 0;
   if (isChunked) return { phase: 'chunkSize', length: 0, codings, isDoubtful };
   if (first === undefined) return { phase: 'untilClose', length: 0, codings, isDoubtful };
-  const length = Number(first);
+  return byLength(Number(first), codings, isDoubtful);
+}
+
+function byLength(length: number, codings: readonly string[], isDoubtful: boolean): Framing {
   return { phase: length === 0 ? 'nothing' : 'body', length, codings, isDoubtful };
 }
 
