@@ -7,7 +7,7 @@ import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:
 
 type Kind = 'success' | 'failure' | 'ongoing' | 'unknown';
 
-export interface RawAnswer {
+interface RawAnswer {
   readonly name: string;
   /** In latin1. */
   readonly text: string;

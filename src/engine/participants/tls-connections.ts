@@ -21,7 +21,7 @@ export interface TlsConnectionsParts extends ThreadParts {
   readonly connectTimeoutMs: number;
 }
 
-export interface TlsDestination {
+interface TlsDestination {
   readonly hostname: string;
   readonly port: string;
   /** Default: the host, unless it is an address. */

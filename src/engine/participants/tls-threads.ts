@@ -81,7 +81,7 @@ interface Served {
   hadCompany: boolean;
 }
 
-export class TlsThread {
+class TlsThread {
   readonly #parts: ThreadParts;
   readonly #isShared: boolean;
   readonly #judged: (target: string, verdict: Verdict | undefined) => void;

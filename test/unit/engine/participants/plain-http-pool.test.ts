@@ -417,7 +417,7 @@ it('reads a long answer piece by piece, and lets others go on in between', async
   const turns = new FairTurns({ ...slow, defer: (run) => void deferred.push(run) });
   const p = new PlainHttpPool(
     s.origin,
-    { clock: realClock, turns, lookup },
+    { clock: realClock, turns, lookup, reuse: trusting() },
     DEFAULT_PARTICIPANTS_CONFIG,
   );
   pools.push(p);
@@ -454,7 +454,7 @@ it('a refusal that waits for its turn counts, although the connection breaks mea
     socket.write('HTTP/1.1 409 Conflict\r\nContent-Length: 7\r\n\r\nFAILURE');
   });
   const { turns, pass } = shortTurns();
-  const ports = { clock: realClock, turns, lookup };
+  const ports = { clock: realClock, turns, lookup, reuse: trusting() };
   const p = new PlainHttpPool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   pools.push(p);
   const call = new Call({ body: Buffer.alloc(20_000_000) });
@@ -474,7 +474,7 @@ it('a refusal that waits for its turn counts, although the connection breaks mea
 it('a pool that closes tells also the calls that waited to hear that their connection is broken', async () => {
   const s = await service(() => undefined);
   const { turns } = shortTurns();
-  const ports = { clock: realClock, turns, lookup };
+  const ports = { clock: realClock, turns, lookup, reuse: trusting() };
   const p = new PlainHttpPool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   const calls = Array.from({ length: 20 }, () => new Call());
   for (const call of calls) p.dispatch(call);
@@ -494,7 +494,7 @@ it('tells the calls of a service that dies one by one, and lets others go on in 
   // Each look at the clock takes a millisecond, and turns end when the test says so.
   const slow = { ...realClock, monotonicMs: () => nowMs++ };
   const turns = new FairTurns({ ...slow, defer: (run) => void deferred.push(run) });
-  const ports = { clock: realClock, turns, lookup };
+  const ports = { clock: realClock, turns, lookup, reuse: trusting() };
   const p = new PlainHttpPool(s.origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   pools.push(p);
   const calls = Array.from({ length: 50 }, () => new Call());
