@@ -9,6 +9,8 @@ import { systemClock } from '../../src/server/system-ports.ts';
 import { type RealNode, startCluster, until } from '../unit/server/real-nodes.ts';
 
 export const TWO_DAYS_MS = 2 * 86_400_000;
+/** Retention counts an outage only when the clocks have stood by it for so long. */
+const OUTAGE_COUNTS_AFTER_MS = 120_000;
 
 export interface ArchiveLine {
   readonly gid: string;
@@ -58,8 +60,11 @@ export async function twoDaysAfter(
   const former = await cluster.leader();
   await before(former);
   await former.node.stop();
-  Object.assign(systemClock, real);
+  Object.assign(systemClock, { wallMs: () => Date.now() - OUTAGE_COUNTS_AFTER_MS });
   const node = await cluster.startAnother({}, former);
   await until(async () => (await node.get('/readyz')).status === 200);
+  Object.assign(systemClock, real, {
+    monotonicMs: () => real.monotonicMs() + OUTAGE_COUNTS_AFTER_MS,
+  });
   return node;
 }

@@ -237,6 +237,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
       expect(() => testEgress({ [path]: 'dns.test:53' })).toThrow('must have IP addresses');
     },
   },
+  'participants.keepAliveMs': number(3_007, 'participants.keepAliveMs'),
   'participants.grpcIdleMs': number(300_001, 'participants.grpcIdleMs'),
   // Off, the files would be refused; with them it is seen to be on.
   'participants.grpcTls': { value: 'true', reaches: {} },
@@ -423,6 +424,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'retention.purgeIntervalMs': number(10_009, 'replica.scheduler.purgeIntervalMs'),
   'retention.purgeBatchMax': number(501, 'replica.scheduler.purgeBatchMax'),
   'compat.strictResubmit': transactionDefault(true, 'strictResubmit'),
+  'compat.trustAnyPage': { value: 'true', reaches: { 'participants.trustsAnyPage': true } },
   ...SAFEKEEPING_PROOFS,
   ...ACCESS_PROOFS,
   ...PEER_PROOFS,

@@ -179,4 +179,5 @@ export const STATEMENTS: ReadonlyMap<string, string> = new Map([
   ['12.41', 'a repeated submit of what succeeded is a success'],
   ['12.42', 'a wait that runs out is unknown'],
   ['12.43', 'other work under a prepared gid is refused'],
+  ['12.44', 'the page of a gateway decides nothing'],
 ]);

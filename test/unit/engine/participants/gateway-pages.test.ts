@@ -36,7 +36,7 @@ it.each([
   expect(httpBranchError(answer, 'url')?.name).toBe(CLIENT_ERRORS[kind]);
 });
 
-describe('behind a redirect', () => {
+describe('12.44: behind a redirect', () => {
   const PAGE = '<!doctype html><form>Log in</form>';
   const POST = { payload: Buffer.from('{}') };
   const CHECK_BACK = { op: 'msg', type: 'msg' } as const;

@@ -114,6 +114,8 @@ describe('dtmgimp (docs/protocol.md §3.1, §3.2)', () => {
         // Assent's own.
         '100 TransType string',
         '101 CustomedData string',
+        '102 LeaseRun string',
+        '103 LeaseMs string',
       ],
     ],
     ['DtmProgress', ['1 Status string', '2 BinData bytes', '3 BranchID string', '4 Op string']],
