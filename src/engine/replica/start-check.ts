@@ -69,6 +69,8 @@ export class StartCheck {
   #phase: 'checking' | 'verified' | 'stopped' = 'checking';
   #startedAtMs = 0;
   #isReading = false;
+  /** Asked for only once: under load, a slow disk never has the newest commit. */
+  #caughtUpTo: number | undefined;
   #cancel: Cancel | undefined;
 
   constructor(deps: StartCheckDeps) {
@@ -180,10 +182,11 @@ export class StartCheck {
     const { nodeId, bootId, raft, store, electionTimeoutMs, fatal, onVerified } = this.#deps;
     if (this.#isReading) return;
     this.#isReading = true;
-    const index = await raft()
+    this.#caughtUpTo ??= await raft()
       .readIndex(electionTimeoutMs)
       .catch(() => undefined);
     this.#isReading = false;
+    const index = this.#caughtUpTo;
     if (index === undefined || raft().durableIndex < index || this.#phase !== 'checking') return;
     try {
       const sessionBoot = sessionBootOf(store.apply, nodeId);

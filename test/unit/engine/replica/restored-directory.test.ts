@@ -96,3 +96,20 @@ it('a cluster whose directories were all moved starts by itself', async () => {
   await cluster.pass(5_000);
   expect(await cluster.settled(prepare(2, 'new'))).toMatchObject({ kind: 'applied' });
 });
+
+it('P8: a node with a slow disk serves after a restart, although the load never pauses', async () => {
+  const { cluster, restored: slow, prepare } = await started();
+  slow.kill(false);
+  slow.files.stallMs = 100;
+  let isAnswered = false;
+  const load = async (name: string): Promise<void> => {
+    for (let at = 0; !isAnswered; at += 1) await prepare(0, `${name}-${at}`);
+  };
+  const loads = Promise.all([load('a'), load('b')]);
+  slow.start();
+  await cluster.pass(5_000, () => slow.replica !== undefined);
+  void prepare(1, 'new').then(({ kind }) => (isAnswered = kind === 'applied'));
+  await cluster.pass(15_000, () => isAnswered);
+  expect(isAnswered).toBe(true);
+  await cluster.settled(loads);
+});
