@@ -22,7 +22,7 @@ import { Announcer } from './outbox.ts';
 import { guardPatterns, PatternFault, parkedUntilMs } from './parking.ts';
 import { ReadBudget } from './read-budget.ts';
 import { Sessions } from './sessions.ts';
-import { recordTimeJump, timeJumpsOf } from './time-jumps.ts';
+import { recordClockCheck, recordTimeJump, timeJumpsOf } from './time-jumps.ts';
 import { TopicTable } from './topics.ts';
 import { type IsLarge, isLarge, RememberedParts } from './transaction-parts.ts';
 import { RunningTransactions, type TableBasis, TransactionTable } from './transaction-table.ts';
@@ -101,6 +101,8 @@ export class Execution {
     this.#topics = new TopicTable(state, position.timeMs);
     this.#table = this.#newTable();
     if (position.timeJump !== undefined) recordTimeJump(state, position.timeJump);
+    if (position.clockCheck !== undefined)
+      recordClockCheck(state, position.timeMs, position.clockCheck);
   }
 
   run(command: Command): void {

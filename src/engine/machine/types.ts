@@ -178,6 +178,14 @@ export interface TimeJump {
   readonly outage?: { readonly sinceMs: number; readonly countsFromMs: number };
 }
 
+/** What the wall clocks say about cluster time. */
+export interface ClockCheck {
+  readonly isConfirmed: boolean;
+  readonly wasAhead: boolean;
+  /** The end of a probation that begins now. */
+  readonly countsFromMs: number;
+}
+
 /** Commands as a leader executes them: those of one entry, at its place in the log. */
 export interface CommandEntry {
   readonly index: number;
@@ -187,6 +195,8 @@ export interface CommandEntry {
   readonly aheadMs?: number;
   /** The targets that have as many unfinished transactions as they may. Absent: none. */
   readonly fullTargets?: ReadonlySet<string> | undefined;
+  /** Present in the first entry of a leader, when it changes, and while cluster time is far ahead. */
+  readonly clockCheck?: ClockCheck | undefined;
   /** To be recorded before the commands run. */
   readonly timeJump?: TimeJump | undefined;
   readonly commands: readonly Command[];

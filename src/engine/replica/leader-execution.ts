@@ -55,6 +55,8 @@ export class LeaderExecution implements EntryBuilder<Command> {
   /** Only tests listen. */
   readonly #executed: ((entry: CommandEntry, applied: AppliedEntry) => void) | undefined;
   #term: Term | undefined;
+  /** As of this leader's last entry. */
+  #isTimeConfirmed: boolean | undefined;
   #view: LeaderView;
   /** In the order of the log. */
   #unapplied: ExecutedEntry[] = [];
@@ -87,6 +89,7 @@ export class LeaderExecution implements EntryBuilder<Command> {
 
   stopLeading(): void {
     this.#term = undefined;
+    this.#isTimeConfirmed = undefined;
     this.#machine.forget();
     this.#view = new LeaderView(this.#read);
     this.#unapplied = [];
@@ -105,7 +108,9 @@ export class LeaderExecution implements EntryBuilder<Command> {
     view.begin(at.index);
     const { index, term, timeMs, aheadMs = 0 } = at;
     const fullTargets = this.#fullTargets?.();
-    const position = { index, term, timeMs, aheadMs, fullTargets, timeJump: this.#timeJumpOf(at) };
+    const timeJump = this.#timeJumpOf(at);
+    const clockCheck = this.#takeClockCheck(at);
+    const position = { index, term, timeMs, aheadMs, fullTargets, timeJump, clockCheck };
     const execution = this.#machine.begin(position, view);
     let takenCount = 0;
     for (const command of commands) {
@@ -127,8 +132,19 @@ export class LeaderExecution implements EntryBuilder<Command> {
     if (jump === undefined) return undefined;
     const { byMs, outageSinceMs: sinceMs } = jump;
     if (sinceMs === undefined) return { toMs, byMs };
-    const countsFromMs = toMs + (this.#limits.outageProbationMs ?? OUTAGE_PROBATION_MS);
-    return { toMs, byMs, outage: { sinceMs, countsFromMs } };
+    return { toMs, byMs, outage: { sinceMs, countsFromMs: this.#afterProbation(toMs) } };
+  }
+
+  #takeClockCheck(at: EntryPosition): CommandEntry['clockCheck'] {
+    const { isUnconfirmed = false, wasAhead = false, timeMs } = at;
+    const isConfirmed = !isUnconfirmed;
+    if (this.#isTimeConfirmed === isConfirmed && !wasAhead) return undefined;
+    this.#isTimeConfirmed = isConfirmed;
+    return { isConfirmed, wasAhead, countsFromMs: this.#afterProbation(timeMs) };
+  }
+
+  #afterProbation(timeMs: number): number {
+    return timeMs + (this.#limits.outageProbationMs ?? OUTAGE_PROBATION_MS);
   }
 
   /** Returns the entry if this leader executed it and still remembers it. Otherwise the caller must decode it. */

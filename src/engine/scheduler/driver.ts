@@ -32,8 +32,9 @@ import { type LeaderCommand, needsNoRecording, type Outstanding, type Run } from
 import type { Room } from './target-places.ts';
 import { WideTurns } from './wide-turns.ts';
 
-/** While cluster time is ahead of the clocks, these may be set again at any moment. */
-const DATE_RECHECK_MS = 10 * 60_000;
+/** While cluster time is ahead of the clocks, these may be set again at any moment. So a date is looked at with exponential backoff. */
+const DATE_RECHECK_MS_MIN = 1000;
+const DATE_RECHECK_MS_MAX = 10 * 60_000;
 const PROPOSE_RETRY_MS_MAX = 1000;
 /** The most results in one command. Each can have a kilobyte of text, and the size of a command is limited. */
 const RESULTS_AT_ONCE_MAX = 512;
@@ -205,7 +206,11 @@ export class Driver {
     }
     const earlyMs = earlyByMs(run.transaction, nowMs, this.#ports.timeAheadMs?.() ?? 0);
     if (earlyMs > 0) {
-      return earliest(nowMs + Math.min(earlyMs, DATE_RECHECK_MS), this.#recordHeld(run, nowMs));
+      const ageMs = Math.max(DATE_RECHECK_MS_MIN, nowMs - run.transaction.state.createTimeMs);
+      return earliest(
+        nowMs + Math.min(earlyMs, ageMs, DATE_RECHECK_MS_MAX),
+        this.#recordHeld(run, nowMs),
+      );
     }
     const actions = this.#nextActions(run, pattern, nowMs);
     run.actions = actions;

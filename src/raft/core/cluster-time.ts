@@ -67,6 +67,7 @@ export class ClusterClock {
   #tookOver = false;
   #suspect = false;
   #aheadMs = 0;
+  #wasAhead = false;
   /** Since when a majority has been more than a step ahead. */
   #heldSinceMs: MonotonicMs | undefined;
   /** The jump that no entry has yet. */
@@ -115,6 +116,13 @@ export class ClusterClock {
     return jump;
   }
 
+  /** Whether cluster time has been more than a step ahead of the clocks since the last call. */
+  takeWasAhead(): boolean {
+    const wasAhead = this.#wasAhead;
+    this.#wasAhead = this.#aheadMs > STEP_MS_MAX;
+    return wasAhead;
+  }
+
   /** Cluster time now. */
   read(now: Pick<Instant, 'monotonicMs'>): LogTimeMs {
     return Math.floor(this.#exact(now.monotonicMs));
@@ -157,6 +165,7 @@ export class ClusterClock {
     const isAgreed = hasQuorum(configuration, near);
     const aheadMs = Math.floor(this.#timeMs - (isAgreed ? medianMs : Math.max(...walls.values())));
     this.#aheadMs = aheadMs > CLOCK_AGREEMENT_MS ? aheadMs : 0;
+    this.#wasAhead ||= aheadMs > STEP_MS_MAX;
     if (!isAgreed) return;
     this.#agreedAtMs = now.monotonicMs;
     this.#suspect = Math.abs(now.wallMs - medianMs) > CLOCK_AGREEMENT_MS;

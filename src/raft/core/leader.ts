@@ -152,7 +152,10 @@ export function propose(state: CoreState, offer: EntryOffer): ProposeResult {
   const jump = leader.clock.takeJump();
   const index = state.lastIndex + 1;
   const timeMs = nextTimeMs(state, leader);
-  const commands = offer.build({ index, term, timeMs, aheadMs: leader.clock.aheadMs, jump });
+  const { aheadMs, tookOver, isAdrift } = leader.clock;
+  const isUnconfirmed = !tookOver || isAdrift;
+  const wasAhead = leader.clock.takeWasAhead();
+  const commands = offer.build({ index, term, timeMs, aheadMs, isUnconfirmed, wasAhead, jump });
   assertThat(commands.length > 0, 'a commands entry has at least one command');
   appendOwn(state, leader, { kind: 'commands', index, term, timeMs, commands });
   replicateNewEntry(state, leader);

@@ -263,6 +263,10 @@ export type RaftEvent =
 export interface EntryPosition extends EntryBase {
   /** How far `timeMs` is ahead of the wall clocks. Absent: not at all. */
   readonly aheadMs?: number;
+  /** The wall clocks do not confirm `timeMs`, which may be far from true time. */
+  readonly isUnconfirmed?: boolean;
+  /** At some moment since the last entry with commands, they were far behind cluster time. */
+  readonly wasAhead?: boolean;
   /** Cluster time has jumped, and this is the first entry that shows it. */
   readonly jump?: ClockJump | undefined;
 }

@@ -65,6 +65,36 @@ it('P6: an outage counts for what has ended before it, and not for what has ende
   ]);
 });
 
+it('P6: an outage does not count for what has ended after it, if a later leader is the first to learn of it', async () => {
+  const { cluster, end, restartWith } = await scene(1);
+  await end('before');
+  await restartWith(-365 * DAY_MS);
+  await end('after');
+  await restartWith(2 * DAY_MS);
+  await cluster.pass(PURGE_MS);
+  expect([await cluster.statusOf(0, 'before'), await cluster.statusOf(0, 'after')]).toEqual([
+    'absent',
+    'succeed',
+  ]);
+});
+
+it('a message whose date has passed while the clocks were behind goes out soon after they are corrected', async () => {
+  const { cluster, execute, setClocks } = await scene(1);
+  const customData = JSON.stringify({ deliver_at: Math.round(cluster.wallMs(0)) + 2_000 });
+  const steps = [{ action: '', compensate: '' }];
+  await execute({
+    kind: 'submit',
+    transaction: sagaInput('m', 1, { type: 'msg', steps, customData }),
+    defaults,
+  });
+  setClocks(-DAY_MS);
+  await cluster.pass(5_000);
+  expect(await cluster.statusOf(0, 'm')).toBe('submitted');
+  setClocks(0);
+  await cluster.pass(10_000);
+  expect(await cluster.statusOf(0, 'm')).toBe('succeed');
+});
+
 describe('a single node that started once with its clock five days ahead', () => {
   async function misled() {
     const all = await scene(1);
@@ -78,6 +108,17 @@ describe('a single node that started once with its clock five days ahead', () =>
   it('P6: keeps its finished transactions', async () => {
     const { cluster } = await misled();
     await cluster.pass(PURGE_MS);
+    expect(await cluster.statusOf(0, 'paid')).toBe('succeed');
+  });
+
+  it('P6: keeps them when the clock is ahead again for a moment', async () => {
+    const { cluster, setClocks } = await misled();
+    for (let count = 0; count < 20; count += 1) {
+      setClocks(5 * DAY_MS);
+      await cluster.pass(2_000);
+      setClocks(0);
+      await cluster.pass(700);
+    }
     expect(await cluster.statusOf(0, 'paid')).toBe('succeed');
   });
 
