@@ -6,12 +6,17 @@
 // Source: docs/architecture.md §Promises; docs/protocol.md §3, §5.4.
 
 import type { OperationRequest } from '../../src/engine/machine/index.ts';
-import type { Coordinator, OperationOutcome } from '../../src/engine/operations/index.ts';
+import type {
+  Coordinator,
+  OperationOutcome,
+  WaitOutcome,
+} from '../../src/engine/operations/index.ts';
 import type {
   OperationResult,
   Transaction,
   TransactionDefaults,
 } from '../../src/engine/transaction/index.ts';
+import { waitReply } from '../../src/server/requests/wait-reply.ts';
 import type { Oracle } from './oracle.ts';
 import type { Prng } from './prng.ts';
 import type { Participants } from './sim-participants.ts';
@@ -153,10 +158,14 @@ export class Client {
         });
       }
       const { outcome, nodeId } = await this.ask(request, random);
-      if (outcome?.kind === 'applied') {
+      const isOverloaded =
+        outcome?.kind === 'applied' &&
+        outcome.result.kind === 'error' &&
+        outcome.result.code === 'OVERLOADED';
+      if (outcome?.kind === 'applied' && !isOverloaded) {
         return { result: outcome.result, nodeId };
       }
-      if (outcome?.kind === 'refused') {
+      if (outcome?.kind === 'refused' || isOverloaded) {
         this.stats.refused++;
       } else {
         this.stats.unknown++;
@@ -228,11 +237,24 @@ export class Client {
         `a wait for ${gid} on n${nodeId} ends ${outcome.transaction.state.status}, it is ${status}`,
       );
     }
+    if (outcome !== undefined) requireCauseOfFailure(outcome, gid);
   }
 
   #trace(nodeId: number, event: string, detail: string): void {
     this.world.trace.add(this.world.time.nowMs, nodeId, event, detail);
   }
+}
+
+/** P7: dtm answers a wait with FAILURE once a call has gone wrong. A call that is only slow or held back is no reason. */
+function requireCauseOfFailure(outcome: WaitOutcome, gid: string): void {
+  if (outcome.kind === 'unknown' || waitReply(outcome, gid, 'submit').kind !== 'failure') return;
+  const { status, branches } = outcome.transaction.state;
+  const hasGoneWrong = branches.some((row) => row.attemptCount > 0 && row.status !== 'succeed');
+  if (status === 'submitted' && !hasGoneWrong)
+    throw new InvariantViolated(
+      'P7',
+      `a wait for ${gid} ends with FAILURE, and no call has failed`,
+    );
 }
 
 /** What a request is about, for the trace. */

@@ -11,6 +11,7 @@ import type { Client } from './client.ts';
 import { drawMovements, inputOf } from './plans.ts';
 import type { Prng } from './prng.ts';
 import type { Submitted } from './saga-client.ts';
+import { EPOCH_MS } from './sim-clock.ts';
 
 export interface MsgOptions {
   readonly accounts: number;
@@ -18,6 +19,8 @@ export interface MsgOptions {
   readonly timeoutProbability: number;
   readonly concurrentProbability: number;
   readonly delayProbability: number;
+  /** Delayed messages name a date, not a number of seconds. */
+  readonly usesDates?: boolean;
   /** How many topics there are; 0: messages go to services only. */
   readonly topics: number;
 }
@@ -153,6 +156,11 @@ export class MsgClient {
     this.#client.demand(isTrue, gid, told, 'prepare');
   }
 
+  #drawDelivery(random: Prng): object {
+    if (this.#options.usesDates !== true) return { delay: 1 + random.int(3) };
+    return { deliver_at: EPOCH_MS + Math.round(this.#client.world.time.nowMs) + random.int(8_000) };
+  }
+
   #plan(
     gid: string,
     random: Prng,
@@ -181,7 +189,7 @@ export class MsgClient {
       },
     });
     const delayed = random.chance(this.#options.delayProbability);
-    const customData = delayed ? JSON.stringify({ delay: 1 + random.int(3) }) : undefined;
+    const customData = delayed ? JSON.stringify(this.#drawDelivery(random)) : undefined;
     const atBoth = random.chance(0.5);
     return {
       input: atBoth ? { ...input, customData } : input,

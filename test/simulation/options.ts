@@ -5,9 +5,12 @@
 //
 // Sources: raft simulators' published ranges (TigerBeetle, openraft); Groce et al. 2012 (swarm).
 
+import type { AlertsConfig } from '../../src/engine/alerts/index.ts';
+import type { SchedulerConfig } from '../../src/engine/scheduler/index.ts';
 import type { StoreConfig } from '../../src/engine/store/index.ts';
 import { CLUSTER_VERSION_MAX, type RaftConfig } from '../../src/raft/index.ts';
 import type { Prng } from './prng.ts';
+import { PROBATION_MS } from './scenarios/wrong-clocks.ts';
 import type { NetworkOptions } from './sim-network.ts';
 import type { ParticipantOptions } from './sim-participants.ts';
 import type { WorkloadOptions } from './workload.ts';
@@ -178,14 +181,99 @@ export function drawRepairOptions(random: Prng, nodes: number | undefined): Repl
   };
 }
 
+export interface IntegrityOptions {
+  readonly staleReads: boolean;
+  readonly restores: boolean;
+  readonly wrongClocks: boolean;
+}
+
+export function drawIntegrityOptions(random: Prng, nodes: number | undefined): ReplicaOptions {
+  const options = drawReplicaOptions(random, nodes);
+  const { workload, faults, comparison } = options;
+  const kind = random.pick([
+    'stale',
+    'stale',
+    'restores',
+    'restores',
+    'clocks',
+    'clocks',
+    'all',
+    'large',
+  ]);
+  const has = (one: string): boolean => kind === one || kind === 'all';
+  const isLarge = kind === 'large';
+  return {
+    ...options,
+    integrity: { staleReads: has('stale'), restores: has('restores'), wrongClocks: has('clocks') },
+    durationMs: Math.round(options.durationMs * (isLarge ? 0.3 : 0.7)),
+    yesterdayMs: isLarge ? 1_000 : random.pick([0, 0, 2_000]),
+    scheduler: { purgeIntervalMs: 700, purgeBatchMax: 100 },
+    faults: { ...faults, wallJumpMeanMs: undefined },
+    // Some damage is found by nothing but the comparison.
+    comparison: { ...comparison, compareIntervalMs: random.pick([270, 730]) },
+    workload: {
+      ...workload,
+      sagaMeanMs: random.pick([60, 200]),
+      queryMeanMs: 100,
+      ...(has('clocks') && {
+        usesDates: true,
+        delayProbability: 0.7,
+        mix: { ...workload.mix, msg: 1 },
+      }),
+      ...(isLarge && { largeCount: 42 }),
+    },
+    // Only a value that was flushed twice has an older version on the disk.
+    ...(has('stale') && { flushIntervalMs: 50 }),
+    ...(has('clocks') && { outageProbationMs: PROBATION_MS }),
+    // The operator who restores a disk needs one that can be written.
+    ...(has('restores') && { diskErrorMeanMs: undefined, noSpaceMeanMs: undefined }),
+    ...(isLarge && { segmentBytes: 256 * 1024 }),
+  };
+}
+
+export function drawTargetOptions(random: Prng, nodes: number | undefined): ReplicaOptions {
+  const options = drawReplicaOptions(random, nodes);
+  const { workload, faults } = options;
+  return {
+    ...options,
+    durationMs: Math.round(options.durationMs * 0.7),
+    scheduler: { unfinishedMax: random.pick([5, 20]) },
+    // The checks read the states of the nodes, and must not be the first to meet damage.
+    faults: { ...faults, damageProbability: 0 },
+    participants: { ...options.participants, queueMeanMs: random.pick([0.2, 50]) },
+    workload: {
+      ...workload,
+      sagaMeanMs: random.pick([100, 300]),
+      mix: { ...workload.mix, saga: 1 },
+      waitProbability: 0.7,
+      // Longer than a wait lasts.
+      clientTimeoutMs: 10_000,
+    },
+    alerts: {
+      retryLimit: random.pick([1, 3]),
+      intervalMsMax: 8_000,
+      updateIntervalMs: 2_000,
+      quietMs: random.pick([500, 3_000]),
+      inflightMax: 2,
+      attemptsMax: 100,
+      retryDelayMs: 100,
+    },
+  };
+}
+
 export interface ReplicaOptions {
+  /** Absent: no backups are taken, and none of these faults happens. */
+  readonly integrity?: IntegrityOptions;
+  /** Absent: there are no alerts, and no service is paused or dead. */
+  readonly alerts?: AlertsConfig;
+  readonly outageProbationMs?: number;
   /** Absent: nobody repairs transactions. */
   readonly repair?: RepairOptions;
   /** Absent: members and programs never change. */
   readonly operator?: OperatorOptions;
   /** Clients have worked for so long a day earlier. The retention of their transactions ends during the run. */
   readonly yesterdayMs?: number;
-  readonly scheduler?: { readonly unfinishedMax?: number; readonly unfinishedBytesMax?: number };
+  readonly scheduler?: Partial<SchedulerConfig>;
   readonly nodes: number;
   readonly durationMs: number;
   readonly clockSkewMax: number;

@@ -48,6 +48,11 @@ export class Promises {
     }
   }
 
+  /** Its disk is an older copy, which cannot know what the node has said since. */
+  restored(nodeId: number): void {
+    this.#said.delete(nodeId);
+  }
+
   /** I7: a node that opens its disk again stands by what it said. */
   opened(nodeId: number, status: RaftStatus): void {
     const said = this.#of(nodeId);

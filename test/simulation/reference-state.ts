@@ -4,7 +4,7 @@
 // puts that into its layers, flushes them, and reads them again. Equal digests only prove that the nodes did so
 // with the same entries. This proves that they are right: the commands of each entry are executed again, on the
 // state before it, and must come to the same; and in the end every node must hold this state, index keys
-// included.
+// included. It also counts what each command reads (P8).
 
 import {
   type AppliedEntry,
@@ -19,6 +19,9 @@ import { describeApplied } from './describe-applied.ts';
 import type { StateImage } from './state-image.ts';
 import { InvariantViolated } from './violation.ts';
 
+/** The budget of read-budget.ts, and one more of the largest transactions that clients send. */
+const COMMAND_READ_BYTES_MAX = 2 * 1024 * 1024 + 128 * 1024;
+
 interface Executed {
   readonly entry: CommandEntry;
   readonly applied: AppliedEntry;
@@ -28,7 +31,9 @@ export class ReferenceState {
   readonly #machine = new Machine();
   readonly #state = new PlainState();
   readonly #executed = new Map<string, Executed>();
+  readonly #changeCounts: { readonly index: number; readonly count: number }[] = [];
   #lastIndex = 0;
+  readonly stats = { readBytesMax: 0 };
 
   /** A leader has made an entry. It may never be committed. */
   executed(entry: CommandEntry, applied: AppliedEntry): void {
@@ -60,17 +65,35 @@ export class ReferenceState {
     return this.#lastIndex;
   }
 
-  /** To be held against the states of the nodes when they have applied everything. */
+  has(key: Key): boolean {
+    return this.#state.values.has(key);
+  }
+
+  /** As it was after the entry at `index`. */
   image(index: number): StateImage {
     const pairs = new Map<string, string>();
-    for (const [key, value] of this.#state.values) {
+    const changeCount = this.#changeCounts.findLast((one) => one.index <= index)?.count ?? 0;
+    for (const [key, value] of this.#state.after(changeCount)) {
       pairs.set(key, Buffer.from(value).toString('latin1'));
     }
     return { nodeId: 0, index, pairs };
   }
 
   #executeAgain({ entry, applied }: Executed): void {
-    const again = describeApplied(this.#machine.execute(entry, this.#state));
+    const execution = this.#machine.begin(entry, this.#state);
+    for (const command of entry.commands) {
+      this.#state.readBytes = 0;
+      execution.run(command);
+      const { readBytes } = this.#state;
+      this.stats.readBytesMax = Math.max(this.stats.readBytesMax, readBytes);
+      if (readBytes > COMMAND_READ_BYTES_MAX)
+        throw new InvariantViolated(
+          'P8',
+          `a ${command.kind} in entry ${placeOf(entry)} reads ${readBytes} bytes`,
+        );
+    }
+    const again = describeApplied(execution.end());
+    this.#changeCounts.push({ index: entry.index, count: this.#state.changeCount });
     const before = describeApplied(applied);
     if (again !== before) {
       throw new InvariantViolated(
@@ -87,11 +110,25 @@ function placeOf({ index, term }: { readonly index: number; readonly term: numbe
 
 class PlainState implements MutableState {
   readonly values = new Map<Key, Uint8Array>();
-  /** How the values were that changed since the last savepoint. */
-  #before: (readonly [Key, Uint8Array | undefined])[] = [];
+  readBytes = 0;
+  /** For each change, the value that it replaced. */
+  readonly #before: Replaced[] = [];
+
+  get changeCount(): number {
+    return this.#before.length;
+  }
+
+  /** The values as they were after so many changes. */
+  after(changeCount: number): ReadonlyMap<Key, Uint8Array> {
+    const values = new Map(this.values);
+    undo(values, this.#before.slice(changeCount));
+    return values;
+  }
 
   get(key: Key): Uint8Array | undefined {
-    return this.values.get(key);
+    const value = this.values.get(key);
+    this.readBytes += value?.length ?? 0;
+    return value;
   }
 
   put(key: Key, value: Uint8Array): void {
@@ -109,12 +146,16 @@ class PlainState implements MutableState {
   }
 
   savepoint(): () => void {
-    this.#before = [];
-    return () => {
-      for (const [key, value] of this.#before.reverse()) {
-        if (value === undefined) this.values.delete(key);
-        else this.values.set(key, value);
-      }
-    };
+    const { changeCount } = this;
+    return () => undo(this.values, this.#before.splice(changeCount));
+  }
+}
+
+type Replaced = readonly [Key, Uint8Array | undefined];
+
+function undo(values: Map<Key, Uint8Array>, changes: readonly Replaced[]): void {
+  for (const [key, value] of changes.toReversed()) {
+    if (value === undefined) values.delete(key);
+    else values.set(key, value);
   }
 }

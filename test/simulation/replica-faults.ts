@@ -28,7 +28,8 @@ export class ReplicaFaults {
   /** The minority whose disks may be damaged. */
   fragile: readonly number[];
   readonly #voteLosses: Prng;
-  #active = true;
+  #isHealed = false;
+  #isSuspended = false;
   readonly counts = {
     kills: 0,
     partitions: 0,
@@ -48,16 +49,18 @@ export class ReplicaFaults {
     this.fragile = world.random.split('fragile').shuffle(ids).slice(0, minority);
   }
 
+  get isActive(): boolean {
+    return !this.#isHealed && !this.#isSuspended;
+  }
+
   #every(meanMs: number | undefined, random: Prng, run: () => void): void {
     if (meanMs === undefined) {
       return;
     }
     const next = (): void => {
       this.#world.time.after(random.exponential(meanMs), () => {
-        if (this.#active) {
-          run();
-          next();
-        }
+        if (this.isActive) run();
+        if (!this.#isHealed) next();
       });
     };
     next();
@@ -99,7 +102,7 @@ export class ReplicaFaults {
   /** A fault for this node, within the next few writes and messages. */
   strike(host: ReplicaHost, random: Prng): void {
     this.#world.time.after(random.exponential(3), () => {
-      if (!this.#active) return;
+      if (!this.isActive) return;
       random.pick([
         () => this.#kill(host, false, random),
         () => this.#kill(host, true, random),
@@ -151,7 +154,7 @@ export class ReplicaFaults {
       for (const [from, to] of cuts) {
         this.#world.network.mend(from, to);
       }
-      if (!this.#active) {
+      if (!this.isActive) {
         return;
       }
       for (const host of others) {
@@ -184,7 +187,7 @@ export class ReplicaFaults {
       message.kind !== 'requestVoteResponse' ||
       !message.granted ||
       host === undefined ||
-      !this.#active ||
+      !this.isActive ||
       !this.fragile.includes(host.nodeId) ||
       !this.#voteLosses.chance(this.#world.options.voteLossProbability)
     ) {
@@ -285,7 +288,7 @@ export class ReplicaFaults {
     const isCut = random.chance(0.6);
     this.#world.time.after(random.between(0.3, 1) * stallMs, () => {
       host.files.stallMs = 0;
-      if (isCut && this.#active) {
+      if (isCut && this.isActive) {
         this.#kill(host, true, random);
       }
     });
@@ -322,11 +325,24 @@ export class ReplicaFaults {
 
   /** Nothing new goes wrong, and what was wrong is put right; what a disk lost stays lost. */
   heal(): void {
-    this.#active = false;
+    this.#isHealed = true;
+    this.#putRight('heal');
+  }
+
+  /** Like `heal`, but the faults go on when `work` has ended. */
+  async suspendedFor(work: () => Promise<void>): Promise<void> {
+    this.#isSuspended = true;
+    this.#putRight('no faults');
+    await work();
+    this.#isSuspended = false;
+    this.#world.network.faulty = !this.#isHealed;
+  }
+
+  #putRight(event: string): void {
     const { network, hosts } = this.#world;
     network.faulty = false;
     network.mendAll();
-    this.#world.note(0, 'heal', '');
+    this.#world.note(0, event, '');
     for (const host of hosts) {
       host.files.limitSpace(undefined);
       host.files.stallMs = 0;

@@ -19,6 +19,7 @@ import {
   type ReplicaPorts,
   setMark,
 } from '../../src/engine/index.ts';
+import { generationPath } from '../../src/engine/store/store.ts';
 import { CLUSTER_VERSION_MAX, type Logger, raftNodeConfig } from '../../src/raft/index.ts';
 import { MemoryKvDisk } from '../helpers/memory-kv.ts';
 import type { ReplicaOptions } from './options.ts';
@@ -45,6 +46,9 @@ export interface ReplicaWorld {
   executed(entry: CommandEntry, applied: AppliedEntry): void;
   opened(host: ReplicaHost): void;
   receiverOf?(host: ReplicaHost): ReplicaPorts['receiverOf'];
+  alertSenderOf?(host: ReplicaHost): ReplicaPorts['alerts'];
+  /** Some disk was damaged in a way that only the comparison of states may find. */
+  mayDiffer?(): boolean;
   fail(error: Error): void;
 }
 
@@ -97,6 +101,11 @@ export class ReplicaHost {
   /** Undefined: it does not answer. */
   coordinator(): Coordinator | undefined {
     return this.process.paused ? undefined : this.replica?.coordinator;
+  }
+
+  /** The directory of the state that is in use. Undefined: the node is down. */
+  statePath(): string | undefined {
+    return this.replica && generationPath(DIRECTORY, this.replica.store.generation);
   }
 
   /** Formats the data directory, once, before its first fault. */
@@ -240,7 +249,9 @@ export class ReplicaHost {
     const { life } = process;
     const random = this.#random.split(`life${life}`);
     const isCurrent = (): boolean => process.alive && process.life === life;
+    const alerts = this.#world.alertSenderOf?.(this);
     return {
+      ...(alerts && { alerts }),
       files: this.#files(),
       kvOpener: this.kv.opener,
       clock: process.clock(),
@@ -303,7 +314,8 @@ export class ReplicaHost {
       directory: DIRECTORY,
       addresses: new Map(this.#identity.voters.map(({ nodeId }) => [nodeId, addressOf(nodeId)])),
       trailingEntries: options.trailingEntries,
-      outageProbationMs: 3_000,
+      outageProbationMs: options.outageProbationMs ?? 3_000,
+      ...(options.alerts && { alerts: options.alerts }),
       raft: raftNodeConfig(options.config, { entryCommandsMax: options.entryCommandsMax }),
       log: {
         segmentBytes: options.segmentBytes,
@@ -385,11 +397,11 @@ export class ReplicaHost {
   }
 
   /**
-   * Every harm that is done here is one that a node notices by itself. So if a comparison finds a difference, or has a
-   * node rebuild, either a state or the comparison is wrong.
+   * A node notices by itself every harm that is done here. So unless a scenario does more, a comparison that finds a
+   * difference shows that either a state or the comparison is wrong.
    */
   #checkComparison(message: string, fields: object): void {
-    if ('comparedIndex' in fields) {
+    if ('comparedIndex' in fields && this.#world.mayDiffer?.() !== true) {
       this.#world.fail(
         new InvariantViolated(
           'STATE',

@@ -17,8 +17,10 @@ import { compareStates } from './equal-states.ts';
 import {
   describeOptions,
   drawClusterOptions,
+  drawIntegrityOptions,
   drawRepairOptions,
   drawReplicaOptions,
+  drawTargetOptions,
   type OperatorOptions,
   type RepairOptions,
   type ReplicaOptions,
@@ -31,6 +33,14 @@ import { Repairer } from './repairer.ts';
 import { ReplicaFaults } from './replica-faults.ts';
 import { addressOf, ReplicaHost } from './replica-host.ts';
 import type { RunRequest, RunResult } from './run-result.ts';
+import type { Scenario } from './scenario.ts';
+import { Backups } from './scenarios/backups.ts';
+import { DeadService } from './scenarios/dead-service.ts';
+import { Pauses } from './scenarios/pauses.ts';
+import { Restores } from './scenarios/restores.ts';
+import { RivalRuns } from './scenarios/rival-runs.ts';
+import { StaleReads } from './scenarios/stale-reads.ts';
+import { WrongClocks } from './scenarios/wrong-clocks.ts';
 import { SimProcess } from './sim-clock.ts';
 import { SimNetwork } from './sim-network.ts';
 import { Participants } from './sim-participants.ts';
@@ -41,11 +51,15 @@ import { WebhookWatch } from './webhook-watch.ts';
 import { Workload } from './workload.ts';
 
 const LIVENESS_MS = 240_000;
+/** A message that wrong clocks have held back is looked at again after so long at most. */
+const DATE_RECHECK_MS = 600_000;
 const DRAW_OPTIONS = {
   replica: drawReplicaOptions,
   cluster: drawClusterOptions,
   repair: drawRepairOptions,
   webhook: drawRepairOptions,
+  integrity: drawIntegrityOptions,
+  targets: drawTargetOptions,
 };
 type Level = keyof typeof DRAW_OPTIONS;
 
@@ -66,6 +80,7 @@ class ReplicaSimulation {
   readonly #operator: ClusterOperator | undefined;
   readonly #repairer: Repairer | undefined;
   readonly #webhook: WebhookWatch | undefined;
+  readonly #scenarios: readonly Scenario[];
   #failure: Error | undefined;
 
   constructor(request: RunRequest, level: Level, trace: Trace) {
@@ -106,6 +121,7 @@ class ReplicaSimulation {
     this.#operator = options.operator && this.#makeOperator(options.operator);
     this.#repairer = options.repair && this.#makeRepairer(options.repair);
     this.#webhook = level === 'webhook' ? this.#makeWebhookWatch() : undefined;
+    this.#scenarios = this.#makeScenarios();
   }
 
   get stats(): Record<string, number> {
@@ -116,6 +132,8 @@ class ReplicaSimulation {
       ...this.#operator?.stats,
       ...this.#repairer?.watch.stats,
       ...this.#webhook?.stats,
+      ...this.#reference.stats,
+      ...Object.fromEntries(this.#scenarios.flatMap(({ stats }) => Object.entries(stats))),
     };
   }
 
@@ -132,6 +150,7 @@ class ReplicaSimulation {
     this.#operator?.start();
     this.#repairer?.start();
     this.#webhook?.start();
+    for (const scenario of this.#scenarios) scenario.start();
     this.#workload.start();
     await this.#runFor(this.options.durationMs);
     this.#heal();
@@ -220,6 +239,32 @@ class ReplicaSimulation {
     );
   }
 
+  #makeScenarios(): readonly Scenario[] {
+    const { integrity, alerts, scheduler } = this.options;
+    const world = {
+      time: this.time,
+      hosts: this.#hosts,
+      faults: this.#faults,
+      participants: this.#participants,
+      client: this.#workload.client,
+      oracle: this.#oracle,
+      reference: this.#reference,
+      promises: this.#promises,
+      note: (nodeId: number, event: string, detail: string) => this.#note(nodeId, event, detail),
+      fail: (error: unknown) => this.fail(error),
+    };
+    const random = (name: string): Prng => this.#random.split(name);
+    return [
+      integrity && new Backups(world, random('backups')),
+      integrity?.staleReads && new StaleReads(world, random('stale reads')),
+      integrity?.restores && new Restores(world, random('restores')),
+      integrity?.wrongClocks && new WrongClocks(world, random('wrong clocks')),
+      alerts && new RivalRuns(world, random('rival runs')),
+      alerts && new Pauses(world, random('paused targets')),
+      alerts && new DeadService(world, random('dead service'), scheduler?.unfinishedMax ?? 0),
+    ].filter((scenario) => typeof scenario === 'object');
+  }
+
   #host(nodeId: number): ReplicaHost | undefined {
     return this.#hosts.find((host) => host.nodeId === nodeId);
   }
@@ -229,13 +274,16 @@ class ReplicaSimulation {
     return new Participants(time, this.#random.split('banks'), options.participants, {
       written: (nodeId, call) => {
         this.#note(nodeId, 'call', `${call.op} ${call.gid}/${call.branchId}`);
-        const replica = this.#host(nodeId)?.replica;
+        const host = this.#host(nodeId);
+        const replica = host?.replica;
         const term = replica?.raft.leadership().term ?? 0;
         const logTimeMs = replica?.raft.logTimeNowMs() ?? 0;
         const appliedIndex = replica?.store.appliedIndex ?? 0;
         this.#guard(() => this.#oracle.written(call, { nodeId, term, logTimeMs, appliedIndex }));
         this.#guard(() => this.#promises.called(nodeId, term));
         this.#repairer?.called(call);
+        for (const scenario of this.#scenarios)
+          this.#guard(() => host && scenario.called?.(host, call));
       },
       ended: (nodeId, call) => this.#oracle.ended(nodeId, call),
       effect: (entry) => {
@@ -271,11 +319,14 @@ class ReplicaSimulation {
         trace: this.#trace,
         participants: this.#participants,
         options: this.options,
-        applied: (at, entry) =>
-          this.#guard(() => this.#applied(at, this.#reference.applied(entry))),
+        applied: (at, entry) => this.#guard(() => this.#applied(at, entry)),
         executed: (entry, applied) => this.#reference.executed(entry, applied),
         opened: (at) => this.#opened(at),
         receiverOf: (at) => this.#webhook?.receiverAt.bind(this.#webhook, at),
+        alertSenderOf: (at) =>
+          this.#scenarios.find((one) => one instanceof DeadService)?.senderAt(at),
+        mayDiffer: () =>
+          this.options.integrity?.staleReads === true && this.#hosts.some((one) => one.isHarmed),
         fail: (error) => this.fail(error),
       },
       process,
@@ -289,7 +340,9 @@ class ReplicaSimulation {
     return host;
   }
 
-  #applied(host: ReplicaHost, entry: AppliedEntry): void {
+  #applied(host: ReplicaHost, seen: AppliedEntry): void {
+    const isFirst = seen.index > this.#reference.lastIndex;
+    const entry = this.#reference.applied(seen);
     for (const change of entry.changes) {
       const status = change.after?.state.status ?? 'gone';
       if (change.before !== status) {
@@ -299,6 +352,7 @@ class ReplicaSimulation {
     this.#oracle.applied(host.nodeId, entry);
     this.#repairer?.watch.applied(entry);
     this.#webhook?.applied(entry);
+    if (isFirst) for (const scenario of this.#scenarios) scenario.applied?.(entry);
   }
 
   #opened(host: ReplicaHost): void {
@@ -323,7 +377,8 @@ class ReplicaSimulation {
 
   /** P4: everything accepted ends, every client is answered, every replica is the same. */
   async #awaitLiveness(): Promise<void> {
-    const deadlineMs = this.time.nowMs + LIVENESS_MS;
+    const livenessMs = LIVENESS_MS + (this.options.integrity?.wrongClocks ? DATE_RECHECK_MS : 0);
+    const deadlineMs = this.time.nowMs + livenessMs;
     for (;;) {
       await this.#runFor(500);
       const missing = this.#missing();
@@ -333,14 +388,15 @@ class ReplicaSimulation {
       if (this.time.nowMs > deadlineMs) {
         throw new InvariantViolated(
           'P4',
-          `after ${LIVENESS_MS / 1000} s without faults: ${missing}`,
+          `after ${livenessMs / 1000} s without faults: ${missing}`,
         );
       }
     }
   }
 
   #missing(): string | undefined {
-    const unrepaired = this.#repairer?.missing();
+    const unrepaired =
+      this.#repairer?.missing() ?? this.#scenarios.map((one) => one.missing?.()).find(Boolean);
     if (unrepaired !== undefined) return unrepaired;
     const unfinished = this.#oracle.unfinished();
     if (unfinished.length > 0) {
@@ -349,8 +405,11 @@ class ReplicaSimulation {
     if (this.#workload.working > 0) {
       return `${this.#workload.working} clients at work`;
     }
-    const overdue = this.#oracle.overdue(this.#faults.leader()?.replica?.raft.logTimeNowMs() ?? 0);
-    if (overdue.length > 0) return `kept beyond their retention: ${overdue.join(', ')}`;
+    const raft = this.#faults.leader()?.replica?.raft;
+    const overdue = this.#oracle.overdue(raft ? raft.logTimeNowMs() - raft.timeAheadMs() : 0);
+    // A jump of the clocks rightly postpones deletions.
+    if (overdue.length > 0 && this.options.integrity?.wrongClocks !== true)
+      return `kept beyond their retention: ${overdue.join(', ')}`;
     const undone = this.#operator?.missing() ?? this.#webhook?.missing();
     if (undone !== undefined) return undone;
     const replicas = this.#hosts.map((host) => host.replica);
@@ -403,8 +462,8 @@ class ReplicaSimulation {
   }
 }
 
-function firstVersionOf({ operator, repair }: ReplicaOptions): number {
-  return operator?.firstVersion ?? (repair === undefined ? 1 : CLUSTER_VERSION_MAX);
+function firstVersionOf({ operator, repair, integrity, alerts }: ReplicaOptions): number {
+  return operator?.firstVersion ?? ((repair ?? integrity ?? alerts) ? CLUSTER_VERSION_MAX : 1);
 }
 
 function foundersOf(options: ReplicaOptions): Member[] {

@@ -12,6 +12,8 @@ export const GATE_SEEDS: Readonly<Record<Level, number>> = {
   cluster: 200,
   repair: 40,
   webhook: 12,
+  integrity: 40,
+  targets: 16,
 };
 /** Every mistake must be found within this many seeds. */
 export const SEARCH_SEEDS = 200;

@@ -1,7 +1,15 @@
 // What a run is asked, and what it answers: the contract between the simulations and their callers.
 
-/** Cores of consensus alone; whole replicas; with operators who change and upgrade them; or who repair transactions. */
-export const LEVELS = ['raft', 'replica', 'cluster', 'repair', 'webhook'] as const;
+/** Cores of consensus alone, whole replicas, and whole replicas with more around them (docs/testing.md). */
+export const LEVELS = [
+  'raft',
+  'replica',
+  'cluster',
+  'repair',
+  'webhook',
+  'integrity',
+  'targets',
+] as const;
 export type Level = (typeof LEVELS)[number];
 
 export interface RunRequest {

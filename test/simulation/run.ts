@@ -20,6 +20,8 @@ const USAGE = `Runs a cluster in a simulated world, from a seed.
                     cluster: whole nodes that are added, removed, wiped and upgraded
                     repair: whole nodes whose transactions an operator repairs
                     webhook: the same, with a web hook whose receiver is unreliable
+                    integrity: whole nodes with backups, stale reads, restored disks and wrong clocks
+                    targets: whole nodes with paused and dead services, alerts, and rival workflow runs
   --nodes N         instead of the number that the seed would draw
   --plant NAME      with a mistake planted in a copy of the program: reports the first seed that
                     finds it; with --seed, that one run in full

@@ -26,6 +26,8 @@ import { XaDatabases } from './xa-databases.ts';
 export interface ParticipantOptions {
   readonly accounts: number;
   readonly latencyMeanMs: number;
+  /** How long a call waits in its node before it is written. */
+  readonly queueMeanMs?: number;
   /** Probabilities, per branch, of a business refusal; per call, of the rest. */
   readonly refuseProbability: number;
   readonly ongoingProbability: number;
@@ -50,6 +52,7 @@ export interface CallObserver {
 type Serve = () => Answer | Promise<Answer>;
 
 const TIMED_OUT: Answer = { kind: 'unknown', detail: 'request timed out' };
+const DOWN: Answer = { kind: 'unknown', detail: 'status 500: the service is down' };
 /** Ops that nothing but success ends, as a message's actions (docs/protocol.md §5.7–§5.9). */
 const MUST_SUCCEED: ReadonlySet<string> = new Set([
   'compensate',
@@ -71,6 +74,8 @@ export class Participants {
   readonly #observer: CallObserver;
   /** False once the faults are over. */
   faulty = true;
+  /** Their services answer every call with an error, also when the faults are over. */
+  readonly deadUrls = new Set<string>();
 
   constructor(
     time: VirtualTime,
@@ -99,7 +104,7 @@ export class Participants {
     return {
       call: (call, mayWrite, done) => {
         // The target's own queue: the lease is asked when the request is really written.
-        process.afterTrue(this.#random.exponential(0.2), () => {
+        process.afterTrue(this.#random.exponential(this.#options.queueMeanMs ?? 0.2), () => {
           if (stopped || !mayWrite()) {
             done({ kind: 'notSent', reason: stopped ? 'stopped' : 'lease' });
             return;
@@ -194,7 +199,7 @@ export class Participants {
       const mustSucceed = MUST_SUCCEED.has(op) || (type === 'msg' && op === 'action');
       return mustSucceed && this.#random.chance(0.3)
         ? { kind: 'failure', detail: 'not now: FAILURE' }
-        : { kind: 'unknown', detail: 'status 500: the service is down' };
+        : DOWN;
     }
     return this.#random.chance(this.#options.ongoingProbability)
       ? { kind: 'ongoing', detail: 'ONGOING' }
@@ -202,6 +207,7 @@ export class Participants {
   }
 
   #serve(call: BranchCall): Answer | Promise<Answer> {
+    if (this.deadUrls.has(call.url)) return DOWN;
     switch (call.type) {
       case 'xa':
         return this.xa.settle(call);

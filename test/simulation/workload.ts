@@ -10,6 +10,7 @@
 import type { TransactionType } from '../../src/engine/transaction/index.ts';
 import { Client, type ClientWorld } from './client.ts';
 import { MsgClient } from './msg-client.ts';
+import { inputOf } from './plans.ts';
 import type { Prng } from './prng.ts';
 import { runSaga, type Submitted } from './saga-client.ts';
 import { TopicClient } from './topic-client.ts';
@@ -38,6 +39,9 @@ export interface WorkloadOptions {
   readonly nestedProbability: number;
   readonly contradictProbability: number;
   readonly delayProbability: number;
+  readonly usesDates?: boolean;
+  /** So many large sagas are sent at the first start. Together they are more than one command may read. */
+  readonly largeCount?: number;
   readonly ownWordsProbability: number;
   readonly topics: number;
   readonly topicMeanMs: number;
@@ -56,6 +60,8 @@ const COSTS: Readonly<Record<TransactionType, number>> = {
   msg: 1.5,
   workflow: 2.5,
 };
+
+const LARGE_BYTES = 60_000;
 
 export class Workload {
   readonly #world: ClientWorld;
@@ -87,6 +93,7 @@ export class Workload {
   /** May be called again long after `stop`. */
   start(): void {
     this.#running = true;
+    if (this.#nextGid === 1) this.#sendLarge();
     const { sagaMeanMs, queryMeanMs, topics, topicMeanMs } = this.#options;
     this.#every(this.#random, sagaMeanMs, () => this.#begin());
     this.#every(this.#random, queryMeanMs, () => {
@@ -113,6 +120,10 @@ export class Workload {
     return this.#client.working;
   }
 
+  get client(): Client {
+    return this.#client;
+  }
+
   get stats(): Record<string, number> {
     return this.#client.stats;
   }
@@ -127,6 +138,25 @@ export class Workload {
       });
     };
     next(1);
+  }
+
+  #sendLarge(): void {
+    const client = this.#client;
+    const { largeCount = 0 } = this.#options;
+    if (largeCount === 0) return;
+    const random = this.#random.split('large');
+    const customData = JSON.stringify({ note: 'x'.repeat(LARGE_BYTES) });
+    client.launch(async () => {
+      for (let count = 0; count < largeCount; count++) {
+        const transaction = inputOf(`large${count}`, 'saga', {
+          steps: [],
+          payloads: [],
+          customData,
+        });
+        await client.persist({ kind: 'submit', transaction, defaults: client.defaults }, random);
+        client.accepted(transaction.gid);
+      }
+    });
   }
 
   #begin(): number {

@@ -5,10 +5,12 @@
 // docs/testing.md.
 
 import { CONSENSUS_MISTAKES } from './consensus.ts';
+import { INTEGRITY_MISTAKES } from './integrity.ts';
 import { MEMBER_MISTAKES } from './members.ts';
 import { OPERATING_MISTAKES } from './operating.ts';
 import { REPAIR_MISTAKES } from './repairs.ts';
 import { STORAGE_MISTAKES } from './storage.ts';
+import { TARGET_MISTAKES } from './targets.ts';
 import { TRANSACTION_MISTAKES } from './transactions.ts';
 import type { Mistake, Variation } from './types.ts';
 import { VARIATIONS } from './variations.ts';
@@ -24,6 +26,8 @@ export const MISTAKES: readonly Mistake[] = [
   ...OPERATING_MISTAKES,
   ...REPAIR_MISTAKES,
   ...WEBHOOK_MISTAKES,
+  ...INTEGRITY_MISTAKES,
+  ...TARGET_MISTAKES,
 ];
 
 export const EVERYTHING_PLANTED: readonly Variation[] = [...MISTAKES, ...VARIATIONS];

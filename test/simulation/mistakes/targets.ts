@@ -1,0 +1,97 @@
+// Mistakes that show only when a service is paused or dead, or two runs of a workflow compete.
+
+import type { Mistake } from './types.ts';
+
+export const TARGET_MISTAKES: readonly Mistake[] = [
+  {
+    name: 'failHeldWait',
+    level: 'targets',
+    what: 'a wait that runs out on a paused target is answered with FAILURE',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'server/requests/wait-reply.ts',
+        replace: "  if (kind === 'timedOut' || because.kind === 'running') return undefined;\n",
+        by: '',
+      },
+    ],
+  },
+  {
+    name: 'writeDespitePause',
+    level: 'targets',
+    what: 'a call that was admitted before a pause is still written after it',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/targets/gate.ts',
+        replace: 'if (rulesVersion === this.#rulesVersion) return true;',
+        by: 'return true;',
+      },
+    ],
+  },
+  {
+    name: 'uncappedBacklog',
+    level: 'targets',
+    what: 'a dead service gets new transactions without a limit',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/machine/creation.ts',
+        replace: ' ?? overloaded(context, created.definition.branches)',
+        by: '',
+      },
+    ],
+  },
+  {
+    name: 'alertBeforeCommit',
+    level: 'targets',
+    what: 'the message of an alert is sent before it is committed',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/alerts/desk.ts',
+        replace: '!areKnown || !this.#unrecorded.has(alert.id)',
+        by: 'true',
+      },
+    ],
+  },
+  {
+    name: 'forgetInheritedAlert',
+    level: 'targets',
+    what: 'a new leader never ends an alert that its predecessor has opened',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/alerts/desk.ts',
+        replace: '      if (alert.endedMs === null)\n',
+        by: '      if (false)\n',
+      },
+    ],
+  },
+  {
+    name: 'stealWorkflowLease',
+    level: 'targets',
+    what: 'a second run of a workflow gets the lease before it has expired',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/patterns/workflow-lease.ts',
+        replace: '  if (timeMs < lease.untilMs) return stored;\n',
+        by: '',
+      },
+    ],
+  },
+  {
+    name: 'unfencedRun',
+    level: 'targets',
+    what: 'a run of a workflow that has lost its lease can still write',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/patterns/workflow-lease.ts',
+        replace: ' && state.lease?.run === run',
+        by: '',
+      },
+    ],
+  },
+];

@@ -1,0 +1,67 @@
+// An operator pauses and resumes the services. A node that has applied a pause writes no request to that target.
+
+import {
+  CLUSTER_ACTOR,
+  TARGETS,
+  type TargetChange,
+  targetAsOf,
+} from '../../../src/engine/machine/index.ts';
+import type { BranchCall } from '../../../src/engine/participants/index.ts';
+import { targetNameOf } from '../../../src/engine/transaction/index.ts';
+import type { Prng } from '../prng.ts';
+import type { ReplicaHost } from '../replica-host.ts';
+import { repeatWhileFaulty, type Scenario, type ScenarioWorld } from '../scenario.ts';
+import { InvariantViolated } from '../violation.ts';
+
+export class Pauses implements Scenario {
+  readonly stats = { 'target.changes': 0 };
+  readonly #world: ScenarioWorld;
+  readonly #random: Prng;
+  /** The targets of the latest calls: a pause of one of them meets calls that are on their way. */
+  #busy: string[] = [];
+
+  constructor(world: ScenarioWorld, random: Prng) {
+    this.#world = world;
+    this.#random = random;
+  }
+
+  start(): void {
+    const random = this.#random;
+    repeatWhileFaulty(this.#world, random, 700, async () => {
+      if (this.#busy.length === 0) return;
+      const target = random.pick(this.#busy);
+      const forMs = random.pick([null, null, null, 300, 2_000]);
+      this.#change(target, { kind: 'pause', forMs });
+      await this.#world.client.pause(random.pick([50, 500, 8_000]));
+      if (forMs === null) this.#change(target, { kind: 'resume' });
+    });
+  }
+
+  called({ nodeId, replica }: ReplicaHost, { gid, url }: BranchCall): void {
+    const target = targetNameOf(url);
+    this.#busy = [...this.#busy.slice(-9), target];
+    const record = replica && TARGETS.get(replica.directives.state, target);
+    if (replica && record && targetAsOf(record, replica.raft.logTimeNowMs()).pause !== null)
+      throw new InvariantViolated('PAUSE', `n${nodeId} calls ${target} for ${gid} during a pause`);
+  }
+
+  /** A resume may have been lost, or may have overtaken its pause. */
+  missing(): string | undefined {
+    const state = this.#world.faults.leader()?.replica?.directives.state;
+    if (state === undefined) return 'there is no leader';
+    const paused = TARGETS.all(state).filter(({ pause }) => pause?.untilMs === null);
+    for (const { target } of paused) this.#change(target, { kind: 'resume' });
+    return paused.length === 0 ? undefined : 'a target is paused';
+  }
+
+  #change(target: string, change: TargetChange): void {
+    const { nodeId, replica, process } = this.#random.pick(this.#world.hosts);
+    if (replica === undefined || process.paused) return;
+    this.#world.note(nodeId, 'direct', `${change.kind} ${target}`);
+    void replica.directives
+      .give('changeTarget', { target, change }, { actor: CLUSTER_ACTOR })
+      .then(({ kind }) => {
+        if (kind === 'done') this.stats['target.changes'] += 1;
+      });
+  }
+}
