@@ -7,7 +7,7 @@ export const INTEGRITY_MISTAKES: readonly Mistake[] = [
     name: 'ignoreShadowChecksum',
     level: 'integrity',
     what: 'a stale value is believed when it is read',
-    knownSeed: 1,
+    knownSeed: 19,
     edits: [
       {
         file: 'engine/store/shadow-sums.ts',
@@ -20,7 +20,7 @@ export const INTEGRITY_MISTAKES: readonly Mistake[] = [
     name: 'backUpStaleValue',
     level: 'integrity',
     what: 'a stale value is copied into a backup',
-    knownSeed: 1,
+    knownSeed: 12,
     edits: [
       {
         file: 'engine/store/sealed-reader.ts',
@@ -33,7 +33,7 @@ export const INTEGRITY_MISTAKES: readonly Mistake[] = [
     name: 'skipBootIdCheck',
     level: 'integrity',
     what: 'a restored node uses a boot id for the second time',
-    knownSeed: 1,
+    knownSeed: 9,
     edits: [
       {
         file: 'engine/replica/start-check.ts',
@@ -64,7 +64,7 @@ export const INTEGRITY_MISTAKES: readonly Mistake[] = [
     name: 'followJumpAtOnce',
     level: 'integrity',
     what: 'cluster time follows a majority of the clocks at once, however far',
-    knownSeed: 1,
+    knownSeed: 15,
     edits: [
       {
         file: 'raft/core/cluster-time.ts',
@@ -77,7 +77,7 @@ export const INTEGRITY_MISTAKES: readonly Mistake[] = [
     name: 'dateByClusterTime',
     level: 'integrity',
     what: '`deliver_at` is judged by a cluster time that is ahead of the clocks',
-    knownSeed: 1,
+    knownSeed: 7,
     edits: [
       {
         file: 'engine/scheduler/driver.ts',
@@ -90,7 +90,7 @@ export const INTEGRITY_MISTAKES: readonly Mistake[] = [
     name: 'ignoreReadBudget',
     level: 'integrity',
     what: 'one command reads all transactions that it is given, however large',
-    knownSeed: 1,
+    knownSeed: 3,
     edits: [
       {
         file: 'engine/machine/read-budget.ts',

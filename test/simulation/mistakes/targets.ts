@@ -7,7 +7,7 @@ export const TARGET_MISTAKES: readonly Mistake[] = [
     name: 'failHeldWait',
     level: 'targets',
     what: 'a wait that runs out on a paused target is answered with FAILURE',
-    knownSeed: 1,
+    knownSeed: 15,
     edits: [
       {
         file: 'server/requests/wait-reply.ts',
@@ -20,7 +20,7 @@ export const TARGET_MISTAKES: readonly Mistake[] = [
     name: 'writeDespitePause',
     level: 'targets',
     what: 'a call that was admitted before a pause is still written after it',
-    knownSeed: 1,
+    knownSeed: 2,
     edits: [
       {
         file: 'engine/targets/gate.ts',
@@ -59,7 +59,7 @@ export const TARGET_MISTAKES: readonly Mistake[] = [
     name: 'forgetInheritedAlert',
     level: 'targets',
     what: 'a new leader never ends an alert that its predecessor has opened',
-    knownSeed: 1,
+    knownSeed: 2,
     edits: [
       {
         file: 'engine/alerts/desk.ts',
@@ -72,7 +72,7 @@ export const TARGET_MISTAKES: readonly Mistake[] = [
     name: 'stealWorkflowLease',
     level: 'targets',
     what: 'a second run of a workflow gets the lease before it has expired',
-    knownSeed: 1,
+    knownSeed: 3,
     edits: [
       {
         file: 'engine/patterns/workflow-lease.ts',
@@ -85,7 +85,7 @@ export const TARGET_MISTAKES: readonly Mistake[] = [
     name: 'unfencedRun',
     level: 'targets',
     what: 'a run of a workflow that has lost its lease can still write',
-    knownSeed: 1,
+    knownSeed: 5,
     edits: [
       {
         file: 'engine/patterns/workflow-lease.ts',
