@@ -33,6 +33,7 @@ import { checkGid, type TransactionOptions, type TransactionRequest } from '../t
 import { Lease } from './lease.ts';
 import { Progress } from './progress.ts';
 import { WorkflowRun } from './run.ts';
+import { sourceHash } from './step-identity.ts';
 import { type StepValue, stepBytes } from './workflow-branch.ts';
 
 /** Must take the same steps in the same order at every execution with the same data and results. */
@@ -204,6 +205,7 @@ export class WorkflowEngine {
         coordinator,
         caller,
         gid: request.gid,
+        workflowHash: sourceHash(workflow.execute),
         progress: new Progress(record.progresses),
         lease,
         options: { compensateFailedBranch: workflow.options.compensateFailedBranch ?? false },

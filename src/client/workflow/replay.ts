@@ -38,6 +38,21 @@ export class Replay {
     });
   }
 
+  /**
+   * One function can serve many steps, as in a loop or a helper. After an edit of the workflow, nothing says which of them
+   * is on record, so none that still has to run may do so.
+   */
+  ambiguous(branchId: string, step: StepIdentity): string | undefined {
+    if (step.workflow === undefined) return undefined;
+    if (this.#progress.get(branchId, 'action') !== undefined) return undefined;
+    for (const [id, recorded] of this.#progress.started) {
+      if (id === branchId || recorded?.workflow === undefined) continue;
+      if (recorded.hash !== step.hash || recorded.workflow === step.workflow) continue;
+      return `branches ${id} and ${branchId} run the same function without a name, and the workflow has been edited since`;
+    }
+    return undefined;
+  }
+
   /** Whether a new step is on record at an earlier branch, which this run has passed over. */
   skipped(branchId: string, step: StepIdentity): string | undefined {
     const isNamed = step.name !== undefined || step.target !== undefined;

@@ -50,6 +50,8 @@ export interface RunContext {
   readonly coordinator: Coordinator;
   readonly caller: BranchCaller;
   readonly gid: string;
+  /** Of the source of the workflow's function. */
+  readonly workflowHash: string;
   readonly progress: Progress;
   readonly lease: Lease;
   readonly options: RunOptions;
@@ -117,7 +119,7 @@ export class WorkflowRun {
    * @internal
    */
   async begin(branchId: string, step: StepIdentity): Promise<void> {
-    this.#stopOn(this.#replay.visit(branchId, step));
+    this.#stopOn(this.#replay.visit(branchId, step) ?? this.#replay.ambiguous(branchId, step));
     const { progress } = this.context;
     if (!progress.hasStarted(branchId)) {
       // Steps that run side by side get the time to reach what is on record.

@@ -20,6 +20,8 @@ export interface StepIdentity {
    * source of the function. It tells a step that has moved to another branch (replay.ts).
    */
   readonly hash: string | undefined;
+  /** Of a function without a name: the hash of the workflow's own function. */
+  readonly workflow?: string | undefined;
 }
 
 function hashOf(text: string, bytes: Uint8Array = new Uint8Array()): string {
@@ -47,12 +49,18 @@ export function callIdentity(
   return { kind: 'call', name, target: targetOf(url, method), hash: hashOf(url, payload) };
 }
 
+export function sourceHash(code: (...parameters: never[]) => unknown): string {
+  return hashOf(String(code).replace(/\s+/g, ''));
+}
+
 export function codeIdentity(
   kind: 'do' | 'xa',
   name: string | undefined,
   code: (argument: never) => unknown,
+  workflowHash: string,
 ): StepIdentity {
-  return { kind, name, target: undefined, hash: hashOf(String(code).replace(/\s+/g, '')) };
+  const workflow = name === undefined ? workflowHash : undefined;
+  return { kind, name, target: undefined, hash: sourceHash(code), workflow };
 }
 
 export function identityBytes(step: StepIdentity): Uint8Array {
@@ -69,7 +77,13 @@ export function parseIdentity(data: Uint8Array): StepIdentity | undefined {
   };
   const kind = text('kind');
   if (kind === undefined) return undefined;
-  return { kind, name: text('name'), target: text('target'), hash: text('hash') };
+  return {
+    kind,
+    name: text('name'),
+    target: text('target'),
+    hash: text('hash'),
+    workflow: text('workflow'),
+  };
 }
 
 /** Two names decide alone. A call whose URL has changed can take its recorded target as its name. */

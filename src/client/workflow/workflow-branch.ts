@@ -68,7 +68,7 @@ export class WorkflowBranch {
   /** Runs `execute` unless its result is recorded; a FailureError of it is recorded too. */
   do(execute: (branch: Branch) => Promise<StepValue>): Promise<BranchReply> {
     return this.#step(async () => {
-      await this.#begin(codeIdentity('do', this.#name, execute));
+      await this.#begin(codeIdentity('do', this.#name, execute, this.#run.context.workflowHash));
       return await this.#do(execute);
     });
   }
@@ -130,7 +130,7 @@ export class WorkflowBranch {
       resource.finish(branch, hasSucceeded ? decision : 'rollback');
     this.#run.addPhase2('commit', { branchId: this.id, execute: end('commit'), always: true });
     this.#run.addPhase2('rollback', { branchId: this.id, execute: end('rollback'), always: true });
-    const step = codeIdentity('xa', this.#name, execute);
+    const step = codeIdentity('xa', this.#name, execute, this.#run.context.workflowHash);
     await this.#begin(step);
     const { progress } = this.#run.context;
     const begun = progress.get(this.id, 'business') !== undefined;

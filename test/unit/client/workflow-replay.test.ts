@@ -77,6 +77,31 @@ async function expectStop(...steps: readonly Step[]): Promise<void> {
   expect(dtm.routes).not.toContain('submit');
 }
 
+describe('steps of one helper, without names', () => {
+  const step = (run: WorkflowRun, what: string) => run.newBranch().do(() => effect(what));
+
+  it('stop when a deploy inserts one, and go on with the old code', async () => {
+    let isCrashing = true;
+    const workflows = () =>
+      new DtmClient({ endpoints: [dtm.url] }).workflows({ callback: 'http://me' });
+    const before = workflows().register('w', async (run) => {
+      await step(run, 'charge');
+      if (isCrashing) throw new Error('crash');
+      await step(run, 'ship');
+    });
+    const after = workflows().register('w', async (run) => {
+      await step(run, 'reserve');
+      await step(run, 'charge');
+      await step(run, 'ship');
+    });
+    await expect(before.execute('w', 'g')).rejects.toThrow('crash');
+    await expect(after.execute('w', 'g')).rejects.toBeInstanceOf(NondeterminismError);
+    isCrashing = false;
+    await before.execute('w', 'g');
+    expect(effects).toEqual(['charge', 'ship']);
+  });
+});
+
 describe('stops without an effect, and goes on with the old code', () => {
   it.each<[string, Step[], Step[]]>([
     ['an inserted call', [charge], [reserve, charge]],
