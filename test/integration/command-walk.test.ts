@@ -3,9 +3,11 @@
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Level } from 'level';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { COMMANDS } from '../../src/cli/commands/index.ts';
 import { foundCluster, LevelKvOpener, NodeFiles, openBackup } from '../../src/engine/index.ts';
+import { definitionKey } from '../../src/engine/machine/index.ts';
 import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import { replicaConfig } from '../../src/server/replica/config.ts';
 import { assent, assertFits, definitionOf, exampleOf } from '../helpers/command.ts';
@@ -23,7 +25,7 @@ function temporaryFolder(): string {
   return folder;
 }
 
-/** As a recovery would leave it that is in doubt about t-2. */
+/** As a recovery would leave it that is in doubt about t-2, and has lost a record of a-3. */
 async function restored(cluster: RealCluster, file: string): Promise<RealNode> {
   const [port] = await freePorts(1);
   const directory = `${file}.data`;
@@ -47,6 +49,10 @@ async function restored(cluster: RealCluster, file: string): Promise<RealNode> {
     segmentBytes: cluster.nodes[0]!.config.log.segmentBytes,
   });
   await backup.close();
+  const state = readdirSync(directory).find((name) => name.startsWith('state-'))!;
+  const level = new Level(join(directory, state));
+  await level.del(definitionKey('a-3'));
+  await level.close();
   return cluster.startAnother({ 'node.dataDir': directory, 'listen.peerPort': String(port) });
 }
 
@@ -271,6 +277,7 @@ it.each(['people', 'scripts'])(
       `txn add-branch t-2 01 --confirm ${bank.url('yes')} --cancel ${bank.url('no')} --reason lost --yes`,
       /Branch 01 is added/,
     );
+    await step('txn discard a-3 --reason settled --yes', /a-3/);
     await step('txn release t-1 --yes', /goes on as prepared/);
     await step('quarantine submit t-1 --yes', /t-1 is submitted/);
     await step('quarantine abort t-2 --yes', /t-2 is aborting/);

@@ -53,7 +53,7 @@ export class LostRecordCheck {
   }
 
   /** False: a peer has not answered. */
-  async #decide({ gid, key, isStillLost, release }: LostRecord): Promise<boolean> {
+  async #decide({ gid, key, isStillLost }: LostRecord): Promise<boolean> {
     const { nodeId, store, questions, logger, rebuild } = this.#deps;
     const question = { kind: QUESTION, key: Buffer.from(key, 'latin1').toString('hex') };
     const peers = memberIds(store.apply.configuration).filter((id) => id !== nodeId);
@@ -61,11 +61,7 @@ export class LostRecordCheck {
       peers.map((id) => questions.ask(id, question, ANSWER_MS_MAX)),
     );
     const holds = answers.map((answer) => (answer as { holds?: unknown } | undefined)?.holds);
-    if (this.#isStopped) return true;
-    if (!isStillLost()) {
-      release();
-      return true;
-    }
+    if (this.#isStopped || !isStillLost()) return true;
     if (holds.includes(true)) {
       this.stop();
       logger.error({ gid }, 'a record has vanished from this node; the state will be rebuilt');
@@ -74,7 +70,6 @@ export class LostRecordCheck {
     }
     if (!holds.every((answer) => answer === false)) return false;
     logger.error({ gid }, 'a record of a transaction is missing, and no other node has it');
-    release();
     return true;
   }
 

@@ -133,21 +133,7 @@ export class LocalReplica {
     const { transport, forward } = ports.connect({ identity, bootId: opened.bootId });
     const { clock, random, logger, raftObserver } = ports;
     const fatal: Fatal = (error, context) => this.#fatal(error, context);
-    this.#execution = new LeaderExecution(
-      new Machine(),
-      {
-        clock,
-        read: (key) => store.apply.get(key),
-        fullTargets: () => this.scheduler.backlog.fullTargets(),
-        executed: ports.onExecuted,
-      },
-      {
-        entryBytesMax: config.raft.entryBytesMax,
-        sliceMsMax: config.raft.appendSliceMsMax,
-        unappliedBytesMax: config.raft.uncommittedBytesMax,
-        outageProbationMs: config.outageProbationMs,
-      },
-    );
+    this.#execution = this.#makeExecution();
     this.questions = this.#makeQuestions(forward);
     const checks = integrityChecks(
       this,
@@ -403,6 +389,25 @@ export class LocalReplica {
       addresses: this.#config.addresses ?? new Map(),
       handOver: (to) => this.handOverLeadership(electionTimeoutMs / 2, to),
     });
+  }
+
+  #makeExecution(): LeaderExecution {
+    const { raft, outageProbationMs } = this.#config;
+    return new LeaderExecution(
+      new Machine(),
+      {
+        clock: this.#ports.clock,
+        read: (key) => this.store.apply.get(key),
+        fullTargets: () => this.scheduler.backlog.fullTargets(),
+        executed: this.#ports.onExecuted,
+      },
+      {
+        entryBytesMax: raft.entryBytesMax,
+        sliceMsMax: raft.appendSliceMsMax,
+        unappliedBytesMax: raft.uncommittedBytesMax,
+        outageProbationMs,
+      },
+    );
   }
 
   #makeQuestions(forward: ForwardTransport): Questions {

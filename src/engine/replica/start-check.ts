@@ -116,16 +116,13 @@ export class StartCheck {
   }
 
   #admits(message: Message): boolean {
-    switch (message.kind) {
-      case 'preVote':
-      case 'requestVote':
-        return this.#mayElect(message, message.from);
-      case 'preVoteResponse':
-      case 'requestVoteResponse':
-        return !message.granted || this.#mayElect(this.#ownEnd(), message.from);
-      default:
-        return true;
+    if (message.kind === 'preVote' || message.kind === 'requestVote') {
+      return this.#mayElect(message, message.from);
     }
+    if (message.kind === 'preVoteResponse' || message.kind === 'requestVoteResponse') {
+      return !message.granted || this.#mayElect(this.#ownEnd(), message.from);
+    }
+    return true;
   }
 
   #mayElect(candidate: LogEnd, peer: NodeId): boolean {

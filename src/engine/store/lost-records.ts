@@ -5,7 +5,7 @@
 //
 // Invariant
 //   LR1. A transaction that has lost both records but is still listed does not read as absent, so its gid is not taken
-//        for a new one.
+//        for a new one until an operator has discarded it.
 
 import { Buffer } from 'node:buffer';
 import { IncompleteTransactionError, type Key, recordKeysOf } from '../machine/index.ts';
@@ -17,9 +17,7 @@ export interface LostRecord {
   readonly gid: string;
   readonly key: Key;
   /** False once the transaction is whole again, or deleted. @throws {STORE_CLOSED}, errors of LevelDB */
-  isStillLost(): boolean;
-  /** No other node has it either. */
-  release(): void;
+  readonly isStillLost: () => boolean;
 }
 
 /** One is enough to have the state rebuilt. More are expected only when all nodes lack them. */
@@ -31,7 +29,7 @@ export class LostRecords {
   readonly #onLost: (record: LostRecord) => void;
   readonly #reported = new Set<string>();
   /** Both records of the transactions that must not read as absent (LR1). */
-  readonly #blocked = new Map<Key, string>();
+  readonly #blocked = new Map<Key, LostRecord>();
 
   /** `kv` throws once LevelDB is closed. */
   constructor(layers: StateLayers, kv: () => OrderedKv, onLost: (record: LostRecord) => void) {
@@ -47,8 +45,10 @@ export class LostRecords {
 
   /** @throws {IncompleteTransactionError} */
   requireNotBlocked(key: Key): void {
-    const gid = this.#blocked.size === 0 ? undefined : this.#blocked.get(key);
-    if (gid !== undefined) throw new IncompleteTransactionError(gid, 'its records');
+    const lost = this.#blocked.size === 0 ? undefined : this.#blocked.get(key);
+    if (lost === undefined) return;
+    if (lost.isStillLost()) throw new IncompleteTransactionError(lost.gid, 'its records');
+    this.#blocked.delete(key);
   }
 
   /** LevelDB was asked for `key`, and does not have it. */
@@ -73,11 +73,9 @@ export class LostRecords {
     const gid = Buffer.from(record.slice(1), 'latin1').toString();
     if (this.#reported.has(gid)) return;
     this.#reported.add(gid);
-    for (const blocked of blocks) this.#blocked.set(blocked, gid);
-    const release = (): void => {
-      for (const blocked of blocks) this.#blocked.delete(blocked);
-    };
-    this.#onLost({ gid, key, isStillLost, release });
+    const lost = { gid, key, isStillLost };
+    for (const blocked of blocks) this.#blocked.set(blocked, lost);
+    this.#onLost(lost);
   }
 
   #has(key: Key): boolean {

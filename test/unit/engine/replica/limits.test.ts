@@ -78,11 +78,12 @@ it('P8: large values that are read at once are handed out in turns of their own'
 });
 
 describe.each([
-  ['a part', progressKey('big', 0)],
-  ['a payload', payloadKey('big', 0)],
-  ['its definition', definitionKey('big')],
-  ['its state', stateKey('big')],
-])('an unfinished transaction that lacks %s on every node', (_what, key) => {
+  ['a part', [progressKey('big', 0)]],
+  ['a payload', [payloadKey('big', 0)]],
+  ['its definition', [definitionKey('big')]],
+  ['its state', [stateKey('big')]],
+  ['both records', [definitionKey('big'), stateKey('big')]],
+])('an unfinished transaction that lacks %s on every node', (_what, lostKeys) => {
   it('P8: ends no leader, is never taken for new, and can be discarded', async () => {
     const cluster = await new Cluster(3).start();
     const execute = (kind: 'prepare' | 'submit', transaction: ReturnType<typeof sagaInput>) =>
@@ -93,8 +94,10 @@ describe.each([
     await execute('prepare', big);
     await cluster.pass(1_000);
     for (const host of cluster.hosts) host.kill(false);
-    for (const { kv } of cluster.hosts)
-      expect(kv.paths().some((path) => kv.loseKey(path, key))).toBe(true);
+    for (const { kv } of cluster.hosts) {
+      for (const key of lostKeys)
+        expect(kv.paths().some((path) => kv.loseKey(path, key))).toBe(true);
+    }
     for (const host of cluster.hosts) host.start();
     await cluster.pass(5_000);
     await execute('submit', sagaInput('other', 0));
