@@ -36,7 +36,10 @@ export class Backups implements Scenario {
       const pairs = new Map<string, string>();
       const slow = { meta: image.meta, pairs: () => this.#copy(image.pairs(), pairs) };
       const { problems } = await takeCensus(slow).finally(() => image.close());
-      if (problems.length > 0) return this.#failed(host, problems.join(' '));
+      if (problems.length > 0) {
+        this.#failed(host, problems.join(' '));
+        return;
+      }
       const { index } = image.meta;
       const difference = findDifference([
         this.#world.reference.image(index),

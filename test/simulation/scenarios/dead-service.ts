@@ -57,8 +57,10 @@ export class DeadService implements Scenario {
       send: (alert, done) => {
         this.#requireCommitted(host, alert);
         host.process.afterTrue(this.#random.exponential(20), () => {
-          if (this.#world.participants.faulty && this.#random.chance(0.3))
-            return done({ delivered: false, reason: 'status 500' });
+          if (this.#world.participants.faulty && this.#random.chance(0.3)) {
+            done({ delivered: false, reason: 'status 500' });
+            return;
+          }
           this.#arrived(alert);
           done({ delivered: true });
         });
@@ -117,12 +119,8 @@ export class DeadService implements Scenario {
           result.kind === 'error' &&
           result.code === 'OVERLOADED' &&
           gids.length >= this.#unfinishedMax;
-        return client.demand(
-          isFull,
-          gid,
-          result,
-          `submit number ${gids.length + 1} to a dead service`,
-        );
+        client.demand(isFull, gid, result, `submit number ${gids.length + 1} to a dead service`);
+        return;
       }
       oracle.accepted(gid);
       this.stats['dead.accepted'] = gids.push(gid);

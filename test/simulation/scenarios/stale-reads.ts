@@ -59,7 +59,9 @@ export class StaleReads implements Scenario {
     await client.pause(random.between(200, 800));
     const leader = faults.leader();
     if (leader?.coordinator() === undefined || leader === host) return;
-    leader.replica?.handOverLeadership(0, host.nodeId).catch((error) => this.#world.fail(error));
+    leader.replica
+      ?.handOverLeadership(0, host.nodeId)
+      .catch((error: unknown) => this.#world.fail(error));
   }
 
   #revert(host: ReplicaHost, path: string): void {

@@ -27,12 +27,12 @@ async function scene(nodes: number) {
     cluster,
     execute,
     setClocks,
-    async end(gid: string): Promise<void> {
+    end: async (gid: string): Promise<void> => {
       await execute({ kind: 'submit', transaction: sagaInput(gid, 0), defaults });
       await cluster.pass(500);
       expect(await cluster.statusOf(0, gid)).toBe('succeed');
     },
-    async restartWith(...offsets: number[]): Promise<void> {
+    restartWith: async (...offsets: number[]): Promise<void> => {
       for (const host of cluster.hosts) host.kill(false);
       setClocks(...offsets);
       for (const host of cluster.hosts) host.start();
