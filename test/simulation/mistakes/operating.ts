@@ -7,7 +7,7 @@ export const OPERATING_MISTAKES: readonly Mistake[] = [
     name: 'doneWhileJoint',
     level: 'cluster',
     what: 'a change of members is called done while its configuration is still joint',
-    knownSeed: 1,
+    knownSeed: 6,
     edits: [
       {
         file: 'engine/members/leader-steps.ts',
@@ -33,7 +33,7 @@ export const OPERATING_MISTAKES: readonly Mistake[] = [
     name: 'finalizeWithOldNode',
     level: 'cluster',
     what: 'an upgrade is finalized although a node still has the old program',
-    knownSeed: 12,
+    knownSeed: 58,
     edits: [
       {
         file: 'engine/members/leader-steps.ts',
@@ -46,7 +46,7 @@ export const OPERATING_MISTAKES: readonly Mistake[] = [
     name: 'askOldNode',
     level: 'cluster',
     what: 'a node with the old program is sent a question that it cannot read',
-    knownSeed: 12,
+    knownSeed: 7,
     edits: [
       {
         file: 'engine/operations/questions.ts',
@@ -59,7 +59,7 @@ export const OPERATING_MISTAKES: readonly Mistake[] = [
     name: 'retainFromCreation',
     level: 'cluster',
     what: 'retention counts from the beginning of a transaction, not from its end',
-    knownSeed: 1,
+    knownSeed: 8,
     edits: [
       {
         file: 'engine/machine/transaction-table.ts',

@@ -7,7 +7,7 @@ export const REPAIR_MISTAKES: readonly Mistake[] = [
     name: 'cancelForgetsCallInFlight',
     level: 'repair',
     what: "an operator's abort of a saga compensates only the calls that are on record",
-    knownSeed: 1,
+    knownSeed: 3,
     edits: [
       {
         file: 'engine/patterns/saga-compensation.ts',
@@ -46,7 +46,7 @@ export const REPAIR_MISTAKES: readonly Mistake[] = [
     name: 'prepareIgnoresContent',
     level: 'repair',
     what: 'a second prepare with another amount is confirmed and ignored',
-    knownSeed: 15,
+    knownSeed: 16,
     edits: [
       {
         file: 'engine/machine/operations.ts',

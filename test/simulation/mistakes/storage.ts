@@ -86,7 +86,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     name: 'appliedIndexNotInBatch',
     level: 'replica',
     what: 'the index up to which the state is written is written after it, not with it',
-    knownSeed: 15,
+    knownSeed: 54,
     edits: [
       {
         file: 'engine/store/flusher.ts',

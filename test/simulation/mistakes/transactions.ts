@@ -183,7 +183,7 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
     name: 'registerAfterDecision',
     level: 'replica',
     what: 'branches are added in any status',
-    knownSeed: 3,
+    knownSeed: 5,
     edits: [
       {
         file: 'engine/patterns/two-phase-requests.ts',
