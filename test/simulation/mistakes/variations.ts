@@ -30,9 +30,9 @@ export const VARIATIONS: readonly Variation[] = [
     name: 'executeInSlices',
     edits: [
       {
-        file: 'engine/replica/replica.ts',
-        replace: 'sliceMsMax: config.raft.appendSliceMsMax,',
-        by: 'sliceMsMax: 0,',
+        file: 'engine/replica/leader-execution.ts',
+        replace: 'startedMs >= sliceMsMax',
+        by: 'startedMs >= 0',
       },
     ],
   },
