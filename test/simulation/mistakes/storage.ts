@@ -112,7 +112,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     name: 'skipValueChecksum',
     level: 'replica',
     what: 'values that the disk has changed are believed',
-    knownSeed: 96,
+    knownSeed: 73,
     edits: [
       {
         file: 'engine/store/sealed-reader.ts',
