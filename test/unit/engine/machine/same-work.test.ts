@@ -118,6 +118,13 @@ describe.each(['submitted', 'succeed'])('12.41: the repeat of a saga that is %s'
     expect(repeat(more)).toMatchObject({ kind: 'success', status });
   });
 
+  test.each(['http://other/undo', ''])('is refused with the compensation %j', (compensate) => {
+    expect(repeat({ steps: [{ action: 'http://s0/do', compensate }] })).toMatchObject({
+      kind: 'failure',
+      differsIn: 'steps',
+    });
+  });
+
   test('is an error, and no failure, with another order of its steps', () => {
     expect(repeat({ customData: '{"concurrent":true}' })).toMatchObject({
       kind: 'error',

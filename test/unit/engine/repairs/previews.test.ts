@@ -41,6 +41,23 @@ describe('the hash of a dry run', () => {
     },
   );
 
+  it('refuses to abort a saga whose compensation somebody has meanwhile pointed elsewhere', () => {
+    const replica = new Replica();
+    replica.submit(sagaInput('g', 3));
+    const { planHash } = dryRun(replica, { action: 'abort' });
+    direct(replica, 'repairTransaction', {
+      gid: 'g',
+      action: 'edit-branch',
+      branchId: '01',
+      op: 'compensate',
+      url: 'http://other/undo',
+    });
+    expect(() =>
+      direct(replica, 'repairTransaction', { action: 'abort', gid: 'g', planHash }),
+    ).toThrow('changed since the dry run');
+    expect(replica.get('g').state.status).toBe('submitted');
+  });
+
   it('outlasts further attempts that change nothing', () => {
     const replica = new Replica();
     replica.submit(sagaInput('g', 3));

@@ -8,8 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ruleOf, SocketOwners } from '../../../../src/server/access/index.ts';
+import { Locals } from '../../../../src/server/access/locals.ts';
 import { endOf } from '../../../../src/server/access/socket-table.ts';
-import { testApi } from '../fakes.ts';
+import { configWith, testApi } from '../fakes.ts';
 import { gateWith } from './gates.ts';
 
 const NOBODY = 65_534;
@@ -111,6 +112,17 @@ describe('a table of sockets', () => {
   it('names the way out where there is none', async () => {
     expect(await procWith(undefined).check(socket)).toContain('security.localAdmins');
   });
+});
+
+it('a loopback client is not local before its owner has been looked up', async () => {
+  const locals = new Locals(configWith({}), async () => undefined);
+  const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: '127.0.0.1' });
+  const arrival = { socket, headers: { host: 'localhost' } };
+  expect(locals.objectionTo(arrival)).toContain('not known');
+  const looking = locals.lookUp(arrival);
+  expect(locals.objectionTo(arrival)).toContain('not known');
+  await looking;
+  expect(locals.objectionTo(arrival)).toBeUndefined();
 });
 
 describe('a loopback client whose owner is not trusted', () => {
