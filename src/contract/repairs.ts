@@ -127,7 +127,7 @@ export const REPAIR_ENDPOINTS = {
     summary: 'Adds a branch that a restore has lost to a TCC or XA that is not released yet.',
     input: z.strictObject({
       gid,
-      branchId: branch.branchId.describe('As the barrier table of its service has it.'),
+      branchId: branch.branchId.min(1).describe('As the barrier table of its service has it.'),
       confirm: z.string().optional().describe('For a TCC.'),
       cancel: z.string().optional().describe('For a TCC.'),
       url: z.string().optional().describe('For an XA transaction.'),

@@ -75,6 +75,7 @@ export {
   errorKindOf,
   gidsOf,
   INTEGRITY_VERSION,
+  isHeld as awaitsRelease,
   isOwnGid,
   isUnreached,
   JOB_FAILURES,

@@ -51,6 +51,7 @@ export const STUCK_COMMAND = command({
         'Ask why': gid && `txn explain ${operand(gid)}`,
         'Stop the calls': target !== null && hold === null && `target pause ${operand(target)}`,
         'End the pause': target !== null && hold === 'paused' && `target resume ${operand(target)}`,
+        'If it was restored': errorKind === 'parked' && gid && `txn release ${operand(gid)}`,
         'Once it is mended': hold !== 'quarantine' && `txn retry ${filter}`,
       }),
     ];

@@ -83,7 +83,9 @@ function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
     return {
       cause: 'quarantine',
       waitsFor: 'the end of the quarantine, in which the cluster calls nobody',
-      unblock: 'an operator runs "assent quarantine release"',
+      unblock: awaitsRelease(transaction)
+        ? 'an operator compares it with the services, and runs "assent txn release" and "assent quarantine release"'
+        : 'an operator runs "assent quarantine release"',
     };
   }
   if (awaitsRelease(transaction)) {

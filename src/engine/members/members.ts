@@ -34,6 +34,8 @@ export interface MembersDeps {
   readonly electionTimeoutMs: number;
   readonly clusterVersionMax: number;
   readonly facts: () => NodeFacts;
+  /** Such a node does not vote freely either. */
+  readonly isUnverifiedCopy?: () => boolean;
   /** From the settings. They count until the configuration has addresses. */
   readonly addresses: ReadonlyMap<NodeId, string>;
   readonly handOver: (to: NodeId | undefined) => Promise<boolean>;
@@ -145,7 +147,7 @@ export class Members {
 
   #report(): SelfReport {
     const { raft, clusterVersionMax, facts } = this.#deps;
-    const isRecovering = raft.leadership().recovering;
+    const isRecovering = raft.leadership().recovering || this.#deps.isUnverifiedCopy?.() === true;
     return { clusterVersionMax, appliedIndex: raft.appliedIndex, isRecovering, ...facts() };
   }
 

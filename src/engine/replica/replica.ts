@@ -386,6 +386,7 @@ export class LocalReplica {
       electionTimeoutMs,
       clusterVersionMax: CLUSTER_VERSION_MAX,
       facts: () => ({ version: this.#config.version, disk: diskFigures(this.log) }),
+      isUnverifiedCopy: () => this.startCheck.isUnverifiedCopy,
       addresses: this.#config.addresses ?? new Map(),
       handOver: (to) => this.handOverLeadership(electionTimeoutMs / 2, to),
     });

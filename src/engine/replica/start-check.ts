@@ -78,6 +78,10 @@ export class StartCheck {
     deps.questions.answer(QUESTION, ({ nodeId }) => this.#answer(nodeId));
   }
 
+  get isUnverifiedCopy(): boolean {
+    return this.#deps.isCopy && this.#phase !== 'verified';
+  }
+
   start(): void {
     const { clock, isCopy, logger } = this.#deps;
     this.#startedAtMs = clock.monotonicMs();

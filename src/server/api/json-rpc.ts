@@ -165,9 +165,9 @@ function businessAnswer(
 function errorObject(reply: ErrorReply): Readonly<Record<string, unknown>> {
   const { code, message, detail, gid, retryAfterMs } = reply;
   const error = { code: INTERNAL_ERROR, message };
-  if (detail !== undefined) return { ...error, data: { detail } };
-  if (code === undefined || code === 'INVALID_REQUEST') return error;
-  return { ...error, data: { code, gid, retryAfterMs } };
+  if (code !== undefined && code !== 'INVALID_REQUEST')
+    return { ...error, data: { code, gid, retryAfterMs, detail } };
+  return detail === undefined ? error : { ...error, data: { detail } };
 }
 
 function answer(body: string, code: Answer['code']): Answer {

@@ -38,6 +38,7 @@ const manifests = new Manifests(values);
 const { replicas } = manifests.get('StatefulSet').spec;
 const { ca, cert, key } = newAuthority().peer;
 const kubelet = new Kubelet(manifests, {
+  'assent-cluster': { secret: randomUUID() },
   admin: { token: randomUUID() },
   peers: { 'ca.crt': ca, 'tls.crt': cert, 'tls.key': key },
 });

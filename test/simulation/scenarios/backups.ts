@@ -1,4 +1,4 @@
-// Slow backups under load. One that passes its own checks must be the reference state at its index.
+// Slow backups under load. One that passes its own checks must be the expected state at its index.
 
 import { takeCensus } from '../../../src/engine/backup/index.ts';
 import { type StatePair, StoreError } from '../../../src/engine/store/index.ts';

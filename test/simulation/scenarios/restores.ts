@@ -1,7 +1,7 @@
 // One node's disk is restored from an older snapshot. Every promise to the clients must still hold.
 //
 // A copy that the node notices may come back at any time (start-check.ts SK3). One that it does not notice is safe only
-// while it can reach the other voters (SK2), so the other faults pause for it.
+// while it can reach the other voters (start-check.ts SK2), so the other faults pause for it.
 
 import type { Prng } from '../prng.ts';
 import type { ReplicaHost } from '../replica-host.ts';

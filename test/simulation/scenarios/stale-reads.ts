@@ -1,6 +1,6 @@
 // The key-value store of a minority returns an older value, or none, and reports no error.
 //
-// The oracle and the reference state notice a node that acts on it. This checks that the damage is found in the end.
+// The oracle and the expected state reveal a node that acts on it. This checks that the damage is found in the end.
 
 import { definitionKey, isIndexKey, stateKey } from '../../../src/engine/machine/index.ts';
 import type { Prng } from '../prng.ts';

@@ -163,7 +163,7 @@ export function planMismatch(
   if (planHash === undefined || planHash === report.planHash || !report.changed) return undefined;
   const now = [report.summary, ...report.warnings].join(' ');
   return impossible(
-    `the transaction has changed since the dry run, so nothing was done; make a new dry run. This would happen now: ${now}`,
+    `the transaction has changed since the dry run, or planHash is not from its dry run, so nothing was done; make a new dry run. This would happen now: ${now}`,
   );
 }
 

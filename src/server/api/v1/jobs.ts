@@ -137,7 +137,7 @@ function agreedMembers(
   if (seen === undefined ? planHash !== undefined : !canKeep && hash !== preview.hash) {
     throw new ApiError(
       'NOT_POSSIBLE',
-      'other transactions match than in the dry run, so nothing was started; make a new dry run',
+      "other transactions match than in the dry run, or planHash is not from this job's dry run, so nothing was started; make a new dry run",
     );
   }
   const { statuses, target, errorKind, stuck, attemptsMin } = filter;

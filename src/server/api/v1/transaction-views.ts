@@ -9,6 +9,7 @@ import type { AnswerOf } from '../../../contract/index.ts';
 import {
   awaitedRows,
   awaitsOperator,
+  awaitsRelease,
   type Circumstances,
   describeTransaction,
   errorKindOf,
@@ -65,7 +66,7 @@ function obstacleView(
   if (obstacle === undefined) return null;
   const { row = null, target, errorKind, attemptCount, nextTryMs = null } = obstacle;
   const { branchId = null, op = null } = transaction.definition.branches[row ?? -1] ?? {};
-  const hold = holdOf(target)?.kind ?? null;
+  const hold = awaitsRelease(transaction) ? 'quarantine' : (holdOf(target)?.kind ?? null);
   return {
     row,
     branchId,

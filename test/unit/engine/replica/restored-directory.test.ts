@@ -72,6 +72,8 @@ it('P1, start-check.ts SK3: a known copy waits for the only node that has the co
     undefined,
     undefined,
   ]);
+  const { members } = await cluster.settled(cluster.replica(1).members.describe());
+  expect(members.map(({ state }) => state)).toContain('recovering');
   leader.start();
   await cluster.pass(5_000);
   for (const at of [0, 1, 2]) expect(await cluster.statusOf(at, 'paid')).toBe('prepared');

@@ -124,6 +124,15 @@ describe('errors (docs/protocol.md §2)', () => {
     });
   });
 
+  it('a wait that runs out has its code beside the detail', async () => {
+    const { coordinator, rpc } = testApi();
+    coordinator.outcome = applied({ waitResult: true });
+    coordinator.wait = { kind: 'timedOut', transaction: ongoing('submitted') };
+    expect((await rpc(call('submit', saga({ wait_result: true })))).json.error).toMatchObject({
+      data: { code: 'OUTCOME_UNKNOWN', detail: expect.stringContaining('goes on') as unknown },
+    });
+  });
+
   it('what the log or a reader refuses is -32603', async () => {
     const { coordinator, rpc } = testApi();
     coordinator.outcome = applied({ kind: 'error', message: 'no TransGlobal with gid: X found' });
