@@ -52,11 +52,15 @@ export class Oracle {
   readonly #runs = new Map<string, number>();
   /** Of those that have ended and are still kept: the cluster time at which their retention is over. */
   readonly #keptUntilMs = new Map<string, number>();
+  /** The same in true time, which is later for what ended before cluster time had made up for an outage. */
+  readonly #trulyKeptUntilMs = new Map<string, number>();
+  readonly #trueMs: () => number;
   readonly #forgotten = new Set<string>();
   #lastIndex = 0;
   readonly stats: Record<string, number> = { succeeded: 0, failed: 0, calls: 0 };
 
-  constructor(heldFor: HeldFor) {
+  constructor(heldFor: HeldFor, trueMs: () => number) {
+    this.#trueMs = trueMs;
     this.#heldFor = heldFor;
   }
 
@@ -132,7 +136,11 @@ export class Oracle {
       this.#workflows.changed(entry, known?.transaction, after);
     }
     if (known?.status !== status) {
-      if (isFinal(status)) this.#keptUntilMs.set(gid, entry.timeMs + after.definition.retentionMs);
+      if (isFinal(status)) {
+        const { retentionMs } = after.definition;
+        this.#keptUntilMs.set(gid, entry.timeMs + retentionMs);
+        this.#trulyKeptUntilMs.set(gid, this.#trueMs() + retentionMs);
+      }
       this.#decided(gid, status, forced);
     }
   }
@@ -295,7 +303,11 @@ export class Oracle {
 
   /** What should be forgotten at this cluster time, and is not. */
   overdue(timeMs: number): readonly string[] {
-    return [...this.#keptUntilMs].filter(([, untilMs]) => untilMs < timeMs).map(([gid]) => gid);
+    return [...this.#keptUntilMs]
+      .filter(
+        ([gid, untilMs]) => untilMs < timeMs && this.#trulyKeptUntilMs.get(gid)! < this.#trueMs(),
+      )
+      .map(([gid]) => gid);
   }
 
   isForced(gid: string): boolean {

@@ -95,4 +95,10 @@ export const REGRESSIONS: readonly Regression[] = [
     found:
       'a reader got one record from before a transaction was split into parts, and one from after',
   },
+  {
+    seed: 561_142_946,
+    level: 'cluster',
+    found:
+      'the oracle wanted transactions deleted that had ended after an outage, but before cluster time jumped',
+  },
 ];

@@ -91,7 +91,10 @@ class ReplicaSimulation {
     const { options, time } = this;
     this.#network = new SimNetwork(time, this.#random.split('network'), options.network);
     this.#participants = this.#makeParticipants();
-    this.#oracle = new Oracle((gid) => this.#participants.heldFor(gid));
+    this.#oracle = new Oracle(
+      (gid) => this.#participants.heldFor(gid),
+      () => this.time.nowMs,
+    );
     for (const founder of foundersOf(options)) {
       const host = this.#makeHost(founder);
       host.clusterVersionMax = options.operator?.firstVersion ?? CLUSTER_VERSION_MAX;

@@ -14,6 +14,8 @@ import { configWith, testEgress } from '../../unit/server/fakes.ts';
 import { type Store, startStore } from './store.ts';
 
 const PATIENT = { timeout: 120_000, interval: 100 };
+/** Retention counts an outage only two minutes after its end. */
+const AFTER_PROBATION = { ...PATIENT, timeout: 120_000 + PATIENT.timeout };
 const COMPLETION = /^POST .*uploadId/;
 
 let store: Store;
@@ -113,7 +115,7 @@ describe('a cluster', () => {
     void store.harm(/^PUT/, 'refuse');
     await cluster.startAll();
     await expect
-      .poll(async () => (await status()).archive?.problem?.message, PATIENT)
+      .poll(async () => (await status()).archive?.problem?.message, AFTER_PROBATION)
       .toContain('403 (Harmed)');
 
     await store.harm(/^PUT/, 'swallow');
@@ -124,7 +126,7 @@ describe('a cluster', () => {
     await expect.poll(() => withLeader(gidsAt), PATIENT).toEqual([]);
     const files = await Promise.all((await store.keys('old/')).map(store.read));
     expect([...new Set(files.flatMap(linesOf).map(({ gid }) => gid))].sort()).toEqual(OLD);
-  });
+  }, 600_000);
 
   it('makes one backup and leaves no parts, although two leaders die over it, and is restored from it', async () => {
     const gids = Array.from({ length: 9 }, (_, at) => `large-${at}`);

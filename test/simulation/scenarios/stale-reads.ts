@@ -50,12 +50,13 @@ export class StaleReads implements Scenario {
     const path = host.statePath();
     if (path === undefined || !faults.isActive) return;
     // A restart empties the caches that would hide the damage.
-    if (random.chance(0.7)) {
+    const isRestarted = random.chance(0.7);
+    if (isRestarted) {
       host.kill(false);
       host.restartAfter(random.between(0, 100));
     }
     if (random.chance(0.6)) this.#revert(host, path);
-    else this.#lose(host, path);
+    else this.#lose(host, path, isRestarted);
     await client.pause(random.between(200, 800));
     const leader = faults.leader();
     if (leader?.coordinator() === undefined || leader === host) return;
@@ -73,12 +74,14 @@ export class StaleReads implements Scenario {
     }
   }
 
-  #lose(host: ReplicaHost, path: string): void {
+  /** That both records are gone shows only in the scan at a start (docs/guarantees.md). */
+  #lose(host: ReplicaHost, path: string, isRestarted: boolean): void {
     for (const gid of this.#random
       .shuffle(this.#world.oracle.acceptedGids.slice(-30))
       .slice(0, 5)) {
       const both = [definitionKey(gid), stateKey(gid)];
-      for (const key of this.#random.pick([both, both.slice(0, 1), both.slice(1)])) {
+      const keys = this.#random.pick([both, both.slice(0, 1), both.slice(1)]);
+      for (const key of isRestarted ? keys : keys.slice(0, 1)) {
         if (host.kv.loseKey(path, key)) this.#harmed(host, path, key, 'kv.vanished');
       }
     }
