@@ -96,6 +96,11 @@ export const REGRESSIONS: readonly Regression[] = [
       'a reader got one record from before a transaction was split into parts, and one from after',
   },
   {
+    seed: 561_142_951,
+    level: 'cluster',
+    found: 'the oracle counted an outage while the clocks were an hour behind cluster time',
+  },
+  {
     seed: 561_142_946,
     level: 'cluster',
     found:

@@ -410,8 +410,10 @@ class ReplicaSimulation {
     }
     const raft = this.#faults.leader()?.replica?.raft;
     const overdue = this.#oracle.overdue(raft ? raft.logTimeNowMs() - raft.timeAheadMs() : 0);
-    // A jump of the clocks rightly postpones deletions.
-    if (overdue.length > 0 && this.options.integrity?.wrongClocks !== true)
+    // A jump of the clocks rightly postpones deletions. No outage counts while they are far behind cluster time.
+    const isPostponed =
+      this.options.integrity?.wrongClocks === true || (raft?.timeAheadMs() ?? 0) > 60_000;
+    if (overdue.length > 0 && !isPostponed)
       return `kept beyond their retention: ${overdue.join(', ')}`;
     const undone = this.#operator?.missing() ?? this.#webhook?.missing();
     if (undone !== undefined) return undone;
