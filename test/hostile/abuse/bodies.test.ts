@@ -163,9 +163,10 @@ it('case 54: lists keep their limit, whatever is asked for', async () => {
 it('case 58: ever new paths, gids and hosts make no new series of metrics', async () => {
   const seriesAfter = async (names: readonly string[]) => {
     for (const name of names) {
+      // Before the submit, so that the answer is always the same.
+      await victim.ask(`/v1/transactions/${name}`);
       await Promise.all([
         victim.ask(`/${name}`),
-        victim.ask(`/v1/transactions/${name}`),
         victim.submit(sagaOf('', { gid: name })),
         victim.submit(sagaOf(`http://${name}:0/`)),
       ]);
