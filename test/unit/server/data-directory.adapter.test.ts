@@ -45,7 +45,7 @@ async function lockElsewhere(path: string) {
     path,
   ]);
   onTestFinished(() => void child.kill('SIGKILL'));
-  const [said] = await once(child.stdout, 'data');
+  const [said] = (await once(child.stdout, 'data')) as [Buffer];
   return { child, said: String(said).trim() };
 }
 

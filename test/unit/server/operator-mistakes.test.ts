@@ -159,7 +159,7 @@ describe('mistakes of operators', () => {
   it.runIf(process.platform === 'linux')('knows one directory by any of its names', async () => {
     const claim = await DataDirectoryClaim.take(dataDir);
     await failureOf(DataDirectoryClaim.take(join(dataDir, '..', dataDir.slice(tmpdir().length))));
-    await claim?.release();
+    await claim.release();
   });
 
   it.runIf(process.platform === 'linux')(
@@ -170,9 +170,9 @@ describe('mistakes of operators', () => {
         rmSync(dataDir, { recursive: true });
         mkdirSync(dataDir);
         const next = await DataDirectoryClaim.take(dataDir);
-        await next?.release();
+        await next.release();
       }
-      await claim?.release();
+      await claim.release();
     },
   );
 

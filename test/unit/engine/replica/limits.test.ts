@@ -50,7 +50,10 @@ describe('P8: a command reads about two MiB, however many large transactions it 
     const run = commandFor(replica);
     const get = vi.spyOn(replica.state, 'get');
     run();
-    const readBytes = get.mock.results.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+    const readBytes = get.mock.results.reduce(
+      (sum, { value }) => sum + ((value as Uint8Array | undefined)?.length ?? 0),
+      0,
+    );
     expect(readBytes).toBeLessThan(3 * MIB);
     for (let count = 0; count < 5; count += 1) run();
     expect(gids.filter((gid) => replica.find(gid) !== undefined)).toEqual([]);

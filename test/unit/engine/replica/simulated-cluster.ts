@@ -113,7 +113,7 @@ export class Cluster {
 
   /** Lets time pass until `promise` is settled. */
   async settled<T>(promise: Promise<T>): Promise<T> {
-    let isSettled = false;
+    let isSettled = false as boolean;
     const watched = promise.finally(() => (isSettled = true));
     watched.catch(ignore);
     await this.pass(60_000, () => isSettled);
