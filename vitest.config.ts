@@ -18,6 +18,7 @@ const ADAPTERS = [
   'test/unit/engine/log/node-files.test.ts',
   'test/unit/engine/machine/parts.test.ts',
   'test/unit/engine/participants/**/*.test.ts',
+  'test/unit/engine/replica/{differing-states,limits}.test.ts',
   'test/unit/engine/store/{level-kv,range-pages}.test.ts',
   'test/unit/server/{alert-web-hook,dev,hostile-neighbours,http2-sessions,logger,node}.test.ts',
   'test/unit/server/{operator-mistakes,replica-local,settings}.test.ts',
