@@ -1,4 +1,4 @@
-// The endpoints for tokens and logins (docs/operations/access.md).
+// The endpoints for tokens and logins (docs/security.md).
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, NOTHING, raftIndex, reason, text } from './endpoint.ts';

@@ -1,4 +1,4 @@
-// The endpoints for settings (docs/operations/settings.md).
+// The endpoints for settings (docs/configuration.md).
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, NOTHING, raftIndex, reason, text } from './endpoint.ts';

@@ -26,7 +26,7 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
 
   await operator.click(group.getByRole('link', { name: 'oldest' }));
   await page.getByText(CAUSE).first().waitFor();
-  operator.has('what the service has answered');
+  operator.has("the service's response");
 
   await operator.click(menu('Overview'));
   await act('Pause');
@@ -34,7 +34,7 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
   expect(await stage.v1('GET /v1/targets/{target}', { target: payments.url })).toMatchObject({
     health: 'paused',
   });
-  operator.has('the service is left in peace');
+  operator.has('the service is paused');
 
   payments.heal();
   await act('Resume');
@@ -53,7 +53,7 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
   await group.waitFor({ state: 'detached' });
   await operator.click(menu('Audit'));
   await page.getByRole('row').filter({ has: target }).filter({ hasText: 'target.pause' }).waitFor();
-  operator.has('who has done what');
+  operator.has('who did what');
 
   console.table(operator.reached);
   const documented = readFileSync(new URL('../../docs/console.md', import.meta.url), 'utf8');

@@ -1,34 +1,37 @@
 // Every command of docs/operations works as it is written (lib/operations-page.ts says how a page is run).
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { operationsPages, PAGES_UNDER_LOAD, runPage } from './lib/operations-page.ts';
+import { commandsOf, operationsPages, PAGES_UNDER_LOAD, runPage } from './lib/operations-page.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from './lib/script-cluster.ts';
 
 /** They share a cluster of three nodes, so each finds it as the one before has left it. */
 const PAGES = [
   'README.md',
   'monitoring.md',
-  'settings.md',
+  '../configuration.md',
   'audit.md',
   'debugging.md',
   'egress.md',
   'targets.md',
   'webhooks.md',
   'discovery.md',
-  'access.md',
+  '../security.md',
   'etcd.md',
   'certificates.md',
   'repair.md',
   'tracing.md',
   'archive.md',
-  'bootstrap.md',
+  '../deployment.md#Bootstrap',
   'backup.md',
   'restore.md',
   'lost-quorum.md',
 ];
 
-it('no page of docs/operations is left out', () => {
-  expect([...PAGES, ...PAGES_UNDER_LOAD].toSorted()).toEqual(operationsPages().toSorted());
+it('no command of docs/operations is left out', () => {
+  const run = [...PAGES, ...PAGES_UNDER_LOAD].filter((page) => !page.startsWith('../'));
+  expect(run.flatMap(commandsOf).toSorted()).toEqual(
+    operationsPages().flatMap(commandsOf).toSorted(),
+  );
 });
 
 describe('the commands of docs/operations', { timeout: HANGS_AFTER_MS }, () => {

@@ -53,7 +53,7 @@ export function settingsTable(): string {
     for (const [key, setting] of Object.entries(settings) as [string, Setting][]) {
       const path = `${section}.${key}`;
       const value = valueText(setting.default);
-      const live = setting.isLive === true ? ' [Live](operations/settings.md).' : '';
+      const live = setting.isLive === true ? ' [Live](#live-settings).' : '';
       lines.push(
         `| \`${path}\` | \`${environmentName(path)}\` | \`${value}\` | ${allowedText(setting)} | ${setting.description}${live} |`,
       );

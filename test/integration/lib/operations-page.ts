@@ -1,4 +1,4 @@
-// Runs a page of docs/operations against a cluster of cluster/up.sh.
+// Runs the commands of a documentation page, or of one of its sections, against a cluster of cluster/up.sh.
 //
 // All `sh` blocks of the page run in one shell, in their order, and each command must succeed. So does the command
 // in a comment `<!-- test: … -->`, which does what the page asks of a person in words. The lines of a `text` block
@@ -10,24 +10,36 @@ import { expect } from 'vitest';
 import { ROOT } from '../../helpers/pattern-pages.ts';
 import { PORTS, type ScriptCluster } from './script-cluster.ts';
 
-const PAGES = join(ROOT, 'docs/operations');
+const OPERATIONS = join(ROOT, 'docs/operations');
 const DEFAULT_BASE_PORT = 36_789;
 const PART = /<!-- test:\s(?<hidden>.*?)\s-->|^ *```(?<language>\w+)\n(?<text>.*?)^ *```$/gms;
 const END_OF_PART = '--- end of a part ---';
 
 /** changes-under-load.test.ts runs these in this order, and operations-pages.test.ts all others. */
 export const PAGES_UNDER_LOAD = [
-  'upgrade.md',
-  'restart.md',
-  'add.md',
-  'remove.md',
-  'address.md',
-  'replace.md',
+  'upgrade.md#Upgrade',
+  'upgrade.md#Rolling restart',
+  'members.md#Add a node',
+  'members.md#Remove a node',
+  'members.md#Change an address',
+  'members.md#Replace a node',
 ] as const;
 
 /** incident.test.ts plays incident.md in a way of its own. */
 export function operationsPages(): readonly string[] {
-  return readdirSync(PAGES).filter((name) => name.endsWith('.md') && name !== 'incident.md');
+  return readdirSync(OPERATIONS).filter((name) => name.endsWith('.md') && name !== 'incident.md');
+}
+
+/** `page` is a path relative to docs/operations, optionally followed by `#` and a level-2 heading. */
+function textOf(page: string): string {
+  const [path = '', heading] = page.split('#');
+  const text = readFileSync(join(OPERATIONS, path), 'utf8');
+  if (heading === undefined) return text;
+  return text.split(/^## /m).find((section) => section.startsWith(`${heading}\n`)) ?? '';
+}
+
+export function commandsOf(page: string): readonly string[] {
+  return partsOf(textOf(page)).map(({ commands }) => commands);
 }
 
 /** The machine 10.0.0.N becomes the Nth node of this machine, and ports and folders become those of the test. */
@@ -50,8 +62,7 @@ function patternOf(shown: string): RegExp {
   return new RegExp(literal.join('[^]*?').replaceAll('…', '.*').replace(/ +/g, ' +'));
 }
 
-export async function runPage(cluster: ScriptCluster, page: string): Promise<void> {
-  const source = movedTo(cluster, readFileSync(join(PAGES, page), 'utf8'));
+function partsOf(source: string): readonly { readonly commands: string; shown: string }[] {
   const parts: { readonly commands: string; shown: string }[] = [];
   for (const { groups: { hidden, language, text = '' } = {} } of source.matchAll(PART)) {
     if (hidden !== undefined || language === 'sh') {
@@ -60,6 +71,11 @@ export async function runPage(cluster: ScriptCluster, page: string): Promise<voi
       parts.at(-1)!.shown += text;
     }
   }
+  return parts;
+}
+
+export async function runPage(cluster: ScriptCluster, page: string): Promise<void> {
+  const parts = partsOf(movedTo(cluster, textOf(page)));
   expect(parts, `the commands of ${page}`).not.toEqual([]);
   const script = parts.map(({ commands }) => `${commands}\necho '${END_OF_PART}'\n`).join('');
   const outputs = (await cluster.run(script)).split(END_OF_PART);
