@@ -24,7 +24,7 @@ import type { Language, PresentToolchain, Toolchain } from './toolchains.ts';
 import { prepareToolchain } from './toolchains.ts';
 
 const WHOLE_RUN_MS_MAX = 10 * 60_000;
-const PAGE = join(import.meta.dirname, '../../docs/interop.md');
+const PAGE = join(import.meta.dirname, 'results.md');
 const LANGUAGES = ['go', 'python', 'java'] as const;
 // A branch that stands at its pause must not be given up before the kill.
 const CLUSTER_CONFIG = 'RequestTimeout: 15';
@@ -227,7 +227,7 @@ function compareWithPage(page: string, skipped: number): number {
   }
   if (!options.check || options.scenario !== undefined) return 0;
   const found = differences(readFileSync(PAGE, 'utf8'), page);
-  for (const difference of found) console.error(`docs/interop.md: ${difference}`);
+  for (const difference of found) console.error(`test/interop/results.md: ${difference}`);
   return found.length;
 }
 
