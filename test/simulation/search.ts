@@ -1,4 +1,4 @@
-// `npm run sim:search`: looks for every planted mistake, and prints the table of docs/testing.md.
+// `npm run sim:search`: looks for every planted mistake, and prints a table of them.
 //
 //   npm run sim:search -- --jobs 2 --only skipSlots
 //

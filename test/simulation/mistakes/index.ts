@@ -1,8 +1,7 @@
 // The mistakes that the simulator must find: a checker that never saw a violation proves nothing.
 //
 // A mistake is planted in a copy of the program, as text (planting.ts), so that the program itself knows
-// nothing of it. `npm run sim:search` finds out which seeds belong here, and prints the table of
-// docs/testing.md.
+// nothing of it. `npm run sim:search` finds out which seeds belong here.
 
 import { CONSENSUS_MISTAKES } from './consensus.ts';
 import { INTEGRITY_MISTAKES } from './integrity.ts';
