@@ -1,8 +1,8 @@
-// The saga of saga.ts over gRPC: the client talks gRPC to the coordinator, the coordinator calls the
-// banks by gRPC. Ids travel as metadata, so the messages of the services stay what they are.
+// The saga of saga.ts over gRPC, both from the client to the coordinator and from there to the
+// banks. Ids travel as metadata, so the services' messages need no change.
 //
-//   1. both agree   → both moved
-//   2. B refuses    → A gives the money back
+//   1. both accept  → the money moves
+//   2. B rejects    → A is refunded
 //
 // Run: npx tsx examples/grpc-saga.ts [--url 127.0.0.1:36790 …]
 
@@ -64,10 +64,10 @@ class Bank {
   }
 
   // excerpt: participant
-  /** A FailureError becomes ABORTED; any other error UNKNOWN, and the call is repeated. */
+  /** A FailureError becomes ABORTED. Any other error becomes UNKNOWN, and is retried. */
   #handler(statement: string) {
     return grpcBranchHandler(async (branch, { amount }: Transfer) => {
-      // At most once for this gid, branch and op; and not at all after its compensation.
+      // Idempotent for this gid, branch and op, and skipped after its compensation.
       const result = this.#barrier.call(branch, (database) => {
         const { changes } = database.prepare(statement).run({ amount });
         if (changes === 0) throw new FailureError(`${this.#name} refuses ${amount}`);
@@ -102,7 +102,7 @@ class Bank {
 }
 
 // excerpt: initiator
-/** The payload is the encoded request of the method; the coordinator passes it on byte by byte. */
+/** The payload is the method's encoded request. The coordinator forwards it unchanged. */
 function encoded(transfer: Transfer): Uint8Array {
   const { Out } = definition;
   if (Out === undefined) throw new Error('bank.proto has no method Out');
@@ -135,7 +135,7 @@ try {
   expectBalances(70, 30);
 
   console.log('2. A pays 60 to B, which takes at most 50 at once');
-  // gRPC has no query: the compensation of the first step is the last thing to happen.
+  // gRPC has no query, so wait for the last event: the compensation of the first step.
   const compensated = once(a.served, 'compensate', { signal: AbortSignal.timeout(30_000) });
   try {
     await transfer(60);

@@ -1,11 +1,11 @@
-// A two-phase message: bank A commits a local transaction, and whoever must hear of it does, if and only
-// if it committed. This program is bank A; bank B and an auditor are services.
+// A two-phase message: it is delivered if and only if bank A's local transaction commits. This
+// program is bank A. Bank B and an auditor receive the message.
 //
-//   1. A pays                                   → the message is delivered
-//   2. A has not enough                         → nothing is delivered
-//   3. A dies after its commit                  → the coordinator asks A, and delivers
-//   4. A dies before its commit                 → the coordinator asks A, and drops the message
-//   5. A pays, and publishes to a topic         → every subscriber gets it
+//   1. A pays                            → the message is delivered
+//   2. A has insufficient funds          → nothing is delivered
+//   3. A crashes after its commit        → the coordinator checks back, and delivers
+//   4. A crashes before its commit       → the coordinator checks back, and drops it
+//   5. A pays, and publishes to a topic  → every subscriber gets it
 //
 // Run: npx tsx examples/msg.ts [--url http://127.0.0.1:36789 …]
 
@@ -57,7 +57,7 @@ const audited: number[] = [];
 
 // excerpt: participants
 const ROUTES: Readonly<Record<string, (branch: Branch, amount: number) => void>> = {
-  // Bank A, asked by the coordinator. "No" is final: A's barrier refuses a commit that comes later.
+  // Bank A's check-back. "No" is final: the barrier blocks a later commit.
   '/a/committed': (branch) => {
     try {
       a.barrier.queryPrepared(branch);
@@ -67,14 +67,14 @@ const ROUTES: Readonly<Record<string, (branch: Branch, amount: number) => void>>
       throw error;
     }
   },
-  // Bank B. A message is called until it succeeds: there is no way to refuse.
+  // Bank B. A receiver cannot reject a message: it is retried until it succeeds.
   '/b/in': (branch, amount) => {
     const result = b.barrier.call(branch, (database) => {
       database.prepare('UPDATE account SET balance = balance + ?').run(amount);
     });
     console.log(`   B: ${amount} arrives: ${result.kind}`);
   },
-  // The auditor. It may note twice: it has no barrier.
+  // The auditor has no barrier, so it may see a duplicate.
   '/auditor/note': (_branch, amount) => {
     audited.push(amount);
     console.log(`   auditor: notes ${amount}`);
@@ -97,7 +97,7 @@ await once(server.listen(0, '127.0.0.1'), 'listening');
 const services = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 
 // excerpt: initiator
-/** The local transaction of A. The barrier's row commits with it: that is what is asked for later. */
+/** A's local transaction. The barrier row commits with it, and the check-back reads that row. */
 function pay(branch: Branch, amount: number): void {
   a.barrier.call(branch, (database) => {
     const { changes } = database
@@ -109,7 +109,7 @@ function pay(branch: Branch, amount: number): void {
 }
 
 function message(gid: string) {
-  // Asked for after 2 s without a submit; the default is 35 s.
+  // Check back after 2 s without a submit. The default is 35 s.
   return client.msg({ gid, timeoutToFailSeconds: 2, retryIntervalSeconds: 1 });
 }
 
@@ -135,7 +135,7 @@ async function transferAndDie(amount: number, when: 'before' | 'after'): Promise
   if (when === 'after') pay(branch, amount);
   console.log(`   A: dies ${when} its commit`);
   const status = await ended(gid);
-  // It may only have slept, and go on now.
+  // The sender may only have been paused, and resume now.
   if (when === 'before') commitLate(branch, amount);
   return status;
 }

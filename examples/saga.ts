@@ -1,8 +1,8 @@
-// A saga: money moves from bank A to bank B. Each bank is a service with a database of its own.
+// A saga that moves money from bank A to bank B. Each bank is a service with its own database.
 //
-//   1. both agree                      → both moved
-//   2. B refuses                       → A gives the money back
-//   3. A's answer is lost on its way   → A is called again, and pays once
+//   1. both accept           → the money moves
+//   2. B rejects             → A is refunded
+//   3. A's response is lost  → A is retried, and pays once
 //
 // Run: npx tsx examples/saga.ts [--url http://127.0.0.1:36789 …]
 
@@ -68,7 +68,7 @@ class Bank {
       const { amount } = (await json(request)) as { readonly amount: number };
       const statement = STATEMENTS[url.pathname];
       if (statement === undefined) throw new Error(`no such path: ${url.pathname}`);
-      // At most once for this gid, branch and op; and not at all after its compensation.
+      // Idempotent for this gid, branch and op, and skipped after its compensation.
       const result = this.#barrier.call(branch, (database) => {
         const { changes } = database.prepare(statement).run({ amount });
         if (changes === 0) throw new FailureError(`${this.#name} refuses ${amount}`);
@@ -117,7 +117,7 @@ async function transfer(amount: number): Promise<string> {
   try {
     await saga.submit();
   } catch (error) {
-    // Not finished, or to be compensated: the coordinator goes on with it. Anything else is an error.
+    // The saga is unfinished or rolling back, and the coordinator continues it.
     if (!(error instanceof RefusedError)) throw error;
     console.log(`   answer: ${error.message}`);
   }

@@ -1,9 +1,9 @@
-// TCC: try reserves, confirm uses what was reserved, cancel gives it free. Bank A reserves the money that
-// is to go, bank B the room for what is to come; nobody sees a half-done transfer.
+// TCC: try reserves, confirm uses the reservation, and cancel releases it. Bank A reserves the
+// outgoing money and bank B the incoming, so nobody sees half a transfer.
 //
-//   1. both tries succeed              → both are confirmed, the last one first
-//   2. B refuses to reserve            → both are cancelled; B has nothing to cancel
-//   3. B is too slow, and tries late   → cancelled before its try, which then must do nothing
+//   1. both tries succeed    → both are confirmed, in reverse order
+//   2. B rejects its try     → both are cancelled; B's cancel is empty
+//   3. B's try arrives late  → it is already cancelled, and must do nothing
 //
 // Run: npx tsx examples/tcc.ts [--url http://127.0.0.1:36789 …]
 
@@ -29,12 +29,12 @@ const { values } = given(() =>
     options: { url: { type: 'string', multiple: true, default: httpUrls() } },
   }),
 );
-// A try that takes longer is given up, and the transaction with it.
+// A slower try times out, which aborts the transaction.
 const client = given(() => new DtmClient({ endpoints: values.url, branchTimeoutMs: 1_000 }));
 await expectCluster(client, values.url);
 
 // excerpt: statements
-/** `reserved`: in A what is about to go, in B what is about to come. */
+/** `reserved` is outgoing money in A, and incoming money in B. */
 const STATEMENTS: Readonly<Record<string, string>> = {
   '/out/try':
     'UPDATE account SET reserved = reserved + :amount WHERE balance - reserved >= :amount',
@@ -52,7 +52,7 @@ class Bank {
   readonly #barrier = sqliteBarrier(this.#database);
   readonly #server = createServer((request, response) => void this.#serve(request, response));
   readonly served = new EventEmitter();
-  /** A try waits for it. */
+  /** Delays each try. */
   delay: Promise<unknown> = Promise.resolve();
 
   constructor(name: string, openingBalance: number) {
@@ -75,7 +75,7 @@ class Bank {
       const statement = STATEMENTS[url.pathname];
       if (statement === undefined) throw new Error(`no such path: ${url.pathname}`);
       if (branch.op === 'try') await this.delay;
-      // At most once for this gid, branch and op; and no try after its cancel.
+      // Idempotent for this gid, branch and op. A try after its cancel is skipped.
       const result = this.#barrier.call(branch, (database) => {
         const { changes } = database.prepare(statement).run({ amount });
         if (changes === 0) throw new FailureError(`${this.#name} refuses ${amount}`);
@@ -119,7 +119,7 @@ async function transfer(amount: number): Promise<void> {
     cancel: `${url}/cancel`,
     payload,
   });
-  // Returns once all are confirmed. An error inside cancels what was tried, and is thrown.
+  // Returns once all are confirmed. An error inside cancels the branches, and is rethrown.
   await client.tcc(
     async (tcc) => {
       await tcc.callBranch(branch(`${a.url}/out`));

@@ -1,10 +1,10 @@
-// A workflow: an ordinary function whose steps are recorded. When it does not reach its end, the
-// coordinator calls the program back; the function runs again, and recorded steps are not repeated.
+// A workflow: a function whose steps are recorded. If it is interrupted, the coordinator calls the
+// program back, and the function is replayed without repeating recorded steps.
 //
-//   1. both banks agree                        → the result is stored with the transaction
-//   2. asked again with the same gid           → the stored result, nothing runs
-//   3. B refuses                               → the rollback of A's step runs
-//   4. the run dies between its two steps      → resumed: A is not called again
+//   1. both banks accept              → the result is stored with the transaction
+//   2. the same gid again             → the stored result; nothing runs
+//   3. B rejects                      → A's step is rolled back
+//   4. the run crashes between steps  → it is resumed without calling A again
 //
 // Run: npx tsx examples/workflow.ts [--url http://127.0.0.1:36789 …]
 
@@ -64,7 +64,7 @@ class Bank {
       const { amount } = (await json(request)) as { readonly amount: number };
       const statement = STATEMENTS[path];
       if (statement === undefined) throw new Error(`no such path: ${path}`);
-      // A step whose answer was lost is called again: at most once for this gid, branch and op.
+      // A step whose response was lost is retried, so the handler must be idempotent.
       const result = this.#barrier.call(branch, (database) => {
         const { changes } = database.prepare(statement).run({ amount });
         if (changes === 0) throw new FailureError(`${this.#name} refuses ${amount}`);
@@ -127,7 +127,7 @@ async function transfer(gid: string, amount: number): Promise<void> {
     const result = await workflows.execute('transfer', gid, JSON.stringify({ amount }));
     console.log(`   result: ${Buffer.from(result).toString()}`);
   } catch (error) {
-    // Rolled back, and recorded so. Any other error: it goes on by the coordinator's callback.
+    // A FailureError means rolled back. After any other error, the callback resumes the run.
     if (error instanceof FailureError) console.log('   rolled back');
     else console.log(`   interrupted: ${String(error)}`);
   }

@@ -1,14 +1,15 @@
-// XA: each bank's database prepares its part of the transfer, and all commit or none does. The services
-// write plain SQL, without compensations. It needs real databases, PostgreSQL or MariaDB/MySQL:
+// XA: each bank's database prepares its part of the transfer, then all commit or none does. The
+// services run plain SQL, without compensations. It needs PostgreSQL, MariaDB or MySQL.
 //
 //   1. both prepare                    → both commit
-//   2. B refuses after A has prepared  → A rolls back
+//   2. B rejects after A has prepared  → A rolls back
 //
 // Run: npx tsx examples/xa.ts --database postgresql://user:password@127.0.0.1:5432/name \
 //        [--database mysql://user:password@127.0.0.1:3306/name] [--url http://127.0.0.1:36789 …]
 //
-// The first database is A's, the second B's; with only one, both banks are in it. The example makes the
-// tables xa_example_a, xa_example_b and dtm_barrier.barrier, and drops the first two at its end.
+// The first database is A's and the second B's. With only one, both banks share it. The example
+// creates the tables xa_example_a, xa_example_b and dtm_barrier.barrier, and drops the first two at
+// the end.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -97,7 +98,7 @@ function mysqlBank(url: string, table: string): Bank {
 }
 // excerpt end
 
-/** The balance as `connection` sees it. pg answers {rows}, mysql2 [rows, fields]. */
+/** The balance as `connection` sees it. pg returns {rows}, mysql2 [rows, fields]. */
 async function balanceOf(connection: Connection, { table }: Bank): Promise<number> {
   const answer = (await connection.query(`SELECT balance FROM ${table}`)) as
     | { readonly rows: readonly { readonly balance: number }[] }
@@ -111,7 +112,7 @@ const a = await openBank(databaseOfA, 'xa_example_a', 100);
 const b = await openBank(databaseOfB, 'xa_example_b', 0);
 
 // excerpt: participant
-/** Both phases arrive here: op action from the initiator, commit or rollback from the coordinator. */
+/** Serves both phases: `action` from the initiator, `commit` or `rollback` from the coordinator. */
 async function serve(requestUrl: string, body: string): Promise<BranchHttpAnswer> {
   return await serveBranch(requestUrl, async (branch) => {
     const [name, bank, sign] = requestUrl.startsWith('/out') ? ['A', a, -1] : ['B', b, 1];

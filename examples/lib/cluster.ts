@@ -1,5 +1,5 @@
-// The cluster that an example talks to: unless --url names nodes, the one that cluster/up.sh starts. If
-// nobody answers there, the example says so at once: the client would go on trying for half a minute.
+// The cluster that an example uses: the nodes in --url, or else those of cluster/up.sh. Fails fast
+// if none responds, because the client would retry for 30 s.
 
 import { CancelledError, type DtmClient } from 'assent-client';
 
@@ -23,7 +23,7 @@ export function grpcAddresses(): string[] {
   return ports().map((port) => `127.0.0.1:${port + 1}`);
 }
 
-/** Ends the program with one line when no node of `client` answers. */
+/** Exits with a one-line error if no node responds. */
 export async function expectCluster(client: DtmClient, urls: readonly string[]): Promise<void> {
   try {
     await client.newGid({ signal: AbortSignal.timeout(ANSWER_MS_MAX) });

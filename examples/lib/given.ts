@@ -1,4 +1,4 @@
-// What is given to an example on its command line and cannot be: one line, and code 2.
+// Reports an invalid command line in one line, and exits with code 2.
 
 export function given<T>(read: () => T): T {
   try {

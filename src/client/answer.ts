@@ -1,7 +1,7 @@
-// What a service answers for a branch, in the protocol's words. Pure.
+// Builds a participant's HTTP or gRPC response. Pure.
 //
-// Invariant: an answer that means neither failure nor ongoing never contains these words, because a
-// coordinator would take them for the result (docs/protocol.md §4.4).
+// Invariant: only a failure or an ongoing response contains the word FAILURE or ONGOING, because
+// the coordinator takes them for the result (docs/protocol.md §4.4).
 
 import type { MetadataSource, QuerySource } from './branch.ts';
 import { type Branch, branchFromMetadata, branchFromQuery } from './branch.ts';
@@ -25,7 +25,7 @@ function withoutReservedWords(text: string): string {
   return text.replaceAll('FAILURE', 'failure').replaceAll('ONGOING', 'ongoing');
 }
 
-/** `error` undefined: the branch succeeded. */
+/** The HTTP response for a branch that threw `error`, or that succeeded if there is none. */
 export function httpAnswerOf(error?: unknown): BranchHttpAnswer {
   const answer = (status: number, body: object): BranchHttpAnswer => ({
     status,
@@ -42,14 +42,14 @@ export function httpAnswerOf(error?: unknown): BranchHttpAnswer {
   return answer(500, { message: withoutReservedWords(messageOf(error)) });
 }
 
-/** The same JSON, in a text that shows neither word: a success that mentions one would not count. */
+/** Escapes FAILURE and ONGOING, which would turn a success into another result. */
 function successJson(value: unknown): string {
   return JSON.stringify(value)
     .replaceAll('FAILURE', '\\u0046AILURE')
     .replaceAll('ONGOING', '\\u004fNGOING');
 }
 
-/** ONGOING goes before FAILURE when a text has both. */
+/** ONGOING takes precedence if a body has both words. */
 function withoutOngoing(text: string): string {
   return text.replaceAll('ONGOING', 'ongoing');
 }
@@ -64,7 +64,7 @@ export function grpcStatusOf(error: unknown): BranchGrpcStatus {
   return { code: GrpcStatus.unknown, details: messageOf(error) };
 }
 
-/** Executes a branch and turns its end into an answer; what it returns is sent as JSON. */
+/** Runs a branch handler and maps its result to a response. Its return value is sent as JSON. */
 export async function serveBranch(
   query: QuerySource,
   execute: (branch: Branch) => Promise<unknown>,
@@ -79,7 +79,7 @@ export async function serveBranch(
   }
 }
 
-/** A unary handler of grpc-js: what `execute` returns is the reply. */
+/** Wraps `execute` as a unary grpc-js handler. Its return value is the reply. */
 export function grpcBranchHandler<Request, Reply>(
   execute: (branch: Branch, request: Request) => Promise<Reply>,
 ) {

@@ -1,5 +1,5 @@
-// Calls of branches that the initiator itself makes: try of tcc, action of xa, the check-back of a
-// message whose local transaction ended unclearly, steps of workflows.
+// Branch calls that the initiator makes itself: TCC tries, XA actions, workflow steps, and the
+// check-back of a message whose local commit has an unknown outcome.
 //
 // Source: docs/protocol.md §10.4 (parameters), §3.4 (metadata), §4.1 (which protocol).
 
@@ -16,7 +16,7 @@ export interface BranchCall {
   readonly transactionType: string;
   readonly branchId: string;
   readonly op: string;
-  /** Undefined: not told. */
+  /** The coordinator's address. Not sent if undefined. */
   readonly dtm?: string | undefined;
   readonly phase2Url?: string | undefined;
   /** Default: POST. */
@@ -24,11 +24,13 @@ export interface BranchCall {
   readonly payload?: Uint8Array | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Workflow steps go by the status alone; other calls also by the words in the text. */
+  /**
+   * Workflow steps are judged by status alone, other calls also by FAILURE or ONGOING in the body.
+   */
   readonly reading?: 'status' | 'status-and-text';
 }
 
-/** What a branch answered. */
+/** A branch's successful response. */
 export class BranchReply {
   readonly bytes: Uint8Array;
 
@@ -72,7 +74,7 @@ export class BranchCaller {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Throws FailureError, OngoingError, or BranchError where the branch may or may not have run. */
+  /** Throws a FailureError, an OngoingError, or a BranchError if the outcome is unknown. */
   async call(call: BranchCall): Promise<BranchReply> {
     // An empty URL is a success without a call (docs/protocol.md §4.1).
     if (call.url === '') return new BranchReply(new Uint8Array());

@@ -1,6 +1,6 @@
-// What a branch's answer means. Pure.
+// Classifies a branch's response. Pure.
 //
-// Source: docs/protocol.md §4.4 (calls of branches), §10.5 (steps of workflows: the status alone).
+// Source: docs/protocol.md §4.4, and §10.5 for workflow steps.
 
 import type { GrpcAnswer } from './coordinator/grpc-channels.ts';
 import { GrpcStatus } from './coordinator/grpc-status.ts';
@@ -18,7 +18,7 @@ import { recordedGrpcFailure } from './workflow/progress.ts';
 const PHP_FAILURE = 409;
 const PHP_ONGOING = 425;
 
-/** Undefined: success. Old services say the result in the text alone, which goes first. */
+/** Undefined on success. Older services put the result only in the body, so it takes precedence. */
 export function httpBranchError(answer: HttpAnswer, url: string): DtmError | undefined {
   const { status, text } = answer;
   const body = text.trim();
@@ -34,7 +34,10 @@ const LAST_WORD_OF_MESSAGE =
   /^\{.*?"(?:message|error)"\s*:\s*"(?:(?:[^"\\]|\\.)*[ :])?(FAILURE|ONGOING)"/s;
 const SEARCHED_LENGTH_MAX = 4096;
 
-/** An error page may be that of a gateway, so a word counts only in the forms that services use. The server has the same rule. */
+/**
+ * An error page may come from a gateway, so a result word counts only in the forms that services
+ * use. The server applies the same rule.
+ */
 function wordInError(status: number, text: string): string {
   const beginning = text.slice(0, SEARCHED_LENGTH_MAX);
   const stated = DTM_RESULT.exec(beginning)?.[1];
@@ -62,7 +65,7 @@ export function grpcBranchError(answer: GrpcAnswer): DtmError | undefined {
   switch (code) {
     case GrpcStatus.aborted:
     case PHP_FAILURE:
-      // Services older than 1.10 say ongoing so.
+      // How services built on dtm before 1.10 report ongoing.
       return details === 'ONGOING'
         ? new OngoingError()
         : new AnsweredFailure(details, recordedGrpcFailure(details));

@@ -2,7 +2,7 @@
 
 import { UsageError } from './errors.ts';
 
-/** `host:port/package.Service/Method` at its first slash. */
+/** Splits `host:port/package.Service/Method` at its first slash. */
 export function splitGrpcUrl(url: string): { readonly target: string; readonly method: string } {
   const slash = url.indexOf('/');
   if (slash <= 0 || url.includes('://')) {

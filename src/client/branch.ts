@@ -1,4 +1,4 @@
-// The branch that a service is asked to execute, as the request says it. Pure.
+// Parses the branch of an incoming call. Pure.
 //
 // Source: docs/protocol.md §4.2 and §10.4 (query parameters), §3.4 (metadata).
 
@@ -10,13 +10,13 @@ export interface BranchInfo {
   readonly transactionType: string;
   readonly branchId: string;
   readonly op: string;
-  /** Where the initiator reached the coordinator; empty in calls of the coordinator itself. */
+  /** The coordinator address that the initiator uses. Empty in the coordinator's own calls. */
   readonly dtm?: string;
-  /** Of xa: where the second phase is to be called. */
+  /** XA only: the URL for the second phase. */
   readonly phase2Url?: string;
 }
 
-/** One request for one branch. Each use of a barrier within it is counted: `01`, `02`, … */
+/** One incoming branch call. Its barrier calls are numbered `01`, `02`, … */
 export class Branch {
   readonly gid: string;
   readonly transactionType: string;
@@ -24,10 +24,7 @@ export class Branch {
   readonly op: string;
   readonly dtm: string;
   readonly phase2Url: string;
-  /**
-   * What the service does for the branch, and must wait for before it answers.
-   * @internal
-   */
+  /** The calls that the handler must await before it responds. @internal */
   readonly calls = new Calls();
   #barriers = 0;
 
@@ -53,7 +50,7 @@ export class Branch {
   }
 }
 
-/** A query string, a request line's path, a URL, or what a framework made of them. */
+/** A query string, a request path, a URL, or a framework's parsed query. */
 export type QuerySource =
   | string
   | URL
@@ -88,7 +85,7 @@ export function branchFromQuery(source: QuerySource): Branch {
   return branchFrom(parameters(source));
 }
 
-/** The metadata of grpc-js, or of anything alike. */
+/** grpc-js metadata, or a compatible object. */
 export interface MetadataSource {
   get(key: string): readonly (string | Uint8Array)[];
 }

@@ -1,16 +1,16 @@
-// The calls that a function of the program starts and must wait for. Without this a forgotten `await`
-// would let a transaction succeed while a part of it is refused, or has not even begun.
+// Tracks the calls that a user function starts. Otherwise a missing `await` would let a transaction
+// succeed while one of its branches has failed, or has not started.
 //
-// Invariant: `within` returns a value only when every call that was started in it has ended, and nobody
-// overlooked a failure of one.
+// Invariant: `within` returns a value only after every call started in it has settled, and no
+// failure went unobserved.
 
 import { messageOf, UsageError } from './errors.ts';
 
-/** Knows whether anybody waits for it: `await`, `return` and `Promise.all` all call `then`. */
+/** Records whether it is awaited: `await`, `return` and `Promise.all` all call `then`. */
 class WatchedPromise<T> extends Promise<T> {
   isAwaited = false;
 
-  /** What `then` returns is an ordinary promise. */
+  /** `then` returns a plain promise. */
   static override get [Symbol.species](): PromiseConstructor {
     return Promise;
   }
@@ -38,13 +38,13 @@ interface FailedCall extends Call {
 
 export class Calls {
   #state: 'unwatched' | 'running' | 'ended' = 'unwatched';
-  /** Each ends, and none is ever rejected. */
+  /** These promises never reject. */
   readonly #open = new Map<Call, Promise<void>>();
   readonly #failed: FailedCall[] = [];
 
   /**
-   * Starts a call that the function within which it is made must wait for. `mustSucceed`: its failure
-   * cannot be made good by catching it.
+   * Starts a call that the enclosing function must await. With `mustSucceed`, catching its failure
+   * does not let the function succeed.
    */
   start<T>(
     what: string,
@@ -73,14 +73,14 @@ export class Calls {
     return promise;
   }
 
-  /** Runs the function, waits for all that it started, and throws where it overlooked something. */
+  /** Runs the function and waits for its calls. Throws if it left one pending or unobserved. */
   async within<T>(execute: () => Promise<T>): Promise<T> {
     this.#state = 'running';
     let value: T;
     try {
       value = await execute();
     } catch (error) {
-      // Such as the first failure of a Promise.all: the others go on, and are to end before an undo.
+      // After the first failure of a Promise.all, the other calls must settle before a rollback.
       await this.#end();
       throw error;
     }

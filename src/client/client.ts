@@ -1,4 +1,4 @@
-// The client: endpoints, protocol and limits, and from it every pattern.
+// The client: its configuration, and the entry point of every pattern.
 
 import type { Branch } from './branch.ts';
 import { BranchCaller } from './branch-caller.ts';
@@ -27,24 +27,28 @@ import type { XaResource } from './xa/resource.ts';
 import { runXa, Xa } from './xa.ts';
 
 export interface ClientOptions extends Partial<FailoverOptions> {
-  /** `http://host:36789`, or for gRPC `host:36790`; any node of the cluster, best several. */
+  /** Nodes of the cluster, ideally all: `http://host:36789`, or `host:36790` for gRPC. */
   readonly endpoints: readonly string[];
   /** Default: http. */
   readonly protocol?: 'http' | 'grpc';
-  /** Of each branch that this client itself calls; default 10,000. */
+  /** Timeout of each branch call that this client makes itself. Default: 10,000. */
   readonly branchTimeoutMs?: number;
   /**
-   * Headers, or metadata, of every request to `endpoints`. A coordinator that only the request for a
-   * branch names gets none: whoever sends that request would learn them.
+   * Headers or metadata for every request to `endpoints`. They are never sent to a coordinator that
+   * an incoming call names, because its sender could steal them.
    */
   readonly headers?: HeaderSource;
   /** Sent as `authorization: Bearer …`, like `headers` only to `endpoints`. */
   readonly token?: Token;
-  /** Of the connections to `endpoints`, over HTTP and gRPC. Nobody else is shown the certificate. */
+  /**
+   * TLS for `endpoints`, over HTTP and gRPC. The client certificate is presented to nobody else.
+   */
   readonly tls?: TlsOptions;
-  /** Of gRPC to branches, and to `endpoints` unless `tls` is given; default: not encrypted. */
+  /**
+   * gRPC credentials for branches, and for `endpoints` unless `tls` is set. Default: plain text.
+   */
   readonly credentials?: Credentials;
-  /** Told of an error that another one hides; default: a warning of the process. */
+  /** Receives an error that another one masks. Default: a process warning. */
   readonly onHiddenError?: (error: unknown, doing: string) => void;
 }
 
@@ -64,7 +68,7 @@ const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {
 };
 
 const BRANCH_TIMEOUT_MS = 10_000;
-/** Other coordinators that nested branches named. */
+/** How many coordinators named by incoming calls are cached. */
 const FOREIGN_MAX = 16;
 
 function warn(error: unknown, doing: string): void {
@@ -94,17 +98,17 @@ export class DtmClient {
     return new Msg(this.#context, options);
   }
 
-  /** Prepares, runs `execute`, then submits; an error of `execute` aborts and is thrown. */
+  /** Prepares, runs `execute`, then submits. If `execute` throws, aborts and rethrows. */
   tcc<T>(execute: (tcc: Tcc) => Promise<T>, options: StartOptions = {}): Promise<T> {
     return runTcc(this.#context, execute, options);
   }
 
-  /** Prepares, runs `execute`, then submits; an error of `execute` aborts and is thrown. */
+  /** Prepares, runs `execute`, then submits. If `execute` throws, aborts and rethrows. */
   xa<T>(execute: (xa: Xa) => Promise<T>, options: StartOptions = {}): Promise<T> {
     return runXa(this.#context, execute, options);
   }
 
-  /** For a service that is itself a branch of a TCC: its own branches join the same transaction. */
+  /** Lets a TCC participant add nested branches to the same transaction. */
   tccWithin(branch: Branch): Tcc {
     const transaction = nested(branch, 'tcc');
     const { branchId: parent, calls } = branch;
@@ -117,7 +121,7 @@ export class DtmClient {
     return new Xa(this.#contextOf(branch.dtm), transaction, { parent, calls });
   }
 
-  /** A service's part of an XA transaction: both phases, as `branch.op` says. */
+  /** Serves either phase of an XA branch, according to `branch.op`. */
   xaLocal<Connection>(
     branch: Branch,
     resource: XaResource<Connection>,
@@ -132,12 +136,12 @@ export class DtmClient {
     return new WorkflowEngine(this.#context, options);
   }
 
-  /** A gid of the coordinator's; `newGid()` of this module makes one without asking. */
+  /** Gets a gid from the coordinator. The function `newGid()` generates one locally. */
   newGid(options: CallOptions = {}): Promise<string> {
     return this.#context.coordinator.newGid(options);
   }
 
-  /** What the coordinator has on record; undefined: it knows no such gid. gRPC offers no query. */
+  /** The transaction's record, or undefined for an unknown gid. HTTP only. */
   async query(gid: string, options: CallOptions = {}): Promise<TransactionRecord | undefined> {
     const { coordinator } = this.#context;
     if (coordinator instanceof HttpCoordinator) return coordinator.query(gid, options);
@@ -178,7 +182,7 @@ export class DtmClient {
     return new GrpcCoordinator({ ...options, channels, metadata: headers });
   }
 
-  /** Whoever sends the request for a branch chooses this address, so it is told nothing of who this client is. */
+  /** The sender of an incoming call chooses this address, so it gets no credentials. */
   #foreignCoordinator(address: string): Coordinator {
     const { attemptTimeoutMs, totalTimeoutMs, pauseMs, pauseMsMax } = {
       ...FAILOVER_DEFAULTS,
@@ -189,7 +193,10 @@ export class DtmClient {
     return new GrpcCoordinator({ ...options, channels: this.#channels });
   }
 
-  /** Of the coordinator that the initiator uses: this client's own, where it knows that endpoint. */
+  /**
+   * The context for the initiator's coordinator: this client's own if `dtm` is one of its
+   * endpoints.
+   */
   #contextOf(dtm: string): Context {
     const { endpoints, protocol = 'http' } = this.#options;
     const own = protocol === 'http' ? endpoints.map(httpEndpoint) : endpoints;

@@ -1,4 +1,4 @@
-// What every pattern of this client works with.
+// The context and helpers that all patterns share.
 
 import type { BranchCaller } from './branch-caller.ts';
 import { Calls } from './calls.ts';
@@ -19,16 +19,16 @@ const REASON_CHARS_MAX = 1_023;
 export interface Context {
   readonly coordinator: Coordinator;
   readonly caller: BranchCaller;
-  /** Told of an error that another one hides, such as that of an abort after a failure. */
+  /** Receives an error that another one masks, such as a failed abort after a failure. */
   readonly onHiddenError: (error: unknown, doing: string) => void;
 }
 
 export interface StartOptions extends TransactionOptions, CallOptions {
-  /** Default: a new one, made without asking the coordinator. */
+  /** The idempotency key. Default: a locally generated one. */
   readonly gid?: string;
 }
 
-/** Of all patterns: a program may use the same options for several. */
+/** The union over all patterns, so that one options object can serve several. */
 const START_OPTIONS: FieldsOf<
   StartOptions & { readonly concurrent: boolean; readonly delaySeconds: number }
 > = {
@@ -55,7 +55,7 @@ export interface Started {
 
 /** Where the branches of a TCC or XA transaction are called. */
 export interface Surroundings {
-  /** The branch within which these are nested; absent: none. */
+  /** The branch under which these are nested, if any. */
   readonly parent?: string;
   readonly calls: Calls;
   readonly signal?: AbortSignal | undefined;
@@ -71,8 +71,8 @@ export function started(transactionType: TransactionType, options: StartOptions)
 }
 
 /**
- * How the coordinator calls branches whose URL does not say. Undefined for nested branches: only whoever began
- * the transaction knows.
+ * The protocol for branches whose URL does not imply one. Undefined for nested branches, because
+ * only the initiator knows it.
  */
 export function branchProtocolOf(
   { coordinator }: Context,
@@ -83,7 +83,7 @@ export function branchProtocolOf(
   return coordinator.protocol === 'grpc' ? 'grpc' : (options.branchProtocol ?? 'http');
 }
 
-/** Aborts for `cause`, which is what the caller is told; the coordinator's timeout does the rest. */
+/** Best-effort abort. The caller gets `cause`, and the coordinator's timeout is the fallback. */
 export async function abortAfter(
   context: Context,
   transaction: Started,
@@ -98,8 +98,8 @@ export async function abortAfter(
 }
 
 /**
- * Prepares, runs `execute`, then submits; an error of `execute` aborts and is thrown, and so does a call
- * that it did not wait for. When the submit itself has an unknown outcome nothing is aborted.
+ * Prepares, runs `execute`, then submits. Aborts and throws if `execute` throws or leaves a call
+ * unawaited. A submit with an unknown outcome is not aborted.
  */
 export async function runAndSubmit<T>(
   context: Context,

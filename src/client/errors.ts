@@ -1,15 +1,14 @@
-// Every error of the client: a stable code, and whether what was asked for may have been done.
+// The client's errors. Each has a stable code, and says whether the request may have taken effect.
 //
-// A business failure (FailureError) comes only from a participant or from the application's own code.
-// What the coordinator says about a transaction is a RefusedError: it never makes a workflow or a
-// message roll back by itself.
+// A FailureError comes only from a participant or from application code. The coordinator's
+// rejections are RefusedErrors, which never roll back a workflow or a message by themselves.
 
 import type { TransactionRecord } from './transaction-record.ts';
 
-/** `none`: certainly not done. `unknown`: may have been done; repeat with the same gid. */
+/** `none`: nothing was done. `unknown`: it may have taken effect, so retry with the same gid. */
 export type Outcome = 'none' | 'unknown';
 
-/** Of a request that was sent more than once: what one attempt may have done, no later one undoes. */
+/** Combines the outcomes of two attempts. `unknown` is sticky. */
 export function joined(earlier: Outcome, latest: Outcome): Outcome {
   return earlier === 'unknown' ? 'unknown' : latest;
 }
@@ -44,7 +43,7 @@ export abstract class DtmError extends Error {
   }
 }
 
-/** A business failure: the transaction is to be rolled back. A service answers 409 or ABORTED. */
+/** A business failure, which rolls the transaction back. Sent as 409 or ABORTED. */
 export class FailureError extends DtmError {
   override readonly name = 'FailureError';
   readonly code = 'FAILURE';
@@ -55,8 +54,8 @@ export class FailureError extends DtmError {
 }
 
 /**
- * A failure that a service answered, with what a workflow records of it: the bytes that dtm's other
- * clients record for the same answer.
+ * A service's failure, with the bytes that a workflow records for it. They match those of dtm's
+ * other clients.
  */
 export class AnsweredFailure extends FailureError {
   readonly recorded: Uint8Array;
@@ -67,7 +66,7 @@ export class AnsweredFailure extends FailureError {
   }
 }
 
-/** Not finished yet: ask again later. A service answers 425 or FAILED_PRECONDITION. */
+/** Still in progress: poll again later. Sent as 425 or FAILED_PRECONDITION. */
 export class OngoingError extends DtmError {
   override readonly name = 'OngoingError';
   readonly code = 'ONGOING';
@@ -78,13 +77,13 @@ export class OngoingError extends DtmError {
 }
 
 /**
- * The coordinator's answer about the transaction: its state does not allow the request, or a waiting submit
- * did not end in success. Outcome unknown: the transaction may go on (docs/protocol.md §5.4).
+ * The transaction's state forbids the request, or a waiting submit did not succeed. With the
+ * outcome `unknown`, the transaction may still succeed (docs/protocol.md §5.4).
  */
 export class RefusedError extends DtmError {
   override readonly name = 'RefusedError';
   readonly code = 'REFUSED';
-  /** What the coordinator had on record afterwards. Undefined: it could not be asked, as over gRPC. */
+  /** The coordinator's record afterwards. Undefined if it could not be queried, as over gRPC. */
   readonly transaction: TransactionRecord | undefined;
 
   constructor(
@@ -92,7 +91,7 @@ export class RefusedError extends DtmError {
     outcome: Outcome,
     more: { readonly transaction?: TransactionRecord; readonly cause?: unknown } = {},
   ) {
-    // A reason that was nothing but the word leaves the colon before it. Behind the word may stand more.
+    // A reason that is only the word FAILURE leaves a dangling colon. Details may follow the word.
     super(
       message.replace(/(^|:?\s+)FAILURE(?=$| \()/, '').replace(/:\s*$/, ''),
       outcome,
@@ -103,14 +102,16 @@ export class RefusedError extends DtmError {
 }
 
 /**
- * The gid belongs to another transaction, or to an earlier call whose content cannot be compared with that
- * of this one. Nothing of this call was done, and nothing will be: the status of the gid says nothing about
- * it. Where the program repeated a payment, the one on record may be that payment.
+ * The gid belongs to another transaction, or to an earlier call whose content cannot be compared.
+ * This call did nothing, and the gid's status says nothing about it. If this was the retry of a
+ * payment, the recorded transaction may be that payment.
  */
 export class GidTakenError extends DtmError {
   override readonly name = 'GidTakenError';
   readonly code = 'GID_TAKEN';
-  /** What has the gid, with the URLs and payloads of its branches. Undefined: over gRPC, or of a workflow. */
+  /**
+   * The transaction that has the gid, with its branches. Undefined over gRPC, and for a workflow.
+   */
   readonly transaction: TransactionRecord | undefined;
 
   constructor(
@@ -122,13 +123,13 @@ export class GidTakenError extends DtmError {
   }
 }
 
-/** The coordinator cannot carry out what the request says: repeating it changes nothing. */
+/** The coordinator rejected the request as invalid. Not retryable. */
 export class InvalidRequestError extends DtmError {
   override readonly name = 'InvalidRequestError';
   readonly code = 'INVALID_REQUEST';
 }
 
-/** The coordinator answered with an error that no other node would answer differently. */
+/** Any other error response, which another node would also give. */
 export class CoordinatorError extends DtmError {
   override readonly name = 'CoordinatorError';
   readonly code = 'COORDINATOR';
@@ -141,7 +142,7 @@ export class CoordinatorError extends DtmError {
   }
 }
 
-/** No endpoint answered in time. */
+/** No endpoint responded in time. */
 export class UnavailableError extends DtmError {
   override readonly name = 'UnavailableError';
   readonly code = 'UNAVAILABLE';
@@ -163,7 +164,7 @@ export class BranchError extends DtmError {
   }
 }
 
-/** The barrier of a message says that this was done, or refused, before. */
+/** The message's barrier was already committed or rolled back. */
 export class DuplicateError extends DtmError {
   override readonly name = 'DuplicateError';
   readonly code = 'DUPLICATE';
@@ -173,7 +174,7 @@ export class DuplicateError extends DtmError {
   }
 }
 
-/** The commit of a local transaction was sent, and its answer did not arrive or said no. */
+/** A local commit was sent, but failed or got no response. */
 export class CommitUnknownError extends DtmError {
   override readonly name = 'CommitUnknownError';
   readonly code = 'COMMIT_UNKNOWN';
@@ -183,7 +184,7 @@ export class CommitUnknownError extends DtmError {
   }
 }
 
-/** A database has ended an XA branch otherwise than it was decided, or has lost it. It takes an operator. */
+/** The database lost an XA branch, or finished it against the decision. It needs an operator. */
 export class XaOutcomeError extends DtmError {
   override readonly name = 'XaOutcomeError';
   readonly code = 'XA_OUTCOME';
@@ -194,8 +195,8 @@ export class XaOutcomeError extends DtmError {
 }
 
 /**
- * The function of a workflow takes other steps than those on record. The workflow is neither ended nor rolled
- * back: it goes on when code runs that fits the record.
+ * A workflow's steps differ from its record. It is neither finished nor rolled back, and resumes
+ * when matching code is deployed.
  */
 export class NondeterminismError extends DtmError {
   override readonly name = 'NondeterminismError';
@@ -206,7 +207,7 @@ export class NondeterminismError extends DtmError {
   }
 }
 
-/** Another run has taken the workflow over, or it has ended: this run takes no further step. */
+/** Another run took over the workflow, or it has finished. This run takes no further step. */
 export class LeaseLostError extends DtmError {
   override readonly name = 'LeaseLostError';
   readonly code = 'LEASE_LOST';
@@ -216,7 +217,7 @@ export class LeaseLostError extends DtmError {
   }
 }
 
-/** The program uses the client wrongly: repeating it changes nothing. */
+/** The client was used incorrectly. Not retryable. */
 export class UsageError extends DtmError {
   override readonly name = 'UsageError';
   readonly code = 'USAGE';
@@ -226,17 +227,14 @@ export class UsageError extends DtmError {
   }
 }
 
-/**
- * The texts of failures end in the word FAILURE (docs/protocol.md §5.12). The message of an error leaves it
- * out.
- */
+/** Strips the trailing result word (docs/protocol.md §5.12) for an error message. */
 function withoutWord(text: string, word: string): string {
   const bare = word.trim();
   if (text === bare) return '';
   return text.endsWith(word) ? text.slice(0, -word.length) : text;
 }
 
-/** The reason as dtm's clients write it: with the word at its end. */
+/** The reason as dtm's clients write it, ending in FAILURE. */
 export function failureText(error: FailureError): string {
   return error.message + FAILURE_WORD;
 }

@@ -11,7 +11,7 @@ const GID_CHARS = 22;
 const CHILDREN_MAX = 99;
 const PARENT_CHARS_MAX = 19;
 
-/** The text of a UUID in base 57, as the server's newGid makes it. */
+/** Encodes a UUID in base 57, like the server's newGid. */
 export function gidOfUuid(uuid: string): string {
   let number = BigInt(`0x${uuid.replaceAll('-', '')}`);
   const base = BigInt(ALPHABET.length);
@@ -23,7 +23,7 @@ export function gidOfUuid(uuid: string): string {
   return text;
 }
 
-/** A new gid, without asking a server: the first request can be repeated with it. */
+/** Generates a gid locally, so that even the first request can be retried. */
 export function newGid(): string {
   return gidOfUuid(randomUUID());
 }

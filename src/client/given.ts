@@ -1,5 +1,5 @@
-// What a program gives is checked where it is given: plain JavaScript has no types, and what the
-// coordinator refuses was already sent. Every message names the option, what is allowed and the value.
+// Validates arguments at the call site, for untyped callers and before anything is sent. Every
+// message names the option, what is allowed, and the value.
 
 import { UsageError } from './errors.ts';
 
@@ -14,7 +14,7 @@ function shown(value: unknown): string {
   try {
     text = JSON.stringify(value);
   } catch {
-    // It refers to itself: its kind must do.
+    // The value is circular, so show only its type.
   }
   text ??= value === undefined ? 'undefined' : typeof value;
   return text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)}…` : text;
@@ -32,7 +32,7 @@ export function checkText(value: unknown, option: string, allowed = 'text'): voi
   if (typeof value !== 'string') throw refused(option, allowed, value);
 }
 
-/** Of what is called: an empty text is a success without a call, and must be meant. */
+/** An empty URL succeeds without a call, so it must be explicit. */
 export function checkUrl(
   value: unknown,
   option: string,
@@ -44,21 +44,17 @@ export function checkUrl(
   }
 }
 
-/**
- * Of what the coordinator calls. It would refuse such a branch, but only the client can name the option that
- * helps.
- */
+/** The coordinator would also reject such a URL, but only the client can name the option to set. */
 export function checkCallable(url: string, option: string, protocol: string | undefined): void {
   if (url === '' || protocol !== 'http' || /^https?:\/\//.test(url)) return;
   throw refused(option, "an HTTP URL, unless the transaction has branchProtocol: 'grpc'", url);
 }
 
-/** The names of all fields of T: the compiler sees to it that none is forgotten. */
+/** All field names of T, checked for exhaustiveness by the compiler. */
 export type FieldsOf<T> = Readonly<Record<keyof T, true>>;
 
 /**
- * A misspelt field would be ignored: a step with `compensation` in place of `compensate` would never be
- * undone.
+ * Rejects unknown fields: a step with `compensation` instead of `compensate` would never be undone.
  */
 function checkFields(given: object, what: string, known: Readonly<Record<string, true>>): void {
   const unknown = Object.keys(given).find((name) => !Object.hasOwn(known, name));
@@ -85,7 +81,7 @@ function checkCount(value: unknown, option: string): void {
   throw refused(option, 'a whole number from 0 on', value);
 }
 
-/** `isPause`: 0 means none; a timeout of 0 would let nothing happen. */
+/** Zero is valid only for a backoff (`isPause`), not for a timeout. */
 function checkDuration(value: unknown, option: string, isPause = false): void {
   if (value === undefined || (isPause && value === 0)) return;
   if (typeof value === 'number' && value > 0 && Number.isFinite(value)) return;
@@ -97,7 +93,7 @@ function checkOneOf(value: unknown, option: string, allowed: readonly string[]):
   throw refused(option, allowed.join(' or '), value);
 }
 
-/** The options of one transaction, of whichever pattern. */
+/** Validates the options of a transaction of any pattern. */
 export function checkStartOptions(given: unknown, fields: Readonly<Record<string, true>>): void {
   const options = checkObject(given, 'the options of a transaction');
   checkFields(options, 'the options of a transaction', fields);
@@ -131,7 +127,7 @@ export function checkSteps(value: unknown, option: string): void {
   throw refused(option, 'a list of their numbers, such as [0, 1]', value);
 }
 
-/** A step or branch; what its fields hold is checked by its pattern. */
+/** Checks the field names of a step or branch. Its pattern checks the values. */
 export function checkStep<T extends object>(given: T, what: string, fields: FieldsOf<T>): void {
   checkFields(checkObject(given, what), what, fields);
 }

@@ -1,6 +1,6 @@
-// A client of dtm's protocol, for Assent and for any other server of it: the patterns for initiators,
-// barriers and answers for services. It stands alone: nothing of the server is in it, and the drivers
-// of databases and of gRPC are the application's own.
+// A client for Assent and dtm: the patterns for initiators, and barriers and responses for
+// participants. It imports no server code, and the application supplies the database and gRPC
+// drivers.
 
 export {
   type BranchGrpcStatus,

@@ -18,7 +18,7 @@ export interface MsgStep {
 }
 
 export interface MsgOptions extends StartOptions {
-  /** All steps at once. gRPC has no field for it. */
+  /** Calls all receivers at once. Not available over gRPC. */
   readonly concurrent?: boolean;
   readonly delaySeconds?: number;
 }
@@ -54,7 +54,7 @@ export class Msg {
     return this;
   }
 
-  /** To every subscriber that the topic has when the message is prepared or submitted. */
+  /** Sends to the topic's subscribers at the time the message is prepared or submitted. */
   addTopic(topic: string, ...given: readonly [payload?: Payload]): this {
     checkText(topic, 'topic');
     const action = `topic://${topic}`;
@@ -71,10 +71,10 @@ export class Msg {
   }
 
   /**
-   * Prepares, runs `business`, which commits under the barrier of the branch it is given, and submits.
-   * A FailureError of `business` aborts; any other error asks `queryPrepared` whether it committed,
-   * and leaves the message to the coordinator when that is not known. The error is thrown in any case.
-   * An error of the submit that follows a success undoes nothing: the coordinator checks back, and sends.
+   * Prepares, runs `business`, and submits. `business` must commit under the barrier of the branch
+   * that it gets. A FailureError aborts the message. After any other error, `queryPrepared`
+   * decides, or the coordinator does if that fails too. The error is always rethrown. If only the
+   * submit fails, the coordinator checks back and delivers.
    */
   async doAndSubmit<T>(
     queryPrepared: string,
@@ -95,7 +95,7 @@ export class Msg {
     return value;
   }
 
-  /** The caller's signal no longer counts: what the local transaction did is to be followed. */
+  /** Ignores the caller's signal, because the message must follow the local transaction. */
   async #endAfter(error: unknown, queryPrepared: string): Promise<void> {
     const failed = error instanceof FailureError || (await this.#checkBack(queryPrepared));
     if (failed === undefined) return;
@@ -107,7 +107,7 @@ export class Msg {
     }
   }
 
-  /** Whether the local transaction was rolled back; undefined: not known. */
+  /** Whether the local transaction was rolled back, or undefined if unknown. */
   async #checkBack(queryPrepared: string): Promise<boolean | undefined> {
     const { coordinator, caller, onHiddenError } = this.#context;
     const { gid, transactionType, options } = this.#transaction;
@@ -121,7 +121,7 @@ export class Msg {
         method: 'GET',
         headers: options.branchHeaders,
       });
-      // Without an address nobody was asked.
+      // Without a URL there was no check-back.
       return queryPrepared === '' ? undefined : false;
     } catch (error) {
       if (error instanceof FailureError) return true;

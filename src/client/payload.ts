@@ -1,12 +1,12 @@
-// What a branch is sent: bytes as they are, anything else as JSON.
+// Encodes payloads: bytes unchanged, anything else as JSON.
 //
-// JSON.stringify says nothing about what JSON cannot hold: a promise becomes {}, NaN becomes null, and an
-// undefined field disappears. A branch would then be asked to move no amount at all. Such a payload is
-// refused, in the same single walk that writes the text.
+// JSON.stringify silently turns a promise into {} and NaN into null, and drops undefined fields, so
+// a branch could get a transfer without an amount. Such payloads are rejected during serialization,
+// in the same pass.
 
 import { messageOf, UsageError } from './errors.ts';
 
-/** What goes to a branch: bytes as they are, anything else as JSON. */
+/** A branch's request body. Bytes are sent unchanged, anything else as JSON. */
 export type Payload = unknown;
 
 const PATH_CHARS_MAX = 200;
@@ -14,7 +14,7 @@ const PLAIN_KEY = /^[\p{L}_$][\p{L}\p{N}_$]*$/u;
 
 type Holder = Readonly<Record<string, unknown>>;
 
-/** Undefined: JSON can hold it. */
+/** Why JSON cannot represent the value, or undefined if it can. */
 function whyNot(given: unknown, value: unknown): string | undefined {
   switch (typeof value) {
     case 'number':
@@ -32,7 +32,7 @@ function whyNot(given: unknown, value: unknown): string | undefined {
   }
 }
 
-/** A date that is none says null of itself. */
+/** An invalid Date serializes as null. */
 function whyNull(given: unknown): string | undefined {
   return given === null ? undefined : `an invalid ${nameOf(given)}`;
 }
@@ -60,7 +60,7 @@ function nameOf(value: unknown): string {
   return typeof name === 'string' && name !== '' ? name : typeof value;
 }
 
-/** Where each object of a payload was found, so that only an error needs the whole path. */
+/** Parent links, so that a value's path is built only for an error. */
 class Places {
   readonly #found = new Map<object, { readonly holder: object; readonly key: string }>();
 
@@ -73,7 +73,7 @@ class Places {
     let place: { readonly holder: object; readonly key: string } | undefined = { holder, key };
     while (place !== undefined) {
       const next = this.#found.get(place.holder);
-      // What holds the payload itself was found nowhere.
+      // The root's holder has no place.
       if (next !== undefined) parts.push(step(place.holder, place.key));
       place = next;
     }
@@ -106,15 +106,14 @@ function jsonText(payload: unknown): string {
 }
 
 /**
- * Of a step or a branch. Without a payload it is the JSON text null, as dtm's Go client sends it: branches
- * are always POSTed.
+ * A missing payload is sent as `null`, as by dtm's Go client, so that branches are always POSTed.
  */
 export function payloadBytes(given: { readonly payload?: Payload }): Uint8Array {
   const payload = 'payload' in given ? given.payload : null;
   return payload instanceof Uint8Array ? payload : new TextEncoder().encode(jsonText(payload));
 }
 
-/** HTTP carries payloads as JSON strings, which hold no bytes that are not UTF-8. */
+/** HTTP carries payloads as JSON strings, so they must be valid UTF-8. */
 export function payloadText(payload: Uint8Array, what: string): string {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(payload);

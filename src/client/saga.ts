@@ -17,7 +17,7 @@ export interface SagaStep {
 }
 
 export interface SagaOptions extends StartOptions {
-  /** Steps start as soon as those they come after have succeeded. */
+  /** Starts each step as soon as its `runAfter` dependencies have succeeded. */
   readonly concurrent?: boolean;
 }
 

@@ -54,9 +54,9 @@ export class Tcc {
     return this.#transaction.gid;
   }
 
-  /** Registers the branch, then tries it: a try is never made that nobody would cancel. */
+  /** Registers the branch before it calls the try, so that every try can be cancelled. */
   callBranch(branch: TccBranch): Promise<BranchReply> {
-    // Who catches the failure of a try and goes on would have it confirmed.
+    // If the caller caught a failed try and continued, that branch would be confirmed.
     const what = `the try of a branch of ${this.gid}`;
     return this.#calls.start(what, () => this.#callBranch(branch), { mustSucceed: true });
   }

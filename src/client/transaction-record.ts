@@ -1,4 +1,4 @@
-// What a coordinator has on record of a transaction, as `query` shows it. Pure.
+// The transaction record that `query` returns. Pure.
 //
 // Source: docs/protocol.md §1.5.
 
@@ -11,13 +11,13 @@ export interface TransactionRecord {
   readonly gid: string;
   readonly transactionType: TransactionType;
   readonly status: TransactionStatus;
-  /** Empty: none was given, or it was not rolled back. */
+  /** Empty if none was given, or if there was no rollback. */
   readonly rollbackReason: string;
-  /** What must happen next, in words. Only Assent says this, and all that is optional below. */
+  /** What must happen next. This and the optional fields below are Assent only. */
   readonly waitingFor?: string;
-  /** Of the branch that holds the transaction up, or because of which it was given up. */
+  /** The error of the branch that blocks the transaction, or that caused its rollback. */
   readonly lastError?: string;
-  /** After a forced stop: the branches that did something, or may have, and were not compensated. */
+  /** After a forced stop: the branches that may have taken effect and were not compensated. */
   readonly notUndone: readonly string[];
   /** In the order of their creation. */
   readonly branches: readonly BranchRecord[];
@@ -27,7 +27,7 @@ export interface BranchRecord {
   readonly branchId: string;
   readonly op: string;
   readonly url: string;
-  /** What it is sent. Undefined: nothing, or too much for the answer. */
+  /** Undefined if it is empty, or too large for the response. */
   readonly payload?: Uint8Array;
   readonly status: 'prepared' | 'succeed' | 'failed';
   /** How often it was called. */
@@ -86,14 +86,14 @@ function textField<Key extends string>(key: Key, value: unknown): { readonly [K 
   return typeof value === 'string' ? ({ [key]: value } as { readonly [K in Key]: string }) : {};
 }
 
-/** Never empty where there is something: a very long answer leaves the list out, and says so. */
+/** Non-empty also if a truncated response omitted the list. */
 function notUndoneOf({ not_undone: branchIds, omitted }: JsonObject): readonly string[] {
   if (Array.isArray(branchIds)) return branchIds.map(textOf);
   const isOmitted = Array.isArray(omitted) && omitted.includes('not_undone');
   return isOmitted ? ['more branches than the answer has room for'] : [];
 }
 
-/** Undefined: this is no transaction. */
+/** Undefined if the value is not a transaction. */
 export function parseTransactionRecord(
   gid: string,
   transaction: JsonObject,

@@ -1,4 +1,4 @@
-// A transaction as the application describes it, before any protocol. Pure.
+// A transaction as the application describes it, independent of the transport. Pure.
 //
 // Source: docs/protocol.md §1.3 (fields), §5.3 (options).
 
@@ -9,19 +9,22 @@ export type TransactionType = 'saga' | 'tcc' | 'msg' | 'xa' | 'workflow';
 
 /** Durations are whole seconds: the protocol has no finer unit. */
 export interface TransactionOptions {
-  /** Answer only when the transaction has ended, or a first attempt has. */
+  /** Wait until the transaction has finished, or each branch was tried once. */
   readonly waitResult?: boolean;
   readonly timeoutToFailSeconds?: number;
-  /** Of each call that the coordinator makes to a branch. */
+  /** Timeout of each branch call that the coordinator makes. */
   readonly requestTimeoutSeconds?: number;
   readonly retryIntervalSeconds?: number;
   /** Headers or metadata of every call to a branch. */
   readonly branchHeaders?: Readonly<Record<string, string>>;
-  /** Saga: give up, and compensate, after this many repetitions. */
+  /** Saga only: roll back after this many retries. */
   readonly retryLimit?: number;
-  /** Assent only: when one call was repeated so often, park the transaction until an operator retries it. */
+  /** Assent only: after this many retries of one call, park the transaction for an operator. */
   readonly parkAfterRetries?: number;
-  /** Assent only: in place of `requestTimeoutSeconds` for some branches or calls, such as `{ '01': 30, '02.compensate': 5 }`. */
+  /**
+   * Assent only: overrides `requestTimeoutSeconds` for some branches or ops, such as `{ '01': 30,
+   * '02.compensate': 5 }`.
+   */
   readonly stepTimeoutSeconds?: Readonly<Record<string, number>>;
   /**
    * How the coordinator calls branches whose URL does not say: `grpc` for host:port/service/method,
@@ -46,7 +49,7 @@ export interface TransactionRequest {
   readonly queryPrepared?: string;
   readonly rollbackReason?: string;
   readonly concurrent?: boolean;
-  /** Of a workflow: the id of the run, and with a submit how it ended. */
+  /** Workflow only: the run's id, and in a submit its result. */
   readonly requestExtra?: Readonly<Record<string, string>>;
 }
 
@@ -76,8 +79,8 @@ export function withOptionHeaders(options: TransactionOptions): TransactionOptio
 export function checkGid(gid: string): string {
   checkText(gid, 'gid', 'text that is not empty');
   if (gid === '') throw new UsageError('the gid is empty');
-  // The coordinator deletes these characters from gids over HTTP (docs/protocol.md §1.1). The client would
-  // then not find its transaction.
+  // The coordinator strips these characters over HTTP (docs/protocol.md §1.1), so the client would
+  // not find its transaction.
   if (/[\n\r;]/.test(gid)) throw new UsageError('a gid has no line breaks and no semicolons');
   return gid;
 }

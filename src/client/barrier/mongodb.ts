@@ -1,4 +1,4 @@
-// The barrier on MongoDB, with `mongodb`: needs a replica set, as transactions do.
+// The barrier on MongoDB, with `mongodb`. Transactions need a replica set.
 //
 // Source: docs/protocol.md §10.3.
 
@@ -17,7 +17,7 @@ import {
 import type { Barrier } from './sql-barrier.ts';
 import { checkTable, DEFAULT_TABLE } from './table.ts';
 
-/** What is used of mongodb's ClientSession. */
+/** The subset of mongodb's ClientSession that is used. */
 export interface MongoSession {
   startTransaction(options?: {
     readonly writeConcern: { readonly w: 'majority' };
@@ -44,17 +44,17 @@ const DUPLICATE_KEY = 11_000;
 /** The index exists under another name. */
 const INDEX_OPTIONS_CONFLICT = 85;
 const UNAUTHORIZED = 13;
-/** A transaction that MongoDB asks to have repeated is tried for this long, with exponential backoff. */
+/** Transient transaction errors are retried for this long, with exponential backoff. */
 const RETRY_MS_MAX = 20_000;
 const PAUSE_MS_MIN = 5;
 const PAUSE_MS_MAX = 250;
 const TRANSIENT = 'TransientTransactionError';
 const UNKNOWN_COMMIT = 'UnknownTransactionCommitResult';
-/** A row that a fail-over of the replica set could take back would decide nothing. */
+/** A row must survive a failover of the replica set. */
 const DURABLE = { writeConcern: { w: 'majority' } } as const;
-/** A transaction reads from the primary, whatever the client prefers. */
+/** Transactions read from the primary, whatever the client's read preference. */
 const TRANSACTION = { ...DURABLE, readPreference: 'primary' } as const;
-/** What a majority does not have yet may still be taken back; a secondary may be behind. */
+/** Data that is not on a majority can be rolled back, and a secondary can be stale. */
 const SETTLED = { readConcern: { level: 'majority' }, readPreference: 'primary' } as const;
 
 function keyOf({ gid, branchId, op, barrierId }: BarrierRow) {
@@ -85,7 +85,7 @@ async function retrying<T>(
   }
 }
 
-/** Also at the commit, this label says that nothing of the transaction is left. */
+/** Even at the commit, this label means that the transaction had no effect. */
 function isTransient(error: unknown): boolean {
   return hasLabel(error instanceof CommitUnknownError ? error.cause : error, TRANSIENT);
 }
@@ -110,7 +110,7 @@ export class MongoBarrier<Session extends MongoSession> implements Barrier<Sessi
     this.#collection = client.db(database).collection(collection);
   }
 
-  /** Creates the unique index. The first use of the barrier does so too, if it has the right. */
+  /** Creates the unique index. The first barrier call does so too, if it has the privilege. */
   async createIndex(): Promise<void> {
     const keys = { gid: 1, branch_id: 1, op: 1, barrier_id: 1 } as const;
     await this.#collection.createIndex(keys, { unique: true, name: 'uniq_barrier' });
@@ -140,7 +140,10 @@ export class MongoBarrier<Session extends MongoSession> implements Barrier<Sessi
     });
   }
 
-  /** Without the index the barrier is slow, and holds only among clients that make the `_id` from the key. */
+  /**
+   * Without the index the barrier is slow, and safe only among clients that derive `_id` from the
+   * key.
+   */
   #ensureIndex(): Promise<void> {
     this.#indexed ??= this.createIndex().catch((error: unknown) => {
       if (hasCode(error, INDEX_OPTIONS_CONFLICT)) return;
@@ -156,7 +159,7 @@ export class MongoBarrier<Session extends MongoSession> implements Barrier<Sessi
     try {
       await this.#insert(row, undefined);
     } catch (error) {
-      // The business committed between the look and the insert: its row is read below.
+      // The sender committed between the read and the insert. Its row is read below.
       if (!hasCode(error, DUPLICATE_KEY)) throw error;
     }
     const found = await this.#collection.findOne(keyOf(row), SETTLED);
@@ -179,13 +182,13 @@ export class MongoBarrier<Session extends MongoSession> implements Barrier<Sessi
       if (why !== undefined) return { kind: 'skipped', why };
       return { kind: 'done', value: await business(session) };
     } catch (error) {
-      // Ending the session aborts as well: only the first error is of interest.
+      // Ending the session also aborts, and only the first error matters.
       await session.abortTransaction().catch(() => undefined);
       throw error;
     }
   }
 
-  /** Looks first: a duplicate key would abort the whole transaction. */
+  /** Reads first, because a duplicate key would abort the whole transaction. */
   async #insert(row: BarrierRow, session: Session | undefined): Promise<boolean> {
     const found = await this.#collection.findOne(
       keyOf(row),

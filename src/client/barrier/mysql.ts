@@ -12,7 +12,7 @@ import {
   keyValues,
 } from './table.ts';
 
-/** What is used of mysql2's PoolConnection. */
+/** The subset of mysql2's PoolConnection that is used. */
 export interface MysqlConnection {
   query(sql: string, values?: unknown[]): Promise<[unknown, unknown]>;
   release(): void;
@@ -22,7 +22,7 @@ export interface MysqlPool<Connection> {
   getConnection(): Promise<Connection>;
 }
 
-/** Flags in the status that the server sends with each answer. */
+/** Server status flags, sent with each response. */
 const IN_TRANSACTION = 1;
 const AUTOCOMMIT = 2;
 const SAVEPOINT = 'assent_barrier';
@@ -33,8 +33,8 @@ export function hasErrno(error: unknown, errno: number): boolean {
 }
 
 /**
- * The last column of each row, as text. The options of the pool decide on the shape of a row (`rowsAsArray`,
- * `nestTables`) and on the types of its values (`bigNumberStrings`, `typeCast`).
+ * The last column of each row, as a string. Pool options change the shape of rows (`rowsAsArray`,
+ * `nestTables`) and the types of values (`bigNumberStrings`, `typeCast`).
  */
 export async function lastColumn(connection: MysqlConnection, sql: string): Promise<string[]> {
   const last = (value: unknown): string =>
@@ -45,7 +45,10 @@ export async function lastColumn(connection: MysqlConnection, sql: string): Prom
   return (rows as readonly unknown[]).map(last);
 }
 
-/** mysql2 pastes parameters into the text, with backslashes that escape nothing under NO_BACKSLASH_ESCAPES. */
+/**
+ * mysql2 interpolates parameters with backslash escapes, which are unsafe under
+ * NO_BACKSLASH_ESCAPES.
+ */
 function literal(text: string): string {
   return `_utf8mb4 X'${Buffer.from(text).toString('hex')}'`;
 }
@@ -55,7 +58,7 @@ function numberOf(header: unknown, key: string): number | undefined {
   return typeof value === 'number' || typeof value === 'string' ? Number(value) : undefined;
 }
 
-/** MySQL compares texts as if they were padded with blanks: such an id would be a repeat of another. */
+/** MySQL ignores trailing spaces in comparisons, so such an id would collide with another. */
 function checkBlanks({ gid, branchId }: BarrierRow): void {
   if (!gid.endsWith(' ') && !branchId.endsWith(' ')) return;
   throw new UsageError('a barrier on MySQL takes no gids and no branch ids that end in a blank');
@@ -73,7 +76,8 @@ class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Con
 
   async begin(): Promise<void> {
     const [header] = await this.connection.query('START TRANSACTION');
-    // Without autocommit a new transaction begins unseen when this one ends, but it lacks the savepoint.
+    // Without autocommit a new transaction starts implicitly when this one ends, but lacks the
+    // savepoint.
     this.#hasSavepoint = ((numberOf(header, 'serverStatus') ?? AUTOCOMMIT) & AUTOCOMMIT) === 0;
     if (this.#hasSavepoint) await this.connection.query(`SAVEPOINT ${SAVEPOINT}`);
   }
@@ -89,8 +93,8 @@ class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Con
   }
 
   /**
-   * A deadlock whose error the business hid, or a statement that commits implicitly, has ended the
-   * transaction: the barrier row may be lost while later statements are kept.
+   * Detects a transaction that ended early, by a swallowed deadlock or an implicit commit. The
+   * barrier row may then be lost while later statements are kept.
    */
   async commit(): Promise<void> {
     if (!(await this.#isStillOpen())) {
@@ -133,7 +137,7 @@ export async function openMysqlSession<Connection extends MysqlConnection>(
   return new MysqlSession(await pool.getConnection(), table);
 }
 
-/** `mysqlBarrier<PoolConnection>(pool)` gives the business mysql2's own type. */
+/** Call it as `mysqlBarrier<PoolConnection>(pool)` to give the handler mysql2's own type. */
 export function mysqlBarrier<Connection extends MysqlConnection = MysqlConnection>(
   pool: MysqlPool<NoInfer<Connection>>,
   { table = DEFAULT_TABLE }: { readonly table?: string } = {},

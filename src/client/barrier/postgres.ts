@@ -9,7 +9,7 @@ interface ErrorSource {
   on?(event: 'error', listener: () => void): unknown;
 }
 
-/** What is used of pg's PoolClient. */
+/** The subset of pg's PoolClient that is used. */
 export interface PgConnection extends ErrorSource {
   query(text: string, values?: unknown[]): Promise<PgResult>;
   release(destroy?: boolean): void;
@@ -26,8 +26,9 @@ export interface PgPool<Connection> extends ErrorSource {
 const watched = new WeakSet<ErrorSource>();
 
 /**
- * When the server goes away, pg emits `error`: on a client that is checked out, and on the pool for an idle one.
- * Without a listener that ends the process. The next query fails in any case, and the pool drops the client.
+ * When the server disconnects, pg emits `error` on a checked-out client, or on the pool for an idle
+ * one. Without a listener that crashes the process. The next query fails anyway, and the pool drops
+ * the client.
  */
 export function surviveErrorsOf(source: ErrorSource): void {
   if (watched.has(source)) return;
@@ -68,7 +69,7 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
     return rows[0]?.['reason'];
   }
 
-  /** After a statement that failed, and whose error the business hid, COMMIT answers ROLLBACK. */
+  /** If the handler swallowed a failed statement, COMMIT returns ROLLBACK. */
   async commit(): Promise<void> {
     const { command } = await this.connection.query('COMMIT');
     if (command === 'COMMIT') return;
@@ -86,7 +87,7 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
   }
 }
 
-/** `postgresBarrier<PoolClient>(pool)` gives the business pg's own type. */
+/** Call it as `postgresBarrier<PoolClient>(pool)` to give the handler pg's own type. */
 export function postgresBarrier<Connection extends PgConnection = PgConnection>(
   pool: PgPool<NoInfer<Connection>>,
   { table = DEFAULT_TABLE }: { readonly table?: string } = {},

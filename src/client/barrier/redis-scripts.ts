@@ -1,18 +1,19 @@
-// The Lua scripts of the barrier on Redis.
+// The Lua scripts of the Redis barrier.
 //
 // Invariants
-//   R1. Redis does not roll a script back. So a change is recorded after it was made, and taken back if it cannot
-//       be recorded.
-//   R2. No key is written that Redis may evict. A `volatile-*` policy evicts keys with a TTL, so there they get
-//       none: a sorted set has their times, and each write deletes a few that are over. An `allkeys-*` policy is
-//       refused. The policy is read from INFO, because managed servers disable CONFIG.
+//   R1. Redis does not roll a script back. So a change is recorded after it is made, and reverted
+//       if it cannot be recorded.
+//   R2. No evictable key is written. A `volatile-*` policy evicts keys with a TTL, so there they
+//       get none: a sorted set holds their expiry times, and each write deletes a few expired
+//       keys. An `allkeys-*` policy is rejected. The policy is read from INFO, because managed
+//       servers disable CONFIG.
 //
-// In all scripts KEYS[1] is the sorted set, ARGV[1] the expiry in seconds, and ARGV[2] is not empty if the
-// program accepts eviction.
+// In all scripts KEYS[1] is the sorted set, ARGV[1] the expiry in seconds, and ARGV[2] is non-empty
+// if eviction is allowed.
 
-/** Before the policy, in the reply of a script that has refused to run. */
+/** Prefix of the reply of a script that rejects the eviction policy. */
 export const EVICTS = 'EVICTS ';
-/** Before the number of a hash slot, in a key that only says where the barrier's key is. */
+/** Prefix of a value that points to the hash slot of the real barrier key. */
 export const POINTER = 'slot:';
 
 const PRELUDE = `
@@ -61,7 +62,10 @@ redis.call('INCRBY', KEYS[2], ARGV[4])
 return redis.error_reply(type(problem) == 'table' and problem.err or problem)
 `;
 
-/** KEYS: …, a key. ARGV: …, its value if it has none; empty: it is only read. Answers the earlier value. */
+/**
+ * KEYS: …, a key. ARGV: …, the value to set if absent, or empty to only read. Returns the old
+ * value.
+ */
 export const CLAIM = `${PRELUDE}
 local found = redis.call('GET', KEYS[2])
 if not found and ARGV[3] ~= '' then remember(KEYS[2], ARGV[3]) end

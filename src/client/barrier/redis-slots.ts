@@ -1,4 +1,4 @@
-// The hash slots of Redis Cluster: a script can only use keys of one slot. Pure.
+// Redis Cluster hash slots. A script can use only keys of one slot. Pure.
 //
 // Source: Redis cluster specification, "Key distribution model" and "Hash tags".
 
@@ -18,7 +18,7 @@ export function slotOf(key: string): number {
   return crc % SLOT_COUNT;
 }
 
-/** For each slot, the smallest number that hashes to it; filled as far as needed. Stored keys depend on it. */
+/** The smallest number that hashes to each slot, filled lazily. Stored keys depend on it. */
 const tags = new Map<number, number>();
 let nextTag = 0;
 

@@ -1,12 +1,12 @@
-// The barrier on Redis, with `ioredis`: one script adjusts an amount and remembers that it did. On a single
-// server, keys and values are those of dtm's clients.
+// The barrier on Redis, with `ioredis`: one script adjusts an amount and records the call. On a
+// single server, keys and values are compatible with dtm's clients.
 //
-// On Redis Cluster the key of a call must be in the hash slot of the amount, which a check-back does not know.
-// So the key of dtm's clients becomes a pointer to that slot. It is written first and never changes: all
+// On Redis Cluster a call's key must be in the amount's hash slot, which a check-back does not
+// know. So dtm's key becomes a pointer to that slot. It is written first and never changes, so all
 // requests for one row meet at one key.
 //
-// Unlike dtm's script, a repeat and an empty compensation are recognised before the amount is looked at:
-// a repeated withdrawal that emptied the account is no failure.
+// Unlike dtm's script, this detects duplicates and empty compensations before it checks the amount,
+// so the retry of a withdrawal that emptied the account is not a failure.
 //
 // Source: docs/protocol.md §10.2.
 
@@ -30,16 +30,16 @@ const EXPIRY_SECONDS = 7 * DAY_SECONDS;
 const EXPIRY_KEY = 'assent-barrier-expiry';
 const CROSS_SLOT = 'CROSSSLOT';
 
-/** What is used of ioredis. */
+/** The subset of ioredis that is used. */
 export interface RedisClient {
   eval(script: string, keyCount: number, ...values: (string | number)[]): Promise<unknown>;
   readonly options?: { readonly keyPrefix?: string | undefined };
 }
 
 export interface RedisBarrierOptions {
-  /** How long a repeat is recognised: longer than any transaction lasts. */
+  /** How long duplicates are detected. Make it longer than any transaction. */
   readonly expirySeconds?: number;
-  /** Use a server whatever its `maxmemory-policy` is. A call whose key was evicted takes effect again. */
+  /** Accept any `maxmemory-policy`. A duplicate call whose key was evicted takes effect again. */
   readonly allowEviction?: boolean;
 }
 
@@ -54,7 +54,7 @@ function keyOf({ gid, branchId, op, barrierId }: BarrierRow): string {
   return `${gid}-${branchId}-${op}-${barrierId}`;
 }
 
-/** Undefined: the value is no pointer. */
+/** Undefined if the value is not a pointer. */
 function slotIn(value: unknown): number | undefined {
   const isPointer = typeof value === 'string' && value.startsWith(POINTER);
   return isPointer ? Number(value.slice(POINTER.length)) : undefined;
@@ -64,7 +64,10 @@ export class RedisBarrier {
   readonly #redis: RedisClient;
   readonly #expirySeconds: number;
   readonly #allowEviction: boolean;
-  /** Learnt from the first refusal: a proxy in front of a cluster looks like a single server. */
+  /**
+   * Detected from the first cross-slot error, because a cluster behind a proxy looks like one
+   * server.
+   */
   #isCluster = false;
 
   constructor(redis: RedisClient, options: RedisBarrierOptions = {}) {
@@ -78,8 +81,9 @@ export class RedisBarrier {
   }
 
   /**
-   * Adds `amount`, which may be negative, to the number at `key`, once. A FailureError: there is no
-   * such number, or it would fall below zero. The value of the result is the new number.
+   * Idempotently adds `amount`, which may be negative, to the number at `key`, and returns the new
+   * number as the result's value. Throws a FailureError if the key is missing or would go below
+   * zero.
    */
   adjust(branch: Branch, key: string, amount: number): Promise<BarrierResult<number>> {
     return branch.calls.start(BARRIER_CALL, () => this.#adjust(branch, key, amount));
@@ -123,7 +127,7 @@ export class RedisBarrier {
 
   async #adjustInCluster({ key, amount, own, origin }: Adjustment): Promise<unknown> {
     const name = keyOf(own);
-    // The origin may have changed an amount in another slot, so it is settled first, by itself.
+    // The compensated op may have changed an amount in another slot, so settle it separately first.
     if (origin !== undefined) {
       const done = (await this.#settle(keyOf(origin), ROLLBACK)) ?? ROLLBACK;
       if (done === ROLLBACK)
@@ -145,7 +149,7 @@ export class RedisBarrier {
     throw new UsageError(`${name} was first tried with a key in another hash slot than ${key}`);
   }
 
-  /** Gives a row `value` unless it has one. Answers the one that it had, or null. */
+  /** Sets a row to `value` if it is absent. Returns the old value, or null. */
   async #settle(name: string, value: string): Promise<unknown> {
     const found = await this.#eval(CLAIM, [name], [value]);
     const slot = slotIn(found);

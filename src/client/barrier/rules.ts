@@ -1,8 +1,9 @@
-// The branch barrier: what makes an effect happen once, in whatever order its requests arrive. Pure.
+// The rules of the branch barrier, which makes an effect happen once in any order of requests.
+// Pure.
 //
-// Each request inserts a row for itself, and a compensating one also the row of what it compensates.
-// Who inserts a row first owns it: a compensation that finds no action has nothing to undo and blocks
-// the late action; a repeat finds its own row.
+// Each request inserts its own row, and a compensation also inserts the row of the op that it
+// undoes. The first insert wins: a compensation that finds no action is empty and blocks the late
+// action, and a duplicate finds its own row.
 //
 // Source: docs/protocol.md §10.1.
 
@@ -13,7 +14,7 @@ export const MSG_BRANCH = '00';
 export const MSG_OP = 'msg';
 export const FIRST_BARRIER = '01';
 export const ROLLBACK = 'rollback';
-/** As messages name it. */
+/** For error messages. */
 export const BARRIER_CALL = 'the call of a barrier';
 
 const ID_CHARS_MAX = 128;
@@ -30,12 +31,12 @@ export interface BarrierRow {
   readonly reason: string;
 }
 
-/** `skipped`: nothing was done now, and nothing had to be. */
+/** `skipped` is a success too: the call was a duplicate, an empty compensation or a late action. */
 export type BarrierResult<T> =
   | { readonly kind: 'done'; readonly value: T }
   | { readonly kind: 'skipped'; readonly why: 'repeated' | 'nothing-to-compensate' };
 
-/** The op whose effect `op` undoes; undefined: it undoes none. */
+/** The op that `op` undoes, if any. */
 export function originOf(op: string): string | undefined {
   switch (op) {
     case 'cancel':
@@ -48,7 +49,7 @@ export function originOf(op: string): string | undefined {
   }
 }
 
-/** What a table column would cut off makes two different ids equal: such ids are refused. */
+/** Rejects ids that a column would truncate, because they could collide. */
 function checkLengths({ gid, branchId, op, transactionType }: BarrierRow): void {
   if (gid.length > ID_CHARS_MAX || branchId.length > ID_CHARS_MAX) {
     throw new UsageError(`a barrier takes gids and branch ids of up to ${ID_CHARS_MAX} characters`);
@@ -58,7 +59,7 @@ function checkLengths({ gid, branchId, op, transactionType }: BarrierRow): void 
   }
 }
 
-/** The rows of one use of the barrier, the origin's first. */
+/** The rows of one barrier call, starting with that of the op which it undoes. */
 export function barrierRows(branch: Branch): {
   readonly origin: BarrierRow | undefined;
   readonly own: BarrierRow;
@@ -71,7 +72,7 @@ export function barrierRows(branch: Branch): {
   return { own, origin: originOp === undefined ? undefined : { ...own, op: originOp } };
 }
 
-/** The row by which a check-back says, and settles, that the local transaction did not commit. */
+/** The row with which a check-back records that the local transaction did not commit. */
 export function checkBackRow({ transactionType, gid }: Branch): BarrierRow {
   const row: BarrierRow = {
     transactionType,
@@ -85,7 +86,7 @@ export function checkBackRow({ transactionType, gid }: Branch): BarrierRow {
   return row;
 }
 
-/** The row by which both phases of an XA branch exclude each other. */
+/** The row that makes the action and the rollback of an XA branch mutually exclusive. */
 export function xaRow(
   branch: { readonly transactionType: string; readonly gid: string; readonly branchId: string },
   reason: 'action' | 'rollback',
@@ -108,7 +109,7 @@ export interface Inserted {
   readonly own: boolean;
 }
 
-/** Undefined: the business is to run. Throws for a message that was decided before. */
+/** Undefined if the handler should run. Throws for a message that is already decided. */
 export function skipReason(
   op: string,
   inserted: Inserted,
@@ -120,7 +121,7 @@ export function skipReason(
   return inserted.origin ? 'nothing-to-compensate' : undefined;
 }
 
-/** Throws a FailureError where the check-back's own row, or an earlier one's, is there. */
+/** Throws a FailureError if the row was written by a check-back. */
 export function checkBackResult(reason: unknown): void {
   if (reason === ROLLBACK) throw new FailureError('the local transaction did not commit');
   if (typeof reason !== 'string') throw new Error('the barrier row of the check-back is missing');

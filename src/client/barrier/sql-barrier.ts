@@ -1,5 +1,5 @@
-// The barrier over a database with transactions and an asynchronous driver: the rows and the business
-// commit together, or not at all.
+// The barrier on a SQL database with an asynchronous driver. Its rows and the handler's changes
+// commit atomically.
 
 import type { Branch } from '../branch.ts';
 import { CommitUnknownError } from '../errors.ts';
@@ -17,13 +17,13 @@ import {
 export interface SqlSession<Connection> {
   readonly connection: Connection;
   begin(): Promise<void>;
-  /** Whether the row was inserted; waits for a transaction that has inserted it and is still open. */
+  /** Whether the row was inserted. Blocks while an open transaction holds the same row. */
   insert(row: BarrierRow): Promise<boolean>;
   readReason(row: BarrierRow): Promise<unknown>;
-  /** Throws when the transaction is certainly, or possibly, not committed. */
+  /** Throws unless the transaction has certainly committed. */
   commit(): Promise<void>;
   rollback(): Promise<void>;
-  /** `broken`: the connection is not to be used again. */
+  /** `broken`: the connection must not be reused. */
   release(broken: boolean): void;
 }
 
@@ -33,7 +33,9 @@ export interface Barrier<Connection> {
     branch: Branch,
     business: (connection: Connection) => Promise<T>,
   ): Promise<BarrierResult<T>>;
-  /** Answers a message's check-back: a FailureError when the local transaction did not commit. */
+  /**
+   * Serves a message's check-back. Throws a FailureError if the local transaction did not commit.
+   */
   queryPrepared(branch: Branch): Promise<void>;
 }
 
@@ -79,7 +81,9 @@ export class SqlBarrier<Connection> implements Barrier<Connection> {
   }
 }
 
-/** Inserts the row unless it is there, and answers the reason that it then has. After an error the session is broken. */
+/**
+ * Inserts the row if it is absent, and returns its reason. After an error the session is broken.
+ */
 export async function settleRow<Connection>(
   session: SqlSession<Connection>,
   row: BarrierRow,
@@ -91,7 +95,7 @@ export async function settleRow<Connection>(
   return inserted ? row.reason : await committedReason(session, row);
 }
 
-/** In a transaction of its own, which sees all that others have committed and leaves no snapshot open. */
+/** Reads in a new transaction, which sees all committed rows and leaves no snapshot open. */
 export async function committedReason<Connection>(
   session: SqlSession<Connection>,
   row: BarrierRow,
@@ -102,7 +106,7 @@ export async function committedReason<Connection>(
   return reason;
 }
 
-/** Commits what `work` did, or rolls it back and throws what it threw. */
+/** Commits `work`, or rolls back and rethrows its error. */
 async function inTransaction<Connection, T>(
   session: SqlSession<Connection>,
   work: (session: SqlSession<Connection>) => Promise<T>,

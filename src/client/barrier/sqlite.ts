@@ -1,6 +1,6 @@
-// The barrier on SQLite, with better-sqlite3 or anything of the same interface (libsql). Such a
-// database is one connection without waiting: the business must not wait either, or statements of
-// others would join its transaction.
+// The barrier on SQLite, with better-sqlite3 or a compatible driver such as libsql. There is one
+// synchronous connection, so the handler must be synchronous too, or other statements would join
+// its transaction.
 
 import type { Branch } from '../branch.ts';
 import { UsageError } from '../errors.ts';
@@ -61,7 +61,9 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     }
   }
 
-  /** Answers a message's check-back: throws a FailureError when the transaction did not commit. */
+  /**
+   * Serves a message's check-back. Throws a FailureError if the local transaction did not commit.
+   */
   queryPrepared(branch: Branch): void {
     const row = checkBackRow(branch);
     this.#insert(row);

@@ -1,7 +1,7 @@
-// The barrier table: its statements for each database, and how to create it.
+// The DDL and statements of the barrier table, for each SQL dialect.
 //
-// Invariant: ids are compared byte by byte. A collation that ignores case would take one transaction
-// for a repeat of another.
+// Invariant: ids are compared bytewise. A case-insensitive collation would take one transaction for
+// a duplicate of another.
 //
 // Source: docs/protocol.md §10.1.
 
@@ -15,7 +15,7 @@ const KEY = 'gid, branch_id, op, barrier_id';
 
 export type SqlDialect = 'mysql' | 'postgres' | 'sqlite';
 
-/** The name goes into statements as it is. */
+/** The name is interpolated into SQL, so it must be validated. */
 export function checkTable(table: string): string {
   if (!/^[A-Za-z_]\w*(\.[A-Za-z_]\w*)?$/.test(table)) {
     throw new UsageError(`"${table}" is no table name: letters, digits, _ and at most one dot`);
@@ -28,7 +28,7 @@ export interface BarrierStatements {
   readonly selectReason: string;
 }
 
-/** `literals`: the values, in place of marks for parameters. */
+/** `literals`: values to inline instead of placeholders. */
 export function barrierStatements(
   dialect: SqlDialect,
   table: string,
@@ -92,7 +92,9 @@ function postgresTable(name: string): string {
   return `DO $$ BEGIN ${named}; EXCEPTION WHEN duplicate_table THEN ${create('')}; END $$`;
 }
 
-/** The statements that create the table where it is missing; dtm's other clients can share it. */
+/**
+ * The DDL that creates the barrier table if it is missing. dtm's other clients can share the table.
+ */
 export function barrierSchema(dialect: SqlDialect, table = defaultTable(dialect)): string[] {
   const name = checkTable(table);
   const schema = schemaOf(name);

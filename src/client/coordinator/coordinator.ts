@@ -1,23 +1,23 @@
-// What the patterns need from a coordinator, whatever the protocol.
+// The transport-independent interface of a coordinator.
 
 import type { BranchRegistration, TransactionRequest } from '../transaction.ts';
 
 export interface CallOptions {
-  /** Stops waiting; what was asked for may still happen (outcome unknown). */
+  /** Stops waiting. The request may still take effect. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface AttemptOptions extends CallOptions {
-  /** A shorter limit than the client's for one attempt at one endpoint. */
+  /** Overrides the client's attempt timeout with a shorter one. */
   readonly attemptTimeoutMs?: number;
 }
 
-/** What the coordinator keeps of a workflow. */
+/** The coordinator's record of a workflow. */
 export interface WorkflowRecord {
   readonly status: string;
   readonly rollbackReason: string;
   readonly result: Uint8Array;
-  /** Of whatever has the gid. Empty: not shown, as by dtm over gRPC. */
+  /** The type of the transaction with this gid. Empty if not reported, as by dtm over gRPC. */
   readonly transactionType: string;
   readonly customData: string;
   readonly progresses: readonly WorkflowProgress[];
@@ -40,7 +40,7 @@ export interface Subscription {
 
 export interface Coordinator {
   readonly protocol: 'http' | 'grpc';
-  /** The endpoint in use, as branches are told of it: nested branches register there. */
+  /** The current endpoint. It is passed to branches, which register nested branches there. */
   readonly address: string;
   newGid(options?: CallOptions): Promise<string>;
   prepare(request: TransactionRequest, options?: CallOptions): Promise<void>;

@@ -1,18 +1,18 @@
-// Several endpoints, one request: where an endpoint gives no answer, the next one is asked the same, with the
-// same gid. An answer about the transaction is never asked for twice (docs/protocol.md §1.2).
+// Failover: if an endpoint does not respond, the same request goes to the next one. A response
+// about the transaction is never retried (docs/protocol.md §1.2).
 //
-// Invariant: once an attempt may have been carried out, no later attempt can prove that the request was not
-// carried out: its outcome stays unknown (docs/architecture.md §Consensus, "Outcomes").
+// Invariant: once an attempt may have taken effect, no later attempt can prove that the request did
+// not, so its outcome stays unknown (docs/architecture.md §Consensus, "Outcomes").
 
 import { CancelledError, type Outcome, UnavailableError, UsageError } from '../errors.ts';
 
 export interface FailoverOptions {
   readonly endpoints: readonly string[];
-  /** For one attempt at one endpoint. A waiting submit takes the server up to about 8 s. */
+  /** Timeout of one attempt. A submit with `waitResult` takes up to about 8 s. */
   readonly attemptTimeoutMs: number;
-  /** For the whole, attempts and pauses together. */
+  /** Deadline of a request, including retries. */
   readonly totalTimeoutMs: number;
-  /** The pause after all endpoints were tried; doubled for each further round, up to the maximum. */
+  /** Initial backoff after all endpoints were tried. It doubles each round, up to `pauseMsMax`. */
   readonly pauseMs: number;
   readonly pauseMsMax: number;
 }
@@ -24,17 +24,17 @@ export const FAILOVER_DEFAULTS = {
   pauseMsMax: 2_000,
 } as const;
 
-/** An attempt that is cut off tells nothing, and makes the outcome unknown: one needs this long. */
+/** No attempt starts with less time left: being cut off would only make the outcome unknown. */
 const LAST_ATTEMPT_MS_MIN = 200;
 
-/** Of one endpoint's answer in the message of the error. */
+/** Truncates each endpoint's response in the error message. */
 const ANSWER_CHARS_MAX = 300;
 
-/** Thrown by an attempt that got no answer about the request: another endpoint may give one. */
+/** A retryable failure of one attempt: another endpoint may succeed. */
 export class AttemptError extends Error {
   override readonly name = 'AttemptError';
   readonly outcome: Outcome;
-  /** Whether the endpoint itself said it, such as that it knows no leader. */
+  /** Whether the endpoint responded, for example that it has no leader. */
   readonly isAnswer: boolean;
 
   constructor(message: string, outcome: Outcome, cause?: unknown, isAnswer = false) {
@@ -47,7 +47,7 @@ export class AttemptError extends Error {
 export interface Attempt {
   readonly endpoint: string;
   readonly signal: AbortSignal;
-  /** Of the attempts before this one, joined. */
+  /** The combined outcome of the earlier attempts. */
   readonly earlierOutcome: Outcome;
 }
 
@@ -60,13 +60,13 @@ export class Failover {
     this.#options = options;
   }
 
-  /** The endpoint that answered last, or is next in turn. */
+  /** The endpoint that responded last, or the next to try. */
   get current(): string {
     const { endpoints } = this.#options;
     return endpoints[this.#current % endpoints.length] ?? '';
   }
 
-  /** `attempt` throws an AttemptError where another endpoint is to be asked; all else is final. */
+  /** `attempt` throws an AttemptError to fail over. Any other result is final. */
   async run<T>(
     attempt: (attempt: Attempt) => Promise<T>,
     signal?: AbortSignal,
@@ -86,7 +86,7 @@ export class Failover {
         return await this.#once(attempt, { endpoint, remainingMs, outcome, signal });
       } catch (error) {
         if (!(error instanceof AttemptError)) throw error;
-        // An answer tells more than a later attempt that got none.
+        // A response is more informative than a later connection error.
         if (error.isAnswer || lastAnswers.get(endpoint)?.isAnswer !== true) {
           const { message, isAnswer } = error;
           const tookMs = isAnswer ? performance.now() - askedAtMs : 0;
@@ -94,10 +94,11 @@ export class Failover {
         }
         if (error.outcome === 'unknown') outcome = 'unknown';
         throwIfCancelled(signal, outcome);
-        // Two requests that failed at one endpoint move on from it once.
+        // Concurrent failures at one endpoint advance only once.
         if (this.current === endpoint) this.#current += 1;
         const pauseMs = tried % endpoints.length === 0 ? this.#pauseMs(tried) : 0;
-        // A node without a leader looks for one before it answers: a shorter attempt would be cut off.
+        // A node without a leader waits for one before it responds, so a shorter attempt would be
+        // cut off.
         const neededMs = Math.max(LAST_ATTEMPT_MS_MIN, lastAnswers.get(this.current)?.tookMs ?? 0);
         if (performance.now() + pauseMs + neededMs >= giveUpAtMs) {
           const spentMs = Math.round(performance.now() - startedAtMs);
@@ -136,7 +137,7 @@ export class Failover {
     }
   }
 
-  /** Half fixed, half random: clients that lost the same node do not return together. */
+  /** Exponential backoff with equal jitter, so that clients do not retry in lockstep. */
   #pauseMs(tried: number): number {
     const { endpoints, pauseMs, pauseMsMax } = this.#options;
     const rounds = Math.min(Math.floor(tried / endpoints.length) - 1, 20);
@@ -151,7 +152,7 @@ interface LastAnswer {
   readonly tookMs: number;
 }
 
-/** The last that each endpoint said, or was said of it. */
+/** Each endpoint's last response or error. */
 function answersText(lastAnswers: ReadonlyMap<string, LastAnswer>): string {
   return [...lastAnswers]
     .map(([endpoint, { message }]) => {
@@ -166,7 +167,7 @@ function throwIfCancelled(signal: AbortSignal | undefined, outcome: Outcome): vo
   throw new CancelledError('the caller gave up waiting', outcome, signal.reason);
 }
 
-/** Ends early, without an error, when the signal fires: the caller looks at it next. */
+/** Resolves early if the signal fires. The caller checks the signal. */
 async function pause(durationMs: number, signal: AbortSignal | undefined): Promise<void> {
   if (durationMs === 0) return;
   await new Promise<void>((resolve) => {

@@ -1,5 +1,5 @@
-// Unary gRPC calls of raw bytes, on one channel per target. grpc-js is loaded at the first call: who
-// uses HTTP alone need not have it.
+// Unary gRPC calls with raw bytes, on one channel for each target. grpc-js is loaded lazily, so
+// HTTP users need not install it.
 
 import { isIP } from 'node:net';
 import { checkServerIdentity, type SecureContext } from 'node:tls';
@@ -27,21 +27,21 @@ export type GrpcAnswer =
       readonly kind: 'status';
       readonly code: number;
       readonly details: string;
-      /** Of Assent's catalogue; dtm sends none. */
+      /** Assent's error code. dtm sends none. */
       readonly assentCode?: string | undefined;
     };
 
 type GrpcLibrary = typeof import('@grpc/grpc-js');
 
 /**
- * Made by grpc-js's `credentials.createSsl()`; without it the channel is not encrypted, as dtm's are. By
- * this much they are known here, because programs that use HTTP alone compile without grpc-js.
+ * The result of grpc-js's `credentials.createSsl()`. It is typed structurally, so that programs
+ * which use only HTTP compile without grpc-js.
  */
 export interface Credentials {
   compose(callCredentials: never): unknown;
 }
 
-/** Nested branches name targets that this program did not choose. */
+/** Bounded, because incoming calls can name arbitrary targets. */
 const CHANNELS_MAX = 256;
 const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -50,7 +50,7 @@ const asBuffer = (message: Uint8Array) =>
 
 export class GrpcChannels {
   readonly #security: ChannelCredentials | SecureContext | undefined;
-  /** By target; the one used last is the last. */
+  /** By target, in LRU order. */
   readonly #clients = new Map<string, Client>();
   #library: Promise<GrpcLibrary> | undefined;
 
@@ -58,7 +58,7 @@ export class GrpcChannels {
     this.#security = security as ChannelCredentials | SecureContext | undefined;
   }
 
-  /** Of the channels that are kept open. */
+  /** The number of open channels. */
   get count(): number {
     return this.#clients.size;
   }
@@ -89,7 +89,7 @@ export class GrpcChannels {
     if ('compose' in security) return [security];
     const host = target.replace(/^\[|\]?:\d+$/g, '');
     if (isIP(host) === 0) return [credentials.createFromSecureContext(security)];
-    // grpc-js would send the address as the name of the server, which TLS forbids and newer versions of Node refuse.
+    // grpc-js would send the IP address as SNI, which TLS forbids and newer Node versions reject.
     const byAddress = credentials.createFromSecureContext(security, {
       checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
     });
@@ -105,14 +105,14 @@ export class GrpcChannels {
     }
     const [longestUnused] = this.#clients;
     if (longestUnused !== undefined && this.#clients.size >= CHANNELS_MAX) {
-      // Its running calls go on to their end.
+      // Calls in flight still complete.
       longestUnused[1].close();
       this.#clients.delete(longestUnused[0]);
     }
     const [credentials, options] = this.#securityOf(library, target);
     const client = new library.Client(target, credentials, {
       ...options,
-      // The first call after an outage should not wait for a long back-off of the channel.
+      // The first call after an outage should not wait for a long reconnect backoff.
       'grpc.initial_reconnect_backoff_ms': 100,
       'grpc.max_reconnect_backoff_ms': 2_000,
       // The steps of a workflow come in one message.

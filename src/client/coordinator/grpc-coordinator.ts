@@ -35,13 +35,13 @@ import { type Change, gidUsedBefore, isOfEarlierCall, refusedOutcome } from './r
 
 const EMPTY = new Uint8Array();
 
-/** What another node may answer differently. */
+/** Statuses that trigger failover. */
 const ASK_ANOTHER: ReadonlySet<number> = new Set([
   GrpcStatus.unavailable,
   GrpcStatus.deadlineExceeded,
   GrpcStatus.cancelled,
 ]);
-/** Refused for what the request says, before anything was done. */
+/** Statuses that mean the request was rejected without effect. */
 const NOT_DONE: ReadonlySet<number> = new Set([
   GrpcStatus.invalidArgument,
   GrpcStatus.unimplemented,
@@ -49,23 +49,23 @@ const NOT_DONE: ReadonlySet<number> = new Set([
   GrpcStatus.unauthenticated,
 ]);
 
-/** Codes of the catalogue after which the request may have been carried out (docs/errors.md). */
+/** Error codes with an unknown outcome (docs/errors.md). */
 const PERHAPS_DONE: ReadonlySet<string> = new Set(['OUTCOME_UNKNOWN', 'INTERNAL']);
-/** grpc-js's words for a call that found no connection to go out on. */
+/** grpc-js's messages for a call that was never sent. */
 const NOT_SENT =
   /No connection established|Name resolution failed|Channel closed before call started/;
 
-/** Codes of the catalogue for a request that no node will take. */
+/** Error codes for a request that every node would reject. */
 const INVALID: ReadonlySet<string> = new Set(['INVALID_REQUEST', 'BODY_TOO_LARGE']);
 const HTTP_PORT_HINT = 'Is this the HTTP port? gRPC has another one. ';
-/** What grpc-js and grpc-go say for a message that is longer than the server takes. */
+/** The messages of grpc-js and grpc-go for an oversized request. */
 const TOO_LONG = /^(grpc: )?received message larger than max/i;
 
 type Refusal = Exclude<GrpcAnswer, { readonly kind: 'ok' }>;
 
 /**
- * UNAVAILABLE without a code of the catalogue may come after the request went out. `waits`: for branches,
- * whose codes dtm passes on, while their transaction goes on (docs/protocol.md §3.3).
+ * UNAVAILABLE without an Assent code may follow a request that was sent. With `waits`, dtm forwards
+ * a branch's status while the transaction continues (docs/protocol.md §3.3).
  */
 function outcomeOf({ code, details, assentCode }: Refusal, waits: boolean): Outcome {
   if (assentCode !== undefined) return PERHAPS_DONE.has(assentCode) ? 'unknown' : 'none';
@@ -73,7 +73,7 @@ function outcomeOf({ code, details, assentCode }: Refusal, waits: boolean): Outc
   return (NOT_DONE.has(code) && !waits) || TOO_LONG.test(details) ? 'none' : 'unknown';
 }
 
-/** Refused for what the request says, or for its length. */
+/** Whether the request was rejected as invalid or too large. */
 function isInvalid({ code, details, assentCode }: Refusal, waits: boolean): boolean {
   if (assentCode !== undefined) return INVALID.has(assentCode);
   return (code === GrpcStatus.invalidArgument && !waits) || TOO_LONG.test(details);
@@ -86,9 +86,9 @@ const METHODS = {
 } as const satisfies Readonly<Record<Change, string>>;
 
 interface CallMeaning {
-  /** For branches. */
+  /** Whether the request waits for branches. */
   readonly waits?: boolean;
-  /** What ABORTED means. */
+  /** Builds the error for ABORTED. */
   readonly refused?: (details: string, earlier: Outcome) => DtmError;
 }
 

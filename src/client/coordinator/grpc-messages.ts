@@ -51,7 +51,7 @@ function textField(message: Uint8Array, wanted: number): string {
   return Buffer.from(bytesField(message, wanted)).toString();
 }
 
-/** The last one counts, as protobuf says. */
+/** The last occurrence wins, as protobuf specifies. */
 function bytesField(message: Uint8Array, wanted: number): Uint8Array {
   return readFields(message).findLast(({ field }) => field === wanted)?.value ?? new Uint8Array();
 }

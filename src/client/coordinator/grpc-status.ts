@@ -1,4 +1,4 @@
-// The gRPC status codes that the protocol gives a meaning to.
+// The gRPC status codes that the protocol uses.
 //
 // Source: the gRPC specification of status codes; docs/protocol.md §3.3, §4.4.
 

@@ -1,6 +1,6 @@
-// Reading what the coordinator answers over HTTP. Pure.
+// Interprets the coordinator's HTTP responses. Pure.
 //
-// Source: docs/protocol.md §1.2; which conditions another node may answer differently: docs/errors.md.
+// Source: docs/protocol.md §1.2, and docs/errors.md for what is retryable.
 
 import {
   CoordinatorError,
@@ -15,21 +15,21 @@ import { AttemptError } from './failover.ts';
 
 export interface HttpAnswer {
   readonly status: number;
-  /** The header assent-code: of Assent's catalogue of errors. dtm sends none. */
+  /** The header assent-code. dtm sends none. */
   readonly assentCode: string | undefined;
   readonly bytes: Uint8Array;
   readonly text: string;
 }
 
-/** With this dtm begins what a branch answered, or why it gave no result. */
+/** dtm's prefix for a branch's response or error. */
 const RESULT_HINT = 'your http/grpc result should be specified as in:';
 
-/** Refused for what the request says, or for its length. */
+/** The request is invalid or too large. */
 const INVALID_STATUSES: ReadonlySet<number> = new Set([400, 413, 431]);
 
 /**
- * Of Assent's catalogue: refusals before anything was done (docs/errors.md). Older nodes say them in the
- * body alone, where the answer of a proxy may have a `code` of its own.
+ * Error codes with the outcome `none` (docs/errors.md). Older nodes send them only in the body,
+ * where a proxy's response may have its own `code`.
  */
 const NOT_DONE_CODES: ReadonlySet<unknown> = new Set([
   'RECEIVE_TIMEOUT',
@@ -43,7 +43,7 @@ const NOT_DONE_CODES: ReadonlySet<unknown> = new Set([
   'READ_TIMEOUT',
 ]);
 
-/** The JSON object of an answer. Undefined: it has none, such as a proxy's page. */
+/** The body as a JSON object, or undefined for anything else, such as a proxy's page. */
 export function jsonOf(text: string): Readonly<Record<string, unknown>> | undefined {
   try {
     const value: unknown = JSON.parse(text);
@@ -62,7 +62,7 @@ function messageOf(
   const detail = json?.['detail'];
   if (typeof message === 'string') {
     if (typeof detail !== 'string') return message;
-    // These words of dtm say nothing, or what is in the detail.
+    // These dtm messages add nothing to the detail.
     return message === 'ONGOING' || message.startsWith(RESULT_HINT)
       ? detail
       : `${message} (${detail})`;
@@ -71,7 +71,7 @@ function messageOf(
   return `${request} answered ${status}${what}`;
 }
 
-/** With a code of Assent it is a refusal before anything was done; without one it may be any proxy's. */
+/** With an Assent code nothing was done. Without one, the response may be a proxy's. */
 function retryableOutcome(status: number, code: unknown): Outcome | undefined {
   switch (status) {
     case 429:
@@ -87,16 +87,14 @@ function retryableOutcome(status: number, code: unknown): Outcome | undefined {
   }
 }
 
-/**
- * The text of a success. Throws an error for every other answer, as docs/errors.md and docs/protocol.md say.
- */
+/** Returns the body of a success, and throws for any other response. */
 export function successText(answer: HttpAnswer, request: string, earlier: Outcome): string {
   const { status, text } = answer;
-  // Every client takes a 200 for an error if it contains the word FAILURE (docs/protocol.md §1.2).
+  // dtm's clients treat a 200 that contains FAILURE as an error (docs/protocol.md §1.2).
   if (status === 200 && !text.includes('FAILURE')) return text;
   const json = jsonOf(text);
   const message = messageOf(json, answer, request);
-  // In the body stand all codes but that of an invalid request, which looks like dtm's.
+  // The body has every code except INVALID_REQUEST, whose body is dtm's.
   const code = answer.assentCode ?? json?.['code'];
   if (status === 425) throw new OngoingError(message);
   if (status === 409 || status === 200) throw new RefusedError(message, earlier);

@@ -7,7 +7,7 @@ import type { BranchRegistration, TransactionOptions, TransactionRequest } from 
 
 type JsonObject = Record<string, unknown>;
 
-/** Leaves out what is undefined: some readers take null for a value. */
+/** Omits undefined fields, because some servers treat null as a value. */
 function present(fields: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
@@ -40,7 +40,7 @@ export function transactionBody(request: TransactionRequest): JsonObject {
   });
 }
 
-/** Every value is text: the server refuses anything else here. */
+/** The server accepts only string values here. */
 export function registrationBody(registration: BranchRegistration): Record<string, string> {
   const { gid, transactionType, branchId, payload, fields } = registration;
   return {

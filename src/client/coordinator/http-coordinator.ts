@@ -28,17 +28,17 @@ import { compareTransaction } from './same-transaction.ts';
 import { parseWorkflowRecord } from './workflow-record.ts';
 
 const PREFIX = '/api/dtmsvr';
-/** As with fetch, an idle connection is given up before a server would close it under a request. */
+/** Like fetch, close idle connections before the server does, to avoid racing with a request. */
 const IDLE_MS = 4_000;
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
 interface RouteCall extends AttemptOptions {
   readonly method: 'GET' | 'POST' | 'DELETE';
-  /** Below the prefix, with its query string. */
+  /** Relative to the API prefix, including the query string. */
   readonly route: string;
   readonly body?: JsonObject;
-  /** The answer holds stored texts, which may have the words in them: the status alone counts. */
+  /** Stored values in the response may contain FAILURE or ONGOING, so only the status counts. */
   readonly hasStoredTexts?: boolean;
 }
 
@@ -131,7 +131,7 @@ export class HttpCoordinator implements Coordinator {
     await this.#done({ method: 'DELETE', route, ...options });
   }
 
-  /** Undefined: the gid is unknown. Only HTTP has this. */
+  /** Undefined for an unknown gid. HTTP only. */
   async query(gid: string, options: CallOptions = {}): Promise<TransactionRecord | undefined> {
     return (await this.#recordOf(gid, options))?.record;
   }
@@ -150,7 +150,7 @@ export class HttpCoordinator implements Coordinator {
       const outcome = joined(error.outcome, refusedOutcome(error.message, waits));
       const refusal = new RefusedError(error.message, outcome, { cause: error });
       const found = await this.#recordOf(request.gid, options).catch((failed: unknown) => {
-        // Of the query nothing may have been done, but of the change.
+        // The query had no effect, but the change may have.
         if (failed instanceof CancelledError) {
           throw new CancelledError(failed.message, outcome, failed.cause);
         }
@@ -183,7 +183,7 @@ export class HttpCoordinator implements Coordinator {
     return { record, shown };
   }
 
-  /** Any server may answer 200: only a coordinator says that it is a success. */
+  /** Any server can return 200, so require `dtm_result`. */
   async #done(call: RouteCall): Promise<void> {
     const text = await this.#text(call);
     if (jsonOf(text)?.['dtm_result'] === 'SUCCESS') return;

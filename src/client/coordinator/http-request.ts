@@ -1,5 +1,5 @@
-// One HTTP request and its whole answer, through the platform's fetch. That takes no certificates, so a client with its own
-// uses node:https.
+// Sends one HTTP request and buffers the response. It uses fetch, or node:https if the client has
+// its own certificates, which fetch does not accept.
 
 import type { IncomingMessage } from 'node:http';
 import { type Agent, request as requestHttps } from 'node:https';
@@ -14,11 +14,11 @@ export interface HttpRequest {
   readonly body?: string | Uint8Array | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** It has the certificates. */
+  /** Holds the TLS options. */
   readonly agent?: Agent | undefined;
 }
 
-/** Conditions in which no byte of the request has left this machine. */
+/** Errors that prove the request was never sent. */
 const NOT_SENT = new Set([
   'ECONNREFUSED',
   'ENOTFOUND',
@@ -26,7 +26,7 @@ const NOT_SENT = new Set([
   'EHOSTUNREACH',
   'ENETUNREACH',
   'UND_ERR_CONNECT_TIMEOUT',
-  // The other side speaks no TLS: the request is sent only after the handshake.
+  // The peer does not speak TLS, and the request is sent only after the handshake.
   'ERR_SSL_WRONG_VERSION_NUMBER',
   'ERR_SSL_PACKET_LENGTH_TOO_LONG',
   // Its certificate was not accepted.
@@ -39,7 +39,7 @@ const NOT_SENT = new Set([
   'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
 ]);
 
-/** The likely cause, where the platform's own words do not tell it. */
+/** Hints for errors whose own message is unhelpful. */
 const HINTS: ReadonlyMap<string, string> = new Map([
   // What dtm's gRPC port sends.
   ['HPE_INVALID_CONSTANT', 'Is this the gRPC port? HTTP has another one'],
@@ -51,7 +51,7 @@ const HINTS: ReadonlyMap<string, string> = new Map([
 function codesOf(error: unknown): readonly string[] {
   if (!(error instanceof Error)) return [];
   const own = 'code' in error && typeof error.code === 'string' ? [error.code] : [];
-  // An application that loads undici itself makes its errors, and they may have no code.
+  // If the application loads its own undici, the errors may have no code.
   if (own.length === 0 && error.name === 'HTTPParserError') own.push('HPE_INVALID_CONSTANT');
   // A host with several addresses fails with the errors of all.
   const inner = error instanceof AggregateError ? (error.errors as unknown[]) : [error.cause];
@@ -68,12 +68,12 @@ function reasonText(reason: unknown): string {
   const text = messageOf(reason);
   if (text === '') return codesOf(reason).join(', ');
   const hint = codesOf(reason).flatMap((code) => HINTS.get(code) ?? [])[0];
-  // OpenSSL's text is its own place in the source.
+  // OpenSSL's message is only a source location.
   if (hint?.includes('TLS') === true) return hint;
   return hint === undefined ? text : `${text}. ${hint}`;
 }
 
-/** Names match in any case: what is given takes the place of ours. */
+/** The given headers override the defaults, case-insensitively. */
 function headersWith(given: Readonly<Record<string, string>> = {}): Headers {
   const headers = new Headers({ 'content-type': 'application/json', accept: 'application/json' });
   for (const [name, value] of Object.entries(given)) headers.set(name, value);
@@ -91,7 +91,7 @@ async function sendBy(agent: Agent, request: HttpRequest): Promise<HttpAnswer> {
   return { status: response.statusCode ?? 0, assentCode, bytes, text: bytes.toString() };
 }
 
-/** Throws an AttemptError when there is no whole answer. */
+/** Throws an AttemptError unless a complete response arrives. */
 export async function sendHttp(request: HttpRequest): Promise<HttpAnswer> {
   const { method, url, body, headers, signal } = request;
   try {
@@ -99,14 +99,14 @@ export async function sendHttp(request: HttpRequest): Promise<HttpAnswer> {
     const response = await fetch(url, {
       method,
       headers: headersWith(headers),
-      // A POST that is redirected becomes a GET of some page, whose 200 says nothing.
+      // A redirected POST becomes a GET, whose 200 proves nothing.
       redirect: 'manual',
       ...(body === undefined ? {} : { body: body as string | Uint8Array<ArrayBuffer> }),
       ...(signal === undefined ? {} : { signal }),
     });
     const bytes = Buffer.from(await response.arrayBuffer());
     const coding = response.headers.get('transfer-encoding') ?? '';
-    // fetch leaves such a body packed, and there may be a refusal in it.
+    // fetch does not decompress such a body, and it may contain FAILURE.
     if (response.status === 200 && coding.replaceAll(/chunked|identity|[\s,]/gi, '') !== '') {
       throw new Error(`answered 200 in a form that cannot be read: Transfer-Encoding: ${coding}`);
     }
@@ -115,7 +115,7 @@ export async function sendHttp(request: HttpRequest): Promise<HttpAnswer> {
   } catch (error) {
     const reason = error instanceof Error && error.cause !== undefined ? error.cause : error;
     const text = `${method} ${url}: ${reasonText(reason)}`;
-    // Something did answer, in another protocol, and may close the next connection without a word.
+    // The peer responded in another protocol, and may close the next connection silently.
     const isAnswer = codesOf(error).some((code) => code.startsWith('HPE_'));
     throw new AttemptError(text, outcomeOf(error), error, isAnswer);
   }

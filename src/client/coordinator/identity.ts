@@ -1,22 +1,23 @@
-// How a client and its own endpoints know each other: certificates, and a token. No message here quotes either.
+// TLS and token authentication between a client and its endpoints. Error messages never include a
+// secret.
 
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { messageOf, UsageError } from '../errors.ts';
 
-/** The contents of PEM files, under the names that Node gives them. */
+/** PEM contents, with Node's option names. */
 export interface TlsOptions {
-  /** The authorities that sign the certificates of the nodes. Default: those of Node. */
+  /** The CAs that sign the nodes' certificates. Default: Node's. */
   readonly ca?: string | Uint8Array;
-  /** The certificate of this client, for nodes that ask for one. */
+  /** The client certificate, for mutual TLS. */
   readonly cert?: string | Uint8Array;
   readonly key?: string | Uint8Array;
 }
 
-/** A function is asked for each request, so the token can change while the program runs. */
+/** A function is called for each request, so the token can be rotated. */
 export type Token = string | (() => string);
 
 type Headers = Readonly<Record<string, string>>;
-/** A function is asked for each request, so it can give the context of the current span. */
+/** A function is called for each request, so it can propagate the current trace context. */
 export type HeaderSource = Headers | (() => Headers);
 
 /** @throws UsageError */
@@ -45,7 +46,7 @@ export function withToken(source: HeaderSource, token: Token | undefined): Heade
   const headers = typeof source === 'function' ? source() : source;
   if (token === undefined) return headers;
   const given: unknown = typeof token === 'function' ? token() : token;
-  // One that was read from a file ends with a line break.
+  // A token read from a file ends with a newline.
   const secret = typeof given === 'string' ? given.trim() : '';
   if (/^[!-~]+$/.test(secret)) return { ...headers, authorization: `Bearer ${secret}` };
   throw new UsageError('token must be ASCII text without spaces, or a function that returns it');

@@ -1,5 +1,5 @@
-// The few parts of the protobuf encoding that dtm's messages use: text, bytes, whole numbers, flags,
-// messages, and maps of text. Pure.
+// The subset of protobuf that dtm's messages use: strings, bytes, integers, booleans, messages and
+// string maps. Pure.
 //
 // Source: the protocol buffers encoding, public specification. Unknown fields are skipped.
 
@@ -21,7 +21,7 @@ function varint(value: number): number[] {
   return bytes;
 }
 
-/** Fields with their default value are left out, as proto3 says; those of repeated fields are not. */
+/** Omits default values as proto3 does, except in repeated fields. */
 export class ProtoWriter {
   readonly #parts: Uint8Array[] = [];
 
@@ -37,7 +37,7 @@ export class ProtoWriter {
     return this.bytes(field, Buffer.from(value));
   }
 
-  /** A whole number that is not negative: the options of dtm are durations and counts. */
+  /** A non-negative integer, which covers dtm's durations and counts. */
   count(field: number, value: number | undefined): this {
     if (value === undefined || value === 0) return this;
     if (!Number.isSafeInteger(value) || value < 0) {

@@ -1,10 +1,11 @@
-// What it means that a coordinator refused to prepare, submit or abort a transaction. Pure.
+// Interprets the rejection of a prepare, submit or abort. Pure.
 //
-// dtm refuses a repeat of what was decided already (docs/protocol.md §12.41), and a waiting submit that did
-// not end in success in its first attempt (§5.4). Both may be followed by a success, or have been.
+// dtm rejects the retry of a decided transaction (docs/protocol.md §12.41), and a waiting submit
+// that did not succeed in its first attempt (§5.4). In both cases the transaction may still
+// succeed, or already have.
 //
-// Invariant: a refusal is taken for a success only where the record shows the very transaction that was
-// sent, in the state that was asked for. A gid may belong to another one.
+// Invariant: a rejection counts as a success only if the record shows the same transaction in the
+// requested state. The gid may belong to another one.
 
 import { GidTakenError, joined, type Outcome, RefusedError } from '../errors.ts';
 import type { TransactionType } from '../transaction.ts';
@@ -15,31 +16,30 @@ export type Change = 'prepare' | 'submit' | 'abort';
 
 const HAS_STEPS: ReadonlySet<TransactionType> = new Set(['saga', 'msg']);
 
-/** What the coordinator says of a transaction, and how it compares with what was sent. */
+/** The coordinator's record, and how it compares with the request. */
 export interface OnRecord {
   readonly record: TransactionRecord;
   readonly comparison: Comparison;
 }
 
 /**
- * A coordinator's own words, where no participant's can stand in their place. What was stopped by force
- * has failed, but nothing of it was compensated.
+ * Anchored, so that a participant's text cannot match. A force-stopped transaction is `failed`, but
+ * was not compensated.
  */
 const PERHAPS_DONE =
   /^current status '(succeed|submitted)', cannot |^current status 'failed', cannot \w+\. force stopped by /;
 
-/** Without the record: what was asked for may have been done by an earlier request of the same gid. */
+/** The outcome without a record. An earlier request with the same gid may have taken effect. */
 export function refusedOutcome(message: string, waits: boolean): Outcome {
   return waits || PERHAPS_DONE.test(message) ? 'unknown' : 'none';
 }
 
-/** In these words a coordinator says that it had the gid already, and that it is not rolled back. */
+/** The gid already exists, and is not rolled back. */
 const WAS_THERE = /^current status '(succeed|submitted)', cannot /;
 
 /**
- * Whether the gid was used by another call than this one, with the same content or with another. A prepare
- * alone leads no further than `prepared`, and a saga begins with its submit. `earlier`: what the attempts
- * of this call before the refused one may have done.
+ * Whether another call used the gid, with any content. A prepare alone cannot get past `prepared`,
+ * and a saga starts with its submit. `earlier` is the outcome of this call's previous attempts.
  */
 export function isOfEarlierCall(
   change: Change,
@@ -51,7 +51,7 @@ export function isOfEarlierCall(
   return change === 'prepare' || (transactionType === 'saga' && earlier === 'none');
 }
 
-/** Where the contents cannot be compared. */
+/** The error for a used gid whose content cannot be compared. */
 export function gidUsedBefore(
   gid: string,
   message: string,
@@ -77,12 +77,12 @@ export function gidTaken(
   );
 }
 
-/** The branches of TCC and XA are registered after the prepare, which therefore shows no content. */
+/** TCC and XA register their branches after the prepare, so it has no content to compare. */
 function isComparable(change: Change, { transactionType }: TransactionRecord): boolean {
   return change !== 'prepare' || HAS_STEPS.has(transactionType);
 }
 
-/** Undefined: what was asked for has been done. */
+/** Undefined if the request has in fact succeeded. */
 export function meaningOfRefusal(
   change: Change,
   waits: boolean,
@@ -109,10 +109,10 @@ export function meaningOfRefusal(
     case 'aborting':
     case 'failed':
       if (change === 'abort' && isSame) return undefined;
-      // Somebody stopped it where it stood: what it had done by then is still done.
+      // A forced stop leaves earlier effects in place.
       return refused(record.notUndone.length > 0 ? 'unknown' : 'none');
     case 'prepared':
-      // An earlier attempt whose answer was lost may still arrive.
+      // An earlier attempt without a response may still arrive.
       return refused(joined(refusal.outcome, 'none'));
   }
 }

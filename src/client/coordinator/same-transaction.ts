@@ -1,16 +1,15 @@
-// Whether the transaction that a coordinator has on record is the one that was sent to it. `query`
-// shows a transaction under the same names that a request gives it. Pure.
+// Compares a request with the coordinator's record, which uses the same field names. Pure.
 //
-// Source: docs/protocol.md §1.3 (what is sent), §1.5 (what is shown). A field that is absent, empty, zero or
-// false says nothing, as in src/engine/machine/resubmit.ts.
+// Source: docs/protocol.md §1.3, §1.5. An absent, empty, zero or false field is unspecified, as in
+// src/engine/machine/resubmit.ts.
 
 import { isJsonObject } from '../transaction-record.ts';
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
 /**
- * `unclear`: the record does not show it. dtm on SQL stores keeps neither steps nor payloads, and Assent
- * leaves out what is too long for an answer.
+ * `unclear`: the record is incomplete. dtm's SQL stores keep neither steps nor payloads, and Assent
+ * omits very large values.
  */
 export type Comparison =
   | { readonly kind: 'same' | 'unclear' }
@@ -24,7 +23,7 @@ function saysNothing(value: unknown): boolean {
   return typeof value === 'object' && Object.keys(value).length === 0;
 }
 
-/** An empty compensation may be shown or left out; the order of keys says nothing. */
+/** Ignores key order, and whether an empty compensation is present. */
 function normal(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(normal);
   if (!isJsonObject(value)) return value;
@@ -37,7 +36,7 @@ function areEqual(left: unknown, right: unknown): boolean {
   return JSON.stringify(normal(left)) === JSON.stringify(normal(right));
 }
 
-/** Only the work counts. A repeat may have other headers or options, and is still the same payment. */
+/** Compares only the work. A retry may have other headers or options. */
 export function compareTransaction(sent: JsonObject, shown: JsonObject): Comparison {
   if (sent['trans_type'] !== shown['trans_type']) return { kind: 'different', field: 'type' };
   let kind: 'same' | 'unclear' = 'same';

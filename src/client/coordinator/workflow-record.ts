@@ -1,4 +1,4 @@
-// What prepareWorkflow answers over HTTP. Pure.
+// Parses the HTTP response of prepareWorkflow. Pure.
 //
 // Source: docs/protocol.md §1.4 (the Go client reads these fields alone, and ignores all others).
 
@@ -30,7 +30,7 @@ function leaseOf(value: unknown): WorkflowRecord['lease'] {
   return { run: textOf(value, 'run'), durationMs: Number(value.duration_ms) };
 }
 
-/** Undefined: there is no transaction in it. */
+/** Undefined if the response has no transaction. */
 export function parseWorkflowRecord(
   reply: Readonly<Record<string, unknown>>,
 ): WorkflowRecord | undefined {

@@ -1,5 +1,5 @@
-// The workflows of a program: registered by name at start, executed by the program, and resumed by the
-// coordinator's callback.
+// The workflow registry: workflows are registered by name at startup, executed by the application,
+// and resumed by the coordinator's callback.
 //
 // Source: docs/protocol.md §10.5, §5.10, §3.5 (the callback over gRPC).
 
@@ -36,11 +36,11 @@ import { WorkflowRun } from './run.ts';
 import { sourceHash } from './step-identity.ts';
 import { type StepValue, stepBytes } from './workflow-branch.ts';
 
-/** Must take the same steps in the same order at every execution with the same data and results. */
+/** Must be deterministic: the same data and results lead to the same steps in the same order. */
 export type WorkflowFunction = (run: WorkflowRun, data: Uint8Array) => Promise<StepValue>;
 
 export interface WorkflowEngineOptions {
-  /** Where the coordinator resumes: a URL, or for gRPC `host:port` of the program's own server. */
+  /** The callback address: a URL, or `host:port` of the application's gRPC server. */
   readonly callback: string;
 }
 
@@ -57,7 +57,7 @@ interface Registered {
 
 const EXECUTE_METHOD = '/workflow.Workflow/Execute';
 const NO_DATA = new Uint8Array();
-/** How long `execute` waits for another run of its gid, and how often it looks. */
+/** How long `execute` waits for another run of its gid, and its polling interval. */
 const WAIT_MS_MAX = 600_000;
 const POLL_MS_MIN = 20;
 const POLL_MS_MAX = 1_000;
@@ -66,7 +66,9 @@ export class WorkflowEngine {
   readonly #context: Context;
   readonly #queryPrepared: string;
   readonly #workflows = new Map<string, Registered>();
-  /** The gids that have a live run in this engine. With a coordinator without leases, nothing else knows. */
+  /**
+   * The gids running in this engine: the only mutual exclusion if the coordinator has no leases.
+   */
   readonly #running = new Set<string>();
 
   constructor(context: Context, { callback }: WorkflowEngineOptions) {
@@ -83,9 +85,9 @@ export class WorkflowEngine {
   }
 
   /**
-   * Starts the workflow, or goes on with it, or answers what it ended with. While another run of the gid is
-   * live, it waits for that one. A FailureError: it was rolled back. Any other error: it goes on later, by the
-   * coordinator's callback.
+   * Starts or resumes the workflow, or returns its recorded result. Waits while another run of the
+   * gid is live. Throws a FailureError after a rollback. After any other error, the coordinator's
+   * callback resumes it.
    */
   async execute(
     name: string,
@@ -106,7 +108,7 @@ export class WorkflowEngine {
     }
   }
 
-  /** Answers the coordinator's callback over HTTP. */
+  /** Serves the coordinator's callback over HTTP. */
   async serveCallback(query: QuerySource, body: Uint8Array): Promise<BranchHttpAnswer> {
     try {
       const { op, gid } = branchFromQuery(query);
@@ -152,7 +154,7 @@ export class WorkflowEngine {
     await this.#resume(op, gid, data);
   }
 
-  /** A callback does not wait for another run: the coordinator calls again. */
+  /** A callback does not wait for another run, because the coordinator retries it. */
   async #resume(name: string, gid: string, data: Uint8Array): Promise<void> {
     const result = await this.#runIfFree(name, gid, data.length === 0 ? undefined : data, {});
     if (result === undefined) throw busy(gid);
@@ -188,7 +190,7 @@ export class WorkflowEngine {
     const askedAtMs = performance.now();
     const asking = { ...request, requestExtra: { run: runId } };
     const record = await coordinator.prepareWorkflow(asking, options).catch((error: unknown) => {
-      // The only refusal of this request is that the gid has other content.
+      // This request is rejected only if the gid has other content.
       if (!(error instanceof RefusedError)) throw error;
       const message = `gid ${request.gid} belongs to another transaction, and nothing of this call was done (${error.message})`;
       throw new GidTakenError(message, { cause: error });
@@ -239,7 +241,7 @@ export class WorkflowEngine {
     return await this.#submit(request, 'succeed', { reason: '', result }, run);
   }
 
-  /** The result on record: where another run has ended the workflow before, that of the other run. */
+  /** Returns the recorded result, which is another run's if that finished first. */
   async #submit(
     request: TransactionRequest,
     status: 'succeed' | 'failed',
@@ -257,7 +259,7 @@ export class WorkflowEngine {
       return end.result;
     } catch (error) {
       if (!(error instanceof DtmError) || error.code === 'CANCELLED') throw error;
-      // A lost first answer makes the repeat an error with dtm; what is stored decides.
+      // dtm rejects the retry after a lost response, so the stored record decides.
       const stored = await coordinator.prepareWorkflow(request, { signal }).catch(() => undefined);
       if (stored?.status !== status) throw lease.explain(error);
       lease.ended();
@@ -277,7 +279,7 @@ export class WorkflowEngine {
       transactionType: 'workflow',
       options: transaction,
       queryPrepared: this.#queryPrepared,
-      // In the order of dtm's Go client: the same text for the same workflow.
+      // Same key order as dtm's Go client, so that both produce the same string.
       customData: JSON.stringify({ data: encoded, name }),
     };
   }
@@ -287,7 +289,7 @@ function busy(gid: string): OngoingError {
   return new OngoingError(`another run of workflow ${gid} is live`);
 }
 
-/** What it is called and given, in the words of `customData`. No data and empty data are the same. */
+/** The name and input in `customData`. Missing and empty input are equal. */
 function nameAndData(customData: string): readonly [string, string] | undefined {
   const fields = jsonOf(customData);
   const name = fields?.['name'];
@@ -295,7 +297,7 @@ function nameAndData(customData: string): readonly [string, string] | undefined 
   return typeof name === 'string' && typeof data === 'string' ? [name, data] : undefined;
 }
 
-/** The coordinator answers with whatever has the gid: the end of another says nothing about this one. */
+/** The coordinator may return another transaction with this gid, whose result must not be used. */
 function checkIsOwn({ gid, customData = '' }: TransactionRequest, record: WorkflowRecord): void {
   const { transactionType } = record;
   if (transactionType !== '' && transactionType !== 'workflow') throw gidTaken(gid, record, 'type');
@@ -306,7 +308,7 @@ function checkIsOwn({ gid, customData = '' }: TransactionRequest, record: Workfl
   if (recorded[1] !== own[1]) throw gidTaken(gid, record, 'data');
 }
 
-/** Undefined: not ended. */
+/** Undefined if the workflow has not finished. */
 function endedResult(record: WorkflowRecord): Uint8Array | undefined {
   if (record.status === 'failed') throw new FailureError(record.rollbackReason);
   return record.status === 'succeed' ? record.result : undefined;

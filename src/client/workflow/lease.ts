@@ -1,21 +1,21 @@
-// The lease of one run of a workflow: its heartbeats, and what the run knows of it (docs/protocol.md §5.10).
+// The lease of a workflow run, and its heartbeats (docs/protocol.md §5.10).
 //
-// A coordinator without leases grants none. Then the heartbeat is a prepareWorkflow, which makes Assent
-// postpone its callback, and nothing is fenced.
+// If the coordinator grants no leases, the heartbeat is a prepareWorkflow, which makes Assent
+// postpone its callback. There is no fencing then.
 
 import type { AttemptOptions, Coordinator, WorkflowRecord } from '../coordinator/coordinator.ts';
 import { DtmError, LeaseLostError } from '../errors.ts';
 import type { TransactionRequest } from '../transaction.ts';
 
 const HEARTBEATS_PER_LEASE = 6;
-/** A node that hangs is given up early enough to renew at another. */
+/** A hung node times out early enough to renew at another. */
 const ATTEMPTS_PER_LEASE = 4;
-/** A lease that is not released expires, so the caller is not kept waiting for it. */
+/** An unreleased lease expires anyway, so do not keep the caller waiting. */
 const RELEASE_TIMEOUT_MS = 2_000;
 const DEFAULT_RETRY_INTERVAL_SECONDS = 10;
-/** The coordinator's words. */
+/** Part of the coordinator's error message. */
 const NOT_HELD = 'does not hold the lease';
-/** A request needs a branch id: this is the one of the callback. */
+/** The request needs a branch id, so it uses the callback's. */
 const OWN_BRANCH = '00';
 
 export class Lease {
@@ -27,7 +27,7 @@ export class Lease {
   /** Undefined: there is no lease to renew or release. */
   #run: string | undefined;
   #timer: NodeJS.Timeout | undefined;
-  /** When the last renewal that succeeded was sent. The wall clock also runs while the machine is suspended. */
+  /** When the last successful renewal was sent. The wall clock also covers system suspend. */
   #renewed: { readonly atMs: number; readonly wallMs: number };
 
   /** `askedAtMs`: by `performance.now()`. */
@@ -52,19 +52,19 @@ export class Lease {
     return this.#lost.signal;
   }
 
-  /** What a request carries so that the coordinator can refuse it when the lease is lost. */
+  /** The fencing token, sent with each request. */
   get fields(): Readonly<Record<string, string>> {
     return this.#run === undefined ? {} : { run: this.#run };
   }
 
-  /** Returns only when the lease is certain to last for a while: a step may start then. */
+  /** Resolves once the lease is certain to last long enough to start a step. */
   async confirm(signal: AbortSignal | undefined): Promise<void> {
     while (this.#run !== undefined && this.#ageMs() > this.#durationMs / 2) {
       await this.#renew({ signal });
     }
   }
 
-  /** The error of a request, or a LeaseLostError where it says so. */
+  /** Maps a fenced request's error to a LeaseLostError. */
   explain(error: unknown): unknown {
     if (!(error instanceof DtmError) || !error.message.includes(NOT_HELD)) return error;
     this.ended();
@@ -77,7 +77,7 @@ export class Lease {
     this.#heartbeats.abort();
   }
 
-  /** The coordinator has no lease of this run any more. */
+  /** Notes that the coordinator holds no lease for this run. */
   ended(): void {
     this.stopHeartbeats();
     this.#run = undefined;

@@ -1,7 +1,7 @@
-// What of a workflow is recorded already. Pure.
+// The recorded progress of a workflow. Pure.
 //
-// Source: docs/protocol.md §10.5: progresses are indexed by `<branch_id>-<op>`; a failed step's bytes are its
-// reason: of HTTP the body of the answer, of gRPC the error as Go prints it, of a local step the text.
+// Source: docs/protocol.md §10.5. Steps are indexed by `<branch_id>-<op>`. A failed step's bytes
+// are its reason: the HTTP body, the gRPC error as Go prints it, or a local step's message.
 
 import type { WorkflowProgress } from '../coordinator/coordinator.ts';
 import { AnsweredFailure, type FailureError } from '../errors.ts';
@@ -28,9 +28,9 @@ function replayedFailure(data: Uint8Array): FailureError {
 
 export class Progress {
   readonly #steps = new Map<string, StepResult>();
-  /** The branches whose step has started. Undefined: its client did not record what the step was. */
+  /** The branches whose step has started, with its identity if the client recorded one. */
   readonly started = new Map<string, StepIdentity | undefined>();
-  /** Of the second phase, if it has begun. */
+  /** The ops of the second phase, if it has started. */
   readonly phases = new Set<string>();
 
   constructor(progresses: readonly WorkflowProgress[]) {

@@ -1,8 +1,9 @@
-// Compares the steps of one run with those on record. Pure. Each method answers how they differ, or undefined.
+// Detects nondeterminism by comparing a run's steps with the record. Pure. Each method describes
+// the mismatch, or returns undefined.
 //
-// Kind, name and target of a step must be those on record. Its hash may differ, because a payload may hold a
-// timestamp and a function may have been fixed. But a hash that turns up at another branch shows that steps
-// which look alike were inserted, removed or reordered.
+// A step's kind, name and target must match. Its hash may differ, because a payload may hold a
+// timestamp and a function may have been fixed. But a hash that appears at another branch shows
+// that similar steps were inserted, removed or reordered.
 
 import type { Progress } from './progress.ts';
 import { describeStep, isSameStep, type StepIdentity } from './step-identity.ts';
@@ -39,8 +40,8 @@ export class Replay {
   }
 
   /**
-   * One function can serve many steps, as in a loop or a helper. After an edit of the workflow, nothing says which of them
-   * is on record, so none that still has to run may do so.
+   * One function can serve many steps, as in a loop or a helper. After an edit of the workflow they
+   * cannot be matched with the record, so none that is still pending may run.
    */
   ambiguous(branchId: string, step: StepIdentity): string | undefined {
     if (step.workflow === undefined) return undefined;
@@ -63,7 +64,7 @@ export class Replay {
     );
   }
 
-  /** When the function has ended, and `phase` would follow. */
+  /** Checks for unvisited recorded steps after the function has returned, before `phase`. */
   leftOver(phase: 'commit' | 'rollback'): string | undefined {
     for (const [branchId, recorded] of this.#progress.started) {
       if (this.#visited.has(branchId)) continue;

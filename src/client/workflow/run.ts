@@ -1,8 +1,7 @@
-// One execution of one workflow: the steps that its function takes, recorded or replayed, and the
-// second phase that follows. A second execution of the same gid repeats nothing that was recorded.
+// One run of a workflow: its steps, executed or replayed, and the commit or rollback that follows.
 //
-// Invariant: a run that has met a step that differs from the record, could not record one, or has lost its
-// lease takes no further step and does not end the workflow, whatever its function does with the error.
+// Invariant: after a mismatch with the record, a failure to record, or a lost lease, a run takes no
+// further step and does not finish the workflow, even if its function catches the error.
 //
 // Source: docs/protocol.md §10.5.
 
@@ -23,25 +22,25 @@ import { WorkflowBranch } from './workflow-branch.ts';
 
 export type Phase2 = 'commit' | 'rollback';
 
-/** What OnCommit and OnRollback of a branch do; called until it succeeds once. */
+/** A branch's commit or rollback handler. It is retried until it succeeds. */
 export type Phase2Function = (branch: Branch) => Promise<void>;
 
 interface Phase2Item {
   readonly branchId: string;
   readonly execute: Phase2Function;
-  /** Of a local XA transaction: ended whatever became of its action. */
+  /** For a local XA transaction: runs whatever the outcome of its action. */
   readonly always: boolean;
 }
 
 export interface BranchOptions {
-  /** What the step is known by when the workflow is replayed, in place of its URL or its code. */
+  /** Identifies the step on replay, instead of its URL or code. */
   readonly name?: string;
 }
 
 export interface RunOptions {
   /**
-   * Whether a branch whose action failed is rolled back too: for services that cannot tell a failure
-   * from an effect whose answer was lost.
+   * Also roll back a branch whose action failed, for services that can report a failure after an
+   * effect.
    */
   readonly compensateFailedBranch: boolean;
 }
@@ -50,7 +49,7 @@ export interface RunContext {
   readonly coordinator: Coordinator;
   readonly caller: BranchCaller;
   readonly gid: string;
-  /** Of the source of the workflow's function. */
+  /** Hash of the workflow function's source. */
   readonly workflowHash: string;
   readonly progress: Progress;
   readonly lease: Lease;
@@ -78,7 +77,7 @@ export class WorkflowRun {
 
   constructor(context: RunContext) {
     this.context = context;
-    // Each call that is under way listens to it.
+    // Every call in flight adds a listener.
     if (context.signal !== undefined) setMaxListeners(0, context.signal);
     this.#replay = new Replay(context.progress);
   }
@@ -87,12 +86,12 @@ export class WorkflowRun {
     return this.context.gid;
   }
 
-  /** Fires when the caller gives up, or when the run learns that it has lost its lease. */
+  /** Fires when the caller cancels, or when the run learns that it has lost its lease. */
   get signal(): AbortSignal | undefined {
     return this.context.signal;
   }
 
-  /** Branches must be made in the same order at every execution: their numbers are their names. */
+  /** Create branches in the same order on every run, because their ids are sequential. */
   newBranch({ name }: BranchOptions = {}): WorkflowBranch {
     if (name !== undefined) checkText(name, 'name');
     if (this.#phase !== 'action') throw new UsageError('no new branch in the second phase');
@@ -113,20 +112,19 @@ export class WorkflowRun {
   }
 
   /**
-   * Compares the step with the record. A new one is recorded before it has any effect, so that the next run
-   * knows what it was even if its result is lost. An XA step has no effect until it prepares, and records
-   * itself just before that.
-   * @internal
+   * Compares the step with the record. A new step is recorded before it has any effect, so that the
+   * next run can identify it even if its result is lost. An XA step has no effect until it
+   * prepares, and records itself just before that. @internal
    */
   async begin(branchId: string, step: StepIdentity): Promise<void> {
     this.#stopOn(this.#replay.visit(branchId, step) ?? this.#replay.ambiguous(branchId, step));
     const { progress } = this.context;
     if (!progress.hasStarted(branchId)) {
-      // Steps that run side by side get the time to reach what is on record.
+      // Give concurrent steps time to reach their recorded branches.
       if (this.#replay.skipped(branchId, step) !== undefined) await setImmediate();
       this.#stopOn(this.#replay.skipped(branchId, step));
     }
-    // The function gave up on this step, or did not get to it, before it asked for the rollback.
+    // The function abandoned or never reached this step before the rollback started.
     if (progress.phases.has('rollback') && progress.get(branchId, 'action') === undefined) {
       await setImmediate();
       throw new FailureError('the workflow is being rolled back');
@@ -146,9 +144,8 @@ export class WorkflowRun {
   }
 
   /**
-   * The recorded result of the step, or that of `execute`, recorded. Only a success and a FailureError
-   * of `execute` are recorded; anything else ends the run, and the coordinator has it resumed.
-   * @internal
+   * Returns the step's recorded result, or runs `execute` and records it. Only a success or a
+   * FailureError is recorded. Any other error ends the run, and the callback resumes it. @internal
    */
   async recorded(
     branchId: string,
@@ -156,7 +153,7 @@ export class WorkflowRun {
     execute: (branch: Branch) => Promise<Uint8Array>,
   ): Promise<Uint8Array> {
     const known = this.context.progress.get(branchId, op);
-    // A failure ends a Promise.all: the steps beside it get the time to reach what is on record.
+    // A failure rejects a Promise.all, so let concurrent steps reach their recorded branches first.
     if (known?.kind === 'failed') await setImmediate();
     const result = known ?? (await this.#execute(branchId, op, execute));
     if (result.kind === 'failed' && op === 'action') this.#failedBranches.add(branchId);
@@ -192,7 +189,7 @@ export class WorkflowRun {
     const registration = { gid, transactionType: 'workflow', branchId, payload, fields } as const;
     await coordinator.registerBranch(registration, { signal }).catch((error: unknown) => {
       const explained = lease.explain(error);
-      // The function must not take this for an answer of the service, and go another way than the record.
+      // The function must not mistake this for the service's response, and diverge from the record.
       if (!(error instanceof UsageError)) this.#stopped ??= { error: explained };
       throw explained;
     });

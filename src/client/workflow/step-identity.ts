@@ -1,7 +1,7 @@
-// What a step of a workflow is, as it is recorded and compared. Pure.
+// The identity of a workflow step, for detecting nondeterminism. Pure.
 //
-// It is the data of the step's `business` row, which every coordinator of dtm's protocol stores. Other clients
-// read that row only for an XA step, and write it without data.
+// It is stored as the data of the step's `business` row, which dtm stores too. Other clients read
+// that row only for an XA step, and write it without data.
 
 import { createHash } from 'node:crypto';
 import { isHttpUrl, splitGrpcUrl } from '../branch-url.ts';
@@ -13,14 +13,14 @@ export interface StepIdentity {
   /** `call`, `do` or `xa`. */
   readonly kind: string;
   readonly name: string | undefined;
-  /** Of a call: the HTTP method and the URL without query and credentials, or the gRPC method. */
+  /** For a call: the HTTP method and the URL without query and credentials, or the gRPC method. */
   readonly target: string | undefined;
   /**
-   * Of what may change between two runs of the same step: query and payload, the host of a gRPC call, or the
-   * source of the function. It tells a step that has moved to another branch (replay.ts).
+   * Hash of what may change between runs: the query and payload, a gRPC host, or the function's
+   * source. It detects a step that has moved to another branch (replay.ts).
    */
   readonly hash: string | undefined;
-  /** Of a function without a name: the hash of the workflow's own function. */
+  /** For an unnamed function: the hash of the workflow's own function. */
   readonly workflow?: string | undefined;
 }
 
@@ -67,7 +67,7 @@ export function identityBytes(step: StepIdentity): Uint8Array {
   return Buffer.from(JSON.stringify(step));
 }
 
-/** Undefined: it is of a format that this version does not know. */
+/** Undefined for an unknown format. */
 export function parseIdentity(data: Uint8Array): StepIdentity | undefined {
   const fields: Readonly<Record<string, unknown>> | undefined =
     data.length === 0 ? { kind: 'xa' } : jsonOf(Buffer.from(data).toString());
@@ -86,7 +86,10 @@ export function parseIdentity(data: Uint8Array): StepIdentity | undefined {
   };
 }
 
-/** Two names decide alone. A call whose URL has changed can take its recorded target as its name. */
+/**
+ * If both steps are named, only the names count. A call whose URL has changed can use its recorded
+ * target as its name.
+ */
 export function isSameStep(recorded: StepIdentity, step: StepIdentity): boolean {
   if (recorded.kind !== step.kind) return false;
   if (recorded.name !== undefined && step.name !== undefined) return recorded.name === step.name;

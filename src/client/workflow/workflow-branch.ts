@@ -11,14 +11,14 @@ import type { XaResource } from '../xa/resource.ts';
 import type { Phase2Function, WorkflowRun } from './run.ts';
 import { callIdentity, codeIdentity, type StepIdentity } from './step-identity.ts';
 
-/** Bytes, or text, or nothing; for anything else the function has its own encoding. */
+/** Bytes, a string, or nothing. Encode other values yourself. */
 export type StepValue = Uint8Array | string | undefined;
 
 export interface WorkflowCall {
   /** http(s)://… or host:port/package.Service/Method. */
   readonly url: string;
   readonly payload?: Payload;
-  /** Of HTTP; default: POST. */
+  /** HTTP only. Default: POST. */
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
 }
@@ -34,7 +34,9 @@ export function stepBytes(value: StepValue): Uint8Array {
 
 type StepRequest = Pick<BranchCall, 'url' | 'method' | 'payload' | 'headers'>;
 
-/** Taken at once: the program may change its objects while the start of the step is recorded. */
+/**
+ * Copies the request now, because the application may mutate it while the step is being recorded.
+ */
 function requestOf(call: WorkflowCall): StepRequest {
   const { url, method, headers } = call;
   const payload = 'payload' in call ? payloadBytes(call) : undefined;
@@ -65,7 +67,7 @@ export class WorkflowBranch {
     return this;
   }
 
-  /** Runs `execute` unless its result is recorded; a FailureError of it is recorded too. */
+  /** Runs `execute` unless its result is recorded. A FailureError is recorded too. */
   do(execute: (branch: Branch) => Promise<StepValue>): Promise<BranchReply> {
     return this.#step(async () => {
       await this.#begin(codeIdentity('do', this.#name, execute, this.#run.context.workflowHash));
@@ -73,7 +75,7 @@ export class WorkflowBranch {
     });
   }
 
-  /** Calls a service, unless its answer is recorded; 409 and ABORTED are a FailureError. */
+  /** Calls a service unless its response is recorded. 409 and ABORTED throw a FailureError. */
   call(call: WorkflowCall): Promise<BranchReply> {
     return this.#step(async () => {
       const request = requestOf(call);
@@ -82,7 +84,7 @@ export class WorkflowBranch {
     });
   }
 
-  /** Calls a service in the second phase, where the whole function is recorded. */
+  /** Calls a service from a commit or rollback handler, which is recorded as a whole. */
   callInPhase2(branch: Branch, call: WorkflowCall): Promise<BranchReply> {
     return branch.calls.start(
       `the call of ${call.url}`,
@@ -91,8 +93,8 @@ export class WorkflowBranch {
   }
 
   /**
-   * A local transaction that is prepared now and ended with the workflow. When a run died between the
-   * two, what it prepared cannot be taken up again: the branch fails.
+   * A local transaction that is prepared now, and committed or rolled back with the workflow. If a
+   * run crashes before the step's result is recorded, the branch fails on replay.
    */
   doXa<Connection>(
     resource: XaResource<Connection>,
@@ -125,7 +127,8 @@ export class WorkflowBranch {
     this.#once('onCommit');
     this.#once('onRollback');
     let hasSucceeded = false;
-    // A function may go on after this step has failed: what it may have prepared is then rolled back.
+    // The function may continue after this step has failed. Anything it prepared is then rolled
+    // back.
     const end = (decision: 'commit' | 'rollback') => (branch: Branch) =>
       resource.finish(branch, hasSucceeded ? decision : 'rollback');
     this.#run.addPhase2('commit', { branchId: this.id, execute: end('commit'), always: true });

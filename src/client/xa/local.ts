@@ -1,4 +1,4 @@
-// A service's part of an XA transaction.
+// The participant's side of an XA transaction.
 //
 // Source: docs/protocol.md §10.1, §10.4.
 

@@ -1,8 +1,8 @@
 // XA on MySQL and MariaDB, with `mysql2/promise`.
 //
-// Invariant: "unknown xid" counts as not prepared only when the database does not list the xid as prepared. A
-// prepared transaction stays with its connection until the server has noticed that the connection is
-// gone; until then another connection's XA COMMIT is answered with the very same error.
+// Invariant: "unknown xid" means not prepared only if the database does not list the xid as
+// prepared. A prepared transaction stays attached to its connection until the server notices the
+// disconnect, and until then XA COMMIT from another connection gets the same error.
 
 import {
   hasErrno,
@@ -22,8 +22,8 @@ const UNKNOWN_XID = 1397;
 const ATTACHED_RETRIES = 20;
 const ATTACHED_PAUSE_MS = 25;
 /**
- * A rollback that waits for the row of a first phase may wait for one that prepares, and that only the next
- * call of the rollback can end.
+ * A rollback may wait on the row lock of an action that then prepares. Only a retry of the rollback
+ * can release that lock, so the wait must time out.
  */
 const LOCK_WAIT_SECONDS = 2;
 const SAVE_SETTINGS =
@@ -31,7 +31,7 @@ const SAVE_SETTINGS =
 const RESTORE_SETTINGS =
   'SET autocommit = @assent_autocommit, innodb_lock_wait_timeout = @assent_lock_wait';
 
-/** In hexadecimal: no quoting, the same bytes as the text. */
+/** Hexadecimal, so it needs no quoting. */
 function xidLiteral(branch: XaBranchId): string {
   const bytes = Buffer.from(xidOf(branch));
   if (bytes.length > XID_BYTES_MAX) {
@@ -67,7 +67,7 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
       await connection.query(`XA PREPARE ${xid}`);
       return value;
     } finally {
-      // Closing gives a prepared transaction free, and rolls back one that is not prepared.
+      // Closing the connection detaches a prepared transaction, and rolls back an unprepared one.
       connection.destroy();
     }
   }
@@ -82,7 +82,7 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
       await connection.query(`SET autocommit = 1, innodb_lock_wait_timeout = ${LOCK_WAIT_SECONDS}`);
       const wasPrepared = await this.#end(connection, branch, decision);
       if (decision === 'rollback') {
-        // A first phase that comes after this finds the row and stops.
+        // A late action finds this row and stops.
         checkOutcome(branch, decision, await settleRow(session, xaRow(branch, 'rollback')));
       } else if (!wasPrepared) {
         checkOutcome(branch, decision, await committedReason(session, xaRow(branch, 'action')));
@@ -124,7 +124,7 @@ async function stillPrepared(connection: MysqlConnection, xid: string): Promise<
   }
 }
 
-/** MySQL from 8.0.29: a prepared transaction belongs to no connection, so an unknown xid is unknown. */
+/** From MySQL 8.0.29 a prepared transaction is detached, so "unknown xid" is reliable. */
 async function detachesOnPrepare(connection: MysqlConnection): Promise<boolean> {
   try {
     return (await lastColumn(connection, 'SELECT @@xa_detach_on_prepare'))[0] === '1';

@@ -16,8 +16,8 @@ import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resourc
 const XID_BYTES_MAX = 199;
 const UNDEFINED_OBJECT = '42704';
 /**
- * Who waits for the row waits for a first phase that runs, or that is prepared: the second phase needs
- * a connection too, which those who wait must not take away. They are called again.
+ * Lock waiters hold pool connections that the second phase needs to release the lock, so they must
+ * time out. They are retried.
  */
 const LOCK_TIMEOUT = '2s';
 
@@ -60,7 +60,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
         }
         const value = await business(connection);
         const { command } = await connection.query(`PREPARE TRANSACTION ${xid}`);
-        // As with COMMIT: a failed statement, hidden by the business, makes it a rollback.
+        // As with COMMIT, a swallowed statement error turns this into a rollback.
         if (command === 'ROLLBACK') throw new CommitUnknownError('PostgreSQL did not prepare');
         broken = false;
         return value;
@@ -100,7 +100,7 @@ export class PostgresXaResource<Connection extends PgConnection> implements XaRe
   }
 }
 
-/** The limit is for this statement alone: the business keeps the one that it has. */
+/** The lock timeout applies only to this statement, not to the handler's. */
 async function insertSoon<Connection extends PgConnection>(
   session: PostgresSession<Connection>,
   row: BarrierRow,
@@ -115,7 +115,7 @@ async function insertSoon<Connection extends PgConnection>(
   return inserted;
 }
 
-/** A first phase that comes after this finds the row and stops. */
+/** A late action finds this row and stops. */
 async function blockLatePhase<Connection extends PgConnection>(
   session: PostgresSession<Connection>,
   branch: XaBranchId,

@@ -1,5 +1,5 @@
-// The part of a database in an XA transaction: prepare now, commit or roll back when the coordinator
-// says so, possibly on another machine.
+// A database's role in XA: prepare now, and commit or roll back on the coordinator's call, possibly
+// in another process.
 //
 // Source: docs/protocol.md §10.1.
 
@@ -13,22 +13,23 @@ export interface XaBranchId {
 
 export interface XaResource<Connection> {
   /**
-   * Runs `business` in a transaction and prepares it. `business` registers the branch as its last act:
-   * what is prepared is then known to the coordinator, and what fails before is not.
+   * Runs `business` in a transaction and prepares it. `business` registers the branch last, so the
+   * coordinator knows of everything that is prepared.
    */
   prepare<T>(branch: XaBranchId, business: (connection: Connection) => Promise<T>): Promise<T>;
-  /** Succeeds as well when it was done before. An XaOutcomeError: the branch has ended in the other way. */
+  /** Idempotent. Throws an XaOutcomeError if the branch has finished the other way. */
   finish(branch: XaBranchId, decision: 'commit' | 'rollback'): Promise<void>;
 }
 
-/** As dtm's clients name it: any of them can end what another has prepared. */
+/** The same xid as in dtm's clients, so that any of them can finish what another has prepared. */
 export function xidOf({ gid, branchId }: XaBranchId): string {
   return `${gid}-${branchId}`;
 }
 
 /**
- * A database says "unknown xid" of a branch that was committed, rolled back by hand, lost in a failover or never
- * prepared. The barrier row tells: it commits with the branch. `reason`: that of the row, if there is one.
+ * "Unknown xid" can mean committed, rolled back manually, lost in a failover, or never prepared.
+ * The barrier row decides, because it commits with the branch. `reason` is that row's, if it
+ * exists.
  */
 export function checkOutcome(
   branch: XaBranchId,
