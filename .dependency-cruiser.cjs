@@ -1,5 +1,5 @@
 // Imports run one way: server → engine → raft. Each module has one door. Pure folders stay pure.
-const pure = '^src/(raft/core|engine/transaction|engine/patterns|engine/machine)/';
+const pure = '^src/(raft/core|engine/transaction|engine/patterns|engine/state|engine/machine)/';
 module.exports = {
   forbidden: [
     {
@@ -39,22 +39,16 @@ module.exports = {
       to: { path: '^src/raft/', pathNot: '^src/raft/index[.]ts$' },
     },
     {
-      name: 'engine-door-only',
-      severity: 'error',
-      from: { path: '^src/server/', pathNot: '^src/server/replica/format[.]ts$' },
-      to: { path: '^src/engine/', pathNot: '^src/engine/index[.]ts$' },
-    },
-    {
       // It would otherwise load the whole engine to write a few files.
       name: 'formatting-needs-only-the-log',
       severity: 'error',
-      from: { path: '^src/server/replica/format[.]ts$' },
+      from: { path: '^src/server/cluster/format[.]ts$' },
       to: { path: '^src/engine/', pathNot: '^src/engine/log/index[.]ts$' },
     },
     {
       name: 'engine-modules-by-their-doors',
       severity: 'error',
-      from: { path: '^src/engine/([^/]+)/' },
+      from: { path: '^src/(?:engine|server)/([^/]+)/' },
       to: {
         path: '^src/engine/[^/]+/',
         pathNot: ['^src/engine/$1/', '^src/engine/[^/]+/index[.]ts$'],

@@ -30,7 +30,7 @@ const deterministic = {
   ],
 };
 
-/** A Map that many short-lived objects pass through keeps them alive (src/engine/slot-map.ts says why). */
+/** A Map that many short-lived objects pass through keeps them alive (src/base/slot-map.ts says why). */
 const hotPath = {
   'no-restricted-syntax': [
     'error',
@@ -79,14 +79,16 @@ export default tseslint.config(
       'src/raft/core/**/*.ts',
       'src/engine/transaction/**/*.ts',
       'src/engine/patterns/**/*.ts',
+      'src/engine/state/**/*.ts',
       'src/engine/machine/**/*.ts',
+      'src/features/*/{commands,members,outbox}.ts',
     ],
     rules: deterministic,
   },
   {
     files: [
       'src/engine/operations/{open-operations,waits}.ts',
-      'src/engine/participants/{deadlines,grpc-caller,http-caller}.ts',
+      'src/server/participants/{deadlines,grpc/caller,http/caller}.ts',
       'src/engine/scheduler/{calls,driver,ready-queue,scheduler}.ts',
       'src/server/peer/forwarding.ts',
     ],

@@ -13,14 +13,14 @@
 import type { ChildProcess } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { LocalCluster } from '../test/helpers/local-cluster.ts';
+import { cpuMicros, pidOf, residentMiB, startListener } from '../test/helpers/processes.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import type { Kind } from './lib/kinds.ts';
 import { loadKinds } from './lib/kinds.ts';
 import { runLoad } from './lib/load.ts';
-import { LocalCluster } from './lib/local-cluster.ts';
 import type { Measured, Pace } from './lib/pace.ts';
 import { paceText } from './lib/pace.ts';
-import { cpuMicros, pidOf, residentMiB, startListener } from './lib/processes.ts';
 
 const { values } = parseArgs({
   options: {

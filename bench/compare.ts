@@ -13,6 +13,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { cpuMicros, startListener, stopProcess } from '../test/helpers/processes.ts';
 import type { Comparison, Measurement } from './lib/comparison.ts';
 import { conditionsText, floorWarnings, renderTable, USUAL_KIND } from './lib/comparison.ts';
 import type { FlushTime } from './lib/conditions.ts';
@@ -20,7 +21,6 @@ import { conditions, measureFlush } from './lib/conditions.ts';
 import { runLoad } from './lib/load.ts';
 import type { Pace, Timing } from './lib/pace.ts';
 import { paceText } from './lib/pace.ts';
-import { cpuMicros, startListener, stopProcess } from './lib/processes.ts';
 import type { RunningSystem, System } from './lib/systems.ts';
 import { SYSTEMS, startAssent } from './lib/systems.ts';
 

@@ -12,18 +12,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import {
-  type Coordinator,
-  formatDirectory,
-  LevelKvOpener,
-  LocalReplica,
-  NodeFiles,
-  type ParticipantCaller,
-} from '../src/engine/index.ts';
-import type { BranchCall, CallOutcome } from '../src/engine/participants/index.ts';
+import { systemClock, systemRandom } from '../src/base/system.ts';
+import { formatDirectory, NodeFiles } from '../src/engine/log/index.ts';
+import type { Coordinator } from '../src/engine/operations/index.ts';
+import { LocalReplica } from '../src/engine/replica/index.ts';
+import { LevelKvOpener } from '../src/engine/store/index.ts';
+import type { BranchCall, CallOutcome, ParticipantCaller } from '../src/engine/targets/index.ts';
 import { loadConfig } from '../src/server/config/index.ts';
-import { replicaConfig } from '../src/server/replica/config.ts';
-import { systemClock, systemRandom } from '../src/server/system-ports.ts';
+import { replicaConfig } from '../src/server/node/engine-config.ts';
 import { fatal, gidOf, silent, submitOf } from './micro/samples.ts';
 
 const { values } = parseArgs({

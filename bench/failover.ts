@@ -5,10 +5,10 @@
 //   npm run bench:failover -- --main ../old/dist/server/main.js       another version
 
 import { parseArgs } from 'node:util';
+import type { LocalNode } from '../test/helpers/local-cluster.ts';
+import { LocalCluster } from '../test/helpers/local-cluster.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import { runLoad } from './lib/load.ts';
-import type { LocalNode } from './lib/local-cluster.ts';
-import { LocalCluster } from './lib/local-cluster.ts';
 import { longestStandstill, WARMUP_MS, WATCH_MS } from './lib/standstill.ts';
 
 const { values } = parseArgs({

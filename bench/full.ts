@@ -10,18 +10,18 @@ import { randomUUID } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
-import { spreadOf } from './lib/comparison.ts';
-import { conditions, conditionsLine } from './lib/conditions.ts';
-import { HttpWire } from './lib/http-wire.ts';
-import { runLoad } from './lib/load.ts';
-import { LocalCluster, type LocalNode, until } from './lib/local-cluster.ts';
+import { LocalCluster, type LocalNode, until } from '../test/helpers/local-cluster.ts';
 import {
   peakResidentMiB,
   pidOf,
   residentMiB,
   startListener,
   stopProcess,
-} from './lib/processes.ts';
+} from '../test/helpers/processes.ts';
+import { spreadOf } from './lib/comparison.ts';
+import { conditions, conditionsLine } from './lib/conditions.ts';
+import { HttpWire } from './lib/http-wire.ts';
+import { runLoad } from './lib/load.ts';
 import { longestStandstill } from './lib/standstill.ts';
 import type { Body, Route } from './lib/wire.ts';
 

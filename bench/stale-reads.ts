@@ -11,9 +11,10 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { request } from 'undici';
-import { type LocalReplica, readTransaction } from '../src/engine/index.ts';
-import type { Replica } from '../src/server/replica/index.ts';
-import { localReplicas } from '../src/server/replica/local.ts';
+import type { LocalReplica } from '../src/engine/replica/index.ts';
+import { readTransaction } from '../src/engine/store/index.ts';
+import { localReplicas } from '../src/server/node/replica.ts';
+import type { Replica } from '../src/server/node/replica-port.ts';
 import { type RealNode, startCluster, until } from '../test/unit/server/real-nodes.ts';
 import { submitOf } from './micro/samples.ts';
 

@@ -4,10 +4,9 @@
 
 import { mkdirSync } from 'node:fs';
 import { foundCluster } from '../../src/engine/backup/index.ts';
-import { NodeFiles } from '../../src/engine/index.ts';
-import { initialConfiguration } from '../../src/engine/log/index.ts';
-import { definitionKey } from '../../src/engine/machine/keyspace.ts';
-import { encodeDefinition } from '../../src/engine/machine/record-codec.ts';
+import { initialConfiguration, NodeFiles } from '../../src/engine/log/index.ts';
+import { definitionKey } from '../../src/engine/state/keyspace.ts';
+import { encodeDefinition } from '../../src/engine/state/record-codec.ts';
 import {
   DEFAULT_STORE_CONFIG,
   LevelKvOpener,

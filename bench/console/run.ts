@@ -11,9 +11,9 @@ import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { Page } from 'playwright-core';
 import { startBrowser } from '../../test/console/lib/browser.ts';
+import { LocalCluster } from '../../test/helpers/local-cluster.ts';
 import { v1At } from '../../test/helpers/v1.ts';
 import { conditions, conditionsLine } from '../lib/conditions.ts';
-import { LocalCluster } from '../lib/local-cluster.ts';
 import { fill, gidOf } from './fill.ts';
 
 const { values } = parseArgs({

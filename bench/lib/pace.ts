@@ -8,8 +8,8 @@
 // standstill shows in all that should have started during it.
 
 import { createHistogram } from 'node:perf_hooks';
-import type { Clock } from '../../src/raft/index.ts';
-import { systemClock } from '../../src/server/system-ports.ts';
+import type { Clock } from '../../src/base/ports.ts';
+import { systemClock } from '../../src/base/system.ts';
 
 /** Sends one transaction; resolves to whether it was answered with success. */
 export type Transact = (client: number, transaction: number) => Promise<boolean>;

@@ -4,10 +4,10 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryFolder } from '../../test/databases/server-process.ts';
+import { LocalCluster } from '../../test/helpers/local-cluster.ts';
+import { pidOf, startListener, stopProcess } from '../../test/helpers/processes.ts';
 import type { DtmStore } from './dtm.ts';
 import { startDtm } from './dtm.ts';
-import { LocalCluster } from './local-cluster.ts';
-import { pidOf, startListener, stopProcess } from './processes.ts';
 
 /** A process whose CPU time is counted. */
 export interface Worker {

@@ -1,9 +1,9 @@
 // What the micro-benchmarks work on: a two-step saga as it travels and as it is stored.
 
-import type { Command } from '../../src/engine/machine/index.ts';
-import { encodeCommand } from '../../src/engine/machine/index.ts';
-import type { Configuration, Entry, Logger } from '../../src/raft/index.ts';
-import { systemClock } from '../../src/server/system-ports.ts';
+import type { Logger } from '../../src/base/ports.ts';
+import { systemClock } from '../../src/base/system.ts';
+import { type Command, encodeCommand } from '../../src/engine/machine/index.ts';
+import type { Configuration, Entry } from '../../src/raft/index.ts';
 
 const NODE_ID = 1;
 const BOOT_ID = 1;

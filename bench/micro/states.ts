@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Bench } from 'tinybench';
 import { NodeFiles } from '../../src/engine/log/index.ts';
-import type { Command, Key, MutableState } from '../../src/engine/machine/index.ts';
-import { Machine } from '../../src/engine/machine/index.ts';
+import { type Command, Machine } from '../../src/engine/machine/index.ts';
+import type { Key, MutableState } from '../../src/engine/state/index.ts';
 import {
   DEFAULT_STORE_CONFIG,
   LevelKvOpener,

@@ -2,11 +2,11 @@
 // The program of a node: what its command line asks for, and how it ends.
 
 import { readFileSync } from 'node:fs';
-import { type CommandLine, parseCommandLine, USAGE, VERSION } from './command-line.ts';
 import { ConfigError, type ConfigSources, type LoadedConfig, loadConfig } from './config/index.ts';
 import { printConfig } from './config/text.ts';
-import { EXIT, exitCodeOf } from './exit.ts';
-import { NodeLog } from './logger.ts';
+import { NodeLog } from './logging/logger.ts';
+import { type CommandLine, parseCommandLine, USAGE, VERSION } from './node/command-line.ts';
+import { EXIT, exitCodeOf } from './node/exit.ts';
 
 const THREADS_MIN = 16;
 
@@ -60,12 +60,12 @@ function readConfig(line: {
 // A node takes over a second of a processor's time to load. Who asks for less waits for less.
 
 async function run(loaded: LoadedConfig): Promise<void> {
-  const { runNode } = await import('./run.ts');
+  const { runNode } = await import('./node/run.ts');
   await runNode(loaded);
 }
 
 async function dev(line: CommandLine & { kind: 'dev' }): Promise<void> {
-  const { devDefaults, runDevNode } = await import('./dev.ts');
+  const { devDefaults, runDevNode } = await import('./node/dev.ts');
   const sources = { ...line, defaults: devDefaults() };
   if (line.onlyPrints) print(readConfig(sources));
   else await runDevNode(readRunConfig(sources));
@@ -74,7 +74,7 @@ async function dev(line: CommandLine & { kind: 'dev' }): Promise<void> {
 async function format(line: CommandLine & { kind: 'format' }): Promise<void> {
   const { config } = readConfig(line);
   const logger = new NodeLog({ level: config.logging.level, nodeId: () => config.node.id });
-  const replica = await import('./replica/format.ts');
+  const replica = await import('./cluster/format.ts');
   await replica.format(config, line.identity);
   const { clusterId } = line.identity;
   logger.info({ clusterId, file: config.node.dataDir }, 'formatted the data directory');
@@ -82,7 +82,7 @@ async function format(line: CommandLine & { kind: 'format' }): Promise<void> {
 
 async function data(line: CommandLine & { kind: 'data' }): Promise<void> {
   const { config } = readConfig(line);
-  const { runDataCommand } = await import('./data/index.ts');
+  const { runDataCommand } = await import('./node/data/index.ts');
   await runDataCommand(line.command, config, {
     say: (text) => process.stdout.write(`${text}\n`),
     progress: (text) => process.stderr.write(`${text} …\n`),

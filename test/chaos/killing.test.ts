@@ -5,7 +5,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { LocalCluster, until } from '../../bench/lib/local-cluster.ts';
+import { LocalCluster, until } from '../helpers/local-cluster.ts';
 import { TransferRun } from './lib/transfers.ts';
 
 const KILLS = Number(process.env['ASSENT_CHAOS_KILLS'] ?? 10);

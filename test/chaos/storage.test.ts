@@ -17,7 +17,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { until } from '../../bench/lib/local-cluster.ts';
+import { until } from '../helpers/local-cluster.ts';
 import { canMount, SMALL_FILES, StorageCluster } from './lib/storage-cluster.ts';
 import { flipBit, tables, usedSegments, writeAheadLog } from './lib/surgery.ts';
 

@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { LocalCluster } from '../../bench/lib/local-cluster.ts';
+import { LocalCluster } from '../helpers/local-cluster.ts';
 import { newAuthority, PemFiles } from '../integration/lib/authority.ts';
 import { button, confirm, confirmAndClose, MARKUP, shows } from './lib/changes.ts';
 import { open, stage } from './lib/harness.ts';

@@ -11,7 +11,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { createServer, request as forward } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { until } from '../../bench/lib/local-cluster.ts';
+import { until } from '../helpers/local-cluster.ts';
 import { Operator, STUCK_ORDERS } from './lib/operator.ts';
 import { CAUSE, seedShop } from './lib/shop.ts';
 import { startStage } from './lib/stage.ts';

@@ -2,8 +2,8 @@
 
 import type { Page } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
-import { until } from '../../bench/lib/local-cluster.ts';
 import { CONSOLE_PAGES } from '../../src/server/access/table.ts';
+import { until } from '../helpers/local-cluster.ts';
 import { startBalancer } from './lib/balancer.ts';
 import { open, stage } from './lib/harness.ts';
 import { goTo, settled } from './lib/inspection.ts';

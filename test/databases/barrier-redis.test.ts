@@ -2,9 +2,9 @@
 
 import { Cluster, Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { until } from '../../bench/lib/local-cluster.ts';
 import { keyInSlot, slotOf } from '../../src/client/barrier/redis-slots.ts';
 import { Branch, FailureError, redisBarrier } from '../../src/client/index.ts';
+import { until } from '../helpers/local-cluster.ts';
 import {
   type RedisCluster,
   type RedisServer,

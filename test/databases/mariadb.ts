@@ -2,8 +2,8 @@
 
 import { join } from 'node:path';
 import { createConnection } from 'mysql2/promise';
-import { until } from '../../bench/lib/local-cluster.ts';
 import { freePort } from '../helpers/free-ports.ts';
+import { until } from '../helpers/local-cluster.ts';
 import {
   findBinary,
   runToEnd,

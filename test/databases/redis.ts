@@ -1,8 +1,8 @@
 // Redis, from Debian's redis-server or any other package that brings it.
 
 import { Redis } from 'ioredis';
-import { until } from '../../bench/lib/local-cluster.ts';
 import { freePort } from '../helpers/free-ports.ts';
+import { until } from '../helpers/local-cluster.ts';
 import { findBinary, ServerProcess, type Skipped, temporaryFolder } from './server-process.ts';
 import type { RedisCluster, RedisServer } from './types.ts';
 

@@ -2,7 +2,6 @@
 // worst places (docs/protocol.md §10.5): resumed by the coordinator, nothing stays prepared.
 
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { LocalCluster, until } from '../../bench/lib/local-cluster.ts';
 import {
   DtmClient,
   FailureError,
@@ -10,6 +9,7 @@ import {
   type WorkflowEngine,
   type XaResource,
 } from '../../src/client/index.ts';
+import { LocalCluster, until } from '../helpers/local-cluster.ts';
 import { type SqlServer, startMariaDb, startPostgreSql } from './index.ts';
 import { type BranchService, startBranchService } from './lib/branch-service.ts';
 import { add, balanceOf, type Ledger, openLedger, type Teller } from './lib/ledger.ts';

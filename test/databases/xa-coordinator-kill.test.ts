@@ -2,8 +2,8 @@
 // phases: money is conserved, and no database keeps a prepared transaction.
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { LocalCluster, until } from '../../bench/lib/local-cluster.ts';
 import { type Branch, DtmClient, newGid, type Xa } from '../../src/client/index.ts';
+import { LocalCluster, until } from '../helpers/local-cluster.ts';
 import { type Skipped, type SqlServer, startMariaDb, startPostgreSql } from './index.ts';
 import { type BranchService, startBranchService } from './lib/branch-service.ts';
 import { add, balanceOf, type Ledger, moneyIn, openLedger } from './lib/ledger.ts';

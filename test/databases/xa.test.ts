@@ -4,7 +4,6 @@
 import { createPool, type PoolConnection } from 'mysql2/promise';
 import pg from 'pg';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { until } from '../../bench/lib/local-cluster.ts';
 import {
   barrierSchema,
   FailureError,
@@ -13,6 +12,7 @@ import {
   XaOutcomeError,
   type XaResource,
 } from '../../src/client/index.ts';
+import { until } from '../helpers/local-cluster.ts';
 import {
   type Skipped,
   type SqlServer,

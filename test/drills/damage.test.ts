@@ -2,7 +2,7 @@
 
 import { Level } from 'level';
 import { expect, it } from 'vitest';
-import { restOfKind } from '../../src/engine/machine/index.ts';
+import { restOfKind } from '../../src/engine/state/index.ts';
 import { seal, toBytes } from '../../src/engine/store/layout.ts';
 import { flipBit, stateDirectory, usedSegments } from '../chaos/lib/surgery.ts';
 import { Site } from './site.ts';

@@ -4,7 +4,7 @@ import { cpSync, readdirSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { it } from 'vitest';
-import { pidOf } from '../../bench/lib/processes.ts';
+import { pidOf } from '../helpers/processes.ts';
 import { prelude, Site } from './site.ts';
 
 const FILES_MAX = 400;

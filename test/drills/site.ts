@@ -2,10 +2,10 @@
 
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { LocalCluster } from '../../bench/lib/local-cluster.ts';
 import { Disk } from '../chaos/kernel/disk.ts';
 import { SMALL_FILES } from '../chaos/lib/storage-cluster.ts';
 import { freePort } from '../helpers/free-ports.ts';
+import { LocalCluster } from '../helpers/local-cluster.ts';
 import { type V1, v1At } from '../helpers/v1.ts';
 import { type Prometheus, startPrometheus } from '../platform/monitoring/prometheus.ts';
 

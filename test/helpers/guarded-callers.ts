@@ -4,17 +4,17 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, isIP, type LookupFunction, type Server } from 'node:net';
 import { onTestFinished } from 'vitest';
-import {
-  DEFAULT_PARTICIPANTS_CONFIG,
-  GrpcCaller,
-  HttpCaller,
-  JsonRpcCaller,
-  ProtocolCaller,
-} from '../../src/engine/index.ts';
 import { errorKindOf } from '../../src/engine/machine/index.ts';
-import type { CallOutcome } from '../../src/engine/participants/index.ts';
+import type { CallOutcome } from '../../src/engine/targets/index.ts';
 import { LiveSettings } from '../../src/server/config/index.ts';
 import { Egress } from '../../src/server/egress/index.ts';
+import { GrpcCaller } from '../../src/server/participants/grpc/caller.ts';
+import { HttpCaller } from '../../src/server/participants/http/caller.ts';
+import { JsonRpcCaller } from '../../src/server/participants/http/json-rpc-caller.ts';
+import {
+  DEFAULT_PARTICIPANTS_CONFIG,
+  ProtocolCaller,
+} from '../../src/server/participants/index.ts';
 import { configWith, RecordingLog } from '../unit/server/fakes.ts';
 import { SeededRandom } from './raft-memory.ts';
 import { REAL_CLOCK } from './real-clock.ts';

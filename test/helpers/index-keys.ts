@@ -1,6 +1,6 @@
 // What `MutableState.reindex` means for a state that is a plain map.
 
-import type { Key, MutableState } from '../../src/engine/machine/index.ts';
+import type { Key, MutableState } from '../../src/engine/state/index.ts';
 
 const NO_VALUE = new Uint8Array(0);
 

@@ -1,6 +1,6 @@
 // A clock that moves only when a test says so, one event at a time.
 
-import type { Cancel, Clock } from '../../src/raft/index.ts';
+import type { Cancel, Clock } from '../../src/base/ports.ts';
 
 interface Scheduled {
   readonly atMs: number;

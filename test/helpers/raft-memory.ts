@@ -1,7 +1,7 @@
 // In-memory implementations of the ports of consensus, and a cluster of real nodes on them.
 
+import type { Clock, Logger, Random } from '../../src/base/ports.ts';
 import {
-  type Clock,
   type Configuration,
   decodeEntry,
   decodeMessage,
@@ -11,7 +11,6 @@ import {
   encodeMessage,
   type HardState,
   type LogBatch,
-  type Logger,
   type LogIndex,
   type LogStorage,
   type Message,
@@ -19,7 +18,6 @@ import {
   type OpenedLog,
   RaftNode,
   type RaftNodeConfig,
-  type Random,
   raftNodeConfig,
   type SnapshotMeta,
   type SnapshotSource,

@@ -13,7 +13,7 @@ import {
   DEFAULT_PARTICIPANTS_CONFIG,
   GrpcCaller,
   type ParticipantsConfig,
-} from '../../src/engine/participants/index.ts';
+} from '../../src/server/participants/index.ts';
 import { OPEN_EGRESS } from './open-egress.ts';
 import { seededRandom } from './scheduler-clock.ts';
 import { branchCall } from './scheduler-http.ts';

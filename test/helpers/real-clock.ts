@@ -1,6 +1,6 @@
 // The machine's own clock, for tests on real sockets.
 
-import type { Clock } from '../../src/raft/index.ts';
+import type { Clock } from '../../src/base/ports.ts';
 
 export const REAL_CLOCK: Clock = {
   monotonicMs: () => performance.now(),

@@ -1,6 +1,6 @@
 // Clocks and randomness for tests of the scheduler and of participants.
 
-import type { Cancel, Clock, Random } from '../../src/raft/index.ts';
+import type { Cancel, Clock, Random } from '../../src/base/ports.ts';
 
 interface Timer {
   readonly atMs: number;

@@ -2,11 +2,7 @@
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type {
-  BranchCall,
-  CallOutcome,
-  ParticipantCaller,
-} from '../../src/engine/participants/index.ts';
+import type { BranchCall, CallOutcome, ParticipantCaller } from '../../src/engine/targets/index.ts';
 
 export interface SeenRequest {
   readonly method: string;

@@ -8,21 +8,11 @@ import {
   type AppliedEntry,
   type Command,
   DIRECTIVES_VERSION,
-  decodeTransaction,
-  definitionKey,
   Machine,
-  type MutableState,
   type OperationRequest,
-  type StateReader,
-  stateKey,
   type TargetChange,
 } from '../../src/engine/machine/index.ts';
 import { Directives } from '../../src/engine/operations/index.ts';
-import type {
-  BranchCall,
-  CallOutcome,
-  ParticipantCaller,
-} from '../../src/engine/participants/index.ts';
 import { createPatterns, type Patterns } from '../../src/engine/patterns/index.ts';
 import {
   DEFAULT_SCHEDULER_CONFIG,
@@ -31,7 +21,19 @@ import {
   StateTransactionSource,
   type TransactionSource,
 } from '../../src/engine/scheduler/index.ts';
-import { Targets } from '../../src/engine/targets/index.ts';
+import {
+  decodeTransaction,
+  definitionKey,
+  type MutableState,
+  type StateReader,
+  stateKey,
+} from '../../src/engine/state/index.ts';
+import {
+  type BranchCall,
+  type CallOutcome,
+  type ParticipantCaller,
+  Targets,
+} from '../../src/engine/targets/index.ts';
 import type {
   Transaction,
   TransactionDefaults,

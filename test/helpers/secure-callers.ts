@@ -10,7 +10,7 @@ import {
   HttpCaller,
   JsonRpcCaller,
   type ParticipantsConfig,
-} from '../../src/engine/participants/index.ts';
+} from '../../src/server/participants/index.ts';
 import { pemOf, served, trustingThread } from './guarded-callers.ts';
 import { OPEN_EGRESS } from './open-egress.ts';
 import { realClock, seededRandom } from './scheduler-clock.ts';

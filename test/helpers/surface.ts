@@ -7,9 +7,9 @@ import type * as Commands from '../../src/cli/commands/index.ts';
 import type * as Definitions from '../../src/cli/definition.ts';
 import type * as Options from '../../src/cli/parameters.ts';
 import type * as Access from '../../src/server/access/table.ts';
-import type * as CommandLine from '../../src/server/command-line.ts';
 import type * as DtmKeys from '../../src/server/config/dtm-keys.ts';
 import type * as Schema from '../../src/server/config/schema.ts';
+import type * as CommandLine from '../../src/server/node/command-line.ts';
 import type * as Fakes from '../unit/server/fakes.ts';
 
 type Names = (root: string) => Promise<readonly string[]>;
@@ -31,7 +31,7 @@ const commands: Names = async (root) => {
       ...(variable === undefined ? [] : [`${name} $${variable}`]),
       ...choices.map((choice) => `${name} ${optionName(key)} ${choice}`),
     ]);
-  const { USAGE } = await load<typeof CommandLine>(root, 'src/server/command-line.ts');
+  const { USAGE } = await load<typeof CommandLine>(root, 'src/server/node/command-line.ts');
   const ofNode = USAGE.match(/(?<=[ [])--?[a-z][a-z-]*(?=[ ,\n\]])|(?<=^ {2})data \w+/gm) ?? [];
   return [
     ...flagsOf('assent', { ...shared.GLOBAL_OPTIONS, ...shared.CHANGE_OPTIONS }),

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import ts from 'typescript';
 
 const source = readFileSync(
-  new URL('../../src/engine/participants/tls-thread.ts', import.meta.url),
+  new URL('../../src/server/participants/http/tls-thread.ts', import.meta.url),
   'utf8',
 );
 const { outputText } = ts.transpileModule(source, {

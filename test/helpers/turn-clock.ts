@@ -3,7 +3,7 @@
 // It goes on by one millisecond at most in each turn of the event loop. So it stands still while a busy machine holds
 // this process up, and what takes a few turns always happens before a timeout of some tens of milliseconds.
 
-import type { Clock } from '../../src/raft/index.ts';
+import type { Clock } from '../../src/base/ports.ts';
 
 interface Timer {
   readonly atMs: number;

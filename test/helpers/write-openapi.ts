@@ -1,7 +1,7 @@
 // Rewrites docs/openapi.json from the contract: `npm run openapi`.
 
 import { writeFileSync } from 'node:fs';
-import { openApiDocument } from '../../src/server/api/v1/openapi.ts';
+import { openApiDocument } from '../../src/server/admin/openapi.ts';
 
 writeFileSync(
   new URL('../../docs/openapi.json', import.meta.url),

@@ -5,7 +5,7 @@
 // Started by run.ts with an IPC channel; ends when that closes.
 
 import { existsSync } from 'node:fs';
-import { peakResidentMiB, resetPeakResident } from '../../bench/lib/processes.ts';
+import { peakResidentMiB, resetPeakResident } from '../helpers/processes.ts';
 import { HonestClients } from './lib/honest-clients.ts';
 import { MachineNoise } from './lib/machine-noise.ts';
 import type {

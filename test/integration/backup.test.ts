@@ -6,20 +6,16 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { LocalCluster, type LocalNode, until } from '../../bench/lib/local-cluster.ts';
-import {
-  DEFAULT_STORE_CONFIG,
-  LevelKvOpener,
-  NodeFiles,
-  openSurvivor,
-} from '../../src/engine/index.ts';
-import { inspectLog } from '../../src/engine/log/index.ts';
-import { ORIGIN_KEY, sessionRange, stateKey } from '../../src/engine/machine/index.ts';
+import { openSurvivor } from '../../src/engine/backup/index.ts';
+import { inspectLog, NodeFiles } from '../../src/engine/log/index.ts';
 import { applyEffects } from '../../src/engine/replica/index.ts';
-import { parseCommandLine } from '../../src/server/command-line.ts';
+import { ORIGIN_KEY, sessionRange, stateKey } from '../../src/engine/state/index.ts';
+import { DEFAULT_STORE_CONFIG, LevelKvOpener } from '../../src/engine/store/index.ts';
 import { loadConfig } from '../../src/server/config/index.ts';
-import { runDataCommand } from '../../src/server/data/index.ts';
-import { exitCodeOf } from '../../src/server/exit.ts';
+import { parseCommandLine } from '../../src/server/node/command-line.ts';
+import { runDataCommand } from '../../src/server/node/data/index.ts';
+import { exitCodeOf } from '../../src/server/node/exit.ts';
+import { LocalCluster, type LocalNode, until } from '../helpers/local-cluster.ts';
 import { MemoryState } from '../unit/engine/machine/fixtures.ts';
 import { Client, NO_CALLS, saga } from './lib/client.ts';
 import { ERROR, Participant } from './lib/participant.ts';

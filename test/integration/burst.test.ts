@@ -3,8 +3,8 @@
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { LocalCluster } from '../../bench/lib/local-cluster.ts';
-import { startListener, stopProcess } from '../../bench/lib/processes.ts';
+import { LocalCluster } from '../helpers/local-cluster.ts';
+import { startListener, stopProcess } from '../helpers/processes.ts';
 
 const PARTICIPANTS = join(import.meta.dirname, '../../bench/lib/participants.ts');
 const CLIENTS = 3_000;

@@ -5,7 +5,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { until } from '../../bench/lib/local-cluster.ts';
+import { until } from '../helpers/local-cluster.ts';
 import { ROOT } from '../helpers/pattern-pages.ts';
 import { PAGES_UNDER_LOAD, runPage } from './lib/operations-page.ts';
 import { type RunningLoad, startLoad } from './lib/running-load.ts';

@@ -3,9 +3,9 @@
 
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { until } from '../../bench/lib/local-cluster.ts';
 import { DtmClient, FailureError, newGid, type WorkflowEngine } from '../../src/client/index.ts';
 import { type BranchService, startBranchService } from '../databases/lib/branch-service.ts';
+import { until } from '../helpers/local-cluster.ts';
 import { threeNodes } from './lib/fixture.ts';
 
 const on = threeNodes();

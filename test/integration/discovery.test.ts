@@ -11,7 +11,7 @@ import {
   type Socket,
 } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { targetNameOf } from '../../src/engine/index.ts';
+import { targetNameOf } from '../../src/engine/transaction/index.ts';
 import { byEveryTransport, guardedCallers, pemOf } from '../helpers/guarded-callers.ts';
 import { nameServer } from '../helpers/name-server.ts';
 import { HEADERS, ok } from '../helpers/raw-grpc.ts';

@@ -7,8 +7,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
-import { until } from '../../bench/lib/local-cluster.ts';
 import { startMariaDb, startPostgreSql } from '../databases/index.ts';
+import { until } from '../helpers/local-cluster.ts';
 import { blocksOf, pages, ROOT, withoutPortsAndTimes } from '../helpers/pattern-pages.ts';
 import { threeNodes } from './lib/fixture.ts';
 

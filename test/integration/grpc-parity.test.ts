@@ -4,8 +4,8 @@
 
 import { status as Status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { until } from '../../bench/lib/local-cluster.ts';
 import { grpcCallOf } from '../helpers/dtm-grpc.ts';
+import { until } from '../helpers/local-cluster.ts';
 import { freshGid } from './lib/client.ts';
 import { threeNodes } from './lib/fixture.ts';
 import { GrpcClient } from './lib/grpc-client.ts';

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { LocalCluster, until } from '../../bench/lib/local-cluster.ts';
+import { LocalCluster, until } from '../helpers/local-cluster.ts';
 import {
   failureText,
   freshGid,

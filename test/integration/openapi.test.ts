@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { describe, expect, it } from 'vitest';
 import { ENDPOINTS } from '../../src/contract/index.ts';
-import { openApiDocument } from '../../src/server/api/v1/openapi.ts';
+import { openApiDocument } from '../../src/server/admin/openapi.ts';
 
 describe('docs/openapi.json', () => {
   const text = readFileSync(new URL('../../docs/openapi.json', import.meta.url), 'utf8');

@@ -24,7 +24,7 @@ import {
   type Store,
 } from '../../src/engine/store/index.ts';
 import type { Entry } from '../../src/raft/index.ts';
-import { exitCodeOf } from '../../src/server/exit.ts';
+import { exitCodeOf } from '../../src/server/node/exit.ts';
 import { REAL_CLOCK } from '../helpers/real-clock.ts';
 
 const IDENTITY: Identity = {

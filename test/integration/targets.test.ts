@@ -1,8 +1,8 @@
 // Targets on three real processes: a pause and limits on all protocols, across the death of the leader.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { LocalCluster } from '../../bench/lib/local-cluster.ts';
 import { freePorts } from '../helpers/free-ports.ts';
+import { LocalCluster } from '../helpers/local-cluster.ts';
 import { type V1, v1At } from '../helpers/v1.ts';
 import { Client, SUCCESS_TEXT, saga } from './lib/client.ts';
 import { GrpcParticipant } from './lib/grpc-participant.ts';

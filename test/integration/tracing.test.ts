@@ -2,8 +2,8 @@
 
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { LocalCluster } from '../../bench/lib/local-cluster.ts';
 import { DtmClient } from '../../src/client/index.ts';
+import { LocalCluster } from '../helpers/local-cluster.ts';
 import { attributeOf, OtlpReceiver, type SeenSpan } from '../helpers/otlp-receiver.ts';
 import { v1At } from '../helpers/v1.ts';
 import { startCluster, until } from '../unit/server/real-nodes.ts';

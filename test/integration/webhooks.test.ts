@@ -3,8 +3,8 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { Webhook } from 'standardwebhooks';
 import { expect, it, onTestFinished } from 'vitest';
-import { LocalCluster, until } from '../../bench/lib/local-cluster.ts';
 import { assent } from '../helpers/command.ts';
+import { LocalCluster, until } from '../helpers/local-cluster.ts';
 import { v1At } from '../helpers/v1.ts';
 import { startCluster } from '../unit/server/real-nodes.ts';
 import { NO_CALLS, saga } from './lib/client.ts';

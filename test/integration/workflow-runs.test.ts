@@ -7,13 +7,13 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { until } from '../../bench/lib/local-cluster.ts';
 import {
   DtmClient,
   newGid,
   type WorkflowEngine,
   type WorkflowFunction,
 } from '../../src/client/index.ts';
+import { until } from '../helpers/local-cluster.ts';
 import { threeNodes } from './lib/fixture.ts';
 
 const on = threeNodes();

@@ -3,8 +3,8 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { LocalCluster, LocalNode } from '../../bench/lib/local-cluster.ts';
-import { until } from '../../bench/lib/local-cluster.ts';
+import type { LocalCluster, LocalNode } from '../helpers/local-cluster.ts';
+import { until } from '../helpers/local-cluster.ts';
 import type { Account, Bank } from './bank.ts';
 import type { Column } from './columns.ts';
 import type { DriverCommand, ScenarioResult } from './driver.ts';

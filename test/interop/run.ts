@@ -9,7 +9,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { LocalCluster } from '../../bench/lib/local-cluster.ts';
+import { LocalCluster } from '../helpers/local-cluster.ts';
 import { Bank } from './bank.ts';
 import type { ColumnWork, Judge } from './cell-runner.ts';
 import { CellRunner } from './cell-runner.ts';

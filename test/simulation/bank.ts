@@ -6,7 +6,7 @@
 //
 // Source: docs/protocol.md §10.1 (barrier).
 
-import type { BranchCall } from '../../src/engine/participants/index.ts';
+import type { BranchCall } from '../../src/engine/targets/index.ts';
 import type { Prng } from './prng.ts';
 import { InvariantViolated } from './violation.ts';
 

@@ -16,7 +16,7 @@ import type {
   Transaction,
   TransactionDefaults,
 } from '../../src/engine/transaction/index.ts';
-import { waitReply } from '../../src/server/requests/wait-reply.ts';
+import { waitReply } from '../../src/server/dtm/wait-reply.ts';
 import type { Oracle } from './oracle.ts';
 import type { Prng } from './prng.ts';
 import type { Participants } from './sim-participants.ts';

@@ -9,7 +9,8 @@
 //   O2. No node goes back to the old program once somebody has asked to finalize the upgrade.
 
 import { isDeepStrictEqual } from 'node:util';
-import type { LocalReplica, Wish, WishOutcome } from '../../src/engine/index.ts';
+import type { Wish, WishOutcome } from '../../src/engine/members/index.ts';
+import type { LocalReplica } from '../../src/engine/replica/index.ts';
 import {
   CLUSTER_VERSION_MAX,
   type Configuration,

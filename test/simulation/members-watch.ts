@@ -4,7 +4,7 @@
 // seen (raft-member-checkers.ts).
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Wish } from '../../src/engine/index.ts';
+import type { Wish } from '../../src/engine/members/index.ts';
 import {
   type Configuration,
   clusterVersionOf,

@@ -10,10 +10,9 @@ import {
   type AppliedEntry,
   type CommandEntry,
   encodeOutcomes,
-  type Key,
   Machine,
-  type MutableState,
 } from '../../src/engine/machine/index.ts';
+import type { Key, MutableState } from '../../src/engine/state/index.ts';
 import { moveIndexKeys } from '../helpers/index-keys.ts';
 import { describeApplied } from './describe-applied.ts';
 import type { StateImage } from './state-image.ts';

@@ -8,13 +8,12 @@ import {
   type Actor,
   type DirectiveInput,
   type DirectiveName,
-  ENDED_JOBS,
   planRepair,
   type RepairRequest,
-  RUNNING_JOBS,
   repairReport,
 } from '../../src/engine/machine/index.ts';
-import type { BranchCall } from '../../src/engine/participants/index.ts';
+import type { BranchCall } from '../../src/engine/targets/index.ts';
+import { ENDED_JOBS, RUNNING_JOBS } from '../../src/features/jobs/commands.ts';
 import { JobWatch } from './job-watch.ts';
 import { misuse } from './misuse.ts';
 import type { RepairOptions } from './options.ts';

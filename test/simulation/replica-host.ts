@@ -4,23 +4,21 @@
 // failure that was injected from one that is a bug. The replica and everything below it is the
 // code that ships; only its ports are simulated.
 
+import type { Logger } from '../../src/base/ports.ts';
+import { type Files, formatDirectory, type Identity } from '../../src/engine/log/index.ts';
+import type { AppliedEntry, CommandEntry } from '../../src/engine/machine/index.ts';
+import type { Coordinator } from '../../src/engine/operations/index.ts';
 import {
-  type AppliedEntry,
   COPY_MARK,
-  type CommandEntry,
-  type Coordinator,
-  DEFAULT_SCHEDULER_CONFIG,
-  DEFAULT_STORE_CONFIG,
-  type Files,
-  formatDirectory,
-  type Identity,
   LocalReplica,
   type ReplicaConfig,
   type ReplicaPorts,
   setMark,
-} from '../../src/engine/index.ts';
+} from '../../src/engine/replica/index.ts';
+import { DEFAULT_SCHEDULER_CONFIG } from '../../src/engine/scheduler/index.ts';
+import { DEFAULT_STORE_CONFIG } from '../../src/engine/store/index.ts';
 import { generationPath } from '../../src/engine/store/store.ts';
-import { CLUSTER_VERSION_MAX, type Logger, raftNodeConfig } from '../../src/raft/index.ts';
+import { CLUSTER_VERSION_MAX, raftNodeConfig } from '../../src/raft/index.ts';
 import { MemoryKvDisk } from '../helpers/memory-kv.ts';
 import type { ReplicaOptions } from './options.ts';
 import type { Prng } from './prng.ts';
@@ -207,7 +205,7 @@ export class ReplicaHost {
 
   /**
    * Takes a snapshot of its disk. The result kills the node and restores that. `isNoticed`: file by file, which the
-   * server notices by itself (server/replica/directory-home.ts).
+   * server notices by itself (server/cluster/directory-home.ts).
    */
   snapshotDisk(): (isNoticed?: boolean) => Promise<void> {
     const files = this.files.disk.clone();

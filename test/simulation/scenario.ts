@@ -1,7 +1,7 @@
 // What a level adds to a run of whole replicas: faults or operators of its own, each with the checks for them.
 
 import type { AppliedEntry } from '../../src/engine/machine/index.ts';
-import type { BranchCall } from '../../src/engine/participants/index.ts';
+import type { BranchCall } from '../../src/engine/targets/index.ts';
 import type { Client } from './client.ts';
 import type { Oracle } from './oracle.ts';
 import type { Prng } from './prng.ts';

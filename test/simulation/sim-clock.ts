@@ -8,7 +8,7 @@
 // Clocks: monotonic runs at a constant rate within ±5 % of true time; wall time is true time plus an
 // offset that faults change. Neither is ever compared between nodes by correct code.
 
-import type { Clock } from '../../src/raft/index.ts';
+import type { Clock } from '../../src/base/ports.ts';
 import type { Prng } from './prng.ts';
 import type { VirtualTime } from './virtual-time.ts';
 

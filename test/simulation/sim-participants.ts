@@ -15,7 +15,7 @@ import type {
   CallOutcome,
   ParticipantCaller,
   TargetStatus,
-} from '../../src/engine/participants/index.ts';
+} from '../../src/engine/targets/index.ts';
 import { type Answer, Bank, type BranchWork, type LedgerEntry } from './bank.ts';
 import { LocalTransactions } from './local-transactions.ts';
 import type { Prng } from './prng.ts';

@@ -5,9 +5,13 @@
 // is answered, lost, or certainly not sent. Snapshot chunks may arrive damaged (a flipped bit): the
 // receiver's checksums must notice.
 
-import type { ForwardHandler, ForwardResult, ForwardTransport } from '../../src/engine/index.ts';
+import type { Clock } from '../../src/base/ports.ts';
 import type {
-  Clock,
+  ForwardHandler,
+  ForwardResult,
+  ForwardTransport,
+} from '../../src/engine/operations/index.ts';
+import type {
   Message,
   NodeId,
   SnapshotMeta,

@@ -1,6 +1,6 @@
 // The whole replicated state of a node, as its readers are given it, to be held against the others'.
 
-import type { LocalReplica } from '../../src/engine/index.ts';
+import type { LocalReplica } from '../../src/engine/replica/index.ts';
 import { StoreError } from '../../src/engine/store/index.ts';
 
 /** Bounds of the machine's keys; the store's own lie below. */

@@ -3,7 +3,7 @@
 //
 // Source: docs/protocol.md §5.1, §5.9, §5.10.
 
-import type { BranchCall } from '../../src/engine/participants/index.ts';
+import type { BranchCall } from '../../src/engine/targets/index.ts';
 import type { TransactionStatus, TransactionType } from '../../src/engine/transaction/index.ts';
 
 type Steps = Readonly<Record<TransactionStatus, readonly TransactionStatus[]>>;

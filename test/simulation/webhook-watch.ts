@@ -2,13 +2,10 @@
 //
 // It judges by the changes of transactions, and not by the outbox: each committed change of status arrives, and nothing else does.
 
-import type { WebhookReceiver } from '../../src/engine/index.ts';
-import {
-  type AppliedEntry,
-  CLUSTER_ACTOR,
-  shownWebhook,
-  type Webhook,
-} from '../../src/engine/machine/index.ts';
+import { type AppliedEntry, CLUSTER_ACTOR } from '../../src/engine/machine/index.ts';
+import { shownWebhook } from '../../src/features/webhooks/commands.ts';
+import type { WebhookReceiver } from '../../src/features/webhooks/index.ts';
+import type { Webhook } from '../../src/features/webhooks/outbox.ts';
 import { WEBHOOK } from '../helpers/webhook.ts';
 import type { Prng } from './prng.ts';
 import type { ReplicaHost } from './replica-host.ts';

@@ -2,7 +2,7 @@
 //
 // Invariant: at least `votersMin` voters stay, whichever wishes come true and however late.
 
-import type { Wish } from '../../src/engine/index.ts';
+import type { Wish } from '../../src/engine/members/index.ts';
 import { type Configuration, isMember, type Member, membersOf } from '../../src/raft/index.ts';
 import type { Prng } from './prng.ts';
 

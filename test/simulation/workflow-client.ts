@@ -6,7 +6,7 @@
 //
 // Source: docs/protocol.md §5.10, §10.5.
 
-import type { BranchCall } from '../../src/engine/participants/index.ts';
+import type { BranchCall } from '../../src/engine/targets/index.ts';
 import type { OperationResult, Transaction } from '../../src/engine/transaction/index.ts';
 import { type Answer, type BranchWork, encodeMovement, type Movement, SUCCESS } from './bank.ts';
 import type { Client } from './client.ts';

@@ -2,7 +2,7 @@
 //
 // Does not own: which messages there are (desk.ts), and how one is sent (the AlertSender).
 
-import type { Cancel, Clock } from '../../raft/index.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
 import type { Alert } from '../machine/index.ts';
 import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
 

@@ -1,7 +1,7 @@
 // The course of one alert: what it says when it opens, when it is updated, and when it ends. Pure.
 
-import { spanText } from '../insight/index.ts';
 import type { Alert } from '../machine/index.ts';
+import { spanText } from '../queries/index.ts';
 import { type Group, MANY } from './tally.ts';
 import type { AlertsConfig } from './types.ts';
 

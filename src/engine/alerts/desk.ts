@@ -10,7 +10,7 @@
 //   L4. Until an upgrade is finalized nothing can be recorded. Alerts are then sent all the same, and live in
 //       the memory of the leader.
 
-import type { Cancel, Clock, Logger } from '../../raft/index.ts';
+import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { ALERTS, type Alert, CLUSTER_ACTOR, isUnreached } from '../machine/index.ts';
 import type { Directives, Questions } from '../operations/index.ts';
 import type { TargetGate } from '../targets/index.ts';

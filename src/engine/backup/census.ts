@@ -17,7 +17,7 @@ import {
   type Origin,
   partCountOfState,
   recordKeysOf,
-} from '../machine/index.ts';
+} from '../state/index.ts';
 import type { StateImage } from '../store/index.ts';
 
 export interface Census {

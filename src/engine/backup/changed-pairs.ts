@@ -1,6 +1,6 @@
 // Changes that are laid over a state while it is read, so that the state itself stays as it is.
 
-import type { Key, MutableState } from '../machine/index.ts';
+import type { Key, MutableState } from '../state/index.ts';
 import type { StatePair } from '../store/index.ts';
 
 const NO_VALUE = new Uint8Array();

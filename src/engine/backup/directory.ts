@@ -26,7 +26,7 @@ import {
   type Origin,
   sessionRange,
   UNCOMMITTED_GIDS_MAX,
-} from '../machine/index.ts';
+} from '../state/index.ts';
 import { requireUnlocked, type StatePair, writeImage } from '../store/index.ts';
 import { isWithin } from './census.ts';
 import type { Survivor } from './survivor.ts';

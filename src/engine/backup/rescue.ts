@@ -7,24 +7,20 @@
 //       creation, which no repair changes, and nothing is created meanwhile.
 
 import { Buffer } from 'node:buffer';
-import { searchTransactions } from '../insight/index.ts';
+import { unfinishedOf } from '../../features/jobs/commands.ts';
 import {
   type Asker,
-  activeRange,
-  dueOfKey,
-  dueRange,
   INTEGRITY_VERSION,
   isHeld,
   isUncertain,
   mayBeUncommitted,
   type OperationRequest,
-  type Origin,
-  originOf,
-  unfinishedOf,
   unparked,
 } from '../machine/index.ts';
 import type { OperationOutcome, Read, RefusalCode } from '../operations/index.ts';
+import { searchTransactions } from '../queries/index.ts';
 import type { LocalReplica } from '../replica/index.ts';
+import { activeRange, dueOfKey, dueRange, type Origin, originOf } from '../state/index.ts';
 import { readListed, readTransaction, StoreError } from '../store/index.ts';
 import {
   error,

@@ -10,8 +10,8 @@
 
 import type { SnapshotMeta } from '../../raft/index.ts';
 import { type InspectedLog, initialConfiguration, inspectLog } from '../log/index.ts';
-import { gidOfStateKey } from '../machine/index.ts';
 import { applyEffects, hasMark, REBUILD_MARK } from '../replica/index.ts';
+import { gidOfStateKey } from '../state/index.ts';
 import { openImage, type StoredImage } from '../store/index.ts';
 import { ChangedPairs } from './changed-pairs.ts';
 import { BackupError, type DataPorts, type Source } from './types.ts';

@@ -2,7 +2,8 @@
 //
 // Owns: leaving out the repairs that opening makes (opening.ts). The reading and its judgement are the same.
 
-import type { Entry, Logger, LogIndex } from '../../raft/index.ts';
+import type { Logger } from '../../base/ports.ts';
+import type { Entry, LogIndex } from '../../raft/index.ts';
 import { type Identity, identitySeed } from './identity.ts';
 import { SLOTS_NAME } from './layout.ts';
 import { readEntries } from './log-reader.ts';

@@ -10,7 +10,7 @@
 //       segment.
 //   W3. Calls do not overlap. The caller makes sure of this.
 
-import type { Logger } from '../../raft/index.ts';
+import type { Logger } from '../../base/ports.ts';
 import { BatchEncoder, sizeBatch } from './batch.ts';
 import type { LogConfig } from './config.ts';
 import { errorCode, LogError } from './errors.ts';

@@ -12,7 +12,8 @@
 //   O3. The boot id is on disk before anybody hears of it.
 //   O4. If the log and one of the slots are damaged, the last vote is unknown, and the node does not start.
 
-import type { Clock, Fatal, Logger, OpenedLog } from '../../raft/index.ts';
+import type { Clock, Fatal, Logger } from '../../base/ports.ts';
+import type { OpenedLog } from '../../raft/index.ts';
 import { dropLaterAside, dropOldAside, putAside } from './aside.ts';
 import { DEFAULT_LOG_CONFIG, type LogConfig } from './config.ts';
 import { LogError } from './errors.ts';

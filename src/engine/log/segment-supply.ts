@@ -7,8 +7,9 @@
 // is missing after a crash reads as zeros. If a file cannot be made, the log has not failed: new transactions
 // are refused, running ones go on in the space that is left, and it is tried again.
 
-import type { Clock, Logger } from '../../raft/index.ts';
-import { asError, errorCode, LogError } from './errors.ts';
+import { asError } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { errorCode, LogError } from './errors.ts';
 import { segmentName } from './layout.ts';
 import type { FileHandle, Files } from './ports.ts';
 

@@ -12,13 +12,11 @@
 //   L3. Entries are deleted only if a flush mark on disk or an installed snapshot covers them.
 //   L4. After a failure nothing is reported any more. Promises stay open, as if the process had died.
 
+import { asError } from '../../base/errors.ts';
+import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
 import type {
-  Cancel,
-  Clock,
   Entry,
-  Fatal,
   LogBatch,
-  Logger,
   LogIndex,
   LogStorage,
   OpenedLog,
@@ -26,7 +24,7 @@ import type {
   Term,
 } from '../../raft/index.ts';
 import type { LogConfig } from './config.ts';
-import { asError, errorCode, LogError } from './errors.ts';
+import { errorCode, LogError } from './errors.ts';
 import { readEntries } from './log-reader.ts';
 import type { LogWriter } from './log-writer.ts';
 import { entryRecord, type FlushMark, type Installed, type LogRecord } from './records.ts';

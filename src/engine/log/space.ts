@@ -3,7 +3,7 @@
 // Owns: the check, from time to time, whether enough space is free, and the reserve: a file that takes up
 // space, so that a node on a full disk can still start and clean up. Does not own: what is refused meanwhile.
 
-import type { Cancel } from '../../raft/index.ts';
+import type { Cancel } from '../../base/ports.ts';
 import type { LogConfig } from './config.ts';
 import { errorCode } from './errors.ts';
 import { BALLAST_NAME } from './layout.ts';

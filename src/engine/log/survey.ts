@@ -7,7 +7,7 @@
 // If the number of a file is above the newest one in the slots (log-writer.ts W2), and it has no batch,
 // its header may be unfinished. Every other file must have a complete header.
 
-import type { Logger } from '../../raft/index.ts';
+import type { Logger } from '../../base/ports.ts';
 import { parseBatchHeader } from './batch.ts';
 import { type Identity, identitySeed } from './identity.ts';
 import { isThinSector, SECTOR_BYTES, segmentName, segmentSequence } from './layout.ts';

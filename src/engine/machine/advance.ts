@@ -14,6 +14,7 @@
 //       error is kept.
 
 import { type Pattern, type Patterns, rowEnd } from '../patterns/index.ts';
+import { endedMs, type MutableState, withLostActions } from '../state/index.ts';
 import {
   type BranchProgress,
   type BranchResult,
@@ -25,13 +26,12 @@ import {
   truncateText,
 } from '../transaction/index.ts';
 import { recordResult } from './branch-progress.ts';
-import { withLostActions } from './origin.ts';
 import { isParked, PatternFault, unparked, withParked } from './parking.ts';
 import { withLateResults } from './repairs/late-results.ts';
 import { withRetryLimit } from './retry-limit.ts';
 import { retentionTimeMs } from './time-jumps.ts';
-import { endedMs, expiresMs, type TransactionTable } from './transaction-table.ts';
-import type { Command, MutableState, TimeJump } from './types.ts';
+import { expiresMs, type TransactionTable } from './transaction-table.ts';
+import type { Command, TimeJump } from './types.ts';
 
 export interface AdvanceContext {
   readonly state: MutableState;

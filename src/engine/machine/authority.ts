@@ -3,15 +3,15 @@
 // The node at which a request arrived has checked it already. But that node may not have heard yet that a token was
 // revoked, and it may run a version with other rules.
 
+import { originOf } from '../state/index.ts';
 import { type OperationResult, shownUrl } from '../transaction/index.ts';
+import { audit } from './admin/audit.ts';
+import type { DirectiveName } from './admin/commands.ts';
+import { stands } from './admin/credentials.ts';
+import { isOwnGid, lackOf, type Permission } from './admin/permissions.ts';
+import type { Actor, Deed } from './admin/types.ts';
 import { load, type OperationContext } from './creation.ts';
-import { audit } from './directives/audit.ts';
-import { stands } from './directives/credentials.ts';
-import type { DirectiveName } from './directives/directives.ts';
-import { isOwnGid, lackOf, type Permission } from './directives/permissions.ts';
-import type { Actor, Deed } from './directives/types.ts';
 import { gidsOf, runOperation } from './operations.ts';
-import { originOf } from './origin.ts';
 import type { OperationRequest } from './types.ts';
 
 /** Null: it needs no permission. The leader's own work has all of them. */

@@ -1,16 +1,26 @@
 // Commands on their way from the node that received them to the one that leads.
 
 import {
+  absent,
+  codeOf,
+  FormatError,
+  packDefaults,
+  packInput,
+  packVersioned,
+  unpackDefaults,
+  unpackInput,
+  unpackVersioned,
+  wordOf,
+} from '../state/index.ts';
+import {
   type BranchResult,
   type Decision,
   OUTCOMES,
   type Registration,
   TRANSACTION_STATUSES,
 } from '../transaction/index.ts';
+import type { Actor, Asker } from './admin/types.ts';
 import { packComparison, unpackComparison } from './comparison-codec.ts';
-import type { Actor, Asker } from './directives/types.ts';
-import { absent, codeOf, FormatError, packVersioned, unpackVersioned, wordOf } from './format.ts';
-import { packDefaults, packInput, unpackDefaults, unpackInput } from './input-codec.ts';
 import type { Command, OperationRequest } from './types.ts';
 
 const COMMAND_VERSION = 1;

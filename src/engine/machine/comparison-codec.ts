@@ -3,7 +3,7 @@
 // Versions 0.3 and 0.4 stop at whatever they do not know. So both look like a digest that they have no use for, and what is new
 // stands behind the fields that it reads.
 
-import { packVersioned, unpackVersioned } from './format.ts';
+import { packVersioned, unpackVersioned } from '../state/index.ts';
 import type { Comparison, ComparisonAnswer } from './types.ts';
 
 /** Versions 0.3 and 0.4 read these as an index and two halves of a digest. They compare nothing at index 0. */

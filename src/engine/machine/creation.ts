@@ -2,6 +2,7 @@
 // created.
 
 import { createPatterns, type Pattern, type Patterns } from '../patterns/index.ts';
+import { gidProblem, type MutableState } from '../state/index.ts';
 import {
   error,
   headerOptionsProblem,
@@ -17,11 +18,10 @@ import {
   targetNameOf,
   transportOf,
 } from '../transaction/index.ts';
-import type { Actor } from './directives/types.ts';
-import { gidProblem } from './keyspace.ts';
+import type { Actor } from './admin/types.ts';
 import { publishProblem, subscribersFor, type TopicTable } from './topics.ts';
 import type { TransactionTable } from './transaction-table.ts';
-import type { MutableState, OperationId } from './types.ts';
+import type { OperationId } from './types.ts';
 
 export interface OperationContext {
   readonly state: MutableState;

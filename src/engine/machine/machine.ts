@@ -11,14 +11,15 @@
 //       transaction whose results were to be recorded is parked. So an error in the program concerns one
 //       transaction only.
 
+import { asError } from '../../base/errors.ts';
+import { hasArchive } from '../../features/archive/commands.ts';
+import { Announcer } from '../../features/webhooks/outbox.ts';
 import { createPatterns, type Patterns } from '../patterns/index.ts';
+import { IncompleteTransactionError, type MutableState } from '../state/index.ts';
 import { ACCEPTED_BEFORE, error, type OperationResult } from '../transaction/index.ts';
 import { advance, park, postpone, purge } from './advance.ts';
 import { runIfAllowed } from './authority.ts';
-import { hasArchive } from './directives/safekeeping.ts';
-import { IncompleteTransactionError } from './format.ts';
 import { gidsOf } from './operations.ts';
-import { Announcer } from './outbox.ts';
 import { guardPatterns, PatternFault, parkedUntilMs } from './parking.ts';
 import { ReadBudget } from './read-budget.ts';
 import { Sessions } from './sessions.ts';
@@ -31,7 +32,6 @@ import type {
   AppliedOperation,
   Command,
   CommandEntry,
-  MutableState,
   OperationId,
   TransactionChange,
 } from './types.ts';
@@ -234,7 +234,7 @@ export class Execution {
       this.#changes.length = changeCount;
       // The old table may remember parts of the command that failed.
       this.#table = this.#newTable();
-      const fault = thrown instanceof Error ? thrown : new Error(String(thrown));
+      const fault = asError(thrown);
       this.#faults.push({ gid, fault });
       return undefined;
     }

@@ -13,6 +13,7 @@ import {
   retryNow,
   startWorkflow,
 } from '../patterns/index.ts';
+import { originOf, releaseQuarantine } from '../state/index.ts';
 import {
   ACCEPTED_BEFORE,
   error,
@@ -32,6 +33,7 @@ import {
   urlProblem,
   withoutFailure,
 } from '../transaction/index.ts';
+import { runDirective } from './admin/commands.ts';
 import {
   create,
   load,
@@ -40,8 +42,6 @@ import {
   uncallable,
   validateInput,
 } from './creation.ts';
-import { runDirective } from './directives/directives.ts';
-import { originOf, releaseQuarantine } from './origin.ts';
 import { forceStopped } from './repairs/giving-up.ts';
 import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';

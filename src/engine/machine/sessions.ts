@@ -14,10 +14,18 @@
 // The results of 16 operations share one key. With one key for all, every operation would rewrite all open
 // results. With one key for each, every operation would cost a write and a deletion.
 
+import {
+  allocateBytes,
+  type Key,
+  type MutableState,
+  packVersioned,
+  sessionKey,
+  sessionResultsKey,
+  unpackVersioned,
+  wordOf,
+} from '../state/index.ts';
 import { type OperationResult, TRANSACTION_STATUSES } from '../transaction/index.ts';
-import { allocateBytes, packVersioned, unpackVersioned, wordOf } from './format.ts';
-import { sessionKey, sessionResultsKey } from './keyspace.ts';
-import type { Key, MutableState, OperationId } from './types.ts';
+import type { OperationId } from './types.ts';
 
 const SESSION_VERSION = 1;
 const CHUNK_SEQS = 16;

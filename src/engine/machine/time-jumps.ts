@@ -7,8 +7,8 @@
 //
 // Invariant: a jump is recorded by the first entry that has the new time, before its commands (raft/core/cluster-time.ts).
 
-import { Catalog, type ReadableState } from './documents.ts';
-import type { ClockCheck, MutableState, TimeJump } from './types.ts';
+import { Catalog, type MutableState, type ReadableState } from '../state/index.ts';
+import type { ClockCheck, TimeJump } from './types.ts';
 
 /** Cluster time, and how far that is ahead of the clocks. */
 export interface Now {

@@ -13,6 +13,14 @@
 
 import { MSG_ROWS_MAX, topicOf } from '../patterns/index.ts';
 import {
+  decodeTopic,
+  encodeTopic,
+  type MutableState,
+  type Topic,
+  topicKey,
+  topicProblem,
+} from '../state/index.ts';
+import {
   error,
   isHttpUrl,
   isMetadataText,
@@ -21,9 +29,7 @@ import {
   type TransactionInput,
   textProblem,
 } from '../transaction/index.ts';
-import { packVersioned, unpackVersioned } from './format.ts';
-import { topicKey, topicProblem } from './keyspace.ts';
-import type { MutableState, OperationRequest, Topic } from './types.ts';
+import type { OperationRequest } from './types.ts';
 
 export const SUBSCRIBERS_MAX = 1000;
 export const SUBSCRIBER_URL_BYTES_MAX = 4096;
@@ -195,30 +201,3 @@ const DONE: OperationResult = {
   count: 1,
   waitResult: false,
 };
-
-// ------------------------------------------------------------------------------------------------
-// A topic as stored under its name: version, times, and URLs and remarks in the order of subscription.
-
-const TOPIC_VERSION = 1;
-
-function encodeTopic(topic: Topic): Uint8Array {
-  const { version, createTimeMs, updateTimeMs, subscribers } = topic;
-  const flat = subscribers.flatMap(({ url, remark }) => [url, remark]);
-  return packVersioned(TOPIC_VERSION, [version, createTimeMs, updateTimeMs, flat]);
-}
-
-/** @throws {FormatError} The node must stop. */
-export function decodeTopic(name: string, bytes: Uint8Array): Topic {
-  const fields = unpackVersioned('topic', TOPIC_VERSION, bytes);
-  const [version, createTimeMs, updateTimeMs, flat] = fields as readonly [
-    number,
-    number,
-    number,
-    readonly string[],
-  ];
-  const subscribers: { readonly url: string; readonly remark: string }[] = [];
-  for (let at = 0; at + 1 < flat.length; at += 2) {
-    subscribers.push({ url: flat[at] ?? '', remark: flat[at + 1] ?? '' });
-  }
-  return { name, version, createTimeMs, updateTimeMs, subscribers };
-}

@@ -12,32 +12,37 @@
 //       same object) that belongs to it. So the cache saves time and never changes a result (P3).
 
 import {
-  hashPayload,
-  type Payload,
-  type Transaction,
-  type TransactionDefinition,
-} from '../transaction/index.ts';
-import { IncompleteTransactionError } from './format.ts';
-import { packSteps } from './input-codec.ts';
-import { definitionKey, payloadKey, progressKey, rowsKey, stateKey } from './keyspace.ts';
-import {
   decodeDefinitionHead,
   decodeProgressPart,
   decodeRowsPart,
   decodeStateHead,
+  definitionKey,
   type Extent,
   encodeDefinitionHead,
   encodePayloadPart,
   encodeProgressPart,
   encodeRowsPart,
   encodeStateHead,
+  IncompleteTransactionError,
+  type Key,
+  type MutableState,
   PART_ROWS,
   type ProgressPart,
+  packSteps,
   partCount,
+  payloadKey,
+  progressKey,
   type RowsPart,
-} from './parts-codec.ts';
+  rowsKey,
+  stateKey,
+} from '../state/index.ts';
+import {
+  hashPayload,
+  type Payload,
+  type Transaction,
+  type TransactionDefinition,
+} from '../transaction/index.ts';
 import type { ReadBudget } from './read-budget.ts';
-import type { Key, MutableState } from './types.ts';
 
 /** A transaction with more rows, or bytes of payloads and texts, is stored in parts. */
 const WHOLE_ROWS_MAX = PART_ROWS;
@@ -94,14 +99,6 @@ export class RememberedParts {
     this.#bytes -= this.#byGid.get(gid)?.bytes ?? 0;
     this.#byGid.delete(gid);
   }
-}
-
-/** Keys of the rows and their progress. A command reads these of a large transaction, and its heads. */
-export function partKeys(gid: string, state: Uint8Array): readonly Key[] {
-  const keys: Key[] = [];
-  const count = partCount(decodeStateHead(state).extent);
-  for (let part = 0; part < count; part += 1) keys.push(rowsKey(gid, part), progressKey(gid, part));
-  return keys;
 }
 
 export class TransactionParts {

@@ -10,29 +10,36 @@
 //   T4. A large transaction is stored in parts (transaction-parts.ts), and stays so. Every other one is
 //       stored in two records.
 
+import { SlotMap } from '../../base/slot-map.ts';
+import type { Announcer } from '../../features/webhooks/outbox.ts';
 import type { Patterns } from '../patterns/index.ts';
-import { SlotMap } from '../slot-map.ts';
-import { draftOf, isFinal, lastAttempt, type Transaction } from '../transaction/index.ts';
-import { holdsUp } from './describe.ts';
-import { IncompleteTransactionError, SHARED_BLOCK_BYTES, sharedBlockNumber } from './format.ts';
 import {
+  decodeTransaction,
   definitionKey,
   dueIndex,
   type ErrorClass,
+  encodeDefinition,
+  encodeState,
+  endedMs,
   expiryIndex,
   gidBytes,
+  IncompleteTransactionError,
+  isInParts,
+  type Key,
   listingIndex,
+  type MutableState,
+  SHARED_BLOCK_BYTES,
+  sharedBlockNumber,
   stateKey,
   stuckIndex,
   targetOf,
-} from './keyspace.ts';
-import type { Announcer } from './outbox.ts';
+} from '../state/index.ts';
+import { draftOf, isFinal, lastAttempt, type Transaction } from '../transaction/index.ts';
+import { holdsUp } from './describe.ts';
 import { settled } from './parking.ts';
-import { isInParts } from './parts-codec.ts';
 import type { ReadBudget } from './read-budget.ts';
-import { decodeTransaction, encodeDefinition, encodeState } from './record-codec.ts';
 import { type IsLarge, type RememberedParts, TransactionParts } from './transaction-parts.ts';
-import type { Key, MutableState, OperationId, TransactionChange } from './types.ts';
+import type { OperationId, TransactionChange } from './types.ts';
 
 /** What the tables of all entries share. */
 export interface TableBasis {
@@ -284,11 +291,6 @@ function withDue({ definition, state }: Transaction, dueMs: number | undefined):
 export function expiresMs({ definition, state }: Transaction): number | undefined {
   if (!isFinal(state.status)) return undefined;
   return endedMs(state) + definition.retentionMs;
-}
-
-/** When a finished transaction has ended. */
-export function endedMs(state: Transaction['state']): number {
-  return state.finishTimeMs ?? state.rollbackTimeMs ?? state.updateTimeMs;
 }
 
 /** What the index keys of a transaction begin with (T1), without duplicates. Each key ends with the gid. */

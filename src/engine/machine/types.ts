@@ -1,5 +1,6 @@
 // The commands, and what comes out when one is executed.
 
+import type { Key } from '../state/index.ts';
 import type {
   AbortRequest,
   BranchResult,
@@ -11,7 +12,7 @@ import type {
   TransactionInput,
   TransactionStatus,
 } from '../transaction/index.ts';
-import type { Actor, Asker } from './directives/types.ts';
+import type { Actor, Asker } from './admin/types.ts';
 
 /** The id of an operation: the node that received it, which start of that node it was, and a counter. */
 export interface OperationId {
@@ -20,7 +21,7 @@ export interface OperationId {
   readonly seq: number;
 }
 
-/** What an operator tells the cluster to do (directives/directives.ts). */
+/** What an operator tells the cluster to do (admin/commands.ts). */
 export interface DirectiveRequest {
   readonly kind: 'directive';
   readonly name: string;
@@ -75,16 +76,6 @@ type BareRequest =
       /** True: a gid that is unknown makes the whole operation an error. */
       readonly mustExist: boolean;
     };
-
-/** A topic as stored (docs/protocol.md §6). */
-export interface Topic {
-  readonly name: string;
-  /** Starts at 1; one more with every subscribe and unsubscribe. */
-  readonly version: number;
-  readonly createTimeMs: number;
-  readonly updateTimeMs: number;
-  readonly subscribers: readonly { readonly url: string; readonly remark: string }[];
-}
 
 export type Command =
   /** Opens a node's operation session; ends its older ones. */
@@ -220,38 +211,4 @@ export interface AppliedEntry {
   readonly comparison: Comparison | undefined;
   /** Commands that threw an error, for the log file of the node that has executed them. */
   readonly faults: readonly { readonly gid: string; readonly fault: Error }[];
-}
-
-// --------------------------------------------------------------------------- state the machine needs
-
-/** Binary keys, compared as unsigned bytes; held as latin1 strings so that they can be map keys. */
-export type Key = string;
-
-/** The state that commands are executed on, synchronously. */
-export interface MutableState {
-  get(key: Key): Uint8Array | undefined;
-  /** `isNew`: the key certainly does not exist, so nothing needs to be looked up. */
-  put(key: Key, value: Uint8Array, isNew?: boolean): void;
-  delete(key: Key): void;
-  /**
-   * Changes index keys. Such a key is a prefix and then a name, and has no value. The keys of `name` with the
-   * prefixes `before` are deleted, and those with the prefixes `after` are added.
-   */
-  reindex(name: string, before: readonly string[], after: readonly string[]): void;
-  /** Returns a function that takes back everything since this call. Absent: nothing can be taken back. */
-  savepoint?(): () => void;
-}
-
-/** Reads for everybody but the machine. Each read sees the state at one applied index. */
-export interface StateReader {
-  get(key: Key): Promise<Uint8Array | undefined>;
-  /** Pairs with `gte ≤ key < lt`, in order (descending when `reverse`), at most `limit`. */
-  range(range: {
-    readonly gte: Key;
-    readonly lt: Key;
-    readonly reverse?: boolean;
-    readonly limit: number;
-    /** Ends after the pair that reaches this many bytes of keys and values. */
-    readonly bytesMax?: number;
-  }): Promise<readonly (readonly [Key, Uint8Array])[]>;
 }

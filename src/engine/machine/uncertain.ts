@@ -6,13 +6,13 @@
 //   U2. A held transaction is parked without an end: it makes no call and does not time out. Clients cannot change it,
 //       and no retry wakes it. Only an operator's release or decision for its gid does.
 
+import type { Origin } from '../state/index.ts';
 import {
   isFinal,
   type OperationResult,
   type Transaction,
   UNTIL_RETRIED_MS,
 } from '../transaction/index.ts';
-import type { Origin } from './origin.ts';
 
 /** These texts are stored, and tell a hold from any other parking. */
 const HELD = 'it comes from restored data, and waits for its release';

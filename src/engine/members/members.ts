@@ -3,8 +3,8 @@
 // Owns: repeating a wish to whoever leads, until it is fulfilled, refused, or its time is up.
 // Does not own: what a leader does about it (leader-steps.ts).
 
+import type { Clock } from '../../base/ports.ts';
 import {
-  type Clock,
   type Configuration,
   clusterVersionOf,
   type FailureTolerance,

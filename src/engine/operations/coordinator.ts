@@ -3,9 +3,9 @@
 // Owns: how the parts behind the interface `Coordinator` (types.ts) work together.
 // Does not own: how an operation travels (open-operations.ts), when a wait ends (waits.ts).
 
-import type { Clock } from '../../raft/index.ts';
-import type { AppliedEntry, OperationRequest, TopicPage } from '../machine/index.ts';
-import { IncompleteTransactionError } from '../machine/index.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { AppliedEntry, OperationRequest } from '../machine/index.ts';
+import { IncompleteTransactionError, type TopicPage } from '../state/index.ts';
 import { isStateLost, StoreError } from '../store/index.ts';
 import { headerOptionsOf, type Transaction } from '../transaction/index.ts';
 import { NOT_FINALIZED } from './directives.ts';

@@ -1,7 +1,7 @@
 // How a node gives a directive to the cluster, and how its parts hear that documents have changed.
 //
 // Owns: that no directive leaves before every member knows what one is. Does not own: what a directive does
-// (machine/directives).
+// (machine/admin).
 
 import { clusterVersionOf } from '../../raft/index.ts';
 import {
@@ -13,8 +13,8 @@ import {
   type DirectiveName,
   type DirectiveRefusal,
   type OperationRequest,
-  type ReadableState,
 } from '../machine/index.ts';
+import type { ReadableState } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 import type { LocalCoordinator } from './coordinator.ts';
 import type { RefusalCode } from './types.ts';

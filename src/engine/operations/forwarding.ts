@@ -8,8 +8,8 @@
 // outcome of an operation depends on it (docs/architecture.md §Consensus).
 
 import { Buffer } from 'node:buffer';
+import { apart } from '../../base/bytes.ts';
 import type { DropReason, NodeId, ProposeResult } from '../../raft/index.ts';
-import { apart } from '../apart.ts';
 import {
   type ComparisonAnswer,
   decodeAnswer,

@@ -15,10 +15,15 @@
 //
 // Sources: docs/architecture.md §Transactions (operations, waits); Raft paper §8; thesis §6.3.
 
-import type { Cancel, Clock, ProposeResult } from '../../raft/index.ts';
-import type { AppliedEntry, Command, OperationRequest } from '../machine/index.ts';
-import { encodeCommand } from '../machine/index.ts';
-import { SlotMap } from '../slot-map.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
+import { SlotMap } from '../../base/slot-map.ts';
+import type { ProposeResult } from '../../raft/index.ts';
+import {
+  type AppliedEntry,
+  type Command,
+  encodeCommand,
+  type OperationRequest,
+} from '../machine/index.ts';
 import type { TransactionType } from '../transaction/index.ts';
 import {
   decodeForwardReply,

@@ -7,7 +7,8 @@
 // A later version refuses a question that it does not know, and goes on.
 
 import { Buffer } from 'node:buffer';
-import type { Clock, NodeId } from '../../raft/index.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { NodeId } from '../../raft/index.ts';
 import { type ForwardTransport, QUESTION_FORMAT } from './forwarding.ts';
 import type { Consensus } from './types.ts';
 

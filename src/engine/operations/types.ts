@@ -1,7 +1,8 @@
 // What the server asks of this node, and what it gets as an answer.
 
 import type { LogIndex, NodeId, ProposeResult, Term } from '../../raft/index.ts';
-import type { Command, OperationRequest, TopicPage } from '../machine/index.ts';
+import type { Command, OperationRequest } from '../machine/index.ts';
+import type { TopicPage } from '../state/index.ts';
 import type {
   OperationResult,
   Transaction,

@@ -8,12 +8,13 @@
 // Sources: docs/architecture.md §Transactions (waits); docs/protocol.md §5.4, §11.36 (clients give up after
 // 8–10 s, so RequestTimeout + 4 s is the most that a wait may last).
 
-import type { Cancel, Clock, LogIndex, NodeId } from '../../raft/index.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
+import { SlotMap } from '../../base/slot-map.ts';
+import type { LogIndex, NodeId } from '../../raft/index.ts';
 import type { AppliedEntry, Command, TransactionChange } from '../machine/index.ts';
-import { isNotFinishedButIdle } from '../scheduler/index.ts';
-import { SlotMap } from '../slot-map.ts';
 import type { Transaction } from '../transaction/index.ts';
 import type { WaitOutcome } from './types.ts';
+import { isNotFinishedButIdle } from './wait-rule.ts';
 
 interface Wait {
   readonly gid: string;

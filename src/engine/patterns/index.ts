@@ -8,7 +8,6 @@ import { TCC, XA } from './two-phase-rows.ts';
 import type { Pattern } from './types.ts';
 import { createWorkflowPattern } from './workflow.ts';
 
-export type { AttemptEnd } from './attempts.ts';
 export {
   backoffOf,
   hasPlannedAttempt,
@@ -19,7 +18,7 @@ export {
   retryNow,
   rowEnd,
 } from './attempts.ts';
-export { isDelayed, MSG_ROWS_MAX, parseDelivery, topicOf } from './msg-input.ts';
+export { earlyByMs, isDelayed, MSG_ROWS_MAX, parseDelivery, topicOf } from './msg-input.ts';
 export { rowOrderOf } from './row-order.ts';
 export { compensationsOfAnyLeader, NOTHING_KNOWN } from './saga-compensation.ts';
 export { sagaOrderOf } from './saga-input.ts';
@@ -43,4 +42,3 @@ export function createPatterns(): Patterns {
     workflow: createWorkflowPattern(),
   };
 }
-export { earlyByMs } from './msg-input.ts';

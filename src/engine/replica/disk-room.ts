@@ -7,7 +7,8 @@
 // Only a flush lets log files and finished transactions go. So flushes go on below the floor for as long as
 // they fit.
 
-import type { Logger, LogIndex } from '../../raft/index.ts';
+import type { Logger } from '../../base/ports.ts';
+import type { LogIndex } from '../../raft/index.ts';
 import type { SegmentedLog } from '../log/index.ts';
 import type { Store, StoreConfig } from '../store/index.ts';
 

@@ -16,11 +16,9 @@ import {
   type AppliedEntry,
   decodeOutcomes,
   encodeOutcomes,
-  FormatError,
-  type Key,
-  type MutableState,
   type Outcomes,
 } from '../machine/index.ts';
+import { FormatError, type Key, type MutableState } from '../state/index.ts';
 
 /** One change of the state, as `MutableState` is asked for it. */
 export type Change =

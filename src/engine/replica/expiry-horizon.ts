@@ -2,15 +2,8 @@
 //
 // It follows the transaction that expires first. The command that deletes checks each one again (machine/time-jumps.ts).
 
-import {
-  endedMsOfState,
-  expiryRange,
-  gidOfExpiryKey,
-  type Now,
-  retentionTimeMs,
-  stateKey,
-  timeJumpsOf,
-} from '../machine/index.ts';
+import { type Now, retentionTimeMs, timeJumpsOf } from '../machine/index.ts';
+import { endedMsOfState, expiryRange, gidOfExpiryKey, stateKey } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 
 /** @throws what reading the state throws. */

@@ -2,7 +2,8 @@
 //
 // Each of them ends in a mark in the data directory and a restart (marks.ts).
 
-import type { Fatal, RaftNode } from '../../raft/index.ts';
+import type { Fatal } from '../../base/ports.ts';
+import type { RaftNode } from '../../raft/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
 import {
   type Consensus,

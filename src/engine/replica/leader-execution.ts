@@ -14,17 +14,11 @@
 //   LE4. An entry ends when its effects are many or took long to make. Nothing more is executed while too
 //        much is not applied yet.
 
-import type { BuiltEntry, Clock, EntryBuilder, EntryPosition, Term } from '../../raft/index.ts';
-import {
-  type AppliedEntry,
-  type Command,
-  type CommandEntry,
-  IncompleteTransactionError,
-  type Key,
-  type Machine,
-  type MutableState,
-} from '../machine/index.ts';
-import { SlotMap } from '../slot-map.ts';
+import type { Clock } from '../../base/ports.ts';
+import { SlotMap } from '../../base/slot-map.ts';
+import type { BuiltEntry, EntryBuilder, EntryPosition, Term } from '../../raft/index.ts';
+import type { AppliedEntry, Command, CommandEntry, Machine } from '../machine/index.ts';
+import { IncompleteTransactionError, type Key, type MutableState } from '../state/index.ts';
 import { type Change, encodeEffects, sizeOf } from './effects.ts';
 
 export interface LeaderExecutionLimits {

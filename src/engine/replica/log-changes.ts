@@ -7,7 +7,7 @@ import {
   isTopicKey,
   type Key,
   statusOfState,
-} from '../machine/index.ts';
+} from '../state/index.ts';
 import type { TransactionStatus } from '../transaction/index.ts';
 import { applyEffects } from './effects.ts';
 

@@ -4,7 +4,8 @@
 // rebuilt before it can mislead anybody. If no peer has it, a rebuild would not help, and all nodes would try it at once.
 
 import { Buffer } from 'node:buffer';
-import { type Cancel, type Clock, type Logger, memberIds, type NodeId } from '../../raft/index.ts';
+import type { Cancel, Clock, Logger } from '../../base/ports.ts';
+import { memberIds, type NodeId } from '../../raft/index.ts';
 import type { Questions } from '../operations/index.ts';
 import { isStateLost, type LostRecord, type Store } from '../store/index.ts';
 

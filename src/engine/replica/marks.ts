@@ -1,6 +1,6 @@
 // Notes that a replica leaves in its data directory for its next start. Each is an empty file.
 
-import type { Fatal } from '../../raft/index.ts';
+import type { Fatal } from '../../base/ports.ts';
 import type { Files } from '../log/index.ts';
 
 /** The state is damaged, or differs from the majority's. Removed when a new one has been opened. */

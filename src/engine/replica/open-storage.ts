@@ -5,7 +5,7 @@
 // snapshot and the entries after it, and this node does not vote before that. So no entry is lost that a
 // majority has confirmed (docs/architecture.md §Storage).
 
-import type { Clock, Fatal, Logger } from '../../raft/index.ts';
+import type { Clock, Fatal, Logger } from '../../base/ports.ts';
 import {
   type Files,
   type FlushMark,

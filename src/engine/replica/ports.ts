@@ -1,20 +1,15 @@
 // What a replica is given: its ports and its settings.
 
-import type {
-  Logger,
-  NodeId,
-  RaftNodeConfig,
-  RaftObserver,
-  Random,
-  Transport,
-} from '../../raft/index.ts';
+import type { Logger, Random } from '../../base/ports.ts';
+import type { WebhookReceiver } from '../../features/webhooks/index.ts';
+import type { Webhook } from '../../features/webhooks/outbox.ts';
+import type { NodeId, RaftNodeConfig, RaftObserver, Transport } from '../../raft/index.ts';
 import type { AlertSender, AlertsConfig } from '../alerts/index.ts';
 import type { Identity } from '../log/index.ts';
-import type { AppliedEntry, CommandEntry, Webhook } from '../machine/index.ts';
+import type { AppliedEntry, CommandEntry } from '../machine/index.ts';
 import type { CoordinatorConfig, ForwardTransport } from '../operations/index.ts';
-import type { ParticipantCaller } from '../participants/index.ts';
 import type { EndedCall, SchedulerConfig, SchedulerPorts } from '../scheduler/index.ts';
-import type { WebhookReceiver } from '../webhooks/index.ts';
+import type { ParticipantCaller } from '../targets/index.ts';
 import type { StorageConfig, StoragePorts } from './open-storage.ts';
 
 /**

@@ -1,14 +1,16 @@
 // Keeps a restored cluster from acting before a person has looked at it.
 //
 // Owns: whether the scheduler of a leader may begin. Calls, timeouts, alerts and the deletion of old
-// transactions all come from there. Does not own: the record (machine/origin.ts), the refusal of requests
+// transactions all come from there. Does not own: the record (state/origin.ts), the refusal of requests
 // (operations/coordinator.ts), what the person sees and does (backup/rescue.ts).
 //
 // A quarantine never begins while a cluster runs. So once a state has none, it need not be asked again.
 
-import type { Fatal, Logger, Term } from '../../raft/index.ts';
-import { originOf } from '../machine/index.ts';
+import { asError } from '../../base/errors.ts';
+import type { Fatal, Logger } from '../../base/ports.ts';
+import type { Term } from '../../raft/index.ts';
 import type { Scheduler } from '../scheduler/index.ts';
+import { originOf } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 
 interface QuarantineDeps {
@@ -63,7 +65,7 @@ export class Quarantine {
     } catch (error) {
       // The process may need a moment to end, and must call nobody meanwhile.
       this.#isActive = true;
-      fatal(error instanceof Error ? error : new Error(String(error)), { component: 'quarantine' });
+      fatal(asError(error), { component: 'quarantine' });
       return;
     }
     if (this.#isActive === wasActive) return;

@@ -12,11 +12,13 @@
 //       so. The last `trailingEntries` of them are kept for followers that are behind, if there is room
 //       (disk-room.ts).
 
+import type { Fatal, Logger } from '../../base/ports.ts';
+import { hasArchive } from '../../features/archive/commands.ts';
+import { JobRunner } from '../../features/jobs/index.ts';
+import { WebhookDispatcher } from '../../features/webhooks/index.ts';
 import {
   CLUSTER_VERSION_MAX,
   clusterVersionOf,
-  type Fatal,
-  type Logger,
   type LogIndex,
   type NodeId,
   RaftNode,
@@ -24,16 +26,8 @@ import {
   type Term,
 } from '../../raft/index.ts';
 import { AlertDesk } from '../alerts/index.ts';
-import { Insight } from '../insight/index.ts';
-import { JobRunner } from '../jobs/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
-import {
-  type Command,
-  hasArchive,
-  INTEGRITY_VERSION,
-  Machine,
-  sizeOfCommand,
-} from '../machine/index.ts';
+import { type Command, INTEGRITY_VERSION, Machine, sizeOfCommand } from '../machine/index.ts';
 import { Members } from '../members/index.ts';
 import {
   type Consensus,
@@ -45,6 +39,7 @@ import {
   RemoteWaits,
 } from '../operations/index.ts';
 import { createPatterns } from '../patterns/index.ts';
+import { Insight, StateQueries } from '../queries/index.ts';
 import {
   type ProposeOutcome,
   Scheduler,
@@ -53,7 +48,6 @@ import {
 } from '../scheduler/index.ts';
 import { isStateLost, type LostRecord, type Store, StoreError } from '../store/index.ts';
 import { Targets } from '../targets/index.ts';
-import { WebhookDispatcher } from '../webhooks/index.ts';
 import { diskFigures, keepRoom } from './disk-room.ts';
 import { expiryHorizonMs } from './expiry-horizon.ts';
 import { integrityChecks } from './integrity.ts';
@@ -66,7 +60,6 @@ import { Quarantine } from './quarantine.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 import type { StartCheck } from './start-check.ts';
 import type { StateComparison } from './state-comparison.ts';
-import { StateQueries } from './state-queries.ts';
 
 export class LocalReplica {
   readonly identity: Identity;

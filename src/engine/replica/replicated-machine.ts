@@ -9,17 +9,18 @@
 //       that heartbeats and clients are served in between.
 //   R2. Listeners hear of an entry when its changes can be seen, and before the next entry is applied.
 
+import { asError } from '../../base/errors.ts';
+import type { Clock, Fatal } from '../../base/ports.ts';
 import type {
-  Clock,
   CommandsEntry,
   Entry,
-  Fatal,
   SnapshotMeta,
   SnapshotSource,
   StateMachine,
   Term,
 } from '../../raft/index.ts';
-import { type AppliedEntry, collectionOfKey, gidOfStateKey, type Key } from '../machine/index.ts';
+import type { AppliedEntry } from '../machine/index.ts';
+import { collectionOfKey, gidOfStateKey, type Key } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 import { applyEffects, makeChange } from './effects.ts';
 import type { LeaderExecution } from './leader-execution.ts';
@@ -58,7 +59,7 @@ export class ReplicatedMachine implements StateMachine {
     this.#applyAll(entries)
       .then(done)
       .catch((error: unknown) => {
-        fatal(error instanceof Error ? error : new Error(String(error)), {
+        fatal(asError(error), {
           component: 'replicated-machine',
           appliedIndex: store.apply.appliedIndex,
         });

@@ -4,7 +4,7 @@
 // leader that lacks a commit, and take the results of old operations for those of its new ones.
 //
 // Owns: which votes may pass until the node has caught up, when its session may open, and noticing a boot id that was
-// used before. Does not own: noticing that the files were copied (server/replica/directory-home.ts).
+// used before. Does not own: noticing that the files were copied (server/cluster/directory-home.ts).
 //
 // Invariants
 //   SK1. The session opens only after this node has applied everything that was committed before its start, and has
@@ -12,17 +12,9 @@
 //   SK2. Until then it helps elect nobody, itself included, whose log is behind that of a voter that it can reach.
 //   SK3. A directory that is known to be a copy helps elect nobody until every other voter has said where its log ends.
 
-import type {
-  Cancel,
-  Clock,
-  Configuration,
-  Fatal,
-  Logger,
-  Message,
-  NodeId,
-  RaftNode,
-  Transport,
-} from '../../raft/index.ts';
+import { asError } from '../../base/errors.ts';
+import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
+import type { Configuration, Message, NodeId, RaftNode, Transport } from '../../raft/index.ts';
 import { sessionBootOf } from '../machine/index.ts';
 import type { Questions } from '../operations/index.ts';
 import type { Store } from '../store/index.ts';
@@ -196,7 +188,7 @@ export class StartCheck {
         return;
       }
     } catch (error) {
-      fatal(error instanceof Error ? error : new Error(String(error)), {
+      fatal(asError(error), {
         component: 'start-check',
       });
       return;

@@ -16,24 +16,12 @@
 //        So it is not obeyed again when the log is applied once more, nor when other nodes may have failed since.
 //   SC4. A node reads one range at a time. Questions that come meanwhile get no answer.
 
-import type {
-  Cancel,
-  Clock,
-  Configuration,
-  Fatal,
-  Logger,
-  LogIndex,
-  NodeId,
-} from '../../raft/index.ts';
-import { memberIds } from '../../raft/index.ts';
-import {
-  type AppliedEntry,
-  type Comparison,
-  type ComparisonAnswer,
-  type Key,
-  restOfKind,
-} from '../machine/index.ts';
+import { asError } from '../../base/errors.ts';
+import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
+import { type Configuration, type LogIndex, memberIds, type NodeId } from '../../raft/index.ts';
+import type { AppliedEntry, Comparison, ComparisonAnswer } from '../machine/index.ts';
 import type { Consensus } from '../operations/index.ts';
+import { type Key, restOfKind } from '../state/index.ts';
 import { checksumOfRange, type Store, type StoreConfig, StoreError } from '../store/index.ts';
 import { judge } from './verdict.ts';
 
@@ -168,7 +156,7 @@ export class StateComparison {
     } catch (error) {
       // The store has reported it if it is damage. A read that failed says nothing about what is stored.
       if (error instanceof StoreError) return;
-      fatal(error instanceof Error ? error : new Error(String(error)), { index });
+      fatal(asError(error), { index });
     } finally {
       this.#isReading = false;
     }

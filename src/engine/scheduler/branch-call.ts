@@ -1,7 +1,7 @@
 // Makes a call of a row: what the participant is told, from the definition and from the pattern.
 
-import type { BranchCall, CallOutcome } from '../participants/index.ts';
 import { backoffOf, nextAttempt, type Pattern, rowEnd } from '../patterns/index.ts';
+import type { BranchCall, CallOutcome } from '../targets/index.ts';
 import {
   awaitsOperator,
   type BranchProgress,

@@ -14,10 +14,9 @@
 //       place need not stay in memory: it is woken when a call to that target ends.
 //   C4. Every call passes the gate of its target (targets/gate.ts). One that is held back there is no attempt.
 
-import type { Cancel } from '../../raft/index.ts';
-import type { BranchCall, CallOutcome } from '../participants/index.ts';
+import type { Cancel } from '../../base/ports.ts';
 import type { Pattern } from '../patterns/index.ts';
-import type { TargetGate } from '../targets/index.ts';
+import type { BranchCall, CallOutcome, TargetGate } from '../targets/index.ts';
 import { type BranchResult, targetNameOf } from '../transaction/index.ts';
 import {
   branchCall,

@@ -13,6 +13,8 @@
 //   D4. If the work on a transaction throws an error, no other transaction is concerned. This one is parked,
 //       and its pattern is not asked again until the parking is over.
 
+import { asError } from '../../base/errors.ts';
+import { SlotMap } from '../../base/slot-map.ts';
 import { isParked, parkedUntilMs } from '../machine/index.ts';
 import {
   earlyByMs,
@@ -21,7 +23,6 @@ import {
   type Pattern,
   recordedResults,
 } from '../patterns/index.ts';
-import { SlotMap } from '../slot-map.ts';
 import type { TargetGate } from '../targets/index.ts';
 import type { BranchResult, Transaction } from '../transaction/index.ts';
 import { emptyUrlResult } from './branch-call.ts';
@@ -245,7 +246,7 @@ export class Driver {
     try {
       return step();
     } catch (thrown) {
-      const error = thrown instanceof Error ? thrown : new Error(String(thrown));
+      const error = asError(thrown);
       run.fault = error.message;
       this.#ports.drivingFailed?.(run.transaction, error);
       return undefined;

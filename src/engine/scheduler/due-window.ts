@@ -18,7 +18,7 @@
 //   W4. So have those that a target holds back, whose number the gate limits. They take no room from the others,
 //       and a refill leaves them alone although they are overdue.
 
-import type { Cancel, Clock } from '../../raft/index.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
 import type { SchedulerConfig } from './config.ts';
 import { DueHeap, type HeapEntry } from './due-heap.ts';
 import type { DueEntry, Page } from './ports.ts';

@@ -1,11 +1,11 @@
 // What the scheduler needs from outside. It is kept small, because tests and the simulator implement it, too.
 
-import type { Clock, Fatal, Random } from '../../raft/index.ts';
+import type { Clock, Fatal, Random } from '../../base/ports.ts';
 import type { AlertDesk } from '../alerts/index.ts';
-import type { Command, IncompleteTransactionError } from '../machine/index.ts';
-import type { BranchCall, ParticipantCaller } from '../participants/index.ts';
+import type { Command } from '../machine/index.ts';
 import type { Patterns } from '../patterns/index.ts';
-import type { Targets } from '../targets/index.ts';
+import type { IncompleteTransactionError } from '../state/index.ts';
+import type { BranchCall, ParticipantCaller, Targets } from '../targets/index.ts';
 import type { BranchResult, Transaction } from '../transaction/index.ts';
 import type { CallEnd } from './branch-call.ts';
 

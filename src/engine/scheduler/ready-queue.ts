@@ -1,8 +1,8 @@
 // A queue of transactions that have just changed and are to be driven, in order of arrival. They are kept
 // whole, so that they need not be read. Their number and their bytes are limited.
 
-import { GidQueue } from '../gid-queue.ts';
-import { SlotMap } from '../slot-map.ts';
+import { SlotMap } from '../../base/slot-map.ts';
+import { GidQueue } from '../../base/unique-queue.ts';
 import type { Transaction } from '../transaction/index.ts';
 import { memoryBytesOf } from './run.ts';
 

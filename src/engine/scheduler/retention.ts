@@ -1,6 +1,7 @@
 // Deletes finished transactions whose retention time is over. The leader proposes it.
 
-import type { Cancel } from '../../raft/index.ts';
+import { asError } from '../../base/errors.ts';
+import type { Cancel } from '../../base/ports.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { SchedulerPorts } from './ports.ts';
 
@@ -77,8 +78,4 @@ export class Retention {
       },
     );
   }
-}
-
-export function asError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error));
 }

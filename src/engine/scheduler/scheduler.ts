@@ -11,9 +11,11 @@
 //      (due-window.ts), when a command changes it, or when a target that has held it back wakes it.
 //   3. Everything in memory is limited. When a limit is reached, a transaction waits for its due time.
 
-import { GidQueue } from '../gid-queue.ts';
-import { type AppliedEntry, IncompleteTransactionError } from '../machine/index.ts';
-import { SlotMap } from '../slot-map.ts';
+import { asError } from '../../base/errors.ts';
+import { SlotMap } from '../../base/slot-map.ts';
+import { GidQueue } from '../../base/unique-queue.ts';
+import type { AppliedEntry } from '../machine/index.ts';
+import { IncompleteTransactionError } from '../state/index.ts';
 import { TargetBacklog, TargetGate } from '../targets/index.ts';
 import {
   type BranchResult,
@@ -24,11 +26,10 @@ import {
 import type { SchedulerConfig } from './config.ts';
 import { Driver } from './driver.ts';
 import { DueWindow } from './due-window.ts';
-import type { Explanation, SchedulerStats } from './explanation.ts';
-import { explainRun } from './explanation.ts';
+import { type Explanation, explainRun, type SchedulerStats } from './explanation.ts';
 import type { SchedulerPorts } from './ports.ts';
 import { ReadyQueue } from './ready-queue.ts';
-import { asError, Retention } from './retention.ts';
+import { Retention } from './retention.ts';
 import { isFinal, Run } from './run.ts';
 import { Takeover } from './takeover.ts';
 import type { Room } from './target-places.ts';

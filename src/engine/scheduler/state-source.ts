@@ -8,7 +8,7 @@ import {
   gidOfExpiryKey,
   type KeyRange,
   type StateReader,
-} from '../machine/index.ts';
+} from '../state/index.ts';
 import { readTransaction } from '../store/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import type { DueEntry, Page, TransactionSource } from './ports.ts';

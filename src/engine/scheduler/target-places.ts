@@ -8,7 +8,7 @@
 // A transaction that finds no place, or is refused by the target, is remembered here by its gid, and woken
 // when calls to the target end.
 
-import { GidQueue } from '../gid-queue.ts';
+import { GidQueue } from '../../base/unique-queue.ts';
 
 /**
  * A call that ends wakes this many. It is more than one, so that a target that works again is soon used

@@ -6,7 +6,7 @@
 // Together they take at most a fifth of the leader's time. If a timer is late, as on a busy leader, they may make up for a
 // few milliseconds: otherwise there would be a single look in each turn of the event loop.
 
-import type { Cancel, Clock } from '../../raft/index.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
 
 /** The part of the time that may be spent on all wide transactions together. */
 const TIME_SHARE_MAX = 0.2;

@@ -10,7 +10,7 @@
 //   AS2. The applied index only grows.
 
 import type { Configuration } from '../../raft/index.ts';
-import type { Key, MutableState } from '../machine/index.ts';
+import type { Key, MutableState } from '../state/index.ts';
 import { invariant } from './errors.ts';
 import type { KvLease } from './generation.ts';
 import { type Applied, KEY_BYTES_MAX, KEYS_FROM, KEYS_TO } from './layout.ts';

@@ -84,7 +84,3 @@ export function unreadable(cause: unknown): StoreError {
     ? new StoreError('STATE_NO_RESOURCES', 'no file descriptors or no memory are left', { cause })
     : new StoreError('STATE_UNREADABLE', 'the state cannot be read', { cause });
 }
-
-export function asError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error));
-}

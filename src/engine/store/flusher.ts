@@ -15,10 +15,12 @@
 //
 // Sources: docs/architecture.md §Storage.
 
-import type { Clock, Configuration, Fatal } from '../../raft/index.ts';
+import { asError } from '../../base/errors.ts';
+import type { Clock, Fatal } from '../../base/ports.ts';
+import type { Configuration } from '../../raft/index.ts';
 import type { ApplyState } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
-import { asError, invariant, kvErrorCode } from './errors.ts';
+import { invariant, kvErrorCode } from './errors.ts';
 import type { KvLease } from './generation.ts';
 import {
   type Applied,

@@ -3,8 +3,9 @@
 // Owns: how these parts are put together, and their end. Does not own: which generation is the
 // current one, directories (store.ts).
 
-import type { Clock, Configuration, SnapshotSource } from '../../raft/index.ts';
-import type { Key, StateReader } from '../machine/index.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { Configuration, SnapshotSource } from '../../raft/index.ts';
+import type { Key, StateReader } from '../state/index.ts';
 import { ApplyState, type ApplyTarget } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';

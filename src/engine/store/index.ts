@@ -1,8 +1,6 @@
 // The door of the state store.
-export type { ApplyTarget } from './apply-state.ts';
-export type { Stale, StaleReason } from './audit.ts';
 export { DEFAULT_STORE_CONFIG, RECORD_BYTES_MAX, type StoreConfig } from './config.ts';
-export { isStateLost, StoreError, type StoreErrorCode, StoreInvariantError } from './errors.ts';
+export { isStateLost, StoreError, StoreInvariantError } from './errors.ts';
 export { LevelKvOpener } from './level-kv.ts';
 export { lockFile } from './level-lock.ts';
 export type { LostRecord } from './lost-records.ts';
@@ -10,12 +8,7 @@ export type {
   CopyingKvOpener,
   Directories,
   FlushMark,
-  KvErrorCode,
-  KvFileCheck,
   KvOpener,
-  KvOperation,
-  KvPair,
-  KvRange,
   KvSnapshot,
   OrderedKv,
 } from './ports.ts';
@@ -35,7 +28,5 @@ export {
   type OpenStoreResult,
   openStore,
   type Store,
-  type StoreLocation,
-  type StoreMetrics,
   type StorePorts,
 } from './store.ts';

@@ -9,7 +9,7 @@
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
 import type { Configuration } from '../../raft/index.ts';
-import type { Key } from '../machine/index.ts';
+import type { Key } from '../state/index.ts';
 import { StoreError } from './errors.ts';
 import type { KvOperation } from './ports.ts';
 

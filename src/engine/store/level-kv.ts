@@ -11,7 +11,7 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
-import type { Logger } from '../../raft/index.ts';
+import type { Logger } from '../../base/ports.ts';
 import type { StoreConfig } from './config.ts';
 import { copyLevel, ifAbsent, linkCheckpoint, TABLE_NAME } from './level-copy.ts';
 import {

@@ -8,7 +8,7 @@
 //        for a new one until an operator has discarded it.
 
 import { Buffer } from 'node:buffer';
-import { IncompleteTransactionError, type Key, recordKeysOf } from '../machine/index.ts';
+import { IncompleteTransactionError, type Key, recordKeysOf } from '../state/index.ts';
 import { toBytes } from './layout.ts';
 import type { OrderedKv } from './ports.ts';
 import type { StateLayers } from './state-layers.ts';

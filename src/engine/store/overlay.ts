@@ -13,7 +13,7 @@
 
 import { createRequire } from 'node:module';
 import type sortedBtree from 'sorted-btree';
-import type { Key, KeyRange } from '../machine/index.ts';
+import type { Key, KeyRange } from '../state/index.ts';
 
 export interface OverlayEntry {
   /** Undefined: a tombstone. */

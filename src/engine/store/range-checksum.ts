@@ -4,7 +4,8 @@
 // given, and ends where the keys and values say, not where a page of LevelDB does. Nodes of different versions compare it:
 // whoever changes how it is made must give the question another format.
 
-import type { Comparison, Key } from '../machine/index.ts';
+import type { Comparison } from '../machine/index.ts';
+import type { Key } from '../state/index.ts';
 import { StateDigest } from './state-digest.ts';
 import type { Store } from './store.ts';
 

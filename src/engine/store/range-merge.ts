@@ -3,7 +3,7 @@
 // Owns: merging, in both directions, and reading in pages. Does not own: taking all images at the same moment
 // (state-reader.ts), so that they belong to one applied index.
 
-import type { Key } from '../machine/index.ts';
+import type { Key } from '../state/index.ts';
 import { toBytes, toKey } from './layout.ts';
 import type { OverlayEntry, SortedMap } from './overlay.ts';
 import type { KvPair, KvSnapshot } from './ports.ts';

@@ -13,14 +13,8 @@
 //   RF2. What a flush has written is in the filter before the flushed overlay is dropped.
 //   RF3. Nothing can be taken out of a filter. When it is full, a new one is filled in the background.
 
-import type { Clock } from '../../raft/index.ts';
-import {
-  isRecordKey,
-  type Key,
-  type KeyRange,
-  listingRange,
-  recordRange,
-} from '../machine/index.ts';
+import type { Clock } from '../../base/ports.ts';
+import { isRecordKey, type Key, type KeyRange, listingRange, recordRange } from '../state/index.ts';
 import type { StoreConfig } from './config.ts';
 import type { KvLease } from './generation.ts';
 import { toBytes, toKey } from './layout.ts';

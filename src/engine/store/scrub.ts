@@ -7,8 +7,8 @@
 // Each step reads a limited number of keys and bytes, or one file. The position is written with the next
 // flush, so a node goes on there after a restart.
 
-import type { Clock } from '../../raft/index.ts';
-import type { Key } from '../machine/index.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { Key } from '../state/index.ts';
 import type { StoreConfig } from './config.ts';
 import type { KvLease } from './generation.ts';
 import { KEYS_FROM, toBytes, toKey } from './layout.ts';

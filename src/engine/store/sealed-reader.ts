@@ -3,8 +3,8 @@
 // Damage is not repaired here. The node is told, and the replica is rebuilt. A block that the disk cannot
 // read counts as damage, too. A process that has no file descriptors left has learned nothing about its disk.
 
-import { apart } from '../apart.ts';
-import type { Key } from '../machine/index.ts';
+import { apart } from '../../base/bytes.ts';
+import type { Key } from '../state/index.ts';
 import { kvErrorCode, StoreError, unreadable } from './errors.ts';
 import { KEYS_TO, toBytes, toKey, unseal } from './layout.ts';
 import type { KvPair, KvRange, KvSnapshot, OrderedKv } from './ports.ts';

@@ -10,7 +10,7 @@
 //        (0.8, after a rollback) begins a new epoch.
 
 import { Buffer } from 'node:buffer';
-import { isIndexKey, isRecordKey, type Key } from '../machine/index.ts';
+import { isIndexKey, isRecordKey, type Key } from '../state/index.ts';
 import { CHECKSUM_BYTES, sealedPut, toBytes, toKey, unseal } from './layout.ts';
 import type { KvOperation, KvPair, KvSnapshot, OrderedKv } from './ports.ts';
 

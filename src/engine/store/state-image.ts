@@ -4,7 +4,7 @@
 // have all their checks.
 
 import type { SnapshotMeta } from '../../raft/index.ts';
-import type { Key } from '../machine/index.ts';
+import type { Key } from '../state/index.ts';
 import type { Stale } from './audit.ts';
 import type { StoreConfig } from './config.ts';
 import { kvErrorCode, StoreError } from './errors.ts';

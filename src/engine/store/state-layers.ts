@@ -9,8 +9,8 @@
 //   SL2. Memory is counted in whole entries of the log, because a value may be a part of an entry and keeps
 //        all of it in memory.
 
-import { apart } from '../apart.ts';
-import type { Key, KeyRange } from '../machine/index.ts';
+import { apart } from '../../base/bytes.ts';
+import type { Key, KeyRange } from '../state/index.ts';
 import { invariant } from './errors.ts';
 import { Overlay, type OverlayEntry, type SortedMap } from './overlay.ts';
 import type { RecordFilter } from './record-filter.ts';
@@ -19,7 +19,7 @@ import { ReadCache } from './sealed-reader.ts';
 /** A key that memory knows. Without a value: it does not exist. */
 export type Known = Pick<OverlayEntry, 'value'>;
 
-/** Values share blocks of this size when they are made here (machine/format.ts). */
+/** Values share blocks of this size when they are made here (state/format.ts). */
 const SHARED_BLOCK_BYTES = 16 * 1024;
 
 export class StateLayers {

@@ -3,14 +3,14 @@
 // The images (the overlays and a snapshot of LevelDB) are taken in the same turn of the event loop. So a read
 // never sees half of a flush or of an entry, however many pages it takes.
 
-import type { Clock } from '../../raft/index.ts';
+import type { Clock } from '../../base/ports.ts';
 import {
   IncompleteTransactionError,
   type Key,
   readingOf,
   type StateReader,
   type WithPayloads,
-} from '../machine/index.ts';
+} from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import type { StoreConfig } from './config.ts';
 import type { KvLease } from './generation.ts';

@@ -13,19 +13,14 @@
 //
 // Sources: docs/architecture.md §Storage.
 
-import type {
-  Clock,
-  Configuration,
-  Fatal,
-  Logger,
-  SnapshotMeta,
-  SnapshotSource,
-} from '../../raft/index.ts';
-import type { Key, StateReader } from '../machine/index.ts';
+import { asError } from '../../base/errors.ts';
+import type { Clock, Fatal, Logger } from '../../base/ports.ts';
+import type { Configuration, SnapshotMeta, SnapshotSource } from '../../raft/index.ts';
+import type { Key, StateReader } from '../state/index.ts';
 import type { ApplyTarget } from './apply-state.ts';
 import { auditState, type Sound, type Stale } from './audit.ts';
 import type { StoreConfig } from './config.ts';
-import { asError, kvErrorCode, StoreError, unreadable } from './errors.ts';
+import { kvErrorCode, StoreError, unreadable } from './errors.ts';
 import { Generation, type GenerationMetrics } from './generation.ts';
 import { decodeConfiguration } from './layout.ts';
 import type { LostRecord } from './lost-records.ts';

@@ -11,9 +11,9 @@
 //   G4. A target with a record always has a lane. When there is no room for others, they have no figures, and
 //       nothing is held back for them.
 
-import type { Cancel, Clock } from '../../raft/index.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
 import { errorKindOf, isUnreached, plainTarget, type TargetRecord } from '../machine/index.ts';
-import type { CallOutcome } from '../participants/index.ts';
+import type { CallOutcome } from './caller-port.ts';
 import { Lane } from './lane.ts';
 
 const LANES_MAX = 2_000;

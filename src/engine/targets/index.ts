@@ -1,6 +1,8 @@
 // The door of the targets: which calls of a service may start, and how the service is.
 
 export { type BacklogConfig, TargetBacklog } from './backlog.ts';
+export type * from './caller-port.ts';
+export { EGRESS_REFUSAL, NOT_SENT } from './caller-port.ts';
 export { type GateConfig, TargetGate } from './gate.ts';
 export type { LiveTarget } from './lane.ts';
 export { type TargetStats, Targets } from './targets.ts';

@@ -7,7 +7,7 @@
 // A transaction whose turn has come is *invited*. It must be read from the state first, and its place is kept
 // meanwhile. The limits are applied only when its call starts, so a slow read cannot lead to a burst.
 
-import { GidQueue } from '../gid-queue.ts';
+import { GidQueue } from '../../base/unique-queue.ts';
 import type { Reach, TargetRecord } from '../machine/index.ts';
 import { Health, type HealthFigures } from './health.ts';
 

@@ -1,12 +1,12 @@
 // The targets, as any node offers them: their replicated records, and the figures that only the leader has.
 //
 // Owns: the copy of the records in memory, the question to the leader, and that a leader records which targets are
-// down. Does not own: holding calls back (gate.ts), what an operator can change (machine/directives/targets.ts).
+// down. Does not own: holding calls back (gate.ts), what an operator can change (machine/admin/targets.ts).
 
-import type { Cancel, Clock } from '../../raft/index.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
 import { CLUSTER_ACTOR, TARGETS, type TargetRecord, targetAsOf } from '../machine/index.ts';
 import type { Directives, Questions } from '../operations/index.ts';
-import type { ParticipantCaller, TargetAddresses } from '../participants/index.ts';
+import type { ParticipantCaller, TargetAddresses } from './caller-port.ts';
 import type { TargetGate } from './gate.ts';
 import { type LiveTarget, STEADY_MS } from './lane.ts';
 

@@ -8,10 +8,11 @@
 // never while entries are being applied. After a while of work, others get a turn of the event loop, so that
 // heartbeats are answered.
 
+import { asError } from '../../base/errors.ts';
+import type { Clock, Fatal } from '../../base/ports.ts';
 import type { Entry, LogIndex, MonotonicMs } from '../core/index.ts';
 import { encodeEntry } from './entry-codec.ts';
-import { asError } from './errors.ts';
-import type { Clock, Fatal, LogStorage, StateMachine } from './ports.ts';
+import type { LogStorage, StateMachine } from './ports.ts';
 import type { RaftObserver } from './status.ts';
 
 interface Install {

@@ -22,8 +22,3 @@ export class RaftNodeError extends Error {
     this.code = code;
   }
 }
-
-/** Makes an `Error` of whatever was thrown. */
-export function asError(cause: unknown): Error {
-  return cause instanceof Error ? cause : new Error(String(cause));
-}

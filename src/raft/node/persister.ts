@@ -8,10 +8,11 @@
 // the write of that effect. A barrier runs while nothing is being written, after everything that was queued
 // before it and before everything that was queued after it.
 
+import { asError } from '../../base/errors.ts';
+import type { Clock, Fatal } from '../../base/ports.ts';
 import type { Entry, HardState, LogIndex, Message, PersistEffect } from '../core/index.ts';
 import { encodeEntry } from './entry-codec.ts';
-import { asError } from './errors.ts';
-import type { Clock, Fatal, LogBatch, LogStorage } from './ports.ts';
+import type { LogBatch, LogStorage } from './ports.ts';
 import type { RaftObserver } from './status.ts';
 
 interface QueuedEffect {

@@ -1,4 +1,4 @@
-// What a Raft node needs from outside: clock, randomness, disk and network are used only through these
+// What a Raft node needs from outside, besides base/ports.ts: it uses disk and network only through these
 // interfaces.
 //
 // What happens very often (append, apply) reports its end by callback, so that the simulator decides when.
@@ -16,22 +16,6 @@ import type {
   SnapshotMeta,
   Term,
 } from '../core/index.ts';
-
-export type Cancel = () => void;
-
-export interface Clock {
-  /** Milliseconds, monotonic, fractional allowed. */
-  monotonicMs(): number;
-  wallMs(): number;
-  after(delayMs: number, run: () => void): Cancel;
-  /** Runs after the I/O that has already arrived has been handed over (setImmediate). */
-  defer(run: () => void): void;
-}
-
-export interface Random {
-  /** Uniform in [0, 1). */
-  next(): number;
-}
 
 export interface LogBatch {
   readonly hardState: HardState | undefined;
@@ -127,18 +111,6 @@ export interface TransportReceiver {
   refused(peer: NodeId): void;
   /** Resolves when the snapshot is durable here; rejects to make the sender give up. */
   snapshot(from: NodeId, meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void>;
-}
-
-/** A broken invariant or a failed disk: stops the process (in production it does not return). */
-export type Fatal = (error: Error, context: Readonly<Record<string, unknown>>) => void;
-
-export interface Logger {
-  /** Code that runs often asks this before it builds the fields of a debug line. Absent: no. */
-  isDebugging?(): boolean;
-  debug(fields: Readonly<Record<string, unknown>>, message: string): void;
-  info(fields: Readonly<Record<string, unknown>>, message: string): void;
-  warn(fields: Readonly<Record<string, unknown>>, message: string): void;
-  error(fields: Readonly<Record<string, unknown>>, message: string): void;
 }
 
 /** What an opened log hands to the node that runs on it. */

@@ -21,8 +21,8 @@
 //
 // Source: thesis §10.2.2 (batching without timers).
 
+import type { Cancel, Clock } from '../../base/ports.ts';
 import type { DropReason, LogIndex, ProposeResult } from '../core/index.ts';
-import type { Cancel, Clock } from './ports.ts';
 import type { RaftObserver } from './status.ts';
 
 export type Lane = 'admission' | 'progress';

@@ -10,6 +10,8 @@
 //
 // Sources: docs/architecture.md §Consensus; Raft paper §5; thesis §6.4, §10.2.
 
+import { asError } from '../../base/errors.ts';
+import type { Clock, Fatal, Logger, Random } from '../../base/ports.ts';
 import {
   type DropReason,
   type Entry,
@@ -27,21 +29,10 @@ import {
 } from '../core/index.ts';
 import { Applier } from './applier.ts';
 import type { RaftNodeConfig } from './config.ts';
-import { asError } from './errors.ts';
 import { DispatchLease } from './lease.ts';
 import { RaftMembers } from './members.ts';
 import { Persister } from './persister.ts';
-import type {
-  Clock,
-  EntryBuilder,
-  Fatal,
-  Logger,
-  LogStorage,
-  OpenedLog,
-  Random,
-  StateMachine,
-  Transport,
-} from './ports.ts';
+import type { EntryBuilder, LogStorage, OpenedLog, StateMachine, Transport } from './ports.ts';
 import { type Appended, type Lane, Proposals, type ProposeDone } from './proposals.ts';
 import { Reads } from './reads.ts';
 import { HAND_OVER_MESSAGES, SelfCheck } from './self-check.ts';

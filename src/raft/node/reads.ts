@@ -7,9 +7,9 @@
 // Invariants: a read only joins a round that begins after it. So the index of the round covers everything
 // that was committed before the read. Every read ends exactly once.
 
+import type { Cancel, Clock } from '../../base/ports.ts';
 import type { LogIndex, MonotonicMs } from '../core/index.ts';
 import { RaftNodeError } from './errors.ts';
-import type { Cancel, Clock } from './ports.ts';
 
 interface Reader {
   readonly deadlineMs: MonotonicMs;

@@ -3,8 +3,9 @@
 // Owns: noticing changes of both, and the words in which an operator reads of a node's troubles. Does not own: what a leader does
 // about them (core/fitness.ts).
 
+import type { Logger } from '../../base/ports.ts';
 import type { RaftEvent, RaftStatus, Unfitness } from '../core/index.ts';
-import type { Logger, LogStorage } from './ports.ts';
+import type { LogStorage } from './ports.ts';
 
 export const HAND_OVER_MESSAGES: Readonly<Record<Unfitness, string>> = {
   diskHangs: 'the disk of this leader does not answer, so it hands over to another node',

@@ -8,29 +8,22 @@
 // While it is being installed, nothing is applied or written, and the `Installed` record is in the log before
 // the machine switches (docs/architecture.md §Storage). A node that cannot be reached delays nobody else.
 
-import type {
-  BootId,
-  LogIndex,
-  NodeId,
-  PeerStatus,
-  RaftEvent,
-  SnapshotMeta,
+import { asError } from '../../base/errors.ts';
+import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
+import {
+  type BootId,
+  highestId,
+  type LogIndex,
+  type NodeId,
+  type PeerStatus,
+  type RaftEvent,
+  type SnapshotMeta,
 } from '../core/index.ts';
-import { highestId } from '../core/index.ts';
 import type { Applier } from './applier.ts';
-import { asError, RaftNodeError } from './errors.ts';
+import { RaftNodeError } from './errors.ts';
 import { LogPin, type LogReading, type PinLimits } from './log-pin.ts';
 import type { Persister } from './persister.ts';
-import type {
-  Cancel,
-  Clock,
-  Fatal,
-  Logger,
-  LogStorage,
-  SnapshotSource,
-  StateMachine,
-  Transport,
-} from './ports.ts';
+import type { LogStorage, SnapshotSource, StateMachine, Transport } from './ports.ts';
 
 export interface SnapshotsDeps {
   readonly log: LogStorage;

@@ -6,8 +6,8 @@
 //
 // Invariant: `due` runs only when the deadline that counts at that moment has passed.
 
+import type { Cancel, Clock } from '../../base/ports.ts';
 import type { MonotonicMs } from '../core/index.ts';
-import type { Cancel, Clock } from './ports.ts';
 import type { RaftObserver } from './status.ts';
 
 /** Timers of Node are a millisecond or two late. If it is more than this, the event loop was held up. */

@@ -1,7 +1,7 @@
 // Debug lines for the messages by which nodes choose a leader. All other messages are too many to be read.
 
+import type { Logger } from '../../base/ports.ts';
 import type { Message } from '../core/index.ts';
-import type { Logger } from './ports.ts';
 
 export function tellMessage(logger: Logger, message: Message): void {
   const { kind: type, from, term } = message;

@@ -3,9 +3,9 @@
 // Invariants: every wait ends exactly once: when the index is applied, at its timeout, or when the node
 // stops. The number of waits is limited.
 
+import type { Cancel, Clock } from '../../base/ports.ts';
 import type { LogIndex, NodeId } from '../core/index.ts';
 import { RaftNodeError } from './errors.ts';
-import type { Cancel, Clock } from './ports.ts';
 
 interface Waiter {
   readonly index: LogIndex;

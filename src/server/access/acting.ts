@@ -1,15 +1,15 @@
 // The engine as one actor has it: operations go to the leader in its name, and the gids of others do not exist.
 
+import { newGid } from '../../base/gid.ts';
 import {
   type Actor,
   type Asker,
-  type Coordinator,
   isOwnGid,
-  type LocalReplica,
   type OperationRequest,
   objectionTo,
-} from '../../engine/index.ts';
-import { newGid } from '../requests/index.ts';
+} from '../../engine/machine/index.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
 
 /** So a service that asks for its gids can be confined without a change of its code. */
 export function newGidFor({ gidPrefix = '' }: Actor): string {

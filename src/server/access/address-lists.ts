@@ -1,7 +1,6 @@
 // Which address a client has behind its proxies, and whether this address is served.
 
-import { isIP } from 'node:net';
-import ipaddr from 'ipaddr.js';
+import { parseIp } from '../../base/ip.ts';
 import { type AddressRange, itemsOf, rangeOf } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';
 import { type Arrival, mayHideHeaders, peerOf } from './arrival.ts';
@@ -9,11 +8,6 @@ import { type Arrival, mayHideHeaders, peerOf } from './arrival.ts';
 /** Stands for a client whose proxy has not named it in a way that can be believed. No list admits it. */
 const UNKNOWN = 'unknown';
 const PROXIES_MAX = 16;
-
-function parsed(address: string): AddressRange[0] | undefined {
-  const [plain = ''] = address.split('%');
-  return isIP(plain) !== 0 && ipaddr.isValid(plain) ? ipaddr.process(plain) : undefined;
-}
 
 function rangesOf(list: string): readonly AddressRange[] {
   return itemsOf(list)
@@ -23,14 +17,6 @@ function rangesOf(list: string): readonly AddressRange[] {
 
 function isIn(address: AddressRange[0] | undefined, ranges: readonly AddressRange[]): boolean {
   return ranges.some((range) => address?.kind() === range[0].kind() && address.match(range));
-}
-
-/** What counts as one client in limits. With IPv6, one machine can choose among all addresses of its /64. */
-export function networkOf(address: string): string {
-  return (
-    (address.includes(':') ? parsed(address)?.toByteArray().slice(0, 8).join() : undefined) ??
-    address
-  );
 }
 
 export class AddressLists {
@@ -47,7 +33,7 @@ export class AddressLists {
   /** Each proxy adds its client at the end. What stands before the last stranger, that stranger has written. */
   clientOf(arrival: Arrival): string {
     const peer = peerOf(arrival);
-    if (this.#proxies.length === 0 || !isIn(parsed(peer), this.#proxies)) return peer;
+    if (this.#proxies.length === 0 || !isIn(parseIp(peer), this.#proxies)) return peer;
     if (mayHideHeaders(arrival)) return UNKNOWN;
     const hops = String(arrival.headers['x-forwarded-for'] ?? peer)
       .split(',')
@@ -55,7 +41,7 @@ export class AddressLists {
     let client: AddressRange[0] | undefined;
     for (const hop of hops.reverse()) {
       // Some proxies add the port.
-      client = parsed(hop.trim().replace(/^\[(.*)\](?::\d+)?$|^([\d.]+):\d+$/, '$1$2'));
+      client = parseIp(hop.trim().replace(/^\[(.*)\](?::\d+)?$|^([\d.]+):\d+$/, '$1$2'));
       if (!isIn(client, this.#proxies)) break;
     }
     return client?.toString() ?? UNKNOWN;
@@ -63,7 +49,7 @@ export class AddressLists {
 
   admits(client: string): boolean {
     if (this.#allowed.length + this.#denied.length === 0) return true;
-    const address = parsed(client);
+    const address = parseIp(client);
     if (address === undefined || isIn(address, this.#denied)) return false;
     return this.#allowed.length === 0 || isIn(address, this.#allowed);
   }

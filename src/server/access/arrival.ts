@@ -8,9 +8,9 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP, type Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { isCallOfNode } from '../../engine/index.ts';
 import { isLoopback } from '../config/checks.ts';
-import type { ErrorCode } from '../requests/index.ts';
+import type { ErrorCode } from '../listener/errors.ts';
+import { isCallOfNode } from '../participants/http/call-headers.ts';
 
 export interface Arrival {
   readonly socket: Socket;

@@ -6,17 +6,15 @@
 //       loopback connection have to be looked up first.
 //   G3. No live setting can take /v1 away from an admin on the machine of a node, who can therefore take it back.
 
-import {
-  type Actor,
-  type Coordinator,
-  type LocalReplica,
-  lackOf,
-  may,
-} from '../../engine/index.ts';
+import { networkOf } from '../../base/ip.ts';
+import { Buckets } from '../../base/token-buckets.ts';
+import { type Actor, lackOf, may } from '../../engine/machine/index.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
 import { itemsOf } from '../config/access-lists.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
 import { actingAs } from './acting.ts';
-import { AddressLists, networkOf } from './address-lists.ts';
+import { AddressLists } from './address-lists.ts';
 import {
   type Arrival,
   hasTwoHosts,
@@ -25,7 +23,6 @@ import {
   isOfForeignPage,
   type Refusal,
 } from './arrival.ts';
-import { Buckets } from './buckets.ts';
 import type { Identity } from './credentials.ts';
 import { ANONYMOUS, type Found, Identities } from './identities.ts';
 import { Locals } from './locals.ts';

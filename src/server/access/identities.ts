@@ -2,11 +2,12 @@
 //
 // Owns: that wrong credentials cause bounded work. Does not own: what an identity may do (gate.ts).
 
-import { isCallOfNode, type LocalReplica } from '../../engine/index.ts';
+import { networkOf } from '../../base/ip.ts';
+import { Buckets } from '../../base/token-buckets.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { LiveSettings } from '../config/index.ts';
-import { networkOf } from './address-lists.ts';
+import { isCallOfNode } from '../participants/http/call-headers.ts';
 import type { Arrival, Refusal } from './arrival.ts';
-import { Buckets } from './buckets.ts';
 import { Credentials, type Identity } from './credentials.ts';
 import { Jwts, NOT_VALID } from './jwt.ts';
 import type { Locals } from './locals.ts';

@@ -6,7 +6,7 @@
 
 import type { JSONWebKeySet } from 'jose';
 import { createLocalJWKSet } from 'jose/jwks/local';
-import type { Clock, Logger } from '../../raft/index.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
 import { isSafeUrl } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';
 import type { guardedFetch } from '../egress/index.ts';

@@ -1,7 +1,7 @@
 // What every route needs, in every protocol. A route that is not in this table is refused to everybody.
 
 import type { EndpointName } from '../../contract/index.ts';
-import type { Permission } from '../../engine/index.ts';
+import type { Permission } from '../../engine/machine/index.ts';
 
 export interface Rule {
   /**

@@ -3,10 +3,10 @@
 // The audit log forgets its oldest records, so a flood of these could wipe out the record of a change. Therefore each kind has
 // its own allowance, of which one client can use only a part. What goes beyond it is counted in the next record of its kind.
 
-import type { Actor, Deed } from '../../engine/index.ts';
-import type { Logger } from '../../raft/index.ts';
-import { networkOf } from './address-lists.ts';
-import { Buckets } from './buckets.ts';
+import { networkOf } from '../../base/ip.ts';
+import type { Logger } from '../../base/ports.ts';
+import { Buckets } from '../../base/token-buckets.ts';
+import type { Actor, Deed } from '../../engine/machine/index.ts';
 
 export interface Sighting {
   readonly action: 'access.deny' | 'audit.omit' | 'login.begin' | 'login.end' | 'payload.read';

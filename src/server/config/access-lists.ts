@@ -2,7 +2,7 @@
 
 import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';
-import type { Role } from '../../engine/index.ts';
+import type { Role } from '../../engine/machine/index.ts';
 import type { Config } from './schema.ts';
 
 type Security = Config['security'];

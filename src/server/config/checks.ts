@@ -1,9 +1,9 @@
 // Rules between settings. Each complaint quotes both keys and both values.
 
 import { isIP } from 'node:net';
-import { addressText, parseAddress, splitAddresses } from '../addresses.ts';
-import { egressProblems } from '../egress/rules.ts';
+import { addressText, parseAddress, splitAddresses } from '../../base/addresses.ts';
 import { accessProblems, itemsOf } from './access-lists.ts';
+import { egressProblems } from './egress-rules.ts';
 import { etcdProblems } from './etcd.ts';
 import { safekeepingProblems } from './safekeeping.ts';
 import type { Config } from './schema.ts';

@@ -2,8 +2,8 @@
 //
 // Invariant: no complaint quotes etcd.target, because it may have a password.
 
-import { type Framework, parseEtcdMembers } from '../../engine/index.ts';
-import { addressText, parseAddress, splitAddresses } from '../addresses.ts';
+import { addressText, parseAddress, splitAddresses } from '../../base/addresses.ts';
+import { type Framework, parseEtcdMembers } from '../../engine/transaction/index.ts';
 import type { Config } from './schema.ts';
 
 export interface EtcdSettings {

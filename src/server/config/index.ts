@@ -13,8 +13,7 @@ import { ownArchiveProblems, readAwsEnvironment } from './safekeeping.ts';
 import { type Config, SCHEMA, SETTINGS } from './schema.ts';
 import { type Assignment, type Findings, readEnvironment, readFlags, readYaml } from './sources.ts';
 import { readOtelEnvironment } from './tracing.ts';
-import type { SettingValue } from './values.ts';
-import { parseSetting } from './values.ts';
+import { parseSetting, type SettingValue } from './values.ts';
 
 export { isPostableUrl } from './checks.ts';
 export { type EtcdSettings, etcdSettingsOf } from './etcd.ts';

@@ -1,7 +1,7 @@
 // The settings as they are now: those with which the node was started, and above them those of the cluster.
 //
 // Owns: putting the two together, and telling those who follow. Does not own: how the cluster keeps its
-// settings (engine/machine/directives/settings.ts).
+// settings (engine/machine/admin/settings.ts).
 
 import { type Config, SETTINGS } from './schema.ts';
 import { parseSetting } from './values.ts';

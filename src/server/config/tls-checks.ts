@@ -1,6 +1,6 @@
 // Rules between the settings of TLS, and where plain text may be spoken.
 
-import { splitAddresses } from '../addresses.ts';
+import { splitAddresses } from '../../base/addresses.ts';
 import type { Config } from './schema.ts';
 
 export function usesTls({ tls }: Config, api: 'http' | 'grpc'): boolean {

@@ -4,11 +4,11 @@
 // (peer/handshake.ts). One that has not said them is taken to have the same ports as this node.
 
 import { hostname, networkInterfaces } from 'node:os';
-import { parseAddress } from '../addresses.ts';
+import { parseAddress } from '../../base/addresses.ts';
+import { addressOf, isLoopbackAddress, isLoopbackName, plainHost } from '../config/egress-hosts.ts';
 import type { Config } from '../config/index.ts';
 import type { Listeners, Whereabouts } from '../peer/index.ts';
 import type { MemberPorts } from './decision.ts';
-import { addressOf, isLoopbackAddress, isLoopbackName, plainHost } from './hosts.ts';
 
 /** A greeting is short. */
 const TOLD_HOSTS_MAX = 12;

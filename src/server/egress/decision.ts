@@ -3,9 +3,15 @@
 // A name is judged twice: alone, which refuses only what no answer of DNS could make right, and with each of its addresses.
 // Invariant: no setting opens the ports of the cluster, and the audit mode opens no dangerous address.
 
-import { addressText } from '../addresses.ts';
-import { type Address, dangerOf, isLoopbackAddress, isLoopbackName, meaningsOf } from './hosts.ts';
-import { findRule, hasAllPorts, hasPort, type Rule } from './rules.ts';
+import { addressText } from '../../base/addresses.ts';
+import {
+  type Address,
+  dangerOf,
+  isLoopbackAddress,
+  isLoopbackName,
+  meaningsOf,
+} from '../config/egress-hosts.ts';
+import { findRule, hasAllPorts, hasPort, type Rule } from '../config/egress-rules.ts';
 
 /** The ports of one member. */
 export interface MemberPorts {

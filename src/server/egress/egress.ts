@@ -1,32 +1,26 @@
 // The egress policy of a running node (docs/operations/egress.md).
 //
 // Owns: the policy as settings and members make it now, what is remembered of its decisions, and telling of refusals.
-// Does not own: the decision (decision.ts), and asking before every request (engine/participants).
+// Does not own: the decision (decision.ts), and asking before every request (server/participants).
 // Invariant: nothing is remembered beyond a change of the policy.
 
 import { isIP, type LookupFunction } from 'node:net';
-import {
-  EGRESS_REFUSAL,
-  type EgressPolicy,
-  findPlaces,
-  isHttpUrl,
-  type NamePorts,
-  PacedReading,
-  parseCallUrl,
-  parseEtcdUrl,
-  parseGrpcUrl,
-  serviceNames,
-  srvServiceOf,
-} from '../../engine/index.ts';
-import type { Cancel, Clock, Logger } from '../../raft/index.ts';
-import { addressText, splitAddresses } from '../addresses.ts';
+import { addressText, splitAddresses } from '../../base/addresses.ts';
+import type { Cancel, Clock, Logger } from '../../base/ports.ts';
+import { EGRESS_REFUSAL, type EgressPolicy } from '../../engine/targets/index.ts';
+import { isHttpUrl, parseEtcdUrl } from '../../engine/transaction/index.ts';
+import { addressOf, plainHost } from '../config/egress-hosts.ts';
+import { rulesOf } from '../config/egress-rules.ts';
 import { etcdSettingsOf, type LiveSettings } from '../config/index.ts';
 import type { Metrics } from '../metrics/index.ts';
+import { serviceNames, srvServiceOf } from '../participants/discovery/dns.ts';
+import { findPlaces, type NamePorts } from '../participants/discovery/places.ts';
+import { parseGrpcUrl } from '../participants/grpc/request.ts';
+import { parseCallUrl } from '../participants/http/call-url.ts';
+import { PacedReading } from '../participants/index.ts';
 import type { Whereabouts } from '../peer/index.ts';
 import { clusterPorts } from './cluster-ports.ts';
 import { type Place, type Policy, type Step, stepsFor } from './decision.ts';
-import { addressOf, plainHost } from './hosts.ts';
-import { rulesOf } from './rules.ts';
 
 export interface EgressParts {
   readonly settings: LiveSettings;

@@ -1,7 +1,7 @@
 // HTTP under the egress policy for what a node asks in its own name: of an identity provider, a collector, etcd, S3 or a web hook.
 //
 // These requests are few. So each has a connection of its own, and none outlives a change of the policy. Only web hooks keep
-// their connections, and ask the policy again themselves (webhooks/signed-poster.ts).
+// their connections, and ask the policy again themselves (egress/signed-poster.ts).
 
 import type { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';

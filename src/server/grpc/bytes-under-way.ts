@@ -18,8 +18,8 @@ import {
   type ServerInterceptor,
   type ServerListener,
 } from '@grpc/grpc-js';
-import type { Admission, Lane } from '../api/index.ts';
-import { systemClock } from '../system-ports.ts';
+import { systemClock } from '../../base/system.ts';
+import type { Admission, Lane } from '../listener/admission.ts';
 import { UnfinishedCalls } from './unfinished-calls.ts';
 
 export interface TransferLimits {

@@ -9,7 +9,7 @@
 // wait for all those of another one.
 
 import type { Socket } from 'node:net';
-import type { Clock } from '../../raft/index.ts';
+import type { Clock } from '../../base/ports.ts';
 
 const TURN_MS_MAX = 5;
 

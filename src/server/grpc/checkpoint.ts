@@ -12,8 +12,9 @@ import {
   ruleOf,
   type Verdict,
 } from '../access/index.ts';
+import { ERROR_CODES } from '../listener/errors.ts';
+import { wellFormed } from '../listener/text.ts';
 import type { Metrics } from '../metrics/index.ts';
-import { ERROR_CODES, wellFormed } from '../requests/index.ts';
 import type { LoadedService } from './protos.ts';
 
 interface CheckpointDeps {

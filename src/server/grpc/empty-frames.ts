@@ -9,7 +9,7 @@
 // Each connection has a budget, and so has each address, and the port. An address that has exceeded one gets one new connection
 // for each look, for a while, because each new one can send at full speed until the next.
 
-import { clientOf, FairShare } from '../fair-share.ts';
+import { clientOf, FairShare } from '../listener/fair-share.ts';
 
 /**
  * At full speed, twenty such connections are closed at the first look. Rarer looks let more of it arrive, which is then

@@ -25,31 +25,28 @@ import {
   type sendUnaryData,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { type Coordinator, isCallOfNode } from '../../engine/index.ts';
-import type { Logger } from '../../raft/index.ts';
+import type { Logger } from '../../base/ports.ts';
+import { systemClock } from '../../base/system.ts';
+import { RequestTurns } from '../../base/turn-queue.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import type { Tracing } from '../../features/tracing/index.ts';
 import type { Gate, Permit } from '../access/index.ts';
-import { Admission, type AdmissionLimits, RequestTurns } from '../api/index.ts';
-import type { Health } from '../health.ts';
-import { Connections } from '../listening.ts';
+import { Admission, type AdmissionLimits } from '../listener/admission.ts';
+import { ERROR_CODES, InvalidRequestError } from '../listener/errors.ts';
+import { Connections } from '../listener/listening.ts';
+import { errorReply, invalidReply, type Reply } from '../listener/reply.ts';
+import type { Health } from '../metrics/health.ts';
 import type { Metrics } from '../metrics/index.ts';
-import {
-  ERROR_CODES,
-  errorReply,
-  InvalidRequestError,
-  invalidReply,
-  type Reply,
-} from '../requests/index.ts';
-import { systemClock } from '../system-ports.ts';
+import { isCallOfNode } from '../participants/http/call-headers.ts';
 import { Handshakes, type PortTls } from '../tls/index.ts';
-import type { Tracing } from '../tracing/index.ts';
 import { countBytesUnderWay } from './bytes-under-way.ts';
 import { CallTurns } from './call-turns.ts';
 import { Checkpoint } from './checkpoint.ts';
-import { type DtmMessage, type Method, newGidMethod } from './dtm-methods.ts';
 import { EmptyFrames } from './empty-frames.ts';
 import { readFirstBytes } from './first-bytes.ts';
 import { hasTooManyFields } from './message-scan.ts';
 import { limitMetadata } from './metadata-limit.ts';
+import type { Method, StandaloneMethod } from './method.ts';
 import type { LoadedService } from './protos.ts';
 import { errorResponse } from './status.ts';
 
@@ -72,6 +69,7 @@ export interface GrpcServerDeps {
   readonly httpPort: number;
   readonly gate: Gate;
   readonly methods: readonly Method[];
+  readonly newGid: StandaloneMethod;
   /** Beside dtm's service: health, reflection. */
   readonly others: readonly {
     readonly service: LoadedService;
@@ -89,7 +87,8 @@ export interface GrpcServerDeps {
 
 /** A message and how long it was on the wire. */
 interface Received {
-  readonly message: DtmMessage;
+  /** Decoded for the method of this call, which alone knows its type. */
+  readonly message: never;
   readonly length: number;
   /** Why it was not decoded; the message is then an empty one. */
   readonly problem: string | undefined;
@@ -327,10 +326,10 @@ export class GrpcServer {
 
   #implementation(): UntypedServiceImplementation {
     const implementation: UntypedServiceImplementation = {
-      [newGidMethod.name]: (call: Call, answer: Answer) => {
+      [this.#deps.newGid.name]: (call: Call, answer: Answer) => {
         const startedMs = performance.now();
-        answer(null, newGidMethod.handle(this.#checkpoint.permitOf(call).actor));
-        this.#count(newGidMethod.name, startedMs, Status.OK, undefined);
+        answer(null, this.#deps.newGid.handle(this.#checkpoint.permitOf(call).actor));
+        this.#count(this.#deps.newGid.name, startedMs, Status.OK, undefined);
       },
     };
     for (const method of this.#deps.methods) {
@@ -405,7 +404,7 @@ export class GrpcServer {
   }
 
   #answer(
-    { method, message }: { readonly method: Method; readonly message: DtmMessage },
+    { method, message }: { readonly method: Method; readonly message: never },
     reply: Reply<object>,
     answer: Answer,
     startedMs: number,
@@ -509,7 +508,7 @@ function measured(definition: ServiceDefinition, fieldsMax: number): ServiceDefi
       const requestDeserialize = (bytes: Buffer): Received => {
         const tooMany = hasTooManyFields(bytes, { fieldsMax, messages });
         return {
-          message: method.requestDeserialize(tooMany ? NO_BYTES : bytes) as DtmMessage,
+          message: method.requestDeserialize(tooMany ? NO_BYTES : bytes) as never,
           length: bytes.length,
           problem: tooMany ? `the message has more than ${fieldsMax} fields` : undefined,
         };

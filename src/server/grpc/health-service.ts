@@ -10,7 +10,7 @@ import {
   type sendUnaryData,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import type { Health } from '../health.ts';
+import type { Health } from '../metrics/health.ts';
 import { loadService } from './protos.ts';
 
 interface HealthCheckRequest {

@@ -4,15 +4,15 @@
 // catalogue of errors says what a condition of the cluster is (docs/protocol.md §3.3).
 
 import { Metadata, type ServerErrorResponse, status as Status } from '@grpc/grpc-js';
+import { ERROR_CODES } from '../listener/errors.ts';
 import {
-  ERROR_CODES,
   type ErrorReply,
   type FailureReply,
   GID_TAKEN,
   NOT_FINISHED,
   type Reply,
-  wellFormed,
-} from '../requests/index.ts';
+} from '../listener/reply.ts';
+import { wellFormed } from '../listener/text.ts';
 
 /** What dtm answers where it finds a request impossible: a panic, or an error that it returns. */
 export type InvalidStatus = Status.INTERNAL | Status.UNKNOWN;

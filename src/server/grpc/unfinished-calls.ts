@@ -1,7 +1,7 @@
 // gRPC calls whose message has not arrived completely: how many there may be, and whose connection is ended when
 // there are more (P8).
 
-import type { Clock } from '../../raft/index.ts';
+import type { Clock } from '../../base/ports.ts';
 
 /**
  * Each takes some 20 KiB of memory, and a client can begin hundreds with a few bytes. Beyond this, one client is

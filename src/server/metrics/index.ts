@@ -8,9 +8,10 @@
 // Sources: docs/protocol.md §8; docs/metrics.md is tested against this registry.
 
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
-import { TRANSACTION_TYPES } from '../../engine/index.ts';
-import type { NodeStatusSource } from '../replica/status-source.ts';
-import { EtcdFigures } from './etcd-figures.ts';
+import { TRANSACTION_TYPES } from '../../engine/transaction/index.ts';
+import { SafekeepingFigures } from '../../features/archive/metrics.ts';
+import { EtcdFigures } from '../../features/etcd/metrics.ts';
+import { WebhookFigures } from '../../features/webhooks/metrics.ts';
 import { heapLimitBytes } from './heap-limit.ts';
 import {
   API_SECONDS,
@@ -22,11 +23,10 @@ import {
 } from './hot-path.ts';
 import { LogFigures } from './log-figures.ts';
 import { registerNodeMetrics } from './node-figures.ts';
-import { SafekeepingFigures } from './safekeeping-figures.ts';
+import type { NodeStatusSource } from './status-source.ts';
 import { TargetFigures } from './target-figures.ts';
 import { TlsFigures } from './tls-figures.ts';
 import { TransactionFigures } from './transaction-figures.ts';
-import { WebhookFigures } from './webhook-figures.ts';
 
 /** One answered request. `api` comes from the table of routes. */
 export interface ApiObservation {

@@ -1,6 +1,6 @@
 // The last result of slow work. Whoever reads it sets off the next run, and never waits for it.
 
-import type { Clock } from '../../raft/index.ts';
+import type { Clock } from '../../base/ports.ts';
 
 /** After a run, the work rests so many times as long as it took. */
 const REST_FACTOR = 9;

@@ -4,7 +4,8 @@
 // view; peers are labelled by node id, roles and phases by closed sets.
 
 import { Counter, Gauge, type Registry } from 'prom-client';
-import type { AlertStats, TargetStats } from '../../engine/index.ts';
+import type { AlertStats } from '../../engine/alerts/index.ts';
+import type { TargetStats } from '../../engine/targets/index.ts';
 import { CLUSTER_VERSION_MAX, clusterVersionOf, type RaftStatus } from '../../raft/index.ts';
 import type {
   LogStatus,
@@ -13,7 +14,7 @@ import type {
   PeerLinkStatus,
   SchedulerStatus,
   StoreStatus,
-} from '../replica/status-source.ts';
+} from './status-source.ts';
 
 interface Figure<S> {
   readonly name: string;

@@ -1,11 +1,11 @@
 // Counts and times the calls of participants for the metrics.
 
-import {
-  type ParticipantCaller,
-  type TargetAddresses,
-  type TargetStatus,
-  transportOf,
-} from '../../engine/index.ts';
+import type {
+  ParticipantCaller,
+  TargetAddresses,
+  TargetStatus,
+} from '../../engine/targets/index.ts';
+import { transportOf } from '../../engine/transaction/index.ts';
 import type { Metrics } from './index.ts';
 
 type Call = Parameters<ParticipantCaller['call']>;

@@ -4,7 +4,9 @@
 // gives up its place.
 
 import type { Registry } from 'prom-client';
-import { type CallOutcome, errorKindOf, isUnreached, targetNameOf } from '../../engine/index.ts';
+import { errorKindOf, isUnreached } from '../../engine/machine/index.ts';
+import type { CallOutcome } from '../../engine/targets/index.ts';
+import { targetNameOf } from '../../engine/transaction/index.ts';
 import { Tally, Timing } from './hot-path.ts';
 
 type Ended = Exclude<CallOutcome, { kind: 'notSent' }>;

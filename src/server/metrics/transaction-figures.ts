@@ -1,15 +1,15 @@
 // The metrics of all transactions together. Every node has them, from its own copy of the state.
 
 import { Gauge, type Registry } from 'prom-client';
+import type { Clock, Logger } from '../../base/ports.ts';
 import {
   type BacklogGroup,
   type BacklogSource,
   countUnfinished,
   findTrouble,
-  type LocalReplica,
   type Trouble,
-} from '../../engine/index.ts';
-import type { Clock, Logger } from '../../raft/index.ts';
+} from '../../engine/queries/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
 import { LastResult } from './last-result.ts';
 
 type Sample = readonly [labels: Readonly<Record<string, string>>, value: number | undefined];

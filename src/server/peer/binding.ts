@@ -6,7 +6,7 @@
 import type { Socket } from 'node:net';
 import { type PeerCertificate, TLSSocket } from 'node:tls';
 import type { NodeId } from '../../raft/index.ts';
-import { plainHost } from '../egress/hosts.ts';
+import { plainHost } from '../config/egress-hosts.ts';
 
 type Shown = Partial<Pick<PeerCertificate, 'subject' | 'subjectaltname'>>;
 

@@ -7,8 +7,9 @@
 
 import type { Buffer } from 'node:buffer';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { isToItself, NameLookups } from '../../engine/index.ts';
-import type { Cancel, Clock } from '../../raft/index.ts';
+import { isToItself } from '../../base/ip.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
+import { NameLookups } from '../participants/discovery/names.ts';
 import { PeerError, systemCode } from './errors.ts';
 import { FRAME, FrameParser } from './frames.ts';
 import { decodeRefusal, type Judged, type Refusal, type SelfIdentity } from './handshake.ts';

@@ -6,8 +6,10 @@
 // its frame was never handed to a socket, else `lost` (docs/architecture.md §Consensus, outcomes).
 
 import { Buffer } from 'node:buffer';
-import { type ForwardHandler, type ForwardResult, SlotMap } from '../../engine/index.ts';
-import type { Cancel, Clock, NodeId } from '../../raft/index.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
+import { SlotMap } from '../../base/slot-map.ts';
+import type { ForwardHandler, ForwardResult } from '../../engine/operations/index.ts';
+import type { NodeId } from '../../raft/index.ts';
 import { PeerError } from './errors.ts';
 import { FRAME, makeFrame } from './frames.ts';
 import type { PeerLimits } from './limits.ts';

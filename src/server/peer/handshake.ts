@@ -11,8 +11,8 @@
 // Layout: magic u32, version u16, then JSON, which this version and later ones may extend.
 
 import { Buffer } from 'node:buffer';
+import { parseAddress } from '../../base/addresses.ts';
 import { type BootId, CLUSTER_VERSION_MAX, type Member, type NodeId } from '../../raft/index.ts';
-import { parseAddress } from '../addresses.ts';
 
 const MAGIC = 0x41534e54;
 const PROTOCOL_VERSION = 2;

@@ -9,15 +9,9 @@
 
 import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
-import type { ForwardHandler } from '../../engine/index.ts';
-import {
-  type Cancel,
-  type Clock,
-  CodecError,
-  decodeMessage,
-  type Message,
-  type NodeId,
-} from '../../raft/index.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
+import type { ForwardHandler } from '../../engine/operations/index.ts';
+import { CodecError, decodeMessage, type Message, type NodeId } from '../../raft/index.ts';
 import { PeerError } from './errors.ts';
 import { ForwardServer } from './forwarding.ts';
 import { FRAME, type FrameHandler, FrameParser } from './frames.ts';

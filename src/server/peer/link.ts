@@ -10,7 +10,7 @@
 
 import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
-import type { Cancel, Clock } from '../../raft/index.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
 import { PeerError } from './errors.ts';
 import { FRAME, type FrameHandler, type FrameParser, makeFrame, withChecksum } from './frames.ts';
 import type { PeerLimits } from './limits.ts';

@@ -9,7 +9,7 @@
 // timeout, so that a healed peer hears of its leader before it campaigns.
 
 import type { Buffer } from 'node:buffer';
-import type { Cancel, Clock, Logger, Random } from '../../raft/index.ts';
+import type { Cancel, Clock, Logger, Random } from '../../base/ports.ts';
 import { type DialFailure, type DialTarget, dial, type SocketFactory } from './dialer.ts';
 import type { PeerError } from './errors.ts';
 import type { SelfIdentity } from './handshake.ts';

@@ -13,20 +13,21 @@
 
 import type { Buffer } from 'node:buffer';
 import type { AddressInfo, Server, Socket } from 'node:net';
-import type { ForwardHandler, ForwardResult, ForwardTransport } from '../../engine/index.ts';
+import type { Cancel, Clock, Logger, Random } from '../../base/ports.ts';
 import type {
-  Cancel,
-  Clock,
-  Logger,
+  ForwardHandler,
+  ForwardResult,
+  ForwardTransport,
+} from '../../engine/operations/index.ts';
+import type {
   MembersView,
   Message,
   NodeId,
-  Random,
   SnapshotSource,
   Transport,
   TransportReceiver,
 } from '../../raft/index.ts';
-import { clientOf, FairShare } from '../fair-share.ts';
+import { clientOf, FairShare } from '../listener/fair-share.ts';
 import { Bindings } from './binding.ts';
 import { plainTcp, type SocketFactory } from './dialer.ts';
 import { PeerError } from './errors.ts';

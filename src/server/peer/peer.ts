@@ -13,17 +13,10 @@
 
 import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
-import type { ForwardResult } from '../../engine/index.ts';
-import {
-  type BootId,
-  type Clock,
-  encodeMessage,
-  type Logger,
-  type Message,
-  type NodeId,
-  type Random,
-} from '../../raft/index.ts';
-import { addressText, type HostPort } from '../addresses.ts';
+import { addressText, type HostPort } from '../../base/addresses.ts';
+import type { Clock, Logger, Random } from '../../base/ports.ts';
+import type { ForwardResult } from '../../engine/operations/index.ts';
+import { type BootId, encodeMessage, type Message, type NodeId } from '../../raft/index.ts';
 import type { DialFailure, DialTarget, SocketFactory } from './dialer.ts';
 import { PeerError } from './errors.ts';
 import { ForwardClient } from './forwarding.ts';

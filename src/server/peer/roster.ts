@@ -8,6 +8,7 @@
 // Owns: who is let in, and the addresses to try. Does not own: connections (peer-network.ts).
 
 import { crc32 } from 'node:zlib';
+import { type HostPort, parseAddress } from '../../base/addresses.ts';
 import {
   clusterVersionOf,
   highestId,
@@ -18,7 +19,6 @@ import {
   type NodeId,
   wasRemoved,
 } from '../../raft/index.ts';
-import { type HostPort, parseAddress } from '../addresses.ts';
 import type { Founding, Listeners, Refusal, SelfIdentity } from './handshake.ts';
 
 export interface RosterSettings {

@@ -3,7 +3,7 @@
 // Without `cluster.secret`, members use the birth ids of the founders, which every member has and no stranger is told. A node
 // that waits knows nothing yet, so without the setting it can go only by its certificate, or by where a connection comes from.
 
-import { INTEGRITY_VERSION } from '../../engine/index.ts';
+import { INTEGRITY_VERSION } from '../../engine/machine/index.ts';
 import { itemsOf } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';
 import type { Founding } from './handshake.ts';

@@ -9,13 +9,8 @@
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
-import {
-  type Cancel,
-  type Clock,
-  CodecError,
-  decodeSnapshotMeta,
-  type SnapshotMeta,
-} from '../../raft/index.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
+import { CodecError, decodeSnapshotMeta, type SnapshotMeta } from '../../raft/index.ts';
 import { PeerError } from './errors.ts';
 import { FRAME, makeFrame } from './frames.ts';
 import type { PeerLimits } from './limits.ts';

@@ -8,7 +8,8 @@
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
-import { type Clock, encodeSnapshotMeta, type SnapshotSource } from '../../raft/index.ts';
+import type { Clock } from '../../base/ports.ts';
+import { encodeSnapshotMeta, type SnapshotSource } from '../../raft/index.ts';
 import { type DialDeps, type DialTarget, dial } from './dialer.ts';
 import { PeerError } from './errors.ts';
 import { FRAME, makeFrame } from './frames.ts';

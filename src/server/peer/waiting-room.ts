@@ -9,10 +9,10 @@
 import type { Buffer } from 'node:buffer';
 import { once } from 'node:events';
 import type { Server, Socket } from 'node:net';
-import type { Identity } from '../../engine/index.ts';
+import type { HostPort } from '../../base/addresses.ts';
+import type { Identity } from '../../engine/log/index.ts';
 import { CLUSTER_VERSION_MAX } from '../../raft/index.ts';
-import type { HostPort } from '../addresses.ts';
-import { clientOf, FairShare } from '../fair-share.ts';
+import { clientOf, FairShare } from '../listener/fair-share.ts';
 import { type DialDeps, dial } from './dialer.ts';
 import { PeerError } from './errors.ts';
 import { FRAME, FrameParser } from './frames.ts';

@@ -6,7 +6,7 @@
 
 import { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
-import type { Clock } from '../../raft/index.ts';
+import type { Clock } from '../../base/ports.ts';
 
 interface Waiting {
   readonly frame: Buffer;

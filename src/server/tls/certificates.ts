@@ -2,8 +2,8 @@
 //
 // Invariant: files that cannot be used refuse the start, as a wrong setting does. Later they never stop the node.
 
-import type { Cancel, Clock, Logger } from '../../raft/index.ts';
-import { splitAddresses } from '../addresses.ts';
+import { splitAddresses } from '../../base/addresses.ts';
+import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { type Config, ConfigError, etcdSettingsOf } from '../config/index.ts';
 import { usesTls } from '../config/tls-checks.ts';
 import type { Metrics } from '../metrics/index.ts';

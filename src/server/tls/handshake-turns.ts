@@ -3,8 +3,8 @@
 // Invariants: only a few begin in one turn of the event loop, and addresses take turns. The number under way is bounded for each
 // address and in total, because a client can hold its last messages back and then send them all at once.
 
-import type { Cancel, Clock } from '../../raft/index.ts';
-import { FairShare } from '../fair-share.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
+import { FairShare } from '../listener/fair-share.ts';
 
 const STARTS_PER_TURN = 4;
 const RUNNING_PER_ADDRESS_MAX = 64;

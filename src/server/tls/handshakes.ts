@@ -7,8 +7,8 @@
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
-import type { Cancel, Clock } from '../../raft/index.ts';
-import { clientOf, FairShare } from '../fair-share.ts';
+import type { Cancel, Clock } from '../../base/ports.ts';
+import { clientOf, FairShare } from '../listener/fair-share.ts';
 import { HandshakeTurns } from './handshake-turns.ts';
 import type { Keyring, Retire } from './keyring.ts';
 import { type Material, optionsOf } from './material.ts';

@@ -5,7 +5,7 @@
 // connection, and the chain that the other side sends can be made to mislead. So dropping one retires all of that time.
 
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
-import type { Clock, Logger } from '../../raft/index.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
 import {
   expiryMsOf,
   type Files,

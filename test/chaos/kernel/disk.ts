@@ -13,7 +13,7 @@ import { mkdtempSync, readFileSync, statSync } from 'node:fs';
 import { appendFile, mkdir, rename, rm, statfs } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { until } from '../../../bench/lib/local-cluster.ts';
+import { until } from '../../helpers/local-cluster.ts';
 import { run, whyNot } from './commands.ts';
 
 /** The shell stands in the directory while it checks and freezes it, so nobody can unmount it in between. */

@@ -2,7 +2,7 @@
 //
 // Owns: running nodes under a supervisor that restarts them on exit 75, as cluster/start.sh does;
 // small disks (tmpfs) under a node's data; sagas, and the comparison of what every node says of them.
-// Does not own: formatting, ports and signals (bench/lib/local-cluster.ts).
+// Does not own: formatting, ports and signals (test/helpers/local-cluster.ts).
 
 import type { ChildProcess } from 'node:child_process';
 import { execFileSync, spawn } from 'node:child_process';
@@ -20,8 +20,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { LocalNode } from '../../../bench/lib/local-cluster.ts';
-import { LocalCluster, until } from '../../../bench/lib/local-cluster.ts';
+import type { LocalNode } from '../../helpers/local-cluster.ts';
+import { LocalCluster, until } from '../../helpers/local-cluster.ts';
 
 export const MAIN = join(import.meta.dirname, '../../../dist/server/main.js');
 const RESTART_DELAY_MS = 200;

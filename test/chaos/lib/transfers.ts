@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Agent, request } from 'undici';
-import type { LocalCluster } from '../../../bench/lib/local-cluster.ts';
-import { until } from '../../../bench/lib/local-cluster.ts';
 import { Bank, bankServer } from '../../../cluster/demo/bank.ts';
+import type { LocalCluster } from '../../helpers/local-cluster.ts';
+import { until } from '../../helpers/local-cluster.ts';
 
 const ACCOUNTS = 40;
 const OPENING_BALANCE = 100_000;

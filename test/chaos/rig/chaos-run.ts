@@ -8,7 +8,7 @@ import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { cpuMicros, endedChildrenCpuMicros } from '../../../bench/lib/processes.ts';
+import { cpuMicros, endedChildrenCpuMicros } from '../../helpers/processes.ts';
 import { Prng } from '../../simulation/prng.ts';
 import { unexplained } from '../history/linearizable.ts';
 import type { Round } from '../history/silence.ts';

@@ -1,6 +1,6 @@
 // A shop on a bad day: something for every page to show.
 
-import { until } from '../../../bench/lib/local-cluster.ts';
+import { until } from '../../helpers/local-cluster.ts';
 import type { Stage } from './stage.ts';
 
 export const CAUSE = 'the database is not reachable';

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import type { Page } from 'playwright-core';
-import { LocalCluster } from '../../../bench/lib/local-cluster.ts';
+import { LocalCluster } from '../../helpers/local-cluster.ts';
 import { v1At } from '../../helpers/v1.ts';
 import { startBalancer } from './balancer.ts';
 import { startBrowser, watch } from './browser.ts';

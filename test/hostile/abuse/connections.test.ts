@@ -5,7 +5,7 @@ import { connect, type IncomingHttpHeaders } from 'node:http2';
 import { gzipSync } from 'node:zlib';
 import { status as Status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { keepSessionsForTheirStreams } from '../../../src/server/http2-sessions.ts';
+import { keepSessionsForTheirStreams } from '../../../src/server/listener/http2-sessions.ts';
 import { list } from '../lib/shapes.ts';
 import { dial, grpcSubmitOf, sagaOf, Victim } from './lib/victim.ts';
 

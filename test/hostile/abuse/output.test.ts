@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
-import { NodeLog } from '../../../src/server/logger.ts';
+import { NodeLog } from '../../../src/server/logging/logger.ts';
 import { served } from '../../helpers/guarded-callers.ts';
 import { ROOT } from '../../helpers/pattern-pages.ts';
 import { list } from '../lib/shapes.ts';

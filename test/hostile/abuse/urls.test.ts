@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { createServer } from 'node:http';
 import { hostname, networkInterfaces } from 'node:os';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { addressText } from '../../../src/server/addresses.ts';
+import { addressText } from '../../../src/base/addresses.ts';
 import { answerOk, startGrpcService } from '../../helpers/grpc-service.ts';
 import {
   byEveryTransport,

@@ -2,7 +2,7 @@
 // every node ready again. Whether that works is part of the test.
 
 import { request } from 'undici';
-import { until } from '../../../bench/lib/local-cluster.ts';
+import { until } from '../../helpers/local-cluster.ts';
 import { inParallel } from './attack.ts';
 import { codeOf } from './honest-clients.ts';
 import type { AttackReport, Target } from './protocol.ts';

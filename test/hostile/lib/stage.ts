@@ -4,8 +4,8 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { LocalCluster } from '../../../bench/lib/local-cluster.ts';
-import { startListener, stopProcess } from '../../../bench/lib/processes.ts';
+import { LocalCluster } from '../../helpers/local-cluster.ts';
+import { startListener, stopProcess } from '../../helpers/processes.ts';
 import type {
   AttackReport,
   Observation,

@@ -2,7 +2,7 @@
 // condition of the cluster never uses the words and codes of a business failure.
 
 import { expect } from 'vitest';
-import { type LocalCluster, until } from '../../../bench/lib/local-cluster.ts';
+import { type LocalCluster, until } from '../../helpers/local-cluster.ts';
 
 export interface Reply {
   readonly status: number;

@@ -1,7 +1,7 @@
 // What nearly every file of these tests starts from: three nodes, a client of all, a participant.
 
 import { afterAll, beforeAll } from 'vitest';
-import { LocalCluster } from '../../../bench/lib/local-cluster.ts';
+import { LocalCluster } from '../../helpers/local-cluster.ts';
 import { Client } from './client.ts';
 import { Participant } from './participant.ts';
 

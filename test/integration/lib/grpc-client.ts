@@ -9,8 +9,8 @@ import {
   status as Status,
 } from '@grpc/grpc-js';
 import { expect } from 'vitest';
-import type { LocalCluster } from '../../../bench/lib/local-cluster.ts';
 import { type GrpcMethod, grpcMethods } from '../../helpers/dtm-grpc.ts';
+import type { LocalCluster } from '../../helpers/local-cluster.ts';
 
 export interface GrpcReply {
   readonly code: Status;

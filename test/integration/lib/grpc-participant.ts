@@ -7,12 +7,12 @@ import {
   status as Status,
   type sendUnaryData,
 } from '@grpc/grpc-js';
-import { until } from '../../../bench/lib/local-cluster.ts';
 import {
   type GrpcTestService,
   type SeenCall,
   startGrpcService,
 } from '../../helpers/grpc-service.ts';
+import { until } from '../../helpers/local-cluster.ts';
 
 export interface GrpcAnswer {
   readonly code?: Status;

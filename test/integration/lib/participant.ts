@@ -9,7 +9,7 @@ import {
   type ServerResponse,
 } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { until } from '../../../bench/lib/local-cluster.ts';
+import { until } from '../../helpers/local-cluster.ts';
 
 export interface ScriptedAnswer {
   readonly status?: number;

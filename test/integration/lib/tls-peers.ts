@@ -1,11 +1,11 @@
 // Peer networks with TLS, and two authorities for them.
 
 import { onTestFinished } from 'vitest';
+import { systemClock } from '../../../src/base/system.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import { FRAME, makeFrame } from '../../../src/server/peer/frames.ts';
 import { encodeHello, type Hello } from '../../../src/server/peer/handshake.ts';
 import { DEFAULT_PEER_LIMITS, mutualTls } from '../../../src/server/peer/index.ts';
-import { systemClock } from '../../../src/server/system-ports.ts';
 import { Certificates } from '../../../src/server/tls/index.ts';
 import { introduce, lanes, PeerFixture } from '../../helpers/peer-fixture.ts';
 import { configWith, RecordingLog } from '../../unit/server/fakes.ts';

@@ -3,9 +3,9 @@
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { LocalCluster, type LocalNode, until } from '../../../bench/lib/local-cluster.ts';
 import { DASHBOARDS } from '../../../deploy/grafana/dashboards.ts';
 import { freePort } from '../../helpers/free-ports.ts';
+import { LocalCluster, type LocalNode, until } from '../../helpers/local-cluster.ts';
 import { ROOT } from '../../helpers/pattern-pages.ts';
 import { v1At } from '../../helpers/v1.ts';
 import { ERROR, Participant } from '../../integration/lib/participant.ts';

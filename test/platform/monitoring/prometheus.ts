@@ -3,8 +3,8 @@
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { stopProcess } from '../../../bench/lib/processes.ts';
 import { freePort } from '../../helpers/free-ports.ts';
+import { stopProcess } from '../../helpers/processes.ts';
 import { tool } from '../tools.ts';
 import { CONFIG_FILE, RULES_FILE } from './rules.ts';
 

@@ -20,7 +20,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { EXIT } from '../../../src/server/exit.ts';
+import { EXIT } from '../../../src/server/node/exit.ts';
 import { ROOT } from '../../helpers/pattern-pages.ts';
 import {
   copyCheckout,

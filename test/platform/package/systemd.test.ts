@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { loadConfig } from '../../../src/server/config/index.ts';
-import { EXIT } from '../../../src/server/exit.ts';
-import { openFilesWarning } from '../../../src/server/open-files.ts';
+import { openFilesWarning } from '../../../src/server/listener/open-files.ts';
+import { EXIT } from '../../../src/server/node/exit.ts';
 import { tool } from '../tools.ts';
 import { SAMPLE, UNIT, unitValue } from './systemd-unit.ts';
 

@@ -5,10 +5,10 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
-import { stopProcess } from '../../../bench/lib/processes.ts';
 import { grpcMethods } from '../../helpers/dtm-grpc.ts';
 import { freePort } from '../../helpers/free-ports.ts';
 import { ROOT } from '../../helpers/pattern-pages.ts';
+import { stopProcess } from '../../helpers/processes.ts';
 import { until } from '../../unit/server/real-nodes.ts';
 import { tool } from '../tools.ts';
 

@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { AwsClient } from 'aws4fetch';
-import { until } from '../../../bench/lib/local-cluster.ts';
-import { elementsOf } from '../../../src/server/safekeeping/s3-requests.ts';
+import { elementsOf } from '../../../src/features/archive/s3-requests.ts';
 import { freePorts } from '../../helpers/free-ports.ts';
+import { until } from '../../helpers/local-cluster.ts';
 import { tool } from '../tools.ts';
 
 /** `swallow`: the request never arrives. `mute`: it is carried out, but never answered. */

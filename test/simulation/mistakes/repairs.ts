@@ -23,7 +23,7 @@ export const REPAIR_MISTAKES: readonly Mistake[] = [
     knownSeed: 13,
     edits: [
       {
-        file: 'engine/machine/directives/jobs.ts',
+        file: 'features/jobs/commands.ts',
         replace: ' || job.cursor !== step.from',
         by: '',
       },
@@ -36,7 +36,7 @@ export const REPAIR_MISTAKES: readonly Mistake[] = [
     knownSeed: 4,
     edits: [
       {
-        file: 'engine/machine/directives/repairs.ts',
+        file: 'engine/machine/admin/repairs.ts',
         replace: '  if (mismatch !== undefined) return mismatch;\n',
         by: '',
       },

@@ -10,7 +10,7 @@ export const TARGET_MISTAKES: readonly Mistake[] = [
     knownSeed: 15,
     edits: [
       {
-        file: 'server/requests/wait-reply.ts',
+        file: 'server/dtm/wait-reply.ts',
         replace: "  if (kind === 'timedOut' || because.kind === 'running') return undefined;\n",
         by: '',
       },

@@ -8,6 +8,6 @@ export const WEBHOOK_MISTAKES: readonly Mistake[] = [
     level: 'webhook',
     what: 'the recorded progress of a web hook passes an event that is still on its way',
     knownSeed: 2,
-    edits: [{ file: 'engine/webhooks/queue-reader.ts', replace: ', ...this.#open)', by: ')' }],
+    edits: [{ file: 'features/webhooks/queue-reader.ts', replace: ', ...this.#open)', by: ')' }],
   },
 ];

@@ -6,7 +6,7 @@ import {
   type TargetChange,
   targetAsOf,
 } from '../../../src/engine/machine/index.ts';
-import type { BranchCall } from '../../../src/engine/participants/index.ts';
+import type { BranchCall } from '../../../src/engine/targets/index.ts';
 import { targetNameOf } from '../../../src/engine/transaction/index.ts';
 import type { Prng } from '../prng.ts';
 import type { ReplicaHost } from '../replica-host.ts';

@@ -2,7 +2,7 @@
 //
 // The oracle and the expected state reveal a node that acts on it. This checks that the damage is found in the end.
 
-import { definitionKey, isIndexKey, stateKey } from '../../../src/engine/machine/index.ts';
+import { definitionKey, isIndexKey, stateKey } from '../../../src/engine/state/index.ts';
 import type { Prng } from '../prng.ts';
 import type { ReplicaHost } from '../replica-host.ts';
 import { repeatWhileFaulty, type Scenario, type ScenarioWorld } from '../scenario.ts';

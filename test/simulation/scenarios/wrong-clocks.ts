@@ -5,7 +5,7 @@
 // outage is over, and stay right until a leader has seen that.
 
 import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
-import type { BranchCall } from '../../../src/engine/participants/index.ts';
+import type { BranchCall } from '../../../src/engine/targets/index.ts';
 import { DAY_MS } from '../client.ts';
 import type { Prng } from '../prng.ts';
 import type { ReplicaHost } from '../replica-host.ts';

@@ -50,7 +50,7 @@ describe('docs/api.md', () => {
 
   it('names every route', () => {
     const sources = ['transactions', 'queries', 'topics'].map((name) =>
-      sourceOf(`api/routes-${name}.ts`),
+      sourceOf(`dtm/http/routes-${name}.ts`),
     );
     const written = sources
       .join('')
@@ -58,13 +58,15 @@ describe('docs/api.md', () => {
     const names = [...written].map(([, routed, alone]) => routed ?? alone ?? '');
     expect(names.length).toBeGreaterThan(15);
     for (const name of names) expect(text).toMatch(new RegExp(`[\`/]${name}[\`/]`));
-    for (const [, path = ''] of sourceOf('api/operator-routes.ts').matchAll(/'(\/[\w/]+)'/g)) {
+    for (const [, path = ''] of sourceOf('http/operator-routes.ts').matchAll(/'(\/[\w/]+)'/g)) {
       expect(text).toContain(`${path}\``);
     }
   });
 
   it('names every key of a transaction and of a branch', () => {
-    const lists = sourceOf('api/transaction-body.ts').matchAll(/^const \w*NAMES = \[(.*?)\] as/gms);
+    const lists = sourceOf('dtm/http/transaction-body.ts').matchAll(
+      /^const \w*NAMES = \[(.*?)\] as/gms,
+    );
     const keys = [...lists].flatMap(([, list = '']) => [...list.matchAll(/'(\w+)'/g)]);
     expect(keys.length).toBeGreaterThan(20);
     for (const [, key = ''] of keys) expect(text).toContain(`\`${key}\``);

@@ -3,10 +3,10 @@
 
 import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import { LiveSettings } from '../../../src/server/config/index.ts';
-import { createGrpcServer } from '../../../src/server/grpc/index.ts';
-import { Health } from '../../../src/server/health.ts';
+import { Health } from '../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
-import { participantsConfig, replicaConfig } from '../../../src/server/replica/config.ts';
+import { participantsConfig, replicaConfig } from '../../../src/server/node/engine-config.ts';
+import { createGrpcServer } from '../../../src/server/node/grpc-api.ts';
 import {
   certificatesWith,
   configWith,

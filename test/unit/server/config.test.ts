@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { DTM_KEYS, dtmEnvironmentName } from '../../../src/server/config/dtm-keys.ts';
 import { ConfigError, type LoadedConfig, loadConfig } from '../../../src/server/config/index.ts';
-import { transactionDefaults } from '../../../src/server/config/input-defaults.ts';
 import { SETTINGS } from '../../../src/server/config/schema.ts';
 import { environmentName } from '../../../src/server/config/sources.ts';
 import { dtmKeysTable, printConfig, settingsTable } from '../../../src/server/config/text.ts';
+import { transactionDefaults } from '../../../src/server/dtm/input-defaults.ts';
 
 interface Given {
   readonly yaml?: string;

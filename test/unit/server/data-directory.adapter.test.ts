@@ -14,8 +14,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { DataDirectoryClaim } from '../../../src/server/replica/data-directory-claim.ts';
-import { markIfCopied } from '../../../src/server/replica/directory-home.ts';
+import { DataDirectoryClaim } from '../../../src/server/cluster/data-directory-claim.ts';
+import { markIfCopied } from '../../../src/server/cluster/directory-home.ts';
 
 const IDENTITY = { clusterId: 'c', nodeId: 1, birthId: 'born', voters: [] };
 let parent: string;

@@ -3,8 +3,8 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { EXIT } from '../../../src/server/exit.ts';
-import { alertBody } from '../../../src/server/replica/alert-web-hook.ts';
+import { alertBody } from '../../../src/server/dtm/alert-payload.ts';
+import { EXIT } from '../../../src/server/node/exit.ts';
 import { ALERT } from '../../helpers/alert.ts';
 
 function read(path: string): string {
@@ -26,7 +26,7 @@ describe('docs/errors.md', () => {
 
   it('lists every code of JSON-RPC', () => {
     expect(numbers(read('docs/errors.md'), /^\| (-32\d+) \|/gm)).toEqual(
-      numbers(read('src/server/api/json-rpc.ts'), /^const \w+ = (-32_\d+);/gm),
+      numbers(read('src/server/dtm/http/json-rpc.ts'), /^const \w+ = (-32_\d+);/gm),
     );
   });
 });

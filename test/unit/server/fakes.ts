@@ -3,6 +3,7 @@
 
 import { lookup } from 'node:dns';
 import type { InjectOptions } from 'fastify';
+import { systemClock } from '../../../src/base/system.ts';
 import type { OperationRequest } from '../../../src/engine/machine/index.ts';
 import type {
   Coordinator,
@@ -19,14 +20,14 @@ import type {
 } from '../../../src/engine/transaction/index.ts';
 import type { RaftStatus } from '../../../src/raft/index.ts';
 import { Gate } from '../../../src/server/access/index.ts';
-import { type ApiServer, createApiServer } from '../../../src/server/api/index.ts';
 import { type Config, LiveSettings, loadConfig } from '../../../src/server/config/index.ts';
 import { Egress, guardedFetch } from '../../../src/server/egress/index.ts';
-import { Health } from '../../../src/server/health.ts';
-import { NodeLog } from '../../../src/server/logger.ts';
+import type { ApiServer } from '../../../src/server/http/api-server.ts';
+import { NodeLog } from '../../../src/server/logging/logger.ts';
+import { Health } from '../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
-import type { NodeStatusSource } from '../../../src/server/replica/status-source.ts';
-import { systemClock } from '../../../src/server/system-ports.ts';
+import type { NodeStatusSource } from '../../../src/server/metrics/status-source.ts';
+import { createApiServer } from '../../../src/server/node/http-api.ts';
 import { Certificates } from '../../../src/server/tls/index.ts';
 import { REAL_CLOCK } from '../../helpers/real-clock.ts';
 

@@ -3,8 +3,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
+import { Bucket } from '../../../src/features/archive/s3.ts';
 import { guardedConnections, guardedFetch } from '../../../src/server/egress/index.ts';
-import { Bucket } from '../../../src/server/safekeeping/bucket.ts';
 import { configWith, testEgress } from './fakes.ts';
 
 const OK = 'HTTP/1.1 200 OK\r\n';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { getHeapStatistics } from 'node:v8';
 import { describe, expect, it } from 'vitest';
-import type { ParticipantCaller } from '../../../src/engine/index.ts';
+import type { ParticipantCaller } from '../../../src/engine/targets/index.ts';
 import { heapLimitBytes } from '../../../src/server/metrics/heap-limit.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import { LastResult } from '../../../src/server/metrics/last-result.ts';

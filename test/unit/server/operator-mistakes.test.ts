@@ -6,17 +6,17 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { DataDirectoryClaim } from '../../../src/server/cluster/data-directory-claim.ts';
+import { format } from '../../../src/server/cluster/format.ts';
 import { ConfigError, LiveSettings, loadConfig } from '../../../src/server/config/index.ts';
-import { EXIT, exitCodeOf } from '../../../src/server/exit.ts';
-import { createGrpcServer } from '../../../src/server/grpc/index.ts';
-import { Health } from '../../../src/server/health.ts';
-import { listening } from '../../../src/server/listening.ts';
+import { listening } from '../../../src/server/listener/listening.ts';
+import { openFilesWarning } from '../../../src/server/listener/open-files.ts';
+import { Health } from '../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
-import { Node } from '../../../src/server/node.ts';
-import { openFilesWarning } from '../../../src/server/open-files.ts';
-import { DataDirectoryClaim } from '../../../src/server/replica/data-directory-claim.ts';
-import { format } from '../../../src/server/replica/format.ts';
-import { localReplicas } from '../../../src/server/replica/local.ts';
+import { EXIT, exitCodeOf } from '../../../src/server/node/exit.ts';
+import { createGrpcServer } from '../../../src/server/node/grpc-api.ts';
+import { Node } from '../../../src/server/node/node.ts';
+import { localReplicas } from '../../../src/server/node/replica.ts';
 import {
   certificatesWith,
   configWith,

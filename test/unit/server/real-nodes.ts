@@ -3,10 +3,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { format } from '../../../src/server/cluster/format.ts';
 import type { Config } from '../../../src/server/config/index.ts';
-import { Node } from '../../../src/server/node.ts';
-import { format } from '../../../src/server/replica/format.ts';
-import { localReplicas } from '../../../src/server/replica/local.ts';
+import { Node } from '../../../src/server/node/node.ts';
+import { localReplicas } from '../../../src/server/node/replica.ts';
 import { freePorts } from '../../helpers/free-ports.ts';
 import { type V1, v1At } from '../../helpers/v1.ts';
 import { configWith, RecordingLog } from './fakes.ts';

@@ -10,17 +10,18 @@ import { fileURLToPath } from 'node:url';
 import { Webhook } from 'standardwebhooks';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type SCHEMA, SETTINGS } from '../../../src/server/config/schema.ts';
-import { alertBody } from '../../../src/server/replica/alert-web-hook.ts';
+import { alertBody } from '../../../src/server/dtm/alert-payload.ts';
 import { ALERT } from '../../helpers/alert.ts';
 import { freePort, freePorts } from '../../helpers/free-ports.ts';
 import { nameServer } from '../../helpers/name-server.ts';
+import { SAFEKEEPING_PROOFS } from '../features/archive/setting-proofs.ts';
+import { ETCD_PROOFS } from '../features/etcd/setting-proofs.ts';
+import { TRACING_PROOFS } from '../features/tracing/setting-proofs.ts';
 import { ACCESS_PROOFS } from './access/setting-proofs.ts';
 import { type Composition, compose, differences } from './composition.ts';
-import { ETCD_PROOFS } from './etcd/setting-proofs.ts';
 import { certificatesWith, configWith, saga, testApi, testEgress, transaction } from './fakes.ts';
 import { PEER_PROOFS } from './peer/setting-proofs.ts';
 import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
-import { SAFEKEEPING_PROOFS } from './safekeeping/setting-proofs.ts';
 import {
   accepts,
   alertOf,
@@ -38,7 +39,6 @@ import {
   stopped,
   unreadAnswerEnds,
 } from './setting-trials.ts';
-import { TRACING_PROOFS } from './tracing/setting-proofs.ts';
 
 type Schema = typeof SCHEMA;
 type SettingPath = {

@@ -2,9 +2,9 @@
 // something else than was done.
 
 import { compensationsOfAnyLeader, isDelayed } from '../../patterns/index.ts';
+import { isFromOldCluster } from '../../state/index.ts';
 import type { Attempt, Transaction } from '../../transaction/index.ts';
 import { errorKindOf, isUnreached } from '../error-kind.ts';
-import { isFromOldCluster } from '../origin.ts';
 import type { Occasion } from './plan.ts';
 
 /** The request never left, or the service has rejected it. 408 and 499 only say that somebody gave up. */

@@ -8,6 +8,7 @@
 //   G3. A job aborts nothing whose outcome may have been decided elsewhere. That takes a person who has looked at it.
 
 import { compensationsOfAnyLeader, createPatterns } from '../../patterns/index.ts';
+import { isFromOldCluster, withLostActions } from '../../state/index.ts';
 import {
   type Decision,
   isFinal,
@@ -17,7 +18,6 @@ import {
 } from '../../transaction/index.ts';
 import { decide } from '../advance.ts';
 import { notUndone } from '../describe.ts';
-import { isFromOldCluster, withLostActions } from '../origin.ts';
 import {
   branchesText,
   hasEnded,

@@ -1,9 +1,9 @@
 // The plan of a repair: what becomes of a transaction, and the words that tell a person so. A dry run shows a plan,
 // and a directive carries one out. So the two cannot follow different rules.
 
+import type { ReadableState } from '../../state/index.ts';
 import { type Registration, type Transaction, truncateText } from '../../transaction/index.ts';
-import type { DirectiveRefusal } from '../directives/types.ts';
-import type { ReadableState } from '../documents.ts';
+import type { DirectiveRefusal } from '../admin/types.ts';
 
 export interface NamedRow {
   readonly branchId: string;

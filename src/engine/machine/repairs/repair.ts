@@ -1,6 +1,7 @@
 // Plans any repair of one transaction, notes it in the transaction, and says which repairs are possible.
 
 import { retryNow } from '../../patterns/index.ts';
+import { originOf } from '../../state/index.ts';
 import {
   hashPayload,
   isFinal,
@@ -8,9 +9,8 @@ import {
   type Transaction,
   truncateText,
 } from '../../transaction/index.ts';
-import { TARGETS, targetAsOf } from '../directives/targets.ts';
+import { TARGETS, targetAsOf } from '../admin/targets.ts';
 import { awaitedRows, targetOfRow } from '../obstacles.ts';
-import { originOf } from '../origin.ts';
 import { unparked } from '../parking.ts';
 import { held, isHeld, isUncertain, mayBeUncommitted } from '../uncertain.ts';
 import { planAbort, planForceStop } from './giving-up.ts';

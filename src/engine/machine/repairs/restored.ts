@@ -6,6 +6,7 @@
 //       the decision proves that it was committed (P2), and then it is final (P3).
 
 import { createPatterns, isOwnCall, twoPhaseOf } from '../../patterns/index.ts';
+import { originOf } from '../../state/index.ts';
 import {
   type BranchOp,
   isFinal,
@@ -13,7 +14,6 @@ import {
   type Transaction,
 } from '../../transaction/index.ts';
 import { decide } from '../advance.ts';
-import { originOf } from '../origin.ts';
 import { unparked } from '../parking.ts';
 import { isHeld, isUncertain, mayBeUncommitted } from '../uncertain.ts';
 import {

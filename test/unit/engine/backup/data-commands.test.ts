@@ -6,19 +6,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { encodeBackup } from '../../../../src/engine/backup/backup-file.ts';
+import { foundCluster, takeCensus } from '../../../../src/engine/backup/index.ts';
+import { NodeFiles } from '../../../../src/engine/log/index.ts';
+import { stateKey } from '../../../../src/engine/state/index.ts';
 import {
   DEFAULT_STORE_CONFIG,
-  foundCluster,
   LevelKvOpener,
-  NodeFiles,
-  takeCensus,
-} from '../../../../src/engine/index.ts';
-import { stateKey } from '../../../../src/engine/machine/index.ts';
-import { openStore } from '../../../../src/engine/store/index.ts';
-import { parseCommandLine } from '../../../../src/server/command-line.ts';
-import { runDataCommand } from '../../../../src/server/data/index.ts';
-import { lossLines } from '../../../../src/server/data/texts.ts';
-import { birthIdOf } from '../../../../src/server/replica/joining.ts';
+  openStore,
+} from '../../../../src/engine/store/index.ts';
+import { birthIdOf } from '../../../../src/server/cluster/joining.ts';
+import { parseCommandLine } from '../../../../src/server/node/command-line.ts';
+import { runDataCommand } from '../../../../src/server/node/data/index.ts';
+import { lossLines } from '../../../../src/server/node/data/texts.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { SILENT } from '../../../helpers/raft-memory.ts';
 import { configWith } from '../../server/fakes.ts';

@@ -7,7 +7,7 @@ import {
   ORIGIN_KEY,
   originOf,
   sessionRange,
-} from '../../../../src/engine/machine/index.ts';
+} from '../../../../src/engine/state/index.ts';
 import { writeImage } from '../../../../src/engine/store/index.ts';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../helpers/memory-files.ts';
 import { START_MS } from '../machine/fixtures.ts';

@@ -1,7 +1,7 @@
 // A whole replica on a restored directory, with a clock that the test moves.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { foundCluster, LocalReplica, Rescue } from '../../../../src/engine/index.ts';
+import { foundCluster, Rescue } from '../../../../src/engine/backup/index.ts';
 import {
   AUDIT_LOG,
   CLUSTER_ACTOR,
@@ -9,8 +9,9 @@ import {
   type OperationRequest,
   type RepairRequest,
 } from '../../../../src/engine/machine/index.ts';
-import type { BranchCall } from '../../../../src/engine/participants/index.ts';
-import { replicaConfig } from '../../../../src/server/replica/config.ts';
+import { LocalReplica } from '../../../../src/engine/replica/index.ts';
+import type { BranchCall } from '../../../../src/engine/targets/index.ts';
+import { replicaConfig } from '../../../../src/server/node/engine-config.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { SeededRandom, SILENT } from '../../../helpers/raft-memory.ts';
 import { configWith } from '../../server/fakes.ts';

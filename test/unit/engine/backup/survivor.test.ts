@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { foundCluster, openSurvivor } from '../../../../src/engine/backup/index.ts';
 import { formatDirectory } from '../../../../src/engine/log/index.ts';
-import { stateKey } from '../../../../src/engine/machine/index.ts';
 import {
   applyEffects,
   type Change,
   encodeEffects,
 } from '../../../../src/engine/replica/effects.ts';
 import { REBUILD_MARK, setMark } from '../../../../src/engine/replica/marks.ts';
+import { stateKey } from '../../../../src/engine/state/index.ts';
 import type { CommandsEntry } from '../../../../src/raft/index.ts';
 import { contentOf, Disk, sourceOf, TARGET, withSagas } from './fixture.ts';
 

@@ -1,5 +1,6 @@
 // A log on a disk in memory, for the tests of this folder.
 
+import type { Logger } from '../../../../src/base/ports.ts';
 import {
   formatDirectory,
   type Identity,
@@ -8,14 +9,7 @@ import {
   openLog,
   type SegmentedLog,
 } from '../../../../src/engine/log/index.ts';
-import type {
-  CommandsEntry,
-  Entry,
-  HardState,
-  LogBatch,
-  Logger,
-} from '../../../../src/raft/index.ts';
-
+import type { CommandsEntry, Entry, HardState, LogBatch } from '../../../../src/raft/index.ts';
 import { MemoryFiles } from '../../../helpers/memory-files.ts';
 import { StepClock } from './step-clock.ts';
 

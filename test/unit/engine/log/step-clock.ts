@@ -1,6 +1,6 @@
 // A clock that moves only when told, and lets real turns of the event loop serve deferred work.
 
-import type { Cancel, Clock } from '../../../../src/raft/index.ts';
+import type { Cancel, Clock } from '../../../../src/base/ports.ts';
 
 export class StepClock implements Clock {
   #nowMs = 0;

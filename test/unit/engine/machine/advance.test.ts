@@ -1,15 +1,9 @@
 // Results, decisions and retention, as commands of a leader record them. A decision is checked, not believed.
 
 import { describe, expect, test } from 'vitest';
-import {
-  activeRange,
-  describeTransaction,
-  expiryRange,
-  gidOfExpiryKey,
-  obstaclesOf,
-  stuckOfKey,
-  stuckRange,
-} from '../../../../src/engine/machine/index.ts';
+import { describeTransaction, obstaclesOf } from '../../../../src/engine/machine/index.ts';
+import { activeRange, expiryRange, gidOfExpiryKey } from '../../../../src/engine/state/index.ts';
+import { stuckOfKey, stuckRange } from '../../../../src/engine/state/keyspace.ts';
 import { DAY_MS, DEFAULTS, Replica, result, START_MS, sagaInput } from './fixtures.ts';
 
 function submitted(steps: number, more = {}): Replica {

@@ -1,7 +1,8 @@
 // The leader's own check of work that happens outside of the state.
 
 import { expect, it } from 'vitest';
-import { objectionTo, type Role } from '../../../../src/engine/index.ts';
+import type { Role } from '../../../../src/engine/machine/index.ts';
+import { objectionTo } from '../../../../src/engine/machine/index.ts';
 
 function objection(action: string, role: Role, outcome = 'begun'): string | undefined {
   const actor = { method: 'token', name: 'ada', roles: [role], address: '' } as const;

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { packVersioned, unpackVersioned } from '../../../../src/engine/machine/format.ts';
 import {
   decodeAnswer,
   decodeOutcomes,
   encodeAnswer,
   encodeOutcomes,
 } from '../../../../src/engine/machine/index.ts';
+import { packVersioned, unpackVersioned } from '../../../../src/engine/state/format.ts';
 import { Replica } from './fixtures.ts';
 
 test('a question reaches every replica, and is a digest at index 0 for version 0.3.0', () => {

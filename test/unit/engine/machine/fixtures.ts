@@ -5,13 +5,11 @@ import {
   type Command,
   decodeCommand,
   encodeCommand,
-  type Key,
   Machine,
   type MachineOptions,
-  type MutableState,
   type OperationRequest,
-  readingOf,
 } from '../../../../src/engine/machine/index.ts';
+import { type Key, type MutableState, readingOf } from '../../../../src/engine/state/index.ts';
 import type {
   BranchResult,
   Decision,

@@ -1,7 +1,8 @@
 // What clients ask of transactions, in every state: dtm's words, its defects repaired.
 
 import { describe, expect, test } from 'vitest';
-import { activeRange, validateInput } from '../../../../src/engine/machine/index.ts';
+import { validateInput } from '../../../../src/engine/machine/index.ts';
+import { activeRange } from '../../../../src/engine/state/index.ts';
 import type { OperationResult } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, bytes, DAY_MS, DEFAULTS, Replica, result, sagaInput } from './fixtures.ts';
 

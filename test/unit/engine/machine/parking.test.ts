@@ -2,14 +2,13 @@
 
 import { describe, expect, test } from 'vitest';
 import {
-  activeRange,
   type Command,
   describeTransaction,
-  dueOfKey,
   Machine,
   parkedUntilMs,
 } from '../../../../src/engine/machine/index.ts';
 import { createPatterns, type Pattern } from '../../../../src/engine/patterns/index.ts';
+import { activeRange, dueOfKey } from '../../../../src/engine/state/index.ts';
 import type {
   Registration,
   TransactionInput,

@@ -3,8 +3,12 @@
 import assert from 'node:assert';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { Command, OperationRequest } from '../../../../src/engine/machine/index.ts';
-import { definitionKey, Machine, stateKey } from '../../../../src/engine/machine/index.ts';
+import {
+  type Command,
+  Machine,
+  type OperationRequest,
+} from '../../../../src/engine/machine/index.ts';
+import { definitionKey, stateKey } from '../../../../src/engine/state/index.ts';
 import { readTransaction } from '../../../../src/engine/store/index.ts';
 import {
   type BranchResult,

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
+import { RunningTransactions } from '../../../../src/engine/machine/transaction-table.ts';
 import {
   allocateBytes,
   SHARED_BLOCK_BYTES,
   sharedBlockNumber,
-} from '../../../../src/engine/machine/format.ts';
-import { RunningTransactions } from '../../../../src/engine/machine/transaction-table.ts';
+} from '../../../../src/engine/state/format.ts';
 import { Replica, sagaInput } from './fixtures.ts';
 
 test('unfinished transactions are remembered until 32 MiB of records were written after them', () => {

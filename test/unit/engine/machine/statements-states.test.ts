@@ -8,7 +8,7 @@ import assert from 'node:assert';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Command, OperationRequest } from '../../../../src/engine/machine/index.ts';
-import { activeRange, dueOfKey } from '../../../../src/engine/machine/index.ts';
+import { activeRange, dueOfKey } from '../../../../src/engine/state/index.ts';
 import {
   type BranchResult,
   type Decision,

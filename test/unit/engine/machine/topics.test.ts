@@ -2,18 +2,14 @@
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type {
-  Key,
-  OperationRequest,
-  StateReader,
-  Topic,
-} from '../../../../src/engine/machine/index.ts';
+import type { OperationRequest } from '../../../../src/engine/machine/index.ts';
 import {
   REMARK_BYTES_MAX,
   SUBSCRIBER_URL_BYTES_MAX,
   SUBSCRIBERS_MAX,
 } from '../../../../src/engine/machine/topics.ts';
-import { StateQueries } from '../../../../src/engine/replica/state-queries.ts';
+import { StateQueries } from '../../../../src/engine/queries/lists.ts';
+import type { Key, StateReader, Topic } from '../../../../src/engine/state/index.ts';
 import type { OperationResult } from '../../../../src/engine/transaction/index.ts';
 import { REAL_CLOCK } from '../../../helpers/real-clock.ts';
 import { Replica, START_MS } from './fixtures.ts';

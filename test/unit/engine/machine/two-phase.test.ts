@@ -3,19 +3,17 @@
 
 import { describe, expect, test } from 'vitest';
 import {
-  activeRange,
-  definitionKey,
   describeTransaction,
   type OperationRequest,
   obstaclesOf,
-  stateKey,
 } from '../../../../src/engine/machine/index.ts';
 import { BRANCH_ID_BYTES_MAX } from '../../../../src/engine/machine/operations.ts';
-import { encodeDefinition, encodeState } from '../../../../src/engine/machine/record-codec.ts';
 import {
   REGISTERED_BYTES_MAX,
   REGISTERED_ROWS_MAX,
 } from '../../../../src/engine/patterns/registered-rows.ts';
+import { activeRange, definitionKey, stateKey } from '../../../../src/engine/state/index.ts';
+import { encodeDefinition, encodeState } from '../../../../src/engine/state/record-codec.ts';
 import type {
   OperationResult,
   Protocol,

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { validateInput } from '../../../../src/engine/machine/index.ts';
-import { isNotFinishedButIdle } from '../../../../src/engine/scheduler/index.ts';
+import { isNotFinishedButIdle } from '../../../../src/engine/operations/wait-rule.ts';
 import { saga } from '../../../helpers/scheduler-node.ts';
 import { failingAt } from './operated-node.ts';
 

@@ -1,14 +1,13 @@
 // A repair or a job does what its operator was shown, or nothing.
 
 import { describe, expect, it } from 'vitest';
-import { previewJob } from '../../../../src/engine/jobs/index.ts';
 import {
-  JOB_FAILURES,
-  jobOf,
   planRepair,
   type RepairRequest,
   repairReport,
 } from '../../../../src/engine/machine/index.ts';
+import { JOB_FAILURES, jobOf } from '../../../../src/features/jobs/commands.ts';
+import { previewJob } from '../../../../src/features/jobs/index.ts';
 import { bytes, Replica, result, sagaInput } from '../machine/fixtures.ts';
 import { direct, occasionOf } from './operated-replica.ts';
 

@@ -1,9 +1,9 @@
 // Pages of large values: read in slices, ended by their bytes, and together complete.
 
 import { describe, expect, it } from 'vitest';
-import type { Key, StateReader } from '../../../../src/engine/machine/index.ts';
-import { StateQueries } from '../../../../src/engine/replica/state-queries.ts';
-import type { Clock } from '../../../../src/raft/index.ts';
+import type { Clock } from '../../../../src/base/ports.ts';
+import { StateQueries } from '../../../../src/engine/queries/lists.ts';
+import type { Key, StateReader } from '../../../../src/engine/state/index.ts';
 import { REAL_CLOCK } from '../../../helpers/real-clock.ts';
 import { Replica, sagaInput } from '../machine/fixtures.ts';
 

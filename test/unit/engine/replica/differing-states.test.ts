@@ -1,7 +1,7 @@
 // Whole replicas in the simulator's world, some of which have a state that differs in a way that they cannot notice alone.
 
 import { describe, expect, it } from 'vitest';
-import { definitionKey, stateKey } from '../../../../src/engine/machine/index.ts';
+import { definitionKey, stateKey } from '../../../../src/engine/state/index.ts';
 import type { ReplicaHost } from '../../../simulation/replica-host.ts';
 import { DEFAULTS, sagaInput } from '../machine/fixtures.ts';
 import { Cluster } from './simulated-cluster.ts';

@@ -2,14 +2,10 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { takeCensus } from '../../../../src/engine/backup/index.ts';
-import { findRemains } from '../../../../src/engine/insight/index.ts';
-import {
-  CLUSTER_ACTOR,
-  definitionKey,
-  payloadKey,
-  stateKey,
-} from '../../../../src/engine/machine/index.ts';
-import { progressKey } from '../../../../src/engine/machine/keyspace.ts';
+import { CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
+import { findRemains } from '../../../../src/engine/queries/index.ts';
+import { definitionKey, payloadKey, stateKey } from '../../../../src/engine/state/index.ts';
+import { progressKey } from '../../../../src/engine/state/keyspace.ts';
 import { DEFAULT_STORE_CONFIG } from '../../../../src/engine/store/index.ts';
 import { hashPayload } from '../../../../src/engine/transaction/index.ts';
 import { InvariantViolated } from '../../../simulation/violation.ts';

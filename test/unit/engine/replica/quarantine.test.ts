@@ -2,8 +2,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { foundCluster } from '../../../../src/engine/backup/index.ts';
-import { encodeOrigin, ORIGIN_KEY, originOf } from '../../../../src/engine/machine/index.ts';
 import { Quarantine } from '../../../../src/engine/replica/quarantine.ts';
+import { encodeOrigin, ORIGIN_KEY, originOf } from '../../../../src/engine/state/index.ts';
 import { SILENT } from '../../../helpers/raft-memory.ts';
 import { Disk, sourceOf, TARGET, withSagas } from '../backup/fixture.ts';
 

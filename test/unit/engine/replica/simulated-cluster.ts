@@ -1,8 +1,8 @@
 // Whole replicas in the simulator's world, without faults other than those that a test makes.
 
 import { expect } from 'vitest';
-import type { LocalReplica } from '../../../../src/engine/index.ts';
-import { definitionKey } from '../../../../src/engine/machine/index.ts';
+import type { LocalReplica } from '../../../../src/engine/replica/index.ts';
+import { definitionKey } from '../../../../src/engine/state/index.ts';
 import { readTransaction } from '../../../../src/engine/store/index.ts';
 import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { drawReplicaOptions, type ReplicaOptions } from '../../../simulation/options.ts';

@@ -3,14 +3,16 @@
 // none if it only had no file descriptors.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import {
-  DEFAULT_SCHEDULER_CONFIG,
-  DEFAULT_STORE_CONFIG,
-  formatDirectory,
-  LocalReplica,
-} from '../../../../src/engine/index.ts';
+import { formatDirectory } from '../../../../src/engine/log/index.ts';
 import type { OperationOutcome, ReadOutcome } from '../../../../src/engine/operations/index.ts';
-import type { KvOpener, KvSnapshot, OrderedKv } from '../../../../src/engine/store/index.ts';
+import { LocalReplica } from '../../../../src/engine/replica/index.ts';
+import { DEFAULT_SCHEDULER_CONFIG } from '../../../../src/engine/scheduler/index.ts';
+import {
+  DEFAULT_STORE_CONFIG,
+  type KvOpener,
+  type KvSnapshot,
+  type OrderedKv,
+} from '../../../../src/engine/store/index.ts';
 import { raftNodeConfig } from '../../../../src/raft/index.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { MemoryFiles } from '../../../helpers/memory-files.ts';

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { GidQueue } from '../../../../src/engine/gid-queue.ts';
+import { GidQueue } from '../../../../src/base/unique-queue.ts';
 import { DEFAULT_SCHEDULER_CONFIG } from '../../../../src/engine/scheduler/config.ts';
 import { DueHeap } from '../../../../src/engine/scheduler/due-heap.ts';
 import { DueWindow } from '../../../../src/engine/scheduler/due-window.ts';

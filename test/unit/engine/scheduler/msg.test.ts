@@ -2,7 +2,8 @@
 // begin with the number of the statement in docs/protocol.md that they check.
 
 import { describe, expect, it } from 'vitest';
-import { isNotFinishedButIdle, unfinishedBecause } from '../../../../src/engine/scheduler/index.ts';
+import { unfinishedBecause } from '../../../../src/engine/operations/index.ts';
+import { isNotFinishedButIdle } from '../../../../src/engine/operations/wait-rule.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
 

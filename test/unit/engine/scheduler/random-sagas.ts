@@ -2,8 +2,8 @@
 // nothing runs before it is recorded (P2), everything ends (P4), and what ran in a saga that failed is compensated.
 
 import { CLUSTER_ACTOR, type TargetChange } from '../../../../src/engine/machine/index.ts';
-import type { BranchCall } from '../../../../src/engine/participants/index.ts';
 import type { SchedulerConfig } from '../../../../src/engine/scheduler/index.ts';
+import type { BranchCall } from '../../../../src/engine/targets/index.ts';
 import { targetNameOf } from '../../../../src/engine/transaction/index.ts';
 import { seededRandom } from '../../../helpers/scheduler-clock.ts';
 import { type Plan, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';

@@ -2,11 +2,9 @@
 
 import { describe, expect, it } from 'vitest';
 import type { OperationRequest } from '../../../../src/engine/machine/index.ts';
-import {
-  isNotFinishedButIdle,
-  StateTransactionSource,
-  unfinishedBecause,
-} from '../../../../src/engine/scheduler/index.ts';
+import { unfinishedBecause } from '../../../../src/engine/operations/index.ts';
+import { isNotFinishedButIdle } from '../../../../src/engine/operations/wait-rule.ts';
+import { StateTransactionSource } from '../../../../src/engine/scheduler/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import { NODE_DEFAULTS, SchedulerNode, saga } from '../../../helpers/scheduler-node.ts';
 

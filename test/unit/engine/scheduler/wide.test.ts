@@ -1,10 +1,10 @@
 // Transactions with thousands of rows: what they may cost everybody else.
 
 import { describe, expect, it } from 'vitest';
+import type { Cancel } from '../../../../src/base/ports.ts';
 import { createPatterns, type Pattern } from '../../../../src/engine/patterns/index.ts';
 import { WideTurns } from '../../../../src/engine/scheduler/wide-turns.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
-import type { Cancel } from '../../../../src/raft/index.ts';
 import { ManualClock } from '../../../helpers/scheduler-clock.ts';
 import {
   NODE_DEFAULTS,

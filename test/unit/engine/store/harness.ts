@@ -1,6 +1,7 @@
 // What the store's tests share: a clock that only moves when told to, a seeded source of
 // randomness, and a node's worth of ports around a disk that survives crashes.
 
+import type { Clock } from '../../../../src/base/ports.ts';
 import {
   DEFAULT_STORE_CONFIG,
   type FlushMark,
@@ -10,7 +11,7 @@ import {
   type StoreConfig,
   type StorePorts,
 } from '../../../../src/engine/store/index.ts';
-import type { Clock, Configuration } from '../../../../src/raft/index.ts';
+import type { Configuration } from '../../../../src/raft/index.ts';
 import { MemoryKvDisk } from '../../../helpers/memory-kv.ts';
 
 /** mulberry32: small, seeded, good enough to choose faults. */

@@ -1,8 +1,9 @@
 // What the gate decides from the headers and the address of a request, and how it bounds what clients can cause.
 
 import { describe, expect, it } from 'vitest';
-import { type Actor, type Deed, shownUrl } from '../../../../src/engine/index.ts';
-import { Recent } from '../../../../src/server/access/buckets.ts';
+import { Recent } from '../../../../src/base/token-buckets.ts';
+import type { Actor, Deed } from '../../../../src/engine/machine/index.ts';
+import { shownUrl } from '../../../../src/engine/transaction/index.ts';
 import { ruleOf } from '../../../../src/server/access/index.ts';
 import { Witness } from '../../../../src/server/access/witness.ts';
 import { configWith, FakeCoordinator, RecordingLog } from '../fakes.ts';

@@ -1,8 +1,8 @@
 // A gate without a server, whose time passes only when a test says so.
 
 import { Socket } from 'node:net';
+import { systemClock } from '../../../../src/base/system.ts';
 import { ruleOf } from '../../../../src/server/access/index.ts';
-import { systemClock } from '../../../../src/server/system-ports.ts';
 import { testGate } from '../fakes.ts';
 
 export type Texts = Readonly<Record<string, string>>;

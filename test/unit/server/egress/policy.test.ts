@@ -4,8 +4,8 @@ import { hostname } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
-import { hasComeBack } from '../../../../src/engine/index.ts';
 import type { Egress } from '../../../../src/server/egress/index.ts';
+import { hasComeBack } from '../../../../src/server/participants/index.ts';
 import { policyWith } from '../../../helpers/guarded-callers.ts';
 import { configWith } from '../fakes.ts';
 

@@ -6,9 +6,10 @@ import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { LiveSettings } from '../../../../src/server/config/index.ts';
 import { EmptyFrames } from '../../../../src/server/grpc/empty-frames.ts';
-import { createGrpcServer, type GrpcServer } from '../../../../src/server/grpc/index.ts';
-import { Health } from '../../../../src/server/health.ts';
+import type { GrpcServer } from '../../../../src/server/grpc/grpc-server.ts';
+import { Health } from '../../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
+import { createGrpcServer } from '../../../../src/server/node/grpc-api.ts';
 import {
   configWith,
   FakeCoordinator,

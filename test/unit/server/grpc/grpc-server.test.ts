@@ -21,10 +21,11 @@ import {
 import { afterEach, describe, expect, it } from 'vitest';
 import type { OperationOutcome, WaitOutcome } from '../../../../src/engine/operations/index.ts';
 import { LiveSettings } from '../../../../src/server/config/index.ts';
-import { createGrpcServer, type GrpcServer } from '../../../../src/server/grpc/index.ts';
-import { Health } from '../../../../src/server/health.ts';
+import type { GrpcServer } from '../../../../src/server/grpc/grpc-server.ts';
+import { ERROR_CODES } from '../../../../src/server/listener/errors.ts';
+import { Health } from '../../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
-import { ERROR_CODES } from '../../../../src/server/requests/index.ts';
+import { createGrpcServer } from '../../../../src/server/node/grpc-api.ts';
 import {
   applied,
   configWith,

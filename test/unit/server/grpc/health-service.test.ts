@@ -3,7 +3,7 @@
 import { EventEmitter } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { HealthService } from '../../../../src/server/grpc/health-service.ts';
-import { Health } from '../../../../src/server/health.ts';
+import { Health } from '../../../../src/server/metrics/health.ts';
 import { statusSource } from '../fakes.ts';
 
 class FakeWatch extends EventEmitter {

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { expect, it } from 'vitest';
-import { NameLookups } from '../../../../src/engine/index.ts';
+import { systemClock } from '../../../../src/base/system.ts';
+import { NameLookups } from '../../../../src/server/participants/discovery/names.ts';
 import { type DialFailure, dial, plainTcp } from '../../../../src/server/peer/dialer.ts';
 import { DEFAULT_PEER_LIMITS } from '../../../../src/server/peer/limits.ts';
-import { systemClock } from '../../../../src/server/system-ports.ts';
 
 it('a connection to itself means that nobody listens, and leaves the port to the node that starts there', async () => {
   const free = createServer().listen(0, '127.0.0.1');

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { replicaConfig } from '../../../../src/server/node/engine-config.ts';
 import { FrameParser, makeFrame } from '../../../../src/server/peer/frames.ts';
 import { DEFAULT_PEER_LIMITS } from '../../../../src/server/peer/limits.ts';
-import { replicaConfig } from '../../../../src/server/replica/config.ts';
 import { configWith } from '../fakes.ts';
 
 describe('frames', () => {

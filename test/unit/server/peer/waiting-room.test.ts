@@ -1,7 +1,7 @@
 // A node without data on a loopback port, greeted as a member of a cluster would do it.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { Identity } from '../../../../src/engine/index.ts';
+import type { Identity } from '../../../../src/engine/log/index.ts';
 import { dial } from '../../../../src/server/peer/dialer.ts';
 import { encodeHello } from '../../../../src/server/peer/handshake.ts';
 import { DEFAULT_PEER_LIMITS, plainTcp, WaitingRoom } from '../../../../src/server/peer/index.ts';

@@ -1,0 +1,46 @@
+// When many requests arrive at once, they are carried out a few milliseconds at a time.
+//
+// Node hands out everything that its connections have received before it looks at a timer. A thousand requests in
+// one piece take half a second on a node that has just started. If it leads, it would send no heartbeat meanwhile, and the
+// others would elect another leader.
+
+import type { Clock } from './ports.ts';
+
+const TURN_MS_MAX = 5;
+
+export class RequestTurns {
+  readonly #clock: Clock;
+  /** When the first request of this turn of the event loop began. */
+  #startedAtMs: number | undefined;
+  /** In the order in which they arrived. */
+  readonly #waiting: (() => void)[] = [];
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Runs `begin` now, or in a later turn of the event loop. Nobody overtakes. */
+  take(begin: () => void): void {
+    if (this.#waiting.length > 0 || this.#isOver()) this.#waiting.push(begin);
+    else begin();
+  }
+
+  #isOver(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#startedAtMs === undefined) {
+      this.#startedAtMs = nowMs;
+      this.#clock.defer(() => this.#nextTurn());
+    }
+    return nowMs - this.#startedAtMs >= TURN_MS_MAX;
+  }
+
+  #nextTurn(): void {
+    this.#startedAtMs = undefined;
+    let count = 0;
+    while (count < this.#waiting.length && !this.#isOver()) {
+      this.#waiting[count]?.();
+      count += 1;
+    }
+    this.#waiting.splice(0, count);
+  }
+}

@@ -1,4 +1,0 @@
-// The door of the work around jobs. What a job does to the state is in machine/directives/jobs.ts.
-
-export { type JobPreview, previewJob } from './preview.ts';
-export { JobRunner } from './runner.ts';

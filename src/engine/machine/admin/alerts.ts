@@ -1,0 +1,68 @@
+// The alerts that the cluster remembers: those that are open, and the last ones that have ended.
+//
+// Does not own: when an alert opens, changes or ends. The leader decides this (engine/alerts), and records it here.
+
+import { Catalog } from '../../state/index.ts';
+import type { TransactionStatus } from '../../transaction/index.ts';
+import type { DirectiveContext } from '../creation.ts';
+import { addTargetEvent, OTHER_TERM } from './targets.ts';
+import type { DirectiveOutcome } from './types.ts';
+
+/** One of the calls that keep failing, as dtm's alerts tell of it. Only the web hook is shown this. */
+export interface AlertExample {
+  readonly gid: string;
+  readonly url: string;
+  readonly status: TransactionStatus;
+  readonly detail: string;
+  readonly retryCount: number;
+}
+
+export interface Alert {
+  readonly id: string;
+  /** Grows with every change. */
+  readonly revision: number;
+  readonly target: string;
+  readonly errorKind: string;
+  readonly summary: string;
+  readonly count: number;
+  readonly countMax: number;
+  readonly oldestMs: number;
+  readonly gids: readonly string[];
+  readonly example: AlertExample;
+  readonly openedMs: number;
+  readonly updatedMs: number;
+  readonly endedMs: number | null;
+  /** The newest message for the web hook, and the count that it tells. */
+  readonly message: {
+    readonly event: 'open' | 'update' | 'end';
+    readonly sequence: number;
+    readonly timeMs: number;
+    readonly count: number;
+  };
+  readonly delivery: 'pending' | 'delivered' | 'failed' | 'noWebHook';
+}
+
+/** It has room for more than can be open. */
+export const ALERTS = new Catalog<Alert>('alerts', 500);
+
+export function recordAlerts(
+  context: DirectiveContext,
+  { term, alerts }: { readonly term: number; readonly alerts: readonly Alert[] },
+): DirectiveOutcome<null> {
+  if (term !== context.term) return OTHER_TERM;
+  const { state } = context;
+  for (const alert of alerts) {
+    const { id, target, endedMs, summary } = alert;
+    const before = ALERTS.get(state, id);
+    if (before !== undefined && before.revision >= alert.revision) continue;
+    if (!ALERTS.put(state, id, alert)) {
+      const ended = ALERTS.names(state).find((old) => ALERTS.get(state, old)?.endedMs !== null);
+      if (ended !== undefined) ALERTS.delete(state, ended);
+      ALERTS.put(state, id, alert);
+    }
+    if (target !== '' && before?.endedMs !== endedMs) {
+      addTargetEvent(context, target, endedMs === null ? 'failing' : 'recovered', summary);
+    }
+  }
+  return { kind: 'done', answer: null };
+}

@@ -1,0 +1,136 @@
+// The credentials that the cluster keeps: tokens, and the logins of browsers.
+//
+// Only hashes of secrets come here. The node at which a request arrives draws the secret, and says by its own clock when it
+// expires, because the cluster's time can be far behind after a restore.
+
+import { Catalog, type ReadableState } from '../../state/index.ts';
+import type { DirectiveContext } from '../creation.ts';
+import { type Actor, type DirectiveOutcome, type Role, refuse } from './types.ts';
+
+interface Secret {
+  /** SHA-256, in hex. */
+  readonly hash: string;
+  readonly expiresAtMs: number | null;
+}
+
+export interface Token {
+  readonly name: string;
+  readonly role: Role;
+  readonly gidPrefix: string | null;
+  readonly createdAtMs: number;
+  readonly createdBy: string;
+  readonly rotatedAtMs: number | null;
+  /** The present one, and after a rotation the one before it. */
+  readonly secrets: readonly [Secret, ...Secret[]];
+}
+
+/** It is the actor that its cookie proves. */
+export type Login = Actor & {
+  readonly loginHash: string;
+  readonly expiresAtMs: number;
+  readonly grounds?: Grounds | undefined;
+};
+
+/** What the identity provider has said of a person. Each node derives the roles of the login from it, by its present settings. */
+export interface Grounds {
+  readonly issuer: string;
+  readonly claim: string;
+  /** Those that gave a role at the login. */
+  readonly values: readonly string[];
+}
+
+export const TOKENS = new Catalog<Token>('tokens', 1_000);
+export const LOGINS = new Catalog<Login>('logins', 500);
+
+/** The name of the token in security.adminToken. Only the node that has this setting can check it. */
+export const BOOTSTRAP_NAME = 'bootstrap';
+
+/** So nobody can push out the logins of all others. */
+const LOGINS_PER_ACTOR_MAX = 20;
+
+/** Whether the token and the login still hold by which the actor was recognized. */
+export function stands(state: ReadableState, actor: Actor, nowMs: number): boolean {
+  const { name, secretHash, loginHash } = actor;
+  if (loginHash !== undefined && (LOGINS.get(state, loginHash)?.expiresAtMs ?? 0) <= nowMs)
+    return false;
+  if (secretHash === undefined || name === BOOTSTRAP_NAME) return true;
+  const secret = TOKENS.get(state, name)?.secrets.find(({ hash }) => hash === secretHash);
+  return secret !== undefined && (secret.expiresAtMs === null || nowMs < secret.expiresAtMs);
+}
+
+/** Without its hashes. */
+export function shownToken({ secrets: [present, previous], ...fields }: Token) {
+  return {
+    ...fields,
+    expiresAtMs: present.expiresAtMs,
+    previousExpiresAtMs: previous?.expiresAtMs ?? null,
+  };
+}
+
+interface TokenChange {
+  readonly name: string;
+  /** The hash of the present secret, as the node has read it. Null: there was no such token. */
+  readonly basedOn: string | null;
+  /** Null revokes it. */
+  readonly token: Token | null;
+}
+
+export function changeToken(
+  { state }: DirectiveContext,
+  { name, basedOn, token }: TokenChange,
+): DirectiveOutcome<null> {
+  const before = TOKENS.get(state, name);
+  // Whoever has stolen a token must not be able to escape its revocation by rotating it all the time.
+  if (token === null) TOKENS.delete(state, name);
+  else if ((before?.secrets[0].hash ?? null) !== basedOn) {
+    return refuse('NOT_POSSIBLE', `somebody else has changed the token ${name} meanwhile`);
+  } else if (!TOKENS.put(state, name, token)) {
+    return refuse(
+      'NOT_POSSIBLE',
+      `there can be at most ${TOKENS.countMax} tokens; revoke one first`,
+    );
+  }
+  const verb = before === undefined ? 'create' : 'rotate';
+  const deed = {
+    action: `token.${token === null ? 'revoke' : verb}`,
+    subject: name,
+    before: before && shownToken(before),
+    after: token && shownToken(token),
+  };
+  return { kind: 'done', answer: null, deed };
+}
+
+/** Anybody with a role can log in and out at will, so the server audits these within bounds, and they have no deed. */
+export function logIn(
+  { state, actor, timeMs, aheadMs = 0 }: DirectiveContext,
+  { loginHash, expiresAtMs, grounds }: Pick<Login, 'loginHash' | 'expiresAtMs' | 'grounds'>,
+): DirectiveOutcome<null> {
+  const all = LOGINS.all(state);
+  const own = all.filter(({ method, name }) => method === actor.method && name === actor.name);
+  const expired = all.find((login) => login.expiresAtMs <= timeMs - aheadMs);
+  const oldest = all.length >= LOGINS.countMax ? all[0] : undefined;
+  const ended = own.length >= LOGINS_PER_ACTOR_MAX ? own[0] : (expired ?? oldest);
+  if (ended !== undefined) LOGINS.delete(state, ended.loginHash);
+  LOGINS.put(state, loginHash, { ...actor, loginHash, expiresAtMs, grounds });
+  return { kind: 'done', answer: null };
+}
+
+export function revokeLogin(
+  { state }: DirectiveContext,
+  { loginHash }: Pick<Login, 'loginHash'>,
+): DirectiveOutcome<null> {
+  const login = LOGINS.get(state, loginHash);
+  if (login === undefined) return refuse('NO_SUCH_THING', 'the login has ended already');
+  LOGINS.delete(state, loginHash);
+  const { method, name, address } = login;
+  const deed = { action: 'login.revoke', subject: name, before: { method, address } };
+  return { kind: 'done', answer: null, deed };
+}
+
+export const logOut: (context: DirectiveContext, input: null) => DirectiveOutcome<null> = ({
+  state,
+  actor,
+}) => {
+  if (actor.loginHash !== undefined) LOGINS.delete(state, actor.loginHash);
+  return { kind: 'done', answer: null };
+};

@@ -1,0 +1,59 @@
+// Removes what is left of a transaction that lacks records, as after the restore of damaged data.
+//
+// Its index keys cannot be derived from records that are missing, so the node that was asked has searched for them
+// (queries/remains.ts).
+
+import {
+  definitionKey,
+  gidBytes,
+  IncompleteTransactionError,
+  isIndexKey,
+  type Key,
+  readNow,
+  recordKeysOf,
+  stateKey,
+} from '../../state/index.ts';
+import type { DirectiveContext } from '../creation.ts';
+import { type DirectiveOutcome, refuse } from './types.ts';
+
+export interface Remains {
+  readonly gid: string;
+  /** Its index keys and parts. */
+  readonly keys: readonly Key[];
+}
+
+/** Answers with the number of keys that it has removed. */
+export function discardTransaction(
+  { state }: DirectiveContext,
+  remains: Remains,
+): DirectiveOutcome<number> {
+  const objection = objectionToDiscard(state, remains);
+  if (objection !== undefined) return objection;
+  const { gid, keys } = remains;
+  const name = gidBytes(gid);
+  const prefixes = keys.filter(isIndexKey).map((key) => key.slice(0, -name.length));
+  const parts = keys.filter((key) => !isIndexKey(key) && recordKeysOf(key)?.[1] === stateKey(gid));
+  for (const key of [definitionKey(gid), stateKey(gid), ...parts]) state.delete(key);
+  if (prefixes.length > 0) state.reindex(name, prefixes, []);
+  const deed = { action: 'txn.discard', subject: gid, before: { keyCount: keys.length } };
+  return { kind: 'done', answer: keys.length, deed };
+}
+
+export function objectionToDiscard(
+  state: Pick<DirectiveContext['state'], 'get'>,
+  { gid, keys }: Remains,
+): DirectiveOutcome<never> | undefined {
+  const shown = JSON.stringify(gid);
+  try {
+    if (readNow(state, gid, 'withPayloads') !== undefined) {
+      return refuse(
+        'NOT_POSSIBLE',
+        `transaction ${shown} is intact; only one that lacks records can be discarded`,
+      );
+    }
+  } catch (error) {
+    if (error instanceof IncompleteTransactionError) return undefined;
+    throw error;
+  }
+  return keys.length > 0 ? undefined : refuse('NO_SUCH_THING', `there is no transaction ${shown}`);
+}

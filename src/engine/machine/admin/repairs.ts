@@ -1,0 +1,114 @@
+// The directives that repair one transaction, and that hold inherited ones. What a repair does is in machine/repairs.
+
+import { originOf } from '../../state/index.ts';
+import { isFinal, type Transaction, targetNameOf } from '../../transaction/index.ts';
+import { type DirectiveContext, load } from '../creation.ts';
+import type { RepairRequest } from '../repairs/plan.ts';
+import { planMismatch, planRepair, type RepairReport, repairReport } from '../repairs/repair.ts';
+import { held, isHeld, isUncertain, mayBeUncommitted } from '../uncertain.ts';
+import { lackOf, type Permission } from './permissions.ts';
+import { type DirectiveOutcome, refuse } from './types.ts';
+
+const FURTHER_NEEDS: Partial<Record<RepairRequest['action'], Permission>> = {
+  'edit-branch': 'payload:read',
+  'add-branch': 'cluster:admin',
+  reverse: 'cluster:admin',
+  release: 'cluster:admin',
+};
+
+/** A command ends early when it has read or written about this much (P8). */
+export const STEP_BYTES_MAX = 256 * 1024;
+const ITEM_BYTES = 64;
+
+export function repairTransaction(
+  context: DirectiveContext,
+  request: RepairRequest & { readonly gid: string; readonly planHash?: string | undefined },
+): DirectiveOutcome<RepairReport> {
+  const { state, timeMs, actor, reason } = context;
+  const { gid, action } = request;
+  const lack = lackOf(actor, FURTHER_NEEDS[action] ?? 'txn:operate');
+  if (lack !== undefined) return refuse('FORBIDDEN', lack);
+  const stored = load(context, gid);
+  if (stored === undefined)
+    return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
+  const occasion = { state, timeMs, by: actor.name, reason };
+  const plan = planRepair(stored, request, occasion);
+  if (plan.kind === 'refused') return plan;
+  const answer = repairReport(stored, request, plan, occasion);
+  const mismatch = planMismatch(answer, request.planHash);
+  if (mismatch !== undefined) return mismatch;
+  if (!answer.changed) return { kind: 'done', answer };
+  saveRepaired(context, stored, plan.after);
+  const { compensated, notUndone } = answer;
+  const deed = {
+    action: `txn.${action}`,
+    subject: gid,
+    before: audited(stored, plan.row),
+    after: {
+      ...audited(plan.after, plan.row),
+      ...(request.action === 'add-branch' ? { branchId: request.branchId } : {}),
+      ...(request.action === 'edit-branch' && request.force === true ? { force: true } : {}),
+      ...(compensated.count + notUndone.count > 0 ? { compensated, notUndone } : {}),
+    },
+  };
+  return { kind: 'done', answer, deed };
+}
+
+/** Answers with the number of gids that it has looked at (uncertain.ts U1). */
+export function holdInherited(
+  context: DirectiveContext,
+  { gids }: { readonly gids: readonly string[] },
+): DirectiveOutcome<number> {
+  const { state, table, timeMs } = context;
+  const origin = originOf(state);
+  let count = 0;
+  let bytes = 0;
+  for (const gid of gids) {
+    if (bytes >= STEP_BYTES_MAX) break;
+    count += 1;
+    const stored = load(context, gid);
+    if (stored === undefined) continue;
+    bytes += stateBytesOf(stored) + stored.definition.customData.length;
+    if (isUncertain(origin, stored) && !isHeld(stored))
+      table.save(stored, held(stored, mayBeUncommitted(origin, stored), timeMs));
+  }
+  return { kind: 'done', answer: count };
+}
+
+/** It is due at once, because the scheduler would not look at a prepared one otherwise. */
+export function saveRepaired(
+  { table, opId, timeMs }: DirectiveContext,
+  stored: Transaction,
+  after: Transaction,
+): void {
+  table.save(
+    stored,
+    after,
+    isFinal(after.state.status) || isHeld(after) ? { opId } : { opId, dueMs: timeMs },
+  );
+}
+
+/** Any part of a URL but its target can be a secret, and a short payload could be guessed from a hash. */
+function audited({ definition, state }: Transaction, row = -1): object {
+  const branch = definition.branches[row];
+  if (branch === undefined) return { status: state.status };
+  return {
+    branchId: branch.branchId,
+    op: branch.op,
+    status: state.branches[row]?.status,
+    target: targetNameOf(branch.url),
+    payloadBytes: definition.payloads[branch.payload ?? -1]?.length ?? 0,
+  };
+}
+
+/** About what a repair writes again, at most. */
+export function stateBytesOf({ state }: Transaction): number {
+  let bytes = state.rollbackReason.length;
+  for (const { by, reason } of state.repairs ?? []) bytes += ITEM_BYTES + by.length + reason.length;
+  for (const { firstAttempts, lastAttempts } of state.branches) {
+    bytes += ITEM_BYTES;
+    for (const { detail } of [...firstAttempts, ...lastAttempts])
+      bytes += ITEM_BYTES + detail.length;
+  }
+  return bytes;
+}

@@ -1,0 +1,68 @@
+// The settings that operators have changed for the whole cluster, with their history.
+//
+// What a setting means, and which values it may have, only the server knows. It checks all values together, on the
+// version that it has read. So a change counts only if this version is still the newest one.
+
+import { Journal } from '../../state/index.ts';
+import type { DirectiveContext } from '../creation.ts';
+import { lackForSettings } from './permissions.ts';
+import { type DirectiveOutcome, refuse } from './types.ts';
+
+/** By the path of the setting. */
+export type SettingValues = Readonly<Record<string, string | number | boolean>>;
+
+export interface SettingsVersion {
+  readonly version: number;
+  readonly timeMs: number;
+  readonly by: string;
+  readonly reason: string;
+  /** All that the cluster sets, also what this version has not changed. */
+  readonly values: SettingValues;
+  readonly changes: readonly SettingChange[];
+}
+
+/** Null: the cluster does not set it, so each node has its own value. */
+export interface SettingChange {
+  readonly name: string;
+  readonly before: SettingValues[string] | null;
+  readonly after: SettingValues[string] | null;
+}
+
+export const SETTINGS_HISTORY = new Journal<SettingsVersion>('settings', 100);
+
+export function settingChanges(
+  before: SettingValues,
+  after: SettingValues,
+): readonly SettingChange[] {
+  return Object.keys({ ...before, ...after })
+    .filter((name) => before[name] !== after[name])
+    .sort()
+    .map((name) => ({ name, before: before[name] ?? null, after: after[name] ?? null }));
+}
+
+/** Answers with the version that the settings have afterwards. */
+export function changeSettings(
+  { state, timeMs, actor, reason }: DirectiveContext,
+  { basedOn, values }: { readonly basedOn: number; readonly values: SettingValues },
+): DirectiveOutcome<number> {
+  const newest = SETTINGS_HISTORY.newest(state) ?? { version: 0, values: {} };
+  if (newest.version !== basedOn) {
+    return refuse(
+      'NOT_POSSIBLE',
+      `the change was made for version ${basedOn} of the settings, but they have version ${newest.version}; look at them, and repeat it`,
+    );
+  }
+  const changes = settingChanges(newest.values, values);
+  if (changes.length === 0) return { kind: 'done', answer: basedOn };
+  const lack = lackForSettings(actor, changes);
+  if (lack !== undefined) return refuse('FORBIDDEN', lack);
+  const fields = { timeMs, by: actor.name, reason, values, changes };
+  const { version } = SETTINGS_HISTORY.append(state, (seq) => ({ version: seq, ...fields }));
+  const deed = {
+    action: 'settings.change',
+    subject: changes.map(({ name }) => name).join(', '),
+    before: Object.fromEntries(changes.map(({ name, before }) => [name, before])),
+    after: Object.fromEntries(changes.map(({ name, after }) => [name, after])),
+  };
+  return { kind: 'done', answer: version, deed };
+}

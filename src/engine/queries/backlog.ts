@@ -1,0 +1,169 @@
+// Walks through all unfinished transactions, for the metrics.
+//
+// The survey (survey.ts) answers an operator at once, and for that it follows every entry and remembers a limited number of
+// transactions. Metrics are read for ever, and may be a little old. So these walks follow and remember nothing: they cost a
+// transaction nothing, have no limit, and owe nothing to what the node saw before a restart or a snapshot.
+// A transaction that changes its status during a walk may be counted under both.
+
+import type { Clock } from '../../base/ports.ts';
+import {
+  awaitedRows,
+  type Obstacle,
+  obstaclesOf,
+  overdueAtMs,
+  plannedActions,
+  targetOfRow,
+} from '../machine/index.ts';
+import {
+  createTimeOfListingKey,
+  gidOfListingOrder,
+  type Key,
+  listingOrder,
+  listRanges,
+  type StateReader,
+} from '../state/index.ts';
+import { readListed } from '../store/index.ts';
+import {
+  isFinal,
+  TRANSACTION_STATUSES,
+  TRANSACTION_TYPES,
+  type Transaction,
+  type TransactionStatus,
+  type TransactionType,
+} from '../transaction/index.ts';
+import type { Circumstances } from './explanation.ts';
+
+export interface BacklogSource {
+  /** It changes when a snapshot is installed. */
+  readonly reader: () => StateReader;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
+  readonly circumstances: () => Circumstances;
+}
+
+export interface BacklogGroup {
+  readonly labels: Readonly<Record<string, string>>;
+  count: number;
+  oldestAgeMs: number;
+}
+
+export interface Trouble {
+  /** By status and cause. */
+  readonly stuck: readonly BacklogGroup[];
+  readonly overdueCount: number;
+  readonly overdueMsMax: number;
+}
+
+interface Kind {
+  readonly status: TransactionStatus;
+  readonly type: TransactionType;
+}
+
+const STATUSES = TRANSACTION_STATUSES.filter((status) => !isFinal(status));
+const KINDS = STATUSES.flatMap((status) => TRANSACTION_TYPES.map((type) => ({ status, type })));
+/** A transaction counts under the first one that applies. */
+const CAUSES = ['parked', 'failing', 'not_called', 'ongoing'];
+const KEYS_AT_ONCE = 1_000;
+const READS_AT_ONCE = 16;
+const TURN_MS = 4;
+const REST_MS = 16;
+
+/** By status and pattern. Reads only keys. */
+export async function countUnfinished(source: BacklogSource): Promise<readonly BacklogGroup[]> {
+  const breathe = pace(source);
+  const groups: BacklogGroup[] = [];
+  for (const kind of KINDS) {
+    const group = { labels: { model: kind.type, status: kind.status }, count: 0, oldestAgeMs: 0 };
+    for await (const keys of pagesOf(source, kind)) {
+      const { nowMs } = source.circumstances();
+      for (const key of keys) add(group, nowMs - (createTimeOfListingKey(key) ?? nowMs));
+      await breathe();
+    }
+    groups.push(group);
+  }
+  return groups;
+}
+
+/** Reads every unfinished transaction, so it takes much longer than `countUnfinished`. */
+export async function findTrouble(source: BacklogSource): Promise<Trouble> {
+  const stuck = STATUSES.flatMap((status) =>
+    CAUSES.map((cause) => ({ labels: { status, cause }, count: 0, oldestAgeMs: 0 })),
+  );
+  let overdueCount = 0;
+  let overdueMsMax = 0;
+  for await (const transaction of unfinished(source)) {
+    const now = source.circumstances();
+    const { status, createTimeMs } = transaction.state;
+    const causes = obstaclesOf(transaction, now.nowMs, now.isHeld).map(causeOf);
+    const group = stuck.find(
+      ({ labels }) => labels.status === status && causes.includes(labels.cause),
+    );
+    if (group !== undefined) add(group, now.nowMs - createTimeMs);
+    const lateMs = overdueMs(transaction, now);
+    if (lateMs > 0) overdueCount += 1;
+    overdueMsMax = Math.max(overdueMsMax, lateMs);
+  }
+  return { stuck, overdueCount, overdueMsMax };
+}
+
+function causeOf({ errorKind }: Obstacle): string {
+  return CAUSES.includes(errorKind) ? errorKind : 'failing';
+}
+
+/** For how long a result should have been recorded. What is held back on purpose is not overdue. */
+function overdueMs(transaction: Transaction, now: Circumstances): number {
+  const { dueMs = now.nowMs, updateTimeMs } = transaction.state;
+  const lateMs = now.nowMs - overdueAtMs(transaction) - Math.max(0, dueMs - updateTimeMs);
+  if (lateMs <= 0 || now.isQuarantined) return 0;
+  // What only waits for its client is not overdue.
+  const planned = plannedActions(transaction, now.nowMs);
+  if (planned?.call.length === 0 && planned.record === undefined) return 0;
+  const targets = awaitedRows(transaction, now.nowMs).map((row) => targetOfRow(transaction, row));
+  return targets.some((one) => now.isHeld(one) || now.isLimited?.(one) === true) ? 0 : lateMs;
+}
+
+function add(group: BacklogGroup, ageMs: number): void {
+  group.count += 1;
+  group.oldestAgeMs = Math.max(group.oldestAgeMs, ageMs);
+}
+
+async function* unfinished(source: BacklogSource): AsyncGenerator<Transaction> {
+  const breathe = pace(source);
+  const read = (key: Key) => readListed(source.reader(), gidOfListingOrder(listingOrder(key)));
+  for (const kind of KINDS) {
+    for await (const keys of pagesOf(source, kind)) {
+      for (let at = 0; at < keys.length; at += READS_AT_ONCE) {
+        const found = await Promise.all(keys.slice(at, at + READS_AT_ONCE).map(read));
+        yield* found.filter((one): one is Transaction => one?.state.status === kind.status);
+        await breathe();
+      }
+    }
+  }
+}
+
+/** The newest first, so new transactions cannot keep a walk from ending. A retry moves nothing in this index. */
+async function* pagesOf({ reader }: BacklogSource, kind: Kind): AsyncGenerator<readonly Key[]> {
+  let range = listRanges({
+    ...kind,
+    createdFromMs: undefined,
+    createdToMs: undefined,
+    position: '',
+  })?.[0];
+  while (range !== undefined) {
+    const keys: Key[] = (await reader().range({ ...range, limit: KEYS_AT_ONCE })).map(
+      ([key]) => key,
+    );
+    if (keys.length > 0) yield keys;
+    const last = keys[KEYS_AT_ONCE - 1];
+    range = last === undefined ? undefined : { gte: `${last}\x00`, lt: range.lt };
+  }
+}
+
+/** The returned function is awaited between pieces of work, and leaves most of the time to others. */
+function pace({ clock }: BacklogSource): () => Promise<void> {
+  let startMs = clock.monotonicMs();
+  return async () => {
+    if (clock.monotonicMs() - startMs < TURN_MS) return;
+    await new Promise<void>((goOn) => clock.after(REST_MS, goOn));
+    startMs = clock.monotonicMs();
+  };
+}

@@ -1,0 +1,16 @@
+// The door of what operators can learn about transactions, from the state of any node.
+
+export {
+  type BacklogGroup,
+  type BacklogSource,
+  countUnfinished,
+  findTrouble,
+  type Trouble,
+} from './backlog.ts';
+export { type Circumstances, explain } from './explanation.ts';
+export { StateQueries } from './lists.ts';
+export { Insight } from './monitor.ts';
+export { findRemains } from './remains.ts';
+export { searchTransactions } from './search.ts';
+export type { Count } from './survey.ts';
+export { rollbackWords, spanText } from './words.ts';

@@ -1,0 +1,190 @@
+// Answers questions of clients from the applied state of this node: one transaction, lists, what is due
+// later, topics.
+//
+// Owns: which ranges of keys answer a question. The answer shows the newest state if a ReadIndex was made
+// before (operations/coordinator.ts).
+
+import type { Clock } from '../../base/ports.ts';
+import type { ListFilter, ListPage, TopicFilter, TransactionReads } from '../operations/index.ts';
+import {
+  dueOfKey,
+  dueRange,
+  type Key,
+  listRanges,
+  mergeListing,
+  positionAfter,
+  type StateReader,
+  type TopicPage,
+  topicKey,
+  topicPage,
+  topicPageRange,
+  topicProblem,
+} from '../state/index.ts';
+import { readListed, readTransaction } from '../store/index.ts';
+import type { Transaction } from '../transaction/index.ts';
+
+/** Later than any cluster time that a due key can hold. */
+const END_OF_TIME_MS = 2 ** 48 - 1;
+
+export class StateQueries implements TransactionReads {
+  readonly #reader: () => StateReader;
+  readonly #turns: ReadTurns;
+
+  /** The reader changes when a snapshot is installed, so it is asked for at each question. */
+  constructor(reader: () => StateReader, clock: Pick<Clock, 'monotonicMs' | 'after'>) {
+    this.#reader = reader;
+    this.#turns = new ReadTurns(clock);
+  }
+
+  load(gid: string): Promise<Transaction | undefined> {
+    return readTransaction(this.#reader(), gid);
+  }
+
+  async list(filter: ListFilter): Promise<ListPage | undefined> {
+    const ranges = listRanges(filter);
+    if (ranges === undefined) return undefined;
+    const reader = this.#reader();
+    const breathe = this.#turns.page();
+    const pages = await Promise.all(
+      ranges.map((range) => reader.range({ ...range, limit: filter.limit + 1 })),
+    );
+    const keys = pages.map((pairs) => pairs.map(([key]) => key));
+    const { gids, nextPosition } = mergeListing(keys, filter.limit);
+    let from = 0;
+    const { values, isCut } = await readBounded(filter, async (length) => {
+      await breathe();
+      const slice = gids.slice(from, from + length);
+      from += length;
+      return Promise.all(slice.map((gid) => this.#readListed(gid)));
+    });
+    const transactions = values.filter((found) => found !== undefined);
+    const last = transactions.at(-1);
+    return {
+      transactions,
+      nextPosition: isCut && last !== undefined ? positionAfter(last.state) : nextPosition,
+    };
+  }
+
+  /** Without the payloads that are stored apart: no list shows them. */
+  async #readListed(gid: string): Promise<Read<Transaction | undefined>> {
+    const reader = this.#reader();
+    let bytes = 0;
+    const get = async (key: Key): Promise<Uint8Array | undefined> => {
+      const value = await reader.get(key);
+      bytes += value?.length ?? 0;
+      return value;
+    };
+    const value = await readListed({ get }, gid);
+    return { value, bytes };
+  }
+
+  /** One more than `limit` when more remain. */
+  async dueAfter(dueMs: number, limit: number): Promise<readonly string[]> {
+    const range = dueRange(dueMs + 1, END_OF_TIME_MS);
+    const pairs = await this.#reader().range({ ...range, limit: limit + 1 });
+    return pairs.map(([key]) => dueOfKey(key).gid);
+  }
+
+  async topics(filter: TopicFilter): Promise<TopicPage | undefined> {
+    const { name, position, limit, bytesMax } = filter;
+    if (name !== '') return this.#topic(name);
+    let range = topicPageRange(position);
+    if (range === undefined) return undefined;
+    const breathe = this.#turns.page();
+    const { values, isCut } = await readBounded({ limit: limit + 1, bytesMax }, async (length) => {
+      await breathe();
+      if (range === undefined) return [];
+      const { lt } = range;
+      const pairs = await this.#reader().range({ ...range, limit: length });
+      const last = pairs.at(-1);
+      range = last === undefined ? undefined : { gte: `${last[0]}\x00`, lt };
+      return pairs.map((pair) => ({ value: pair, bytes: pair[1].length }));
+    });
+    return topicPage(values, isCut ? values.length : limit, isCut);
+  }
+
+  async #topic(name: string): Promise<TopicPage> {
+    const key = topicProblem(name) === undefined ? topicKey(name) : undefined;
+    const bytes = key === undefined ? undefined : await this.#reader().get(key);
+    return topicPage(key === undefined || bytes === undefined ? [] : [[key, bytes]], 1);
+  }
+}
+
+// ------------------------------------------------------------------------------------------------
+// Reads values of unknown size, and keeps little more in memory than a page may have. They are read in
+// slices. The size of the last values decides how many come next.
+
+/** The longest slice. So many large values may follow small ones before this is noticed. */
+const SLICE_LENGTH_MAX = 16;
+const SLICE_BYTES = 1024 * 1024;
+
+interface Read<T> {
+  readonly value: T;
+  readonly bytes: number;
+}
+
+/**
+ * Reads at most `limit` values. There are fewer if there are no more, or if they reach `bytesMax`, but always
+ * one. `next` reads on, and returns fewer than asked for only at the end.
+ */
+async function readBounded<T>(
+  { limit, bytesMax }: { readonly limit: number; readonly bytesMax: number },
+  next: (length: number) => Promise<readonly Read<T>[]>,
+): Promise<{ readonly values: readonly T[]; readonly isCut: boolean }> {
+  const values: T[] = [];
+  let bytes = 0;
+  let length = 1;
+  while (values.length < limit) {
+    const asked = Math.min(length, limit - values.length);
+    const slice = await next(asked);
+    for (const one of slice) {
+      if (bytes >= bytesMax) return { values, isCut: true };
+      values.push(one.value);
+      bytes += one.bytes;
+    }
+    if (slice.length < asked) return { values, isCut: false };
+    const fitting = Math.floor((SLICE_BYTES * values.length) / Math.max(1, bytes));
+    length = Math.max(1, Math.min(2 * length, SLICE_LENGTH_MAX, fitting));
+  }
+  return { values, isCut: false };
+}
+
+// ------------------------------------------------------------------------------------------------
+// Lets others have a turn while pages are read, however many are read at the same time.
+//
+// Often everything that a page needs is in memory. Then all pages that are asked for together would be read
+// in one turn of the event loop, and requests and heartbeats would wait for a second.
+
+/** A page that has been read for this long lets others go on. */
+const TURN_MS = 2;
+/** The time from one turn to the next. Most of it is left to other work. */
+const PERIOD_MS = 8;
+
+class ReadTurns {
+  readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
+  /** They go on one after the other. */
+  readonly #waiting: (() => void)[] = [];
+
+  constructor(clock: Pick<Clock, 'monotonicMs' | 'after'>) {
+    this.#clock = clock;
+  }
+
+  /** For one page. The returned function is to be awaited between its pieces, which are short. */
+  page(): () => Promise<void> {
+    let startMs = this.#clock.monotonicMs();
+    return async () => {
+      if (this.#clock.monotonicMs() - startMs < TURN_MS) return;
+      await new Promise<void>((goOn) => {
+        if (this.#waiting.length === 0) this.#clock.after(PERIOD_MS, () => this.#next());
+        this.#waiting.push(goOn);
+      });
+      startMs = this.#clock.monotonicMs();
+    };
+  }
+
+  #next(): void {
+    const goOn = this.#waiting.shift();
+    if (this.#waiting.length > 0) this.#clock.after(PERIOD_MS, () => this.#next());
+    goOn?.();
+  }
+}

@@ -1,0 +1,107 @@
+// What a node knows of all transactions together. It follows the applied entries, so it is the same on leader and followers.
+//
+// Invariants
+//   I1. While nobody asks, no transaction is decoded or remembered for this. Only the flow is counted, from the index keys.
+
+import type { AppliedEntry, TargetRecord } from '../machine/index.ts';
+import { gidOfBytes, statusOfIndexes } from '../state/index.ts';
+import type { Store } from '../store/index.ts';
+import { isFinal } from '../transaction/index.ts';
+import type { Circumstances, Hold } from './explanation.ts';
+import { Flow } from './flow.ts';
+import { type Count, Survey, type SurveyDeps } from './survey.ts';
+
+interface InsightDeps {
+  readonly store: Store;
+  readonly clock: SurveyDeps['clock'];
+  readonly nowMs: () => number;
+  readonly isQuarantined: () => boolean;
+  readonly conditionOf: (target: string) => TargetRecord | undefined;
+}
+
+/** If nobody has asked for so long, the survey is forgotten. */
+const IDLE_MS = 120_000;
+
+export class Insight {
+  readonly #deps: InsightDeps;
+  #flow: Flow;
+  #survey: Survey | undefined;
+  #askedMs = 0;
+  /** By the entry that is being applied. Most transactions end between two counts, and so are never read. */
+  readonly #ended = new Set<string>();
+
+  constructor(deps: InsightDeps) {
+    this.#deps = deps;
+    this.#flow = new Flow(deps.store.apply.appliedTimeMs);
+  }
+
+  circumstances(): Circumstances {
+    const nowMs = this.#deps.nowMs();
+    const isQuarantined = this.#deps.isQuarantined();
+    const holdOf = (target: string): Hold | undefined =>
+      isQuarantined ? { kind: 'quarantine' } : holdBy(this.#deps.conditionOf(target));
+    const isLimited = (target: string): boolean => {
+      const limits = this.#deps.conditionOf(target)?.limits;
+      return (limits?.callsPerSecond ?? limits?.concurrency ?? null) !== null;
+    };
+    return {
+      nowMs,
+      isQuarantined,
+      holdOf,
+      isLimited,
+      isHeld: (target) => holdOf(target) !== undefined,
+    };
+  }
+
+  history(untilMs: number): ReturnType<Flow['history']> {
+    return this.#flow.history(untilMs);
+  }
+
+  count(): Promise<Count> {
+    const { store, clock } = this.#deps;
+    this.#askedMs = clock.monotonicMs();
+    this.#survey ??= new Survey({ store, clock, circumstances: () => this.circumstances() });
+    return this.#survey.count();
+  }
+
+  /** Told while an entry is applied. */
+  reindexed(
+    name: string,
+    before: readonly string[],
+    after: readonly string[],
+    timeMs: number,
+  ): void {
+    const status = statusOfIndexes(after);
+    this.#flow.count(statusOfIndexes(before), status, timeMs);
+    if (this.#survey === undefined) return;
+    if (status === undefined || isFinal(status)) this.#ended.add(gidOfBytes(name));
+    else this.#ended.delete(gidOfBytes(name));
+  }
+
+  applied({ changes, changedGids }: AppliedEntry): void {
+    const survey = this.#survey;
+    if (survey === undefined) return;
+    for (const { gid } of changes) survey.changed(gid);
+    for (const gid of changedGids) survey.changed(gid);
+    for (const gid of this.#ended) survey.ended(gid);
+    this.#ended.clear();
+    if (this.#deps.clock.monotonicMs() - this.#askedMs > IDLE_MS) this.#endSurvey();
+  }
+
+  snapshotInstalled(): void {
+    this.#flow = new Flow(this.#deps.store.apply.appliedTimeMs);
+    this.#endSurvey();
+  }
+
+  #endSurvey(): void {
+    this.#survey?.abandon();
+    this.#survey = undefined;
+  }
+}
+
+function holdBy(condition: TargetRecord | undefined): Hold | undefined {
+  if (condition === undefined) return undefined;
+  const { pause, downSinceMs } = condition;
+  if (pause !== null) return { kind: 'paused', by: pause.by, untilMs: pause.untilMs ?? undefined };
+  return downSinceMs === null ? undefined : { kind: 'circuit_open' };
+}

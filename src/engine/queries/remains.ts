@@ -1,0 +1,24 @@
+// Finds the index keys and parts of a transaction without reading its records, which may be missing.
+//
+// No index leads from a gid to these keys, so all of them are read, a page at a time. Only an operator asks for this.
+
+import { gidBytes, type Key, nameInKey, remainsRanges, type StateReader } from '../state/index.ts';
+
+const PAGE = { limit: 2_000, bytesMax: 1024 * 1024 };
+/** The largest transaction has fewer. */
+const KEYS_MAX = 50_000;
+
+export async function findRemains(reader: StateReader, gid: string): Promise<readonly Key[]> {
+  const name = gidBytes(gid);
+  const found: Key[] = [];
+  for (const { gte, lt } of remainsRanges()) {
+    for (let from = gte; found.length < KEYS_MAX; ) {
+      const page = await reader.range({ gte: from, lt, ...PAGE });
+      const last = page.at(-1);
+      if (last === undefined) break;
+      for (const [key] of page) if (key.endsWith(name) && nameInKey(key) === name) found.push(key);
+      from = `${last[0]}\x00`;
+    }
+  }
+  return found;
+}

@@ -1,0 +1,118 @@
+// Finds the transactions that match a filter, a bounded piece at a time.
+//
+// The newest come first. Only a search for a prefix of the gid that includes finished transactions goes by gid, because no index
+// by time could find a few among millions.
+//
+// Invariants
+//   SE1. A cursor is a place in an order in which no transaction ever moves. So a search meets each one at most once, and can be
+//        continued on any node.
+//   SE2. One page reads a bounded number of keys, transactions and bytes. It may be empty although more follow.
+
+import { type IsHeld, matches, type TransactionFilter } from '../machine/index.ts';
+import {
+  gidPlace,
+  gidPrefixRange,
+  type Key,
+  listingPlaces,
+  listRanges,
+  type Place,
+  type StateReader,
+} from '../state/index.ts';
+import { readListed } from '../store/index.ts';
+import { isFinal, TRANSACTION_STATUSES, type Transaction } from '../transaction/index.ts';
+
+export interface Search {
+  readonly filter: TransactionFilter;
+  /** Empty: from the beginning. */
+  readonly cursor: string;
+  readonly limit: number;
+  readonly nowMs: number;
+  readonly isHeld?: IsHeld;
+  /** Awaited between short pieces of work. */
+  readonly breathe?: () => Promise<void> | undefined;
+}
+
+export interface SearchPage {
+  /** Without the payloads that are stored apart. */
+  readonly transactions: readonly Transaction[];
+  /** Undefined: the search is complete. */
+  readonly cursor: string | undefined;
+  /** How many transactions were read. */
+  readonly scanned: number;
+}
+
+const KEYS_MAX = 10_000;
+/** Unless more are asked for. So many take about 200 ms, and somebody may be waiting who types. */
+const SCANNED_MAX = 500;
+const BYTES_MAX = 8 * 1024 * 1024;
+const PLACES_AT_ONCE = 500;
+const READS_AT_ONCE = 16;
+
+/** `reader` is asked for each read, because a snapshot replaces it. Undefined: no such search has given out this cursor. */
+export async function searchTransactions(
+  reader: () => StateReader,
+  search: Search,
+): Promise<SearchPage | undefined> {
+  const { filter, limit, nowMs, isHeld, breathe } = search;
+  const transactions: Transaction[] = [];
+  let { cursor } = search;
+  let scanned = 0;
+  let bytes = 0;
+  const get = async (key: Key): Promise<Uint8Array | undefined> => {
+    const value = await reader().get(key);
+    bytes += value?.length ?? 0;
+    return value;
+  };
+  for (let keyCount = 0; keyCount < KEYS_MAX; ) {
+    const length = keyCount === 0 ? Math.min(limit + 1, PLACES_AT_ONCE) : PLACES_AT_ONCE;
+    const places = await placesAfter(reader(), filter, cursor, length);
+    if (places === undefined) return undefined;
+    const last = places.at(-1);
+    if (last === undefined) return { transactions, cursor: undefined, scanned };
+    const wanted = places.filter(({ gid }) => gid.startsWith(filter.gidPrefix ?? ''));
+    while (wanted.length > 0) {
+      const room = Math.min(limit - transactions.length, Math.max(SCANNED_MAX, limit) - scanned);
+      if (room <= 0 || bytes >= BYTES_MAX) return { transactions, cursor, scanned };
+      await breathe?.();
+      const slice = wanted.splice(0, Math.min(room, READS_AT_ONCE));
+      const read = await Promise.all(slice.map(({ gid }) => readListed({ get }, gid)));
+      const found = read.filter((one) => one !== undefined);
+      transactions.push(...found.filter((one) => matches(filter, one, nowMs, isHeld)));
+      scanned += slice.length;
+      cursor = slice.at(-1)?.position ?? cursor;
+    }
+    keyCount += length;
+    cursor = last.position;
+  }
+  return { transactions, cursor, scanned };
+}
+
+/** At most `limit`, and none only at the end. */
+async function placesAfter(
+  reader: StateReader,
+  filter: TransactionFilter,
+  position: string,
+  limit: number,
+): Promise<readonly Place[] | undefined> {
+  const { type, gidPrefix = '', createdFromMs, createdToMs } = filter;
+  const mustBeStuck = filter.stuck === true || filter.errorKind !== undefined;
+  const statuses = TRANSACTION_STATUSES.filter(
+    (status) => filter.statuses?.includes(status) !== false && !(mustBeStuck && isFinal(status)),
+  );
+  if (gidPrefix !== '' && statuses.some(isFinal)) {
+    const range = gidPrefixRange(gidPrefix, position);
+    if (range === undefined) return undefined;
+    const pairs = await reader.range({ ...range, limit, bytesMax: BYTES_MAX / 8 });
+    return pairs.map(([key]) => gidPlace(key));
+  }
+  const ranges = statuses.flatMap((status) =>
+    listRanges({ status, type, createdFromMs, createdToMs, position }),
+  );
+  if (!ranges.every((range) => range !== undefined)) return undefined;
+  // All reads begin in the same turn, so a transaction whose status changes is in exactly one of them.
+  const pages = await Promise.all(ranges.map((range) => reader.range({ ...range, limit })));
+  return listingPlaces(
+    pages.flat().map(([key]) => key),
+    limit,
+  );
+}

@@ -1,0 +1,191 @@
+// Paging through transactions, newest first, by any status and type.
+//
+// One index serves every filter. A page merges the ranges of the statuses and types that were asked for, at
+// most 25. The cursor is the place of the last transaction in the order (creation time, gid), which never
+// changes. So a transaction that exists from the first page to the last is seen exactly once, unless its
+// status enters or leaves the filter.
+
+import {
+  TRANSACTION_STATUSES,
+  TRANSACTION_TYPES,
+  type TransactionState,
+  type TransactionStatus,
+  type TransactionType,
+} from '../transaction/index.ts';
+import {
+  gidBytes,
+  gidOfBytes,
+  gidOfListingOrder,
+  type KeyRange,
+  listingOrder,
+  listingPrefix,
+  newestFirst,
+  stateKey,
+  topicRange,
+} from './keyspace.ts';
+import { decodeTopic, type Topic } from './topic-codec.ts';
+import type { Key } from './types.ts';
+
+export interface ListQuery {
+  readonly status: TransactionStatus | undefined;
+  readonly type: TransactionType | undefined;
+  /** Both inclusive. */
+  readonly createdFromMs: number | undefined;
+  readonly createdToMs: number | undefined;
+  /** Empty: from the newest on. */
+  readonly position: string;
+}
+
+/**
+ * The ranges to read. Of each, `limit` + 1 keys are needed. Undefined: `mergeListing` has not given out this
+ * position.
+ */
+export function listRanges(query: ListQuery): readonly KeyRange[] | undefined {
+  const after = query.position === '' ? '' : decodePosition(query.position);
+  if (after === undefined) return undefined;
+  let start = query.createdToMs === undefined ? '' : newestFirst(query.createdToMs);
+  if (after > start) start = after;
+  // Keys of the oldest wanted millisecond sort below the millisecond before it.
+  const end = query.createdFromMs === undefined ? undefined : endOf(query.createdFromMs);
+  const ranges: KeyRange[] = [];
+  for (const status of query.status === undefined ? TRANSACTION_STATUSES : [query.status]) {
+    for (const type of query.type === undefined ? TRANSACTION_TYPES : [query.type]) {
+      const prefix = listingPrefix(status, type);
+      const lt = end === undefined ? `${prefix}\xff\xff\xff\xff\xff\xff\xff` : prefix + end;
+      if (prefix + start < lt) ranges.push({ gte: prefix + start, lt });
+    }
+  }
+  return ranges;
+}
+
+/** Makes a page of the keys that were read. `nextPosition` is empty when nothing follows. */
+export function mergeListing(
+  keysOfRanges: readonly (readonly Key[])[],
+  limit: number,
+): { readonly gids: readonly string[]; readonly nextPosition: string } {
+  const keys = keysOfRanges.flat();
+  const page = listingPlaces(keys, limit);
+  return {
+    gids: page.map(({ gid }) => gid),
+    nextPosition: keys.length <= limit ? '' : (page.at(-1)?.position ?? ''),
+  };
+}
+
+/** A transaction in a list, and the position just behind it. */
+export interface Place {
+  readonly gid: string;
+  readonly position: string;
+}
+
+/** The first `limit` of keys from several ranges. */
+export function listingPlaces(keys: readonly Key[], limit: number): readonly Place[] {
+  const orders = keys.map(listingOrder).sort().slice(0, limit);
+  return orders.map((order) => ({ gid: gidOfListingOrder(order), position: toOpaque(order) }));
+}
+
+/** The states of the gids that begin so, behind the position. Undefined: `gidPlace` has not given it out for such a gid. */
+export function gidPrefixRange(prefix: string, position: string): KeyRange | undefined {
+  const first = stateKey(prefix);
+  // UTF-8 never has this byte.
+  const lt = `${first}\xff`;
+  if (position === '') return { gte: first, lt };
+  const last = fromOpaque(position);
+  return last !== undefined && last >= first && last < lt ? { gte: `${last}\x00`, lt } : undefined;
+}
+
+export function gidPlace(key: Key): Place {
+  return { gid: nameOf(key), position: toOpaque(key) };
+}
+
+/** The position just behind a transaction, for a page that ends early. */
+export function positionAfter({ gid, createTimeMs }: TransactionState): string {
+  return toOpaque(newestFirst(createTimeMs) + gidBytes(gid));
+}
+
+function endOf(createdFromMs: number): string {
+  return createdFromMs <= 0 ? '\xff\xff\xff\xff\xff\xff\xff' : newestFirst(createdFromMs - 1);
+}
+
+const TIME_BYTES = 6;
+
+/** Just after the place that the position names. */
+function decodePosition(position: string): string | undefined {
+  const order = fromOpaque(position);
+  // A place that is no creation time and gid was never given out.
+  if (order === undefined || order.length <= TIME_BYTES) return undefined;
+  try {
+    if (gidBytes(gidOfListingOrder(order)) !== order.slice(TIME_BYTES)) return undefined;
+  } catch {
+    return undefined;
+  }
+  return `${order}\x00`;
+}
+
+// ------------------------------------------------------------------------------------------------
+// Paging through topics in the order of their names. The cursor is the last topic's name, so a scan is
+// stable while topics come and go.
+
+export interface TopicPage {
+  readonly topics: readonly Topic[];
+  /** Empty when nothing follows. */
+  readonly nextPosition: string;
+}
+
+/**
+ * The range to read, of which `limit` + 1 topics are needed. Undefined: `topicPage` has not given out this
+ * position.
+ */
+export function topicPageRange(position: string): KeyRange | undefined {
+  if (position === '') return topicRange();
+  const bytes = fromOpaque(position);
+  if (bytes === undefined) return undefined;
+  try {
+    const name = gidOfBytes(bytes);
+    return gidBytes(name) === bytes ? topicRange(name) : undefined;
+  } catch {
+    // Bytes that are no text.
+    return undefined;
+  }
+}
+
+/** `isCut`: reading ended early, so more topics may follow. */
+export function topicPage(
+  pairs: readonly (readonly [Key, Uint8Array])[],
+  limit: number,
+  isCut = false,
+): TopicPage {
+  const topics = pairs.slice(0, limit).map(([key, bytes]) => decodeTopic(nameOf(key), bytes));
+  const last = topics.at(-1);
+  const more = (isCut || pairs.length > limit) && last !== undefined;
+  return { topics, nextPosition: more ? positionAfterTopic(last) : '' };
+}
+
+/** The position just behind a topic, for a page that ends early. */
+export function positionAfterTopic({ name }: Topic): string {
+  return toOpaque(gidBytes(name));
+}
+
+function nameOf(key: Key): string {
+  return gidOfBytes(key.slice(1));
+}
+
+// ------------------------------------------------------------------------------------------------
+// The form in which clients get a position: without a meaning for them, safe inside a URL, and with a
+// version.
+
+const VERSION = '1';
+
+/** `bytes` as a latin1 string. */
+function toOpaque(bytes: string): string {
+  return VERSION + btoa(bytes).replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '');
+}
+
+/** Undefined: not one that `toOpaque` has given out. */
+function fromOpaque(position: string): string | undefined {
+  if (!/^1[A-Za-z0-9_-]+$/.test(position)) return undefined;
+  try {
+    return atob(position.slice(1).replaceAll('-', '+').replaceAll('_', '/'));
+  } catch {
+    return undefined;
+  }
+}

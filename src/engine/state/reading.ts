@@ -1,0 +1,150 @@
+// How a whole transaction is put together for everybody who only reads it: from its two records, or from all
+// its parts.
+
+import { hashPayload, type Transaction, type TransactionStatus } from '../transaction/index.ts';
+import { IncompleteTransactionError } from './format.ts';
+import { packSteps } from './input-codec.ts';
+import { definitionKey, payloadKey, progressKey, rowsKey, stateKey } from './keyspace.ts';
+import {
+  decodeDefinitionHead,
+  decodePayloadPart,
+  decodeProgressPart,
+  decodeRowsPart,
+  decodeStateHead,
+  isInParts,
+  partCount,
+} from './parts-codec.ts';
+import { decodeState, decodeTransaction } from './record-codec.ts';
+import type { Key, MutableState } from './types.ts';
+
+export type WithPayloads = 'withPayloads' | 'withoutPayloads';
+
+/** A generator that yields keys, gets their values, and returns the transaction in the end. */
+type Reading<T> = Generator<readonly Key[], T, readonly (Uint8Array | undefined)[]>;
+
+/**
+ * Returns undefined if there is no such transaction. `withoutPayloads` leaves out the payloads that are
+ * stored apart, because lists do not show them. The reads are made by the store (state-reader.ts).
+ */
+export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transaction | undefined> {
+  let revisionBefore: number | undefined;
+  let halfCount = 0;
+  let unfitBefore: string | undefined;
+  for (;;) {
+    const [definition, state] = yield [definitionKey(gid), stateKey(gid)];
+    if (definition === undefined && state === undefined) return undefined;
+    if (definition === undefined || state === undefined) {
+      // It may have been created or deleted between the two reads.
+      halfCount += 1;
+      if (halfCount === 3) throw new IncompleteTransactionError(gid, 'one of its two records');
+      continue;
+    }
+    const isLarge = isInParts(state);
+    const small =
+      isLarge || isInParts(definition) ? undefined : decodeTransaction(definition, state);
+    const fit = isLarge
+      ? isInParts(definition)
+      : small !== undefined && small.definition.branches.length === small.state.branches.length;
+    if (!fit) {
+      // An entry between the two reads has added a row, or has moved the transaction into parts.
+      const pair = hashPayload(definition) + hashPayload(state);
+      if (pair === unfitBefore)
+        throw new IncompleteTransactionError(gid, 'a record that fits the other');
+      unfitBefore = pair;
+      continue;
+    }
+    if (small !== undefined) return small;
+    const joined = yield* joinParts(gid, definition, state);
+    const isEnough = joined === undefined || payloads === 'withoutPayloads';
+    const read = isEnough ? joined : yield* joinPayloads(joined);
+    if (read !== undefined) return read;
+    // If an entry was applied between the reads, we read again. Otherwise a part is missing.
+    const { revision } = decodeStateHead(state).extent;
+    if (revision === revisionBefore) throw new IncompleteTransactionError(gid, 'one of its parts');
+    revisionBefore = revision;
+  }
+}
+
+/** No entry can be applied between this read and the use of what it gives. @throws {IncompleteTransactionError} */
+export function readNow(
+  state: Pick<MutableState, 'get'>,
+  gid: string,
+  payloads: WithPayloads,
+): Transaction | undefined {
+  const reading = readingOf(gid, payloads);
+  let step = reading.next();
+  while (step.done !== true) step = reading.next(step.value.map((key) => state.get(key)));
+  return step.value;
+}
+
+/** Returns undefined if the parts were written at different times and do not belong together. */
+function* joinParts(
+  gid: string,
+  definitionBytes: Uint8Array,
+  stateBytes: Uint8Array,
+): Reading<Transaction | undefined> {
+  const head = decodeStateHead(stateBytes);
+  const bare = decodeDefinitionHead(definitionBytes);
+  const steps = packSteps(bare.steps);
+  const parts = yield partKeys(gid, stateBytes);
+  const rows = [];
+  const progress = [];
+  for (let at = 0; at + 1 < parts.length; at += 2) {
+    const [rowsBytes, progressBytes] = [parts[at], parts[at + 1]];
+    if (rowsBytes === undefined || progressBytes === undefined) return undefined;
+    rows.push(decodeRowsPart(rowsBytes, steps));
+    const read = decodeProgressPart(progressBytes, head.createTimeMs);
+    if (read.revision > head.extent.revision) return undefined;
+    progress.push(...read.branches);
+  }
+  // Rows are never removed. Those that were added later are left out.
+  const branches = rows.flatMap((part) => part.branches).slice(0, head.extent.rows);
+  const payloads = rows.flatMap((part) => part.payloads).slice(0, head.extent.payloads);
+  const definition = { ...bare, branches, payloads };
+  return { definition, state: head.stateWith(definition, progress) };
+}
+
+/** Undefined: it has been forgotten meanwhile. */
+function* joinPayloads({ definition, state }: Transaction): Reading<Transaction | undefined> {
+  const { gid } = definition;
+  const keys = definition.payloads.flatMap((payload) =>
+    payload instanceof Uint8Array ? [] : [payloadKey(gid, payload.part)],
+  );
+  const read = (yield keys).values();
+  const payloads: Uint8Array[] = [];
+  for (const payload of definition.payloads) {
+    const bytes = payload instanceof Uint8Array ? payload : read.next().value;
+    if (bytes === undefined) return undefined;
+    payloads.push(payload instanceof Uint8Array ? payload : decodePayloadPart(bytes));
+  }
+  return { definition: { ...definition, payloads }, state };
+}
+
+export function statusOfState(bytes: Uint8Array): TransactionStatus {
+  return stateAlone(bytes).status;
+}
+
+export function endedMsOfState(bytes: Uint8Array): number {
+  return endedMs(stateAlone(bytes));
+}
+
+/** From the record of a state alone. The gid and the type are not in it, and do not matter here. */
+function stateAlone(bytes: Uint8Array): Transaction['state'] {
+  const anyone = { gid: '', type: 'saga' } as const;
+  return isInParts(bytes)
+    ? decodeStateHead(bytes).stateWith(anyone, [])
+    : decodeState(anyone, bytes);
+}
+
+/** When a finished transaction has ended. */
+export function endedMs(state: Transaction['state']): number {
+  return state.finishTimeMs ?? state.rollbackTimeMs ?? state.updateTimeMs;
+}
+
+/** Keys of the rows and their progress. A command reads these of a large transaction, and its heads. */
+export function partKeys(gid: string, state: Uint8Array): readonly Key[] {
+  const keys: Key[] = [];
+  const count = partCount(decodeStateHead(state).extent);
+  for (let part = 0; part < count; part += 1) keys.push(rowsKey(gid, part), progressKey(gid, part));
+  return keys;
+}

@@ -1,0 +1,116 @@
+// A transaction as one line of the archive (docs/operations/archive.md). Files are kept for years, so fields are only ever added.
+//
+// Credentials are left out where they can be told from data: in the values of headers, and before the host of a URL.
+
+import { isUtf8 } from 'node:buffer';
+import type { Transaction } from '../../engine/transaction/index.ts';
+import type { Expired } from './expired.ts';
+
+const FORMAT = 1;
+const HIDDEN = '[redacted]';
+const PIECE_LENGTH = 64 * 1_024;
+
+/** Takes the setting `archive.keptHeaders`. */
+export function headerRule(keptHeaders: string): (name: string) => boolean {
+  const kept = new Set(keptHeaders.toLowerCase().split(/[\s,]+/));
+  return (name) => kept.has('*') || kept.has(name.toLowerCase());
+}
+
+/** A long line comes in pieces, so that it is never in memory as a whole. */
+export async function* archiveLine(
+  { transaction, payload }: Omit<Expired, 'stateHash'>,
+  isKept: (header: string) => boolean,
+): AsyncGenerator<string, void> {
+  const { branches, payloads } = transaction.definition;
+  let text = `${JSON.stringify(headOf(transaction, isKept)).slice(0, -1)},"rows":[`;
+  for (const row of branches.keys()) {
+    text += (row === 0 ? '' : ',') + JSON.stringify(rowOf(transaction, row));
+    if (text.length < PIECE_LENGTH) continue;
+    yield text;
+    text = '';
+  }
+  text += '],"payloads":[';
+  for (const [at, stored] of payloads.entries()) {
+    const bytes = stored instanceof Uint8Array ? stored : await payload(stored.part);
+    text += (at === 0 ? '' : ',') + JSON.stringify(payloadOf(bytes));
+    if (text.length < PIECE_LENGTH) continue;
+    yield text;
+    text = '';
+  }
+  yield `${text}]}\n`;
+}
+
+function headOf({ definition, state }: Transaction, isKept: (header: string) => boolean) {
+  const headers = Object.entries(definition.options.branchHeaders).map(
+    ([name, value]) => [name, isKept(name) ? value : HIDDEN] as const,
+  );
+  return {
+    gid: state.gid,
+    format: FORMAT,
+    type: state.type,
+    status: state.status,
+    protocol: definition.protocol,
+    createdMs: state.createTimeMs,
+    updatedMs: state.updateTimeMs,
+    finishedMs: state.finishTimeMs ?? state.rollbackTimeMs,
+    rollbackReason: withoutUsers(state.rollbackReason),
+    result: state.result,
+    customData: definition.customData,
+    queryPrepared: withoutUser(definition.queryPrepared),
+    headers: Object.fromEntries(headers),
+    concurrent: definition.concurrent,
+    timeoutMs: definition.timeoutMs,
+    requestTimeoutMs: definition.requestTimeoutMs,
+    retryIntervalMs: definition.baseIntervalMs,
+    retryLimit: definition.options.retryLimit,
+    traceId: definition.trace?.context.traceId,
+    forced: state.forced,
+    repairs: state.repairs ?? [],
+    steps: definition.steps.map(({ action, compensate }) => ({
+      action: withoutUser(action),
+      compensate: withoutUser(compensate),
+    })),
+  };
+}
+
+function rowOf({ definition, state }: Transaction, row: number) {
+  const branch = definition.branches[row];
+  const progress = state.branches[row];
+  if (branch === undefined || progress === undefined)
+    throw new Error(`transaction ${state.gid} lacks its row ${row}`);
+  return {
+    branchId: branch.branchId,
+    op: branch.op,
+    url: withoutUser(branch.url),
+    payload: branch.payload,
+    status: progress.status,
+    wanted: progress.wanted,
+    createdMs: progress.createTimeMs,
+    finishedMs: progress.finishTimeMs,
+    attemptCount: progress.attemptCount,
+    attempts: progress.firstAttempts.concat(progress.lastAttempts).map((one) => ({
+      attempt: one.attempt,
+      term: one.term,
+      atMs: one.atMs,
+      durationMs: one.durationMs,
+      outcome: one.outcome,
+      answer: withoutUsers(one.detail),
+    })),
+  };
+}
+
+function payloadOf(bytes: Uint8Array) {
+  const encoding = isUtf8(bytes) ? 'utf8' : 'base64';
+  const data = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(encoding);
+  return { encoding, data };
+}
+
+/** In a text that is one URL, a password can also have blanks and quotes. */
+function withoutUser(url: string): string {
+  return withoutUsers(url.replace(/^([a-z][\w+.-]*:[/\\]+)(?![/\\])[^/?#]*@/i, `$1${HIDDEN}@`));
+}
+
+/** Reasons and answers can quote a URL, too. */
+function withoutUsers(text: string): string {
+  return text.includes('@') ? text.replace(/:\/\/[^/?#\s"]*@/g, `://${HIDDEN}@`) : text;
+}

@@ -1,0 +1,59 @@
+// The port through which files leave the cluster: a folder, or a prefix in a bucket.
+//
+// Each is for one use by one cluster, so only its leader writes there. It is made with a signal that ends its work.
+
+import { createHash } from 'node:crypto';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+
+export interface StoredFile {
+  readonly name: string;
+  readonly bytes: number;
+}
+
+export interface Destination {
+  /** As people name it, with a slash at the end. */
+  readonly place: string;
+  /**
+   * Resolves to the size of the file when it is whole and durable. It is not seen before it is whole, and never replaces another.
+   * The name may begin with a folder.
+   */
+  put(name: string, content: AsyncIterable<Uint8Array>): Promise<number>;
+  /** The whole files that are in no further folder. */
+  list(): Promise<readonly StoredFile[]>;
+  /** Up to `length` bytes from `offset`, which lies within the file. */
+  read(name: string, offset: number, length: number): Promise<Uint8Array>;
+  remove(name: string): Promise<void>;
+  /** Removes what is left if a process has died during the `put` of this name. A whole file stays. */
+  tidy(name: string): Promise<void>;
+}
+
+export class DestinationError extends Error {
+  override readonly name = 'DestinationError';
+  readonly code: 'UNAVAILABLE' | 'REFUSED';
+  /** What the store has answered. */
+  readonly status: number | undefined;
+
+  constructor(code: DestinationError['code'], message: string, status?: number) {
+    super(message);
+    this.status = status;
+    this.code = code;
+  }
+}
+
+/**
+ * People choose the id of a cluster, and choose it again for the next one, which must not delete the backups of the first.
+ * So the name also depends on the random birth ids of the founders, which every member knows.
+ */
+export function folderOfCluster({
+  clusterId,
+  voters,
+}: Pick<LocalReplica['identity'], 'clusterId' | 'voters'>): string {
+  const id = clusterId.replace(/[^a-z\d-]/gi, (odd) => `_${odd.charCodeAt(0)}_`);
+  const births = voters.map(({ birthId }) => birthId).sort();
+  return `${id}-${createHash('sha256').update(births.join()).digest('hex').slice(0, 8)}`;
+}
+
+/** A time for the name of a file, such as 2026-12-25T10-49-31.123Z. Not every file system allows colons. */
+export function stampOf(timeMs: number): string {
+  return new Date(timeMs).toISOString().replaceAll(':', '-');
+}

@@ -1,0 +1,92 @@
+// Reads the transactions whose retention is over, for the archive.
+//
+// Small ones are fetched many at a time, because each read takes a turn of the event loop. Large ones are fetched one by one,
+// and so are their payloads.
+
+import {
+  decodePayloadPart,
+  decodeTransaction,
+  definitionKey,
+  expiryRange,
+  gidOfExpiryKey,
+  isInParts,
+  payloadKey,
+  type StateReader,
+  stateKey,
+  timeOfExpiryKey,
+} from '../../engine/state/index.ts';
+import { readTransaction, StoreError } from '../../engine/store/index.ts';
+import { hashPayload, type Transaction } from '../../engine/transaction/index.ts';
+
+const PAGE_LENGTH = 256;
+
+export interface Expired {
+  readonly transaction: Transaction;
+  /** The state is read before all else. So if it still has this hash later, nothing has changed since. */
+  readonly stateHash: string;
+  /** Reads a payload that is stored apart. */
+  readonly payload: (part: number) => Promise<Uint8Array>;
+}
+
+/** When the retention of the first transaction has ended, if that of any has. */
+export async function firstExpiryMs(reader: StateReader, nowMs: number): Promise<number | null> {
+  const [first] = await reader.range({ ...expiryRange(nowMs), limit: 1 });
+  return first === undefined ? null : timeOfExpiryKey(first[0]);
+}
+
+/** In the order in which they have expired. One that lacks records, as after the restore of damaged data, goes to `onDamaged`. */
+export async function* readExpired(
+  reader: StateReader,
+  nowMs: number,
+  onDamaged: (gid: string) => void,
+): AsyncGenerator<Expired> {
+  let range = expiryRange(nowMs);
+  for (;;) {
+    const pairs = await reader.range({ ...range, limit: PAGE_LENGTH });
+    const page = await Promise.all(pairs.map(([key]) => recordsOf(reader, gidOfExpiryKey(key))));
+    for (const { gid, state, definition } of page) {
+      const transaction = state && (await wholeOf(reader, gid, state, definition));
+      if (state === undefined || transaction === undefined) {
+        onDamaged(gid);
+        continue;
+      }
+      const payload = (part: number) => payloadOf(reader, gid, part);
+      yield { transaction, stateHash: hashPayload(state), payload };
+    }
+    const last = pairs.at(-1);
+    if (last === undefined) return;
+    range = { gte: `${last[0]}\x00`, lt: range.lt };
+  }
+}
+
+async function recordsOf(reader: StateReader, gid: string) {
+  const state = await reader.get(stateKey(gid));
+  const isSmall = state !== undefined && !isInParts(state);
+  return { gid, state, definition: isSmall ? await reader.get(definitionKey(gid)) : undefined };
+}
+
+async function wholeOf(
+  reader: StateReader,
+  gid: string,
+  state: Uint8Array,
+  definition: Uint8Array | undefined,
+): Promise<Transaction | undefined> {
+  try {
+    if (definition !== undefined) return decodeTransaction(definition, state);
+    const transaction = await readTransaction(reader, gid, 'withoutPayloads');
+    // They are read twice, because half a line cannot be taken out of a file again.
+    for (const stored of transaction?.definition.payloads ?? []) {
+      if (!(stored instanceof Uint8Array)) await payloadOf(reader, gid, stored.part);
+    }
+    return transaction;
+  } catch (error) {
+    if (error instanceof StoreError) throw error;
+    return undefined;
+  }
+}
+
+async function payloadOf(reader: StateReader, gid: string, part: number): Promise<Uint8Array> {
+  const bytes = await reader.get(payloadKey(gid, part));
+  if (bytes === undefined) throw new Error(`transaction ${gid} lacks one of its payloads`);
+  return decodePayloadPart(bytes);
+}

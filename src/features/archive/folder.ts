@@ -1,0 +1,121 @@
+// A destination in the file system. Only the user of this process can read what is written there.
+//
+// The folder that the operator names is never made. If it is missing, so is probably the volume that was meant.
+
+import { randomUUID } from 'node:crypto';
+import { link, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { watched } from '../../base/hung-calls.ts';
+import { NodeFiles } from '../../engine/log/index.ts';
+import { type Destination, DestinationError, type StoredFile } from './destination.ts';
+
+const PART = '.part-';
+/** If the Raft log is on the same disk, its flushes may have to wait for all that is not flushed here. */
+const UNFLUSHED_BYTES_MAX = 8 * 1_024 * 1_024;
+const CALL_MS_MAX = 60_000;
+const files = new NodeFiles();
+
+export class Folder implements Destination {
+  readonly place: string;
+  readonly #root: string;
+  readonly #within: string;
+  readonly #signal: AbortSignal;
+
+  constructor(root: string, within: string, signal: AbortSignal) {
+    this.place = join(root, within, '/');
+    this.#root = root;
+    this.#within = within;
+    this.#signal = signal;
+  }
+
+  async put(name: string, content: AsyncIterable<Uint8Array>): Promise<number> {
+    await this.#make(dirname(name));
+    await this.tidy();
+    const path = this.place + name;
+    const part = this.place + PART + randomUUID();
+    try {
+      const bytes = await this.#write(part, content);
+      this.#signal.throwIfAborted();
+      // A link fails if the name is taken. But some file systems have no links.
+      await this.#io(() =>
+        link(part, path).catch(async () => {
+          if ((await lstat(path).catch(() => undefined)) === undefined) return rename(part, path);
+          throw new DestinationError('REFUSED', `${path} exists already, and is not replaced`);
+        }),
+      );
+      await this.#io(() => files.syncDirectory(dirname(path)));
+      return bytes;
+    } finally {
+      await this.#io(() => rm(part, { force: true }));
+    }
+  }
+
+  async list(): Promise<readonly StoredFile[]> {
+    await this.#make('.');
+    const found: StoredFile[] = [];
+    for (const entry of await this.#io(() => readdir(this.place, { withFileTypes: true }))) {
+      if (!entry.isFile() || entry.name.startsWith(PART)) continue;
+      found.push({
+        name: entry.name,
+        bytes: (await this.#io(() => lstat(this.place + entry.name))).size,
+      });
+    }
+    return found;
+  }
+
+  read(name: string, offset: number, length: number): Promise<Uint8Array> {
+    return this.#io(async () => {
+      const file = await files.open(this.place + name, 'read');
+      return file.readAt(offset, length).finally(() => file.close());
+    });
+  }
+
+  async remove(name: string): Promise<void> {
+    this.#signal.throwIfAborted();
+    await this.#io(() => rm(this.place + name, { force: true }));
+  }
+
+  /** It removes all parts, because the leaders in between may have had the folder on other machines. */
+  async tidy(): Promise<void> {
+    for (const name of await this.#io(() => files.list(this.place))) {
+      if (name.startsWith(PART)) await this.remove(name);
+    }
+  }
+
+  #io<T>(call: () => Promise<T>): Promise<T> {
+    return watched(this.#root, CALL_MS_MAX, call);
+  }
+
+  async #make(folder: string): Promise<void> {
+    let parent = this.#root;
+    for (const name of join(this.#within, folder).split('/')) {
+      await this.#io(() => mkdir(join(parent, name), 0o700)).catch((error: unknown) => {
+        const { code } = error as NodeJS.ErrnoException;
+        if (code === 'ENOENT')
+          throw new DestinationError('REFUSED', `the folder ${this.#root} does not exist`);
+        if (code !== 'EEXIST') throw error;
+      });
+      await this.#io(() => files.syncDirectory(parent));
+      parent = join(parent, name);
+    }
+  }
+
+  async #write(path: string, content: AsyncIterable<Uint8Array>): Promise<number> {
+    const file = await this.#io(() => open(path, 'wx', 0o600));
+    try {
+      let bytes = 0;
+      let flushedBytes = 0;
+      for await (const piece of content) {
+        await this.#io(() => file.writeFile(piece, { signal: this.#signal }));
+        bytes += piece.length;
+        if (bytes - flushedBytes < UNFLUSHED_BYTES_MAX) continue;
+        await this.#io(() => file.datasync());
+        flushedBytes = bytes;
+      }
+      await this.#io(() => file.sync());
+      return bytes;
+    } finally {
+      await this.#io(() => file.close());
+    }
+  }
+}

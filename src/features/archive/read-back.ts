@@ -1,0 +1,53 @@
+// Reads a scheduled backup from its destination as a restore would, before it counts and older ones are deleted.
+
+import { BackupError, readBackup, takeCensus } from '../../engine/backup/index.ts';
+import type { Shift } from './context.ts';
+import { DestinationError, type StoredFile } from './destination.ts';
+
+/** Less than a store may answer at once. */
+const PIECE_BYTES = 2 * 1_024 * 1_024;
+
+/** A damaged file is removed. @throws unless it can be restored */
+export async function readBack(shift: Shift, { name, bytes }: StoredFile): Promise<void> {
+  const { destination } = shift;
+  const { logger } = shift.parts;
+  const path = destination.place + name;
+  let window: { readonly offset: number; readonly bytes: Uint8Array } = {
+    offset: 0,
+    bytes: Buffer.of(),
+  };
+  const readAt = async (offset: number, length: number): Promise<Uint8Array> => {
+    const pieces: Uint8Array[] = [];
+    for (let at = offset; at < Math.min(offset + length, bytes); ) {
+      if (at < window.offset || at >= window.offset + window.bytes.length) {
+        window = {
+          offset: at,
+          bytes: await destination.read(name, at, Math.min(PIECE_BYTES, bytes - at)),
+        };
+        if (window.bytes.length === 0) break;
+      }
+      const piece = window.bytes.subarray(at - window.offset, offset + length - window.offset);
+      pieces.push(piece);
+      at += piece.length;
+    }
+    await shift.breathe();
+    return Buffer.concat(pieces);
+  };
+  try {
+    const file = {
+      path,
+      readAt,
+      size: () => Promise.resolve(bytes),
+      close: () => Promise.resolve(),
+    };
+    // The state itself lacks these records, so another backup would be no better.
+    for (const reason of (await takeCensus(await readBackup(file))).problems) {
+      logger.error({ file: path, reason }, 'the backup has incomplete transactions');
+    }
+  } catch (error) {
+    if (error instanceof BackupError) await destination.remove(name);
+    // A key that may only write is a protection that operators choose.
+    if (!(error instanceof DestinationError && error.status === 403)) throw error;
+    logger.warn({ file: path }, 'the backup was not read back, because the key may not read it');
+  }
+}

@@ -1,0 +1,142 @@
+// Signed requests to a store that speaks the protocol of S3.
+//
+// A library signs them. They are sent by our own client, so that they obey the egress policy and end at a stop.
+
+import { createHash } from 'node:crypto';
+import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
+import { AwsV4Signer } from 'aws4fetch';
+import { Client } from 'undici';
+import type { Config } from '../../server/config/index.ts';
+import { s3Problems } from '../../server/config/safekeeping.ts';
+import { type Egress, guardedConnections, wholeBody } from '../../server/egress/index.ts';
+import { DestinationError } from './destination.ts';
+
+const CONNECT_TIMEOUT_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 120_000;
+const RETRY_DELAYS_MS = [200, 1_000];
+const ANSWER_BYTES_MAX = 4 * 1_024 * 1_024;
+/** A page of a list has 1,000 files, and a store may send each by itself. */
+const ELEMENTS_MAX = 10_000;
+const PIECES_MAX = 16_384;
+const HASHED_BYTES_MAX = 512 * 1_024;
+
+interface S3Request {
+  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
+  readonly key: string;
+  readonly query?: Record<string, string>;
+  readonly headers?: Record<string, string>;
+  readonly body?: Uint8Array;
+  /** The element that the answer must have. S3 can report a failure with the status 200. */
+  readonly result?: string;
+}
+
+interface S3Answer {
+  readonly xml: string;
+  readonly bytes: Uint8Array;
+  readonly etag: string;
+}
+
+export type AskS3 = (request: S3Request, signal: AbortSignal) => Promise<S3Answer>;
+
+/** The contents of the elements of this name. Nothing is unescaped, because our keys and the ids of uploads need no escapes. */
+export function elementsOf(xml: string, name: string): readonly string[] {
+  const rests = xml.split(`<${name}>`, ELEMENTS_MAX + 2).slice(1);
+  if (rests.length > ELEMENTS_MAX)
+    throw new DestinationError(
+      'REFUSED',
+      `the store has answered with more than ${ELEMENTS_MAX} elements ${name}`,
+    );
+  return rests.map((rest) => rest.split(`</${name}>`, 1).join(''));
+}
+
+export function bucketUrl({ endpoint, region }: Config['s3'], bucket: string): string {
+  if (endpoint !== '') return `${endpoint.replace(/\/$/, '')}/${bucket}/`;
+  const host = `s3.${region}.amazonaws.com`;
+  // The certificate of Amazon does not cover a name with further dots.
+  return bucket.includes('.') ? `https://${host}/${bucket}/` : `https://${bucket}.${host}/`;
+}
+
+/** @throws DestinationError, and so does the returned function. */
+export function s3Requests(config: Config['s3'], bucket: string, egress: Egress): AskS3 {
+  const [problem] = s3Problems(config);
+  if (problem !== undefined) throw new DestinationError('REFUSED', problem);
+  return async (request, signal) => {
+    const { method, key, query, body = new Uint8Array() } = request;
+    const url = new URL(bucketUrl(config, bucket) + key);
+    url.search = new URLSearchParams(query).toString();
+    const unsigned = { ...request.headers, ...(await checksumsOf(body)) };
+    const signing = { ...config, service: 's3', method, url: url.href, headers: unsigned };
+    for (let attempt = 0; ; attempt += 1) {
+      const headers = Object.fromEntries((await new AwsV4Signer(signing).sign()).headers);
+      const answer = await send(url, { ...request, headers }, egress, signal);
+      if (!(answer instanceof DestinationError)) return answer;
+      const delayMs = RETRY_DELAYS_MS[attempt];
+      if (answer.code === 'REFUSED' || delayMs === undefined) throw answer;
+      await delay(delayMs, undefined, { signal });
+    }
+  };
+}
+
+/** The store refuses a body that does not fit them. A bucket with Object Lock insists on `content-md5`. */
+async function checksumsOf(body: Uint8Array): Promise<Record<string, string>> {
+  const sha256 = createHash('sha256');
+  const md5 = createHash('md5');
+  for (let at = 0; at < body.length; at += HASHED_BYTES_MAX) {
+    for (const hash of [sha256, md5]) hash.update(body.subarray(at, at + HASHED_BYTES_MAX));
+    await nextTurn();
+  }
+  const signed = { 'x-amz-content-sha256': sha256.digest('hex') };
+  return body.length === 0 ? signed : { ...signed, 'content-md5': md5.digest('base64') };
+}
+
+async function send(
+  url: URL,
+  request: S3Request,
+  egress: Egress,
+  signal: AbortSignal,
+): Promise<S3Answer | DestinationError> {
+  signal.throwIfAborted();
+  const { method, headers = {}, body = null } = request;
+  const client = new Client(url.origin, {
+    ...guardedConnections(egress, url, CONNECT_TIMEOUT_MS),
+    maxResponseSize: ANSWER_BYTES_MAX,
+  });
+  const giveUp = (): void => void client.destroy(new Error('no answer came in time'));
+  const timer = setTimeout(giveUp, REQUEST_TIMEOUT_MS);
+  signal.addEventListener('abort', giveUp);
+  try {
+    const sent = await client.request({ method, path: url.pathname + url.search, headers, body });
+    const bytes = await wholeBody(sent.body, PIECES_MAX);
+    const xml = sent.statusCode === 206 ? '' : bytes.toString();
+    const answer = { xml, bytes, etag: String(sent.headers['etag'] ?? '') };
+    return failureOf(request, sent.statusCode, answer) ?? answer;
+  } catch (error) {
+    const { message, code = '' } = error as NodeJS.ErrnoException;
+    return new DestinationError('UNAVAILABLE', `the store cannot be reached: ${message || code}`);
+  } finally {
+    clearTimeout(timer);
+    signal.removeEventListener('abort', giveUp);
+    await client.destroy();
+  }
+}
+
+function failureOf(
+  { method, result }: S3Request,
+  status: number,
+  { xml, etag }: S3Answer,
+): DestinationError | undefined {
+  // Transactions are deleted on the strength of this answer, so the 200 of some other server is not enough.
+  const isConfirmed =
+    method === 'PUT'
+      ? etag !== '' && xml.trim() === ''
+      : result === undefined || xml.includes(`<${result}`);
+  if (status < 300 && isConfirmed) return undefined;
+  // The rest of the answer can quote the credentials.
+  const code = /<Code>(\w{1,64})</.exec(xml)?.[1] ?? 'not as S3 does';
+  const mayPass = [408, 429, 500, 502, 503, 504].includes(status) || code === 'InternalError';
+  return new DestinationError(
+    mayPass ? 'UNAVAILABLE' : 'REFUSED',
+    `the store has answered a ${method} with status ${status} (${code})`,
+    status,
+  );
+}

@@ -1,0 +1,156 @@
+// A destination in a bucket of S3. A large file is uploaded in parts, one at a time.
+
+import type { Config } from '../../server/config/index.ts';
+import type { Egress } from '../../server/egress/index.ts';
+import { type Destination, DestinationError, type StoredFile } from './destination.ts';
+import { type AskS3, elementsOf, s3Requests } from './s3-requests.ts';
+
+/** S3 takes 10,000 parts, so a file can have 156 GiB. */
+const PART_BYTES = 16 * 1_024 * 1_024;
+const LIST_PAGES_MAX = 100;
+/** A name keeps its whole page in memory. */
+const LIST_LENGTH_MAX = 64 * 1_024 * 1_024;
+const ABORT_TIMEOUT_MS = 2_000;
+const ONLY_IF_NEW = { 'if-none-match': '*' };
+
+interface Part {
+  readonly body: Uint8Array;
+  readonly isLast: boolean;
+}
+
+export class Bucket implements Destination {
+  readonly place: string;
+  readonly #prefix: string;
+  readonly #ask: AskS3;
+  readonly #signal: AbortSignal;
+
+  /** @throws DestinationError */
+  constructor(place: string, config: Config['s3'], egress: Egress, signal: AbortSignal) {
+    const { hostname, pathname } = new URL(place);
+    this.place = place;
+    this.#prefix = pathname.slice(1);
+    this.#ask = s3Requests(config, hostname, egress);
+    this.#signal = signal;
+  }
+
+  async put(name: string, content: AsyncIterable<Uint8Array>): Promise<number> {
+    const key = this.#prefix + name;
+    const etags: string[] = [];
+    let uploadId: string | undefined;
+    let bytes = 0;
+    try {
+      for await (const { body, isLast } of partsOf(content)) {
+        bytes += body.length;
+        if (isLast && uploadId === undefined) {
+          await this.#ask({ method: 'PUT', key, headers: ONLY_IF_NEW, body }, this.#signal);
+          break;
+        }
+        uploadId ??= await this.#begin(key);
+        const query = { partNumber: String(etags.length + 1), uploadId };
+        etags.push((await this.#ask({ method: 'PUT', key, query, body }, this.#signal)).etag);
+        if (isLast) await this.#complete(key, uploadId, etags);
+      }
+      return bytes;
+    } catch (error) {
+      // If this fails too, `tidy` does it before the next file.
+      if (uploadId !== undefined)
+        await this.#abort(key, uploadId, AbortSignal.timeout(ABORT_TIMEOUT_MS)).catch(
+          () => undefined,
+        );
+      throw error;
+    }
+  }
+
+  async list(): Promise<readonly StoredFile[]> {
+    const found: StoredFile[] = [];
+    const query: Record<string, string> = {
+      'list-type': '2',
+      prefix: this.#prefix,
+      delimiter: '/',
+    };
+    const result = 'ListBucketResult';
+    let length = 0;
+    for (let page = 0; page < LIST_PAGES_MAX && length < LIST_LENGTH_MAX; page += 1) {
+      const { xml } = await this.#ask({ method: 'GET', key: '', query, result }, this.#signal);
+      length += xml.length;
+      for (const item of elementsOf(xml, 'Contents')) {
+        const name = elementsOf(item, 'Key').join('').slice(this.#prefix.length);
+        found.push({ name, bytes: Number(/<Size>(\d{1,15})</.exec(item)?.[1] ?? 0) });
+      }
+      const [token = ''] = elementsOf(xml, 'NextContinuationToken');
+      if (token === '') return found;
+      query['continuation-token'] = token;
+    }
+    throw new DestinationError('REFUSED', `${this.place} has too many files to list them`);
+  }
+
+  async read(name: string, offset: number, length: number): Promise<Uint8Array> {
+    const headers = { range: `bytes=${offset}-${offset + length - 1}` };
+    const key = this.#prefix + name;
+    const { bytes } = await this.#ask({ method: 'GET', key, headers }, this.#signal);
+    // A store that ignores the range has sent the whole file.
+    return bytes.length > length ? bytes.subarray(offset, offset + length) : bytes;
+  }
+
+  async remove(name: string): Promise<void> {
+    await this.#ask({ method: 'DELETE', key: this.#prefix + name }, this.#signal);
+  }
+
+  /** It asks for one key, because MinIO does not list the uploads below a prefix. */
+  async tidy(name: string): Promise<void> {
+    const key = this.#prefix + name;
+    const query = { uploads: '', prefix: key };
+    try {
+      const { xml } = await this.#ask({ method: 'GET', key: '', query }, this.#signal);
+      for (const id of elementsOf(xml, 'UploadId')) await this.#abort(key, id, this.#signal);
+    } catch (error) {
+      // A key that lacks the permission for this shall still write files.
+      if (!(error instanceof DestinationError && error.code === 'REFUSED')) throw error;
+    }
+  }
+
+  async #begin(key: string): Promise<string> {
+    const request = { method: 'POST', key, query: { uploads: '' }, result: 'UploadId' } as const;
+    return elementsOf((await this.#ask(request, this.#signal)).xml, 'UploadId').join('');
+  }
+
+  async #complete(key: string, uploadId: string, etags: readonly string[]): Promise<void> {
+    const parts = etags.map(
+      (etag, at) => `<Part><PartNumber>${at + 1}</PartNumber><ETag>${etag}</ETag></Part>`,
+    );
+    await this.#ask(
+      {
+        method: 'POST',
+        key,
+        query: { uploadId },
+        headers: { ...ONLY_IF_NEW, 'content-type': 'application/xml' },
+        body: Buffer.from(`<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`),
+        result: 'CompleteMultipartUploadResult',
+      },
+      this.#signal,
+    );
+  }
+
+  async #abort(key: string, uploadId: string, signal: AbortSignal): Promise<void> {
+    await this.#ask({ method: 'DELETE', key, query: { uploadId } }, signal);
+  }
+}
+
+/** All parts but the last have the same size, as some stores demand. Each is overwritten by the next. */
+async function* partsOf(content: AsyncIterable<Uint8Array>): AsyncGenerator<Part, void> {
+  const body = Buffer.allocUnsafe(PART_BYTES);
+  let length = 0;
+  for await (const piece of content) {
+    for (let at = 0; at < piece.length; ) {
+      if (length === PART_BYTES) {
+        yield { body, isLast: false };
+        length = 0;
+      }
+      const fitting = piece.subarray(at, at + PART_BYTES - length);
+      body.set(fitting, length);
+      length += fitting.length;
+      at += fitting.length;
+    }
+  }
+  yield { body: body.subarray(0, length), isLast: true };
+}

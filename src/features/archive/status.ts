@@ -1,0 +1,54 @@
+// When the next file of the archive and the next backup are due, and how both are. Every node can say this from its state.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import { PLATFORM_VERSION } from '../../engine/machine/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+import { clusterVersionOf } from '../../raft/index.ts';
+import type { Config } from '../../server/config/index.ts';
+import { readSchedule } from '../../server/config/safekeeping.ts';
+import { safekeepingOf } from './commands.ts';
+import { firstExpiryMs } from './expired.ts';
+
+type Status = AnswerOf<'GET /v1/backup/status'>;
+
+/** Why nothing is written at present, or null. */
+export function holdOf({ store, quarantine }: LocalReplica): Status['hold'] {
+  if (clusterVersionOf(store.apply.configuration) < PLATFORM_VERSION) return 'upgrade';
+  return quarantine.isActive ? 'quarantine' : null;
+}
+
+/** Null: no transaction has expired. */
+export async function archiveDueMs(
+  replica: LocalReplica,
+  { archive }: Config,
+): Promise<number | null> {
+  const expiryMs = await firstExpiryMs(replica.store.reader, await replica.expiryHorizonMs());
+  return expiryMs === null ? null : expiryMs + archive.intervalMs;
+}
+
+export function backupDueMs({ backup }: Config, lastMs: number): number {
+  const schedule = readSchedule(backup.schedule);
+  if (schedule === undefined) throw new Error('this version cannot read backup.schedule');
+  return schedule(lastMs);
+}
+
+export async function safekeepingStatus(replica: LocalReplica, config: Config): Promise<Status> {
+  const nowMs = replica.raft.logTimeNowMs();
+  const of = (use: 'archive' | 'backup') => {
+    const { destination } = config[use];
+    if (destination === '') return null;
+    const { last, problem } = safekeepingOf(replica.directives.state, use);
+    return { destination, last, problem };
+  };
+  const [archive, backup] = [of('archive'), of('backup')];
+  return {
+    nowMs,
+    hold: holdOf(replica),
+    backup: backup && {
+      ...backup,
+      ...config.backup,
+      dueMs: backup.last && backupDueMs(config, backup.last.timeMs),
+    },
+    archive: archive && { ...archive, dueMs: await archiveDueMs(replica, config) },
+  };
+}

@@ -1,0 +1,245 @@
+// Jobs: one repair for all unfinished transactions that match a filter. The leader finds them (jobs/runner.ts), and
+// these directives change them.
+//
+// Invariants
+//   J1. A job goes through the transactions by their time of creation and their gid, which nothing changes.
+//   J2. One command changes some transactions, the counters and the cursor. It counts only if it begins at the cursor. So no
+//       transaction is touched twice, whichever leaders give such commands, and however late these arrive.
+//   J3. A transaction is changed only if it matches at that moment, and was created before the job.
+//   J4. A command ends early when it has written much (P8).
+//   J5. A saga can reach a step without a compensation while it waits for its turn. A job aborts no more of those than
+//       its operator was warned of.
+//   J6. A job that was started with the members of its preview changes no others.
+
+import { STEP_BYTES_MAX, saveRepaired, stateBytesOf } from '../../engine/machine/admin/repairs.ts';
+import type { DirectiveOutcome } from '../../engine/machine/admin/types.ts';
+import { refuse } from '../../engine/machine/admin/types.ts';
+import type { DirectiveContext } from '../../engine/machine/creation.ts';
+import { load } from '../../engine/machine/creation.ts';
+import type { TransactionFilter } from '../../engine/machine/filter.ts';
+import { matches } from '../../engine/machine/filter.ts';
+import type { JobAction } from '../../engine/machine/repairs/plan.ts';
+import { branchesText, impossible } from '../../engine/machine/repairs/plan.ts';
+import { planRepair } from '../../engine/machine/repairs/repair.ts';
+import {
+  Catalog,
+  Journal,
+  originOf,
+  positionAfter,
+  type ReadableState,
+} from '../../engine/state/index.ts';
+import { isFinal, type Transaction } from '../../engine/transaction/index.ts';
+import { JOB_MEMBERS, type JobMembers, standingOf } from './members.ts';
+
+export interface JobOrder {
+  readonly id: string;
+  readonly action: JobAction;
+  readonly filter: TransactionFilter;
+  readonly ratePerSecond: number;
+  /** How many were counted before the start, and when the newest of them was created. */
+  readonly total: number;
+  readonly newestMs: number;
+  /** It changes no more than these. */
+  readonly countMax: number | null;
+  /** In so many an abort may leave something that is not undone (J5). */
+  readonly notUndoneMax: number;
+}
+
+export interface Job extends JobOrder {
+  /** Of the entry that started it. An id can be used again when its job is forgotten. */
+  readonly index: number;
+  readonly by: string;
+  readonly reason: string;
+  readonly status: 'running' | 'done' | 'stopped';
+  readonly startedMs: number;
+  readonly endedMs: number | null;
+  readonly stopped: { readonly by: string; readonly reason: string } | null;
+  readonly cursor: string;
+  readonly done: number;
+  /** Those of `done` that count towards `notUndoneMax`. */
+  readonly notUndone: number;
+  readonly skipped: number;
+  readonly failed: number;
+  /** Its newest record in `JOB_FAILURES`, or 0. */
+  readonly lastFailure: number;
+}
+
+interface JobFailure {
+  readonly seq: number;
+  readonly jobId: string;
+  readonly gid: string;
+  readonly message: string;
+  /** The record of the same job before this one, or 0. */
+  readonly previous: number;
+}
+
+interface JobStep extends Pick<Job, 'id' | 'index'> {
+  readonly from: string;
+  /** Those that matched between the two cursors, in order. */
+  readonly gids: readonly string[];
+  /** Null: nothing follows. */
+  readonly to: string | null;
+}
+
+export const RUNNING_JOBS = new Catalog<Job>('running-jobs', 4);
+export const ENDED_JOBS = new Catalog<Job>('ended-jobs', 100);
+export const JOB_FAILURES = new Journal<JobFailure>('job-failures', 100_000);
+
+export function jobOf(state: ReadableState, id: string): Job | undefined {
+  return RUNNING_JOBS.get(state, id) ?? ENDED_JOBS.get(state, id);
+}
+
+/** Without finished transactions, a search goes by time (J1), and their number costs nothing. */
+export function unfinishedOf(filter: TransactionFilter): TransactionFilter {
+  const { statuses = ['prepared', 'submitted', 'aborting'] } = filter;
+  return { ...filter, statuses: statuses.filter((status) => !isFinal(status)) };
+}
+
+/** J3. */
+export function scopeOf({ filter, newestMs, startedMs }: Job): TransactionFilter {
+  const createdToMs = Math.min(filter.createdToMs ?? newestMs, newestMs, Math.floor(startedMs) - 1);
+  return { ...unfinishedOf(filter), createdToMs };
+}
+
+export function startJob(
+  context: DirectiveContext,
+  { members, ...order }: JobOrder & { readonly members?: JobMembers | undefined },
+): DirectiveOutcome<Job> {
+  const { state, timeMs, index, actor, reason } = context;
+  const { id, action, filter, ratePerSecond, total, countMax } = order;
+  const known = jobOf(state, id);
+  if (known !== undefined) {
+    const isSame =
+      known.action === action && JSON.stringify(known.filter) === JSON.stringify(filter);
+    return isSame
+      ? { kind: 'done', answer: known }
+      : impossible(`the id ${id} belongs to a job with another action or filter`);
+  }
+  if (countMax !== null && total > countMax) {
+    return impossible(
+      `countMax is ${countMax}, but ${total} transactions match by now; look at them again`,
+    );
+  }
+  const job: Job = {
+    ...order,
+    index,
+    by: actor.name,
+    reason,
+    status: 'running',
+    startedMs: timeMs,
+    endedMs: null,
+    stopped: null,
+    cursor: '',
+    done: 0,
+    notUndone: 0,
+    skipped: 0,
+    failed: 0,
+    lastFailure: 0,
+  };
+  if (!RUNNING_JOBS.put(state, id, job)) {
+    return impossible(
+      `at most ${RUNNING_JOBS.countMax} jobs can run at once; wait for one of them, or stop it`,
+    );
+  }
+  if (members !== undefined) JOB_MEMBERS.put(state, id, members);
+  const deed = {
+    action: 'job.start',
+    subject: id,
+    after: { action, filter, ratePerSecond, total },
+  };
+  return { kind: 'done', answer: job, deed };
+}
+
+export function stopJob(
+  context: DirectiveContext,
+  { id }: { readonly id: string },
+): DirectiveOutcome<Job> {
+  const job = jobOf(context.state, id);
+  if (job === undefined) return refuse('NO_SUCH_THING', `there is no job ${id}`);
+  if (job.status !== 'running') return { kind: 'done', answer: job };
+  const stopped = { by: context.actor.name, reason: context.reason };
+  return end(context, { ...job, status: 'stopped', stopped }, 'job.stop');
+}
+
+/** Answers with the number of transactions that it has looked at. */
+export function advanceJob(context: DirectiveContext, step: JobStep): DirectiveOutcome<number> {
+  let job = RUNNING_JOBS.get(context.state, step.id);
+  if (job?.index !== step.index || job.cursor !== step.from) return { kind: 'done', answer: 0 };
+  if (job.index <= (originOf(context.state)?.index ?? 0)) {
+    const reason = 'the cluster was restored, and the job may have been stopped in the old one';
+    const stopped = { by: context.actor.name, reason };
+    return { ...end(context, { ...job, status: 'stopped', stopped }, 'job.stop'), answer: 0 };
+  }
+  const members = JOB_MEMBERS.get(context.state, job.id);
+  let { to } = step;
+  let count = 0;
+  let bytes = 0;
+  for (const gid of step.gids) {
+    const stored = load(context, gid);
+    if (stored === undefined) continue;
+    job = touch(context, job, stored, members);
+    count += 1;
+    bytes += stateBytesOf(stored);
+    if (bytes < STEP_BYTES_MAX && !context.table.hasReadEnough) continue;
+    to = positionAfter(stored.state);
+    break;
+  }
+  const total = Math.max(job.total, job.done + job.skipped + job.failed);
+  if (to !== null) {
+    RUNNING_JOBS.put(context.state, job.id, { ...job, total, cursor: to });
+    return { kind: 'done', answer: count };
+  }
+  // The search has passed over those that ended, or ceased to match, before their turn.
+  const skipped = total - job.done - job.failed;
+  return { ...end(context, { ...job, total, skipped, status: 'done' }, 'job.end'), answer: count };
+}
+
+function touch(
+  context: DirectiveContext,
+  job: Job,
+  stored: Transaction,
+  members: JobMembers | undefined,
+): Job {
+  const { state, timeMs } = context;
+  const { id: jobId, action, by, reason, countMax } = job;
+  const skipped = { ...job, skipped: job.skipped + 1 };
+  if (!matches(scopeOf(job), stored, timeMs)) return skipped;
+  const plan = planRepair(stored, { action }, { state, timeMs, by, reason, jobId });
+  const failed = (message: string): Job => {
+    const failure = { jobId, gid: stored.state.gid, message, previous: job.lastFailure };
+    const { seq } = JOB_FAILURES.append(state, (next) => ({ seq: next, ...failure }));
+    return { ...job, failed: job.failed + 1, lastFailure: seq };
+  };
+  if (plan.kind === 'refused') return failed(plan.message);
+  if (plan.after === stored) return skipped;
+  const standing = members && standingOf(members, stored.state.gid);
+  if (standing === 'stranger')
+    return failed('it has come to match since the preview; look at it on its own');
+  if (job.done === countMax) {
+    return failed(`more transactions have come to match than the ${job.done} that were agreed to`);
+  }
+  const left = action === 'abort' ? (plan.notUndone ?? []) : [];
+  const notUndone = job.notUndone + (left.length > 0 ? 1 : 0);
+  // It must not take the place of one that was warned of and has ended meanwhile.
+  const isUnwarned =
+    left.length > 0 && standing === 'member' && job.notUndoneMax <= (members?.warnedCount ?? 0);
+  if (notUndone > job.notUndoneMax || isUnwarned) {
+    return failed(
+      `what may have run in ${branchesText(left)} cannot be undone, and that was agreed to for ${job.notUndoneMax} transactions; look at it, and abort it on its own`,
+    );
+  }
+  saveRepaired(context, stored, plan.after);
+  return { ...job, done: job.done + 1, notUndone };
+}
+
+function end({ state, timeMs }: DirectiveContext, last: Job, action: string) {
+  const job = { ...last, endedMs: timeMs };
+  const { id, total, done, skipped, failed } = job;
+  RUNNING_JOBS.delete(state, id);
+  JOB_MEMBERS.delete(state, id);
+  const oldest = ENDED_JOBS.names(state).at(-ENDED_JOBS.countMax);
+  if (oldest !== undefined) ENDED_JOBS.delete(state, oldest);
+  ENDED_JOBS.put(state, id, job);
+  const deed = { action, subject: id, after: { total, done, skipped, failed } };
+  return { kind: 'done', answer: job, deed } as const;
+}

@@ -1,0 +1,45 @@
+// The transactions that an operator saw in the preview of a job. The job changes no others.
+//
+// Each is kept as a fingerprint of fixed width, in one sorted text, so that a step of the job reads one record.
+
+import { Catalog } from '../../engine/state/index.ts';
+import { hashPayload } from '../../engine/transaction/index.ts';
+
+export interface JobMembers {
+  /** Each fingerprint is followed by `!` if the preview warned that something is not undone, or else by a blank. */
+  readonly sorted: string;
+  readonly warnedCount: number;
+}
+
+/** They travel in one command, of about a megabyte. */
+export const JOB_MEMBERS_MAX = 100_000;
+/** By the id of their job, while it runs. */
+export const JOB_MEMBERS = new Catalog<JobMembers>('job-members', 4);
+
+/** With 40 bits, one stranger in ten million passes for a member of the largest job. */
+const DIGITS = 10;
+const WIDTH = DIGITS + 1;
+const encoder = new TextEncoder();
+
+export function memberOf(gid: string, isWarned: boolean): string {
+  return hashPayload(encoder.encode(gid)).slice(0, DIGITS) + (isWarned ? '!' : ' ');
+}
+
+export function membersOf(members: readonly string[]): JobMembers {
+  const warnedCount = members.filter((member) => member.endsWith('!')).length;
+  return { sorted: members.toSorted().join(''), warnedCount };
+}
+
+export function standingOf({ sorted }: JobMembers, gid: string): 'stranger' | 'member' | 'warned' {
+  const sought = memberOf(gid, false).slice(0, DIGITS);
+  let low = 0;
+  let high = sorted.length / WIDTH;
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    const found = sorted.slice(middle * WIDTH, middle * WIDTH + DIGITS);
+    if (found === sought) return sorted[middle * WIDTH + DIGITS] === '!' ? 'warned' : 'member';
+    if (found < sought) low = middle + 1;
+    else high = middle;
+  }
+  return 'stranger';
+}

@@ -1,0 +1,87 @@
+// Counts what a job would change, by planning the repair of each transaction that matches. Any node can do that.
+
+import { type Occasion, planRepair } from '../../engine/machine/index.ts';
+import { searchTransactions } from '../../engine/queries/index.ts';
+import type { StateReader } from '../../engine/state/index.ts';
+import { hashPayload, type TransactionState } from '../../engine/transaction/index.ts';
+import { type JobOrder, unfinishedOf } from './commands.ts';
+import { JOB_MEMBERS_MAX, type JobMembers, memberOf, membersOf } from './members.ts';
+
+export interface JobPreview {
+  count: number;
+  /** When the newest of them was created. */
+  newestMs: number;
+  changedCount: number;
+  refusedCount: number;
+  /** Transactions in which something may have run that nothing will undo. */
+  notUndoneCount: number;
+  /** Of the gids, and of which of them are warned of. */
+  hash: string;
+  /** Undefined: they are more than a job can keep. */
+  members: JobMembers | undefined;
+  readonly samples: (Pick<TransactionState, 'gid' | 'type' | 'status'> & {
+    readonly summary: string;
+  })[];
+}
+
+const SAMPLES_MAX = 10;
+const PAGE_LENGTH = 500;
+const PAGES_MAX = 2_000;
+const encoder = new TextEncoder();
+
+/** Undefined: there are too many to go through in one request, which takes about a million of the usual size. */
+export async function previewJob(
+  reader: () => StateReader,
+  { action, filter }: Pick<JobOrder, 'action' | 'filter'>,
+  occasion: Occasion,
+  breathe: () => Promise<void>,
+): Promise<JobPreview | undefined> {
+  const preview: JobPreview = {
+    count: 0,
+    newestMs: 0,
+    changedCount: 0,
+    refusedCount: 0,
+    notUndoneCount: 0,
+    hash: hashPayload(encoder.encode(action)),
+    members: undefined,
+    samples: [],
+  };
+  const search = {
+    filter: unfinishedOf(filter),
+    limit: PAGE_LENGTH,
+    nowMs: occasion.timeMs,
+    breathe,
+  };
+  const members: string[] = [];
+  let cursor = '';
+  for (let pageCount = 0; pageCount < PAGES_MAX; pageCount += 1) {
+    const page = await searchTransactions(reader, { ...search, cursor });
+    if (page === undefined) throw new Error('a search has refused its own cursor');
+    for (const transaction of page.transactions) {
+      await breathe();
+      const { gid, type, status, createTimeMs } = transaction.state;
+      const plan = planRepair(transaction, { action }, occasion);
+      preview.count += 1;
+      preview.newestMs = Math.max(preview.newestMs, Math.floor(createTimeMs));
+      if (plan.kind === 'refused') preview.refusedCount += 1;
+      else if (plan.after !== transaction) preview.changedCount += 1;
+      const isWarned = plan.kind === 'planned' && (plan.notUndone?.length ?? 0) > 0;
+      if (isWarned) preview.notUndoneCount += 1;
+      const member = memberOf(gid, isWarned);
+      preview.hash = hashPayload(encoder.encode(preview.hash + member));
+      if (members.length <= JOB_MEMBERS_MAX) members.push(member);
+      if (preview.samples.length === SAMPLES_MAX) continue;
+      const summary =
+        plan.kind === 'refused'
+          ? `It is refused: ${plan.message}.`
+          : [plan.summary, ...(plan.warnings ?? [])].join(' ');
+      preview.samples.push({ gid, type, status, summary });
+    }
+    if (page.cursor === undefined)
+      return members.length > JOB_MEMBERS_MAX
+        ? preview
+        : { ...preview, members: membersOf(members) };
+    ({ cursor } = page);
+  }
+  return undefined;
+}

@@ -1,0 +1,222 @@
+// Starts, shows and stops jobs. The node that is asked counts the transactions, and the leader does the work.
+
+import { randomBytes } from 'node:crypto';
+import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
+import { INTEGRITY_VERSION } from '../../engine/machine/index.ts';
+import type { ReadableState } from '../../engine/state/index.ts';
+import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
+import { Previews, previewKey } from '../../server/admin/previews.ts';
+import { occasionOf } from '../../server/admin/repairs.ts';
+import { withTargetName } from '../../server/admin/targets.ts';
+import { Pacing } from '../../server/http/pacing.ts';
+import {
+  ENDED_JOBS,
+  JOB_FAILURES,
+  type Job,
+  type JobOrder,
+  jobOf,
+  RUNNING_JOBS,
+} from './commands.ts';
+import { JOB_MEMBERS_MAX, type JobMembers } from './members.ts';
+import { type JobPreview, previewJob } from './preview.ts';
+
+const DONE_TO = { retry: 'retried', abort: 'rolled back', 'force-stop': 'stopped by force' };
+
+/** Each may have a megabyte, and is kept under its hash and under its request. */
+const PREVIEWS_MAX = 32;
+
+export const jobHandlers = (previews = new Previews<JobPreview>(PREVIEWS_MAX)) =>
+  ({
+    'POST /v1/jobs': (input, call) => startJob(input, call, previews),
+
+    'GET /v1/jobs': (_input, call) =>
+      call.read((state) => ({
+        jobs: [...RUNNING_JOBS.all(state), ...ENDED_JOBS.all(state)]
+          .sort((a, b) => b.index - a.index)
+          .map(shown),
+      })),
+
+    'GET /v1/jobs/{id}': ({ id }, call) => call.read((state) => shown(find(state, id))),
+
+    'GET /v1/jobs/{id}/failures': ({ id, from, limit }, call) =>
+      call.read(async (state) => {
+        const { lastFailure } = find(state, id);
+        const failures: { gid: string; message: string }[] = [];
+        const pacing = new Pacing();
+        let next = JOB_FAILURES.get(state, from ?? lastFailure);
+        if (next !== undefined && next.jobId !== id) {
+          throw new ApiError(
+            'BAD_REQUEST',
+            `from must be the "next" of a page of this job, got ${next.seq}`,
+          );
+        }
+        while (next !== undefined && failures.length < limit) {
+          failures.push({ gid: next.gid, message: next.message });
+          await pacing.breathe();
+          next = JOB_FAILURES.get(call.replica.directives.state, next.previous);
+        }
+        return { failures, next: next?.seq ?? null };
+      }),
+
+    'POST /v1/jobs/{id}/stop': async ({ id, reason, dryRun }, call) => {
+      if (dryRun) return call.read((state) => ({ job: shown(find(state, id)), index: null }));
+      const { answer, index } = await call.direct('stopJob', { id }, reason);
+      return { job: shown(answer), index };
+    },
+  }) satisfies Partial<Handlers>;
+
+async function startJob(
+  input: CheckedInputOf<'POST /v1/jobs'>,
+  call: Call,
+  previews: Previews<JobPreview>,
+): Promise<AnswerOf<'POST /v1/jobs'>> {
+  const {
+    action,
+    all,
+    id = randomBytes(5).toString('hex'),
+    ratePerSecond,
+    countMax = null,
+    notUndoneMax,
+    planHash,
+    reason,
+    dryRun,
+    ...given
+  } = input;
+  checkFilter(given, all);
+  const filter = await withTargetName(given, call);
+  // Whoever names a path may believe that those who wait for other paths are spared, and this cannot be taken back.
+  if (action !== 'retry' && /[^:/]\/.|[?#]/.test(given.target ?? '')) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      `target must have no path, because the job would ${action} all that wait for ${filter.target ?? ''}`,
+    );
+  }
+  const preview = await previewOf({ id, action, filter }, call);
+  const { count, notUndoneCount, samples, newestMs, hash } = preview;
+  const agreed = { countMax, notUndoneMax: notUndoneMax ?? notUndoneCount };
+  const order = { id, action, filter, ratePerSecond, ...agreed, total: count, newestMs };
+  const told = {
+    count,
+    notUndoneCount,
+    summary: summaryOf(order, preview),
+    samples,
+    planHash: hash,
+  };
+  const key = previewKey(call.actor, { action, filter });
+  if (dryRun) {
+    for (const name of action === 'retry' ? [] : [key, hash]) previews.set(name, preview);
+    return { ...told, job: null, index: null };
+  }
+  // A retry harms nobody, and a repeated start is answered with its job.
+  const isBound = action !== 'retry' && jobOf(call.replica.directives.state, id) === undefined;
+  const seen = planHash === hash ? preview : previews.get(planHash ?? key);
+  const members = isBound ? agreedMembers({ seen, preview, planHash, filter }, call) : undefined;
+  const { answer } = await call.direct('startJob', { ...order, members }, reason);
+  previews.delete(key);
+  return { ...told, job: shown(answer), index: answer.index };
+}
+
+interface Binding {
+  /** What the operator was shown, if this node knows it. */
+  readonly seen: JobPreview | undefined;
+  /** What matches now. */
+  readonly preview: JobPreview;
+  readonly planHash: string | undefined;
+  readonly filter: JobOrder['filter'];
+}
+
+/** @throws ApiError */
+function agreedMembers(
+  { seen, preview, planHash, filter }: Binding,
+  call: Call,
+): JobMembers | undefined {
+  const { members, hash } = seen ?? preview;
+  const canKeep = members !== undefined && call.replica.directives.isAtLeast(INTEGRITY_VERSION);
+  if (seen === undefined ? planHash !== undefined : !canKeep && hash !== preview.hash) {
+    throw new ApiError(
+      'NOT_POSSIBLE',
+      "other transactions match than in the dry run, or planHash is not from this job's dry run, so nothing was started; make a new dry run",
+    );
+  }
+  const { statuses, target, errorKind, stuck, attemptsMin } = filter;
+  if (
+    members === undefined &&
+    (statuses ?? target ?? errorKind ?? stuck ?? attemptsMin) !== undefined
+  ) {
+    throw new ApiError(
+      'NOT_POSSIBLE',
+      `transactions can come to match this filter, so the job takes at most ${grouped(JOB_MEMBERS_MAX)}; divide them by createdFromMs and createdToMs`,
+    );
+  }
+  return canKeep ? members : undefined;
+}
+
+function checkFilter(filter: JobOrder['filter'], all: boolean): void {
+  if (!all && Object.keys(filter).length === 0) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      'a job needs a filter, or "all": true for all unfinished transactions',
+    );
+  }
+  const final = filter.statuses?.find((status) => status === 'succeed' || status === 'failed');
+  if (final !== undefined) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      `statuses of a job must be prepared, submitted or aborting, got ${final}`,
+    );
+  }
+}
+
+async function previewOf(
+  order: Pick<JobOrder, 'id' | 'action' | 'filter'>,
+  call: Call,
+): Promise<JobPreview> {
+  const pacing = new Pacing();
+  const preview = await call.read(() =>
+    previewJob(
+      () => call.replica.store.reader,
+      order,
+      { ...occasionOf(call), jobId: order.id },
+      () => pacing.breathe(),
+    ),
+  );
+  if (preview !== undefined) return preview;
+  throw new ApiError(
+    'NOT_POSSIBLE',
+    'there are too many unfinished transactions to count; divide them by createdFromMs and createdToMs',
+  );
+}
+
+function grouped(count: number): string {
+  return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
+}
+
+function summaryOf(
+  { action, ratePerSecond }: JobOrder,
+  { count, changedCount, refusedCount, notUndoneCount }: JobPreview,
+): string {
+  if (count === 0) return 'No unfinished transaction matches.';
+  const matching = count === 1 ? '1 transaction matches' : `${grouped(count)} transactions match`;
+  const sentences = [
+    `${matching}, and ${grouped(changedCount)} will be ${DONE_TO[action]}, in about ${Math.ceil(count / ratePerSecond)} s.`,
+  ];
+  if (refusedCount > 0) sentences.push(`For ${grouped(refusedCount)} that is not possible.`);
+  if (notUndoneCount > 0)
+    sentences.push(
+      `In ${grouped(notUndoneCount)}, something ran or may have run that will NOT be undone.`,
+    );
+  return sentences.join(' ');
+}
+
+function find(state: ReadableState, id: string): Job {
+  const job = jobOf(state, id);
+  if (job === undefined) throw new ApiError('NO_SUCH_THING', `there is no job ${id}`);
+  return job;
+}
+
+function shown(job: Job): AnswerOf<'GET /v1/jobs/{id}'> {
+  const { id, action, filter, ratePerSecond, by, reason, status, startedMs, endedMs } = job;
+  const { stopped, total, done, skipped, failed } = job;
+  const order = { id, action, filter, ratePerSecond, by, reason };
+  return { ...order, status, startedMs, endedMs, stopped, total, done, skipped, failed };
+}

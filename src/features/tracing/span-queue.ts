@@ -1,0 +1,114 @@
+// Spans on their way to the collector. Nobody waits for them: when the queue is full, new ones are dropped and counted.
+
+import type { Cancel, Clock, Logger } from '../../base/ports.ts';
+import type { Span } from './span.ts';
+
+const QUEUED_MAX = 8_192;
+/** A batch is encoded in one piece, and nothing else runs meanwhile. */
+const BATCH_MAX = 512;
+/** Short, because a node that is killed loses what has gathered. */
+const GATHER_MS = 200;
+const PAUSE_MS_MAX = 10_000;
+const FLUSH_MS_MAX = 1_000;
+
+export type Delivery =
+  | { readonly kind: 'taken'; readonly rejectedCount: number }
+  | { readonly kind: 'refused' | 'unavailable'; readonly reason: string };
+
+export interface Collector {
+  /** Never rejects. */
+  send(spans: readonly Span[]): Promise<Delivery>;
+  /** Ends what is under way. */
+  close(): Promise<void>;
+}
+
+interface QueuePorts {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly count: (outcome: 'exported' | 'dropped' | 'rejected', count: number) => void;
+}
+
+export class SpanQueue {
+  readonly #collector: Collector;
+  readonly #ports: QueuePorts;
+  /** Those that are being sent are the first. */
+  readonly #spans: Span[] = [];
+  #cancelTimer: Cancel | undefined;
+  #sending: { readonly sinceMs: number; readonly done: Promise<void> } | undefined;
+  #failureCount = 0;
+  #isStopped = false;
+
+  constructor(collector: Collector, ports: QueuePorts) {
+    this.#collector = collector;
+    this.#ports = ports;
+  }
+
+  add(span: Span): void {
+    if (this.#isStopped || this.#spans.length >= QUEUED_MAX) {
+      this.#ports.count('dropped', 1);
+      return;
+    }
+    this.#spans.push(span);
+    if (this.#sending === undefined) this.#sendAfter(GATHER_MS);
+  }
+
+  /** Sends what is left. A collector that has failed, or has been silent for `FLUSH_MS_MAX`, is not waited for. */
+  async stop(): Promise<void> {
+    const { clock } = this.#ports;
+    this.#isStopped = true;
+    this.#cancelTimer?.();
+    const silentMs = this.#sending === undefined ? 0 : clock.monotonicMs() - this.#sending.sinceMs;
+    if (silentMs < FLUSH_MS_MAX) {
+      await new Promise<void>((resolve) => {
+        const cancel = clock.after(FLUSH_MS_MAX - silentMs, resolve);
+        void this.#flush().then(cancel).then(resolve);
+      });
+    }
+    await this.#collector.close();
+  }
+
+  async #flush(): Promise<void> {
+    while (this.#spans.length > 0 && this.#failureCount === 0) await this.#send();
+  }
+
+  #sendAfter(delayMs: number): void {
+    this.#cancelTimer ??= this.#ports.clock.after(delayMs, () => {
+      this.#cancelTimer = undefined;
+      void this.#send();
+    });
+  }
+
+  #send(): Promise<void> {
+    this.#sending ??= { sinceMs: this.#ports.clock.monotonicMs(), done: this.#sendBatch() };
+    return this.#sending.done;
+  }
+
+  async #sendBatch(): Promise<void> {
+    const batch = this.#spans.slice(0, BATCH_MAX);
+    const delivery = await this.#collector.send(batch);
+    this.#sending = undefined;
+    this.#note(delivery);
+    if (delivery.kind !== 'unavailable') {
+      const { length } = this.#spans.splice(0, batch.length);
+      const rejected =
+        delivery.kind === 'taken' ? Math.min(length, delivery.rejectedCount) : length;
+      this.#ports.count('exported', length - rejected);
+      this.#ports.count('rejected', rejected);
+    }
+    if (this.#isStopped || this.#spans.length === 0) return;
+    const isBehind = this.#failureCount === 0 && this.#spans.length >= BATCH_MAX;
+    this.#sendAfter(isBehind ? 0 : Math.min(PAUSE_MS_MAX, GATHER_MS * 2 ** this.#failureCount));
+  }
+
+  #note(delivery: Delivery): void {
+    const { logger } = this.#ports;
+    if (delivery.kind === 'taken') {
+      if (this.#failureCount > 0) logger.info({}, 'the collector takes spans again');
+      this.#failureCount = 0;
+      return;
+    }
+    if (this.#failureCount === 0)
+      logger.warn({ reason: delivery.reason }, 'the collector does not take spans');
+    this.#failureCount += 1;
+  }
+}

@@ -1,0 +1,201 @@
+// The engine as one request has it while tracing is on. It gives a new transaction its context, and makes the spans of the request.
+//
+// The trace to which they belong is chosen at the end. Only then is it known whether the request has created the transaction.
+
+import type { OperationRequest } from '../../engine/machine/index.ts';
+import type {
+  Coordinator,
+  ListFilter,
+  OperationOutcome,
+  TopicFilter,
+} from '../../engine/operations/index.ts';
+import type { SpanContext, TransactionTrace } from '../../engine/transaction/index.ts';
+import { isSampled, newSpanId, traceFor } from './context.ts';
+import type { Attributes, Span, SpanPorts } from './span.ts';
+
+interface Executed {
+  readonly gid: string;
+  readonly kind: OperationRequest['kind'];
+  readonly offered: TransactionTrace | undefined;
+  readonly outcome: OperationOutcome;
+  /** Both are counted from the start of the request. */
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+type Place = Pick<Span, 'traceId' | 'parentId' | 'link'>;
+
+export class TracedRequest implements Coordinator {
+  readonly #engine: Coordinator;
+  readonly #ports: SpanPorts;
+  readonly #client: SpanContext | undefined;
+  readonly #startMs: number;
+  readonly #monotonicStartMs: number;
+  #executed: Executed | undefined;
+
+  constructor(engine: Coordinator, ports: SpanPorts, client: SpanContext | undefined) {
+    this.#engine = engine;
+    this.#ports = ports;
+    this.#client = client;
+    this.#startMs = ports.clock.wallMs();
+    this.#monotonicStartMs = ports.clock.monotonicMs();
+  }
+
+  execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
+    if ('gid' in request) return this.#execute(request, timeoutMs, request.gid);
+    if (!('transaction' in request)) return this.#engine.execute(request, timeoutMs);
+    const { settings, random } = this.#ports;
+    const { transaction } = request;
+    const trace = traceFor(this.#client, settings.current.tracing, {
+      lot: random.next(),
+      startMs: this.#startMs,
+    });
+    const traced =
+      trace === undefined ? request : { ...request, transaction: { trace, ...transaction } };
+    return this.#execute(traced, timeoutMs, transaction.gid, trace);
+  }
+
+  answeredByHttp(route: { readonly method: string; readonly path: string }, status: number): void {
+    const place = this.#place();
+    if (place === undefined) return;
+    const { method, path } = route;
+    const attributes = {
+      'http.request.method': method,
+      'http.route': path,
+      'http.response.status_code': status,
+    };
+    this.#emit(place, `${method} ${path}`, attributes, status >= 500 ? String(status) : undefined);
+  }
+
+  answeredByGrpc(
+    method: string,
+    reply: { readonly kind: string; readonly code?: string | undefined },
+  ): void {
+    const place = this.#place();
+    if (place === undefined) return;
+    const name = `dtmgimp.Dtm/${method}`;
+    const attributes = {
+      'rpc.system.name': 'grpc',
+      'rpc.method': name,
+      'assent.result': reply.kind,
+    };
+    this.#emit(
+      place,
+      name,
+      attributes,
+      reply.kind === 'error' ? (reply.code ?? 'error') : undefined,
+    );
+  }
+
+  waitResult(gid: string): ReturnType<Coordinator['waitResult']> {
+    return this.#engine.waitResult(gid);
+  }
+  query(gid: string): ReturnType<Coordinator['query']> {
+    return this.#engine.query(gid);
+  }
+  readBack(gid: string): ReturnType<Coordinator['readBack']> {
+    return this.#engine.readBack(gid);
+  }
+  list(filter: ListFilter): ReturnType<Coordinator['list']> {
+    return this.#engine.list(filter);
+  }
+  topics(filter: TopicFilter): ReturnType<Coordinator['topics']> {
+    return this.#engine.topics(filter);
+  }
+  dueLaterThan(afterMs: number, limit: number): ReturnType<Coordinator['dueLaterThan']> {
+    return this.#engine.dueLaterThan(afterMs, limit);
+  }
+
+  async #execute(
+    request: OperationRequest,
+    timeoutMs: number,
+    gid: string,
+    offered?: TransactionTrace,
+  ): Promise<OperationOutcome> {
+    const fromMs = this.#elapsedMs();
+    const outcome = await this.#engine.execute(request, timeoutMs);
+    this.#executed = { gid, kind: request.kind, offered, outcome, fromMs, toMs: this.#elapsedMs() };
+    return outcome;
+  }
+
+  #elapsedMs(): number {
+    return this.#ports.clock.monotonicMs() - this.#monotonicStartMs;
+  }
+
+  /** Undefined: the request is not recorded. */
+  #place(): Place | undefined {
+    if (this.#executed === undefined) return undefined;
+    const { gid, outcome, offered } = this.#executed;
+    // Whoever may not touch a transaction does not write into its trace.
+    if (errorOf(outcome) === 'FORBIDDEN') return undefined;
+    const stored = this.#ports.recordedTrace(gid)?.context;
+    if (stored !== undefined) return placeIn(stored, this.#client);
+    if (offered?.anchor !== undefined && outcome.kind !== 'applied') {
+      return { traceId: offered.context.traceId, parentId: offered.anchor.parentId };
+    }
+    const client = this.#client;
+    const follows = isSampled(client) && this.#ports.settings.current.tracing.followClients;
+    return follows && client !== undefined ? placeIn(client, client) : undefined;
+  }
+
+  #emit(
+    { traceId, parentId, link }: Place,
+    name: string,
+    attributes: Attributes,
+    error: string | undefined,
+  ): void {
+    if (this.#executed === undefined) return;
+    const { gid, kind, outcome, fromMs, toMs } = this.#executed;
+    const { emit, leadership } = this.#ports;
+    const now = leadership();
+    const spanId = newSpanId();
+    emit({
+      name,
+      kind: 'SERVER',
+      traceId,
+      spanId,
+      parentId,
+      link,
+      error,
+      startMs: this.#startMs,
+      durationMs: this.#elapsedMs(),
+      attributes: {
+        'assent.gid': gid,
+        'assent.operation': kind,
+        'error.type': error,
+        ...attributes,
+      },
+    });
+    emit({
+      name: 'assent.commit',
+      kind: 'INTERNAL',
+      traceId,
+      spanId: newSpanId(),
+      parentId: spanId,
+      error: errorOf(outcome),
+      startMs: this.#startMs + fromMs,
+      durationMs: toMs - fromMs,
+      attributes: {
+        'assent.gid': gid,
+        'assent.result': outcome.kind === 'applied' ? outcome.result.kind : outcome.kind,
+        'assent.forwarded': now?.isLeader === false,
+        'assent.leader_id': now?.leaderId,
+        'assent.term': now?.term,
+      },
+    });
+  }
+}
+
+/** A request is always in the trace of its transaction. If its client is in another one, a link leads there. */
+function placeIn({ traceId, spanId }: SpanContext, client: SpanContext | undefined): Place {
+  return client?.traceId === traceId && isSampled(client)
+    ? { traceId, parentId: client.spanId }
+    : { traceId, parentId: spanId, link: client };
+}
+
+/** Only codes, because messages may quote the request. */
+function errorOf(outcome: OperationOutcome): string | undefined {
+  if (outcome.kind === 'refused') return outcome.code;
+  if (outcome.kind === 'unknown') return 'unknown';
+  return outcome.result.kind === 'error' ? (outcome.result.code ?? 'error') : undefined;
+}

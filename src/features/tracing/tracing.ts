@@ -1,0 +1,101 @@
+// The tracing of a node. It exists only if a collector is set, so that nothing of it runs otherwise.
+//
+// Owns: putting its parts together, and what they may ask of the replica.
+
+import { hostname } from 'node:os';
+import { systemClock, systemRandom } from '../../base/system.ts';
+import { PLATFORM_VERSION } from '../../engine/machine/index.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+import { recordedTraceOf } from '../../engine/state/index.ts';
+import type { TransactionTrace } from '../../engine/transaction/index.ts';
+import { clusterVersionOf } from '../../raft/index.ts';
+import type { LiveSettings } from '../../server/config/index.ts';
+import type { Egress } from '../../server/egress/index.ts';
+import type { NodeLog } from '../../server/logging/logger.ts';
+import type { Metrics } from '../../server/metrics/index.ts';
+import { readContext } from './context.ts';
+import type { SpanPorts } from './span.ts';
+import { SpanQueue } from './span-queue.ts';
+import { TracedRequest } from './traced-request.ts';
+import { TransactionSpans } from './transaction-spans.ts';
+
+interface TracingParts {
+  readonly settings: LiveSettings;
+  readonly egress: Egress;
+  readonly metrics: Metrics;
+  readonly logger: NodeLog;
+  readonly version: string;
+  /** Undefined until it is open. */
+  readonly replica: () => LocalReplica | undefined;
+}
+
+export class Tracing {
+  readonly transactions: TransactionSpans;
+  readonly #parts: TracingParts;
+  readonly #ports: SpanPorts;
+  #queue: SpanQueue | undefined;
+
+  /** Undefined: tracing is off. */
+  static of(parts: TracingParts): Tracing | undefined {
+    return parts.settings.started.tracing.endpoint === '' ? undefined : new Tracing(parts);
+  }
+
+  private constructor(parts: TracingParts) {
+    this.#parts = parts;
+    this.#ports = {
+      clock: systemClock,
+      random: systemRandom,
+      settings: parts.settings,
+      emit: (span) => this.#queue?.add(span),
+      recordedTrace: (gid) => this.#recordedTrace(gid),
+      leadership: () => parts.replica()?.raft.leadership(),
+    };
+    parts.logger.traceIdOf = (gid) => this.#recordedTrace(gid)?.context.traceId;
+    this.transactions = new TransactionSpans(this.#ports);
+  }
+
+  async start(): Promise<void> {
+    const { settings, egress, metrics, logger, version, replica } = this.#parts;
+    const { otlpCollector } = await import('./otlp.ts');
+    const collector = otlpCollector(settings.started.tracing, egress, () => ({
+      'service.name': 'assent',
+      'service.version': version,
+      'service.instance.id': replica()?.identity.nodeId.toString(),
+      'assent.cluster_id': replica()?.identity.clusterId,
+      'host.name': hostname(),
+    }));
+    for (const outcome of ['exported', 'dropped', 'rejected']) metrics.spans.inc({ outcome }, 0);
+    this.#queue = new SpanQueue(collector, {
+      clock: systemClock,
+      logger,
+      count: (outcome, count) => metrics.spans.inc({ outcome }, count),
+    });
+  }
+
+  async stop(): Promise<void> {
+    await this.#queue?.stop();
+  }
+
+  /** Undefined until the upgrade is finalized, because an older node would lose the context when it rewrites a transaction. */
+  request(engine: Coordinator, header: (name: string) => unknown): TracedRequest | undefined {
+    const state = this.#parts.replica()?.store.apply;
+    if (state === undefined || clusterVersionOf(state.configuration) < PLATFORM_VERSION)
+      return undefined;
+    return new TracedRequest(
+      engine,
+      this.#ports,
+      readContext(header('traceparent'), header('tracestate')),
+    );
+  }
+
+  #recordedTrace(gid: string): TransactionTrace | undefined {
+    try {
+      const state = this.#parts.replica()?.store.apply;
+      return state && recordedTraceOf(state, gid);
+    } catch {
+      // The state is closed or damaged. Those who need it deal with that, and no answer shall fail for the sake of a span.
+      return undefined;
+    }
+  }
+}

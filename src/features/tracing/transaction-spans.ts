@@ -1,0 +1,167 @@
+// The spans that a leader makes of a transaction: its anchor, one for each attempt, and its end.
+//
+// A transaction can last for days, so no span stays open. All others hang from the anchor, which is made of stored facts alone.
+// A leader that is killed loses the spans that it has not sent. So each later leader that works on the transaction sends the anchor again.
+
+import type { AppliedEntry } from '../../engine/machine/index.ts';
+import type { EndedCall } from '../../engine/scheduler/index.ts';
+import type { BranchCall } from '../../engine/targets/index.ts';
+import {
+  isFinal,
+  type SpanContext,
+  shownUrl,
+  type Transaction,
+  targetNameOf,
+  transportOf,
+} from '../../engine/transaction/index.ts';
+import { newSpanId, readContext, traceparentOf } from './context.ts';
+import type { Attributes, SpanPorts } from './span.ts';
+
+/** Beyond this, an anchor may be sent once more. */
+const REPEATED_ANCHORS_MAX = 50_000;
+
+interface Attempt {
+  readonly context: SpanContext;
+  readonly spanId: string;
+  readonly link: SpanContext | undefined;
+  readonly term: number | undefined;
+}
+
+export class TransactionSpans {
+  readonly #ports: SpanPorts;
+  readonly #attempts = new WeakMap<BranchCall, Attempt>();
+  readonly #repeatedAnchors = new Set<string>();
+
+  constructor(ports: SpanPorts) {
+    this.#ports = ports;
+  }
+
+  /** Only the node that has executed an entry is told its changes, so no two nodes report the same end. */
+  applied({ changes, term }: AppliedEntry): void {
+    for (const { before, after } of changes) {
+      if (after?.definition.trace?.anchor === undefined) continue;
+      if (before === undefined) this.#emitAnchor(after);
+      else if (isFinal(before)) continue;
+      this.#repeatAnchor(after, term);
+      if (isFinal(after.state.status)) this.#emitEnd(after, after.definition.trace.context);
+    }
+  }
+
+  /** Adds the context to the headers of a call, unless the client has put its own there. */
+  withContext(call: BranchCall, transaction: Transaction): BranchCall {
+    const { trace } = transaction.definition;
+    if (trace === undefined) return call;
+    const { context, anchor } = trace;
+    const spanId = anchor === undefined ? context.spanId : newSpanId();
+    const own = headerOf(call, 'traceparent');
+    const traced =
+      own === undefined ? { ...call, headers: headersWith(call, context, spanId) } : call;
+    if (anchor !== undefined) {
+      const term = this.#ports.leadership()?.term;
+      this.#repeatAnchor(transaction, term);
+      this.#attempts.set(traced, { context, spanId, link: readContext(own), term });
+    }
+    return traced;
+  }
+
+  callEnded({ call, end, attempt, retryInMs }: EndedCall): void {
+    const begun = this.#attempts.get(call);
+    if (begun === undefined) return;
+    const { context, spanId, link, term } = begun;
+    // A refusal that leads to a rollback is an answer. One that must be tried again is an error.
+    const isError = end.kind === 'unknown' || (end.kind === 'failure' && retryInMs !== undefined);
+    this.#ports.emit({
+      // The op of a callback is a name that the client has chosen.
+      name: `assent.branch ${call.type === 'workflow' ? 'callback' : call.op}`,
+      kind: 'CLIENT',
+      traceId: context.traceId,
+      spanId,
+      parentId: context.spanId,
+      link,
+      error: isError ? (end.reason ?? end.kind) : undefined,
+      startMs: this.#ports.clock.wallMs() - end.durationMs,
+      durationMs: end.durationMs,
+      attributes: {
+        'assent.gid': call.gid,
+        'assent.branch_id': call.branchId,
+        'assent.attempt': attempt,
+        'assent.result': end.kind,
+        'assent.retry_in_ms': retryInMs && Math.round(retryInMs),
+        'assent.term': term,
+        'error.type': isError ? end.kind : undefined,
+        ...destinationOf(call),
+      },
+    });
+  }
+
+  #repeatAnchor(transaction: Transaction, term: number | undefined): void {
+    const { trace } = transaction.definition;
+    if (trace === undefined || trace.anchor?.term === term) return;
+    if (this.#repeatedAnchors.has(trace.context.spanId)) return;
+    if (this.#repeatedAnchors.size >= REPEATED_ANCHORS_MAX) this.#repeatedAnchors.clear();
+    this.#repeatedAnchors.add(trace.context.spanId);
+    this.#emitAnchor(transaction);
+  }
+
+  #emitAnchor({ definition: { gid, type, trace } }: Transaction): void {
+    if (trace?.anchor === undefined) return;
+    const { traceId, spanId } = trace.context;
+    const { parentId, startMs } = trace.anchor;
+    this.#ports.emit({
+      name: `assent.transaction ${type}`,
+      kind: 'INTERNAL',
+      traceId,
+      spanId,
+      parentId,
+      startMs,
+      durationMs: 0,
+      attributes: { 'assent.gid': gid, 'assent.type': type },
+    });
+  }
+
+  #emitEnd({ state }: Transaction, { traceId, spanId }: SpanContext): void {
+    this.#repeatedAnchors.delete(spanId);
+    this.#ports.emit({
+      name: 'assent.end',
+      kind: 'INTERNAL',
+      traceId,
+      spanId: newSpanId(),
+      parentId: spanId,
+      error: state.status === 'failed' ? 'the transaction has failed' : undefined,
+      startMs: this.#ports.clock.wallMs(),
+      durationMs: 0,
+      attributes: {
+        'assent.gid': state.gid,
+        'assent.type': state.type,
+        'assent.status': state.status,
+        'assent.forced': state.forced !== undefined,
+        'assent.duration_ms': state.updateTimeMs - state.createTimeMs,
+      },
+    });
+  }
+}
+
+function headerOf({ headers }: BranchCall, name: string): string | undefined {
+  return Object.entries(headers).find(([given]) => given.toLowerCase() === name)?.[1];
+}
+
+function headersWith(
+  call: BranchCall,
+  context: SpanContext,
+  spanId: string,
+): BranchCall['headers'] {
+  const traceparent = traceparentOf(context, spanId);
+  return context.state === '' || headerOf(call, 'tracestate') !== undefined
+    ? { traceparent, ...call.headers }
+    : { traceparent, tracestate: context.state, ...call.headers };
+}
+
+const RPC_SYSTEMS = { http: undefined, grpc: 'grpc', 'json-rpc': 'jsonrpc' } as const;
+
+function destinationOf({ protocol, url }: BranchCall): Attributes {
+  return {
+    'url.full': shownUrl(url),
+    'assent.target': targetNameOf(url),
+    'rpc.system.name': RPC_SYSTEMS[transportOf(protocol, url)],
+  };
+}

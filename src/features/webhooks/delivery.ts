@@ -1,0 +1,225 @@
+// The leader's work for one web hook: it sends the events that are due, and records the results in batches.
+//
+// Invariants
+//   WD1. Only committed events are sent, and an event stays in the outbox until its result is committed. So the next leader sends
+//        whatever may not have arrived.
+//   WD2. A receiver that keeps failing gets one request at a time. The events that wait meanwhile use up no attempts.
+
+import type { Cancel, Clock, Logger } from '../../base/ports.ts';
+import { CLUSTER_ACTOR } from '../../engine/machine/index.ts';
+import type { Directives } from '../../engine/operations/index.ts';
+import { type DeliveryResult, EVENTS_AT_ONCE_MAX } from './commands.ts';
+import { DEAD_QUEUE, NEW_QUEUE, Outbox, type StatusEvent, type Webhook } from './outbox.ts';
+import { QueueReader, type Taken } from './queue-reader.ts';
+
+/** The way to the URL of one hook. */
+export interface WebhookReceiver {
+  /** One attempt. `done` runs once and never synchronously, with the reason if the event was not delivered. */
+  send(hook: Webhook, event: StatusEvent, done: (reason: string | undefined) => void): void;
+  close(): void;
+}
+
+export interface DeliveryPorts {
+  readonly clock: Pick<Clock, 'after' | 'defer' | 'monotonicMs'>;
+  /** The cluster's time. */
+  readonly nowMs: () => number;
+  readonly directives: Pick<Directives, 'state' | 'give'>;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
+  /** The state cannot be read. */
+  readonly fail: (error: unknown) => void;
+}
+
+const RECORD_MS = 50;
+/** A leader that cannot commit sends no more than this, because the next one sends it all again. */
+const UNRECORDED_MAX = 4 * EVENTS_AT_ONCE_MAX;
+/** After so many failures in a row, the fault is taken to be the receiver's. */
+const FAILURES_MAX = 10;
+const PROBE_MS_MIN = 250;
+const PROBE_MS_MAX = 10_000;
+/** The cluster's time can jump ahead, so no timer is trusted for longer. */
+const SLEEP_MS_MAX = 60_000;
+const WARN_EVERY_MS = 60_000;
+
+export class Delivery {
+  /** A rotation replaces it. */
+  hook: Webhook;
+  readonly #ports: DeliveryPorts;
+  readonly #receiver: WebhookReceiver;
+  readonly #new = new QueueReader(NEW_QUEUE);
+  readonly #retries: QueueReader[] = [];
+  readonly #results: DeliveryResult[] = [];
+  #inflightCount = 0;
+  #retryingCount = 0;
+  #failureCount: number;
+  #probeCount = 0;
+  #failedAtMs = Number.NEGATIVE_INFINITY;
+  #isWoken = false;
+  #isStopped = false;
+  #cancelSleep: Cancel | undefined;
+  /** It is set until the record has been made. */
+  #cancelRecord: Cancel | undefined;
+  #warned: { readonly atMs: number; readonly dead: number; readonly dropped: number };
+
+  constructor(ports: DeliveryPorts, hook: Webhook, receiver: WebhookReceiver) {
+    this.hook = hook;
+    this.#ports = ports;
+    this.#receiver = receiver;
+    const outbox = new Outbox(ports.directives.state, hook.id);
+    this.#failureCount = outbox.report.isFailing ? FAILURES_MAX : 0;
+    this.#warned = {
+      atMs: Number.NEGATIVE_INFINITY,
+      dead: outbox.bounds(DEAD_QUEUE).last,
+      dropped: outbox.dropped.count,
+    };
+  }
+
+  /** There may be something to send. This is done later, so that clients get their answers first. */
+  wake(): void {
+    if (this.#isWoken || this.#isStopped) return;
+    this.#isWoken = true;
+    this.#ports.clock.defer(() => {
+      this.#isWoken = false;
+      try {
+        if (!this.#isStopped) this.#work();
+      } catch (error) {
+        this.#ports.fail(error);
+      }
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelSleep?.();
+    this.#cancelRecord?.();
+    this.#receiver.close();
+  }
+
+  get #isFailing(): boolean {
+    return this.#failureCount >= FAILURES_MAX;
+  }
+
+  get #hasRoom(): boolean {
+    const inflightMax = this.#isFailing ? 1 : this.hook.inflightMax;
+    return this.#inflightCount < inflightMax && this.#results.length < UNRECORDED_MAX;
+  }
+
+  #work(): void {
+    const { directives, clock, nowMs } = this.#ports;
+    const outbox = new Outbox(directives.state, this.hook.id);
+    for (let queue = NEW_QUEUE + 1 + this.#retries.length; queue < outbox.queueCount; queue += 1)
+      this.#retries.push(new QueueReader(queue));
+    const warnMs = this.#warnOfLosses(outbox);
+    const pauseMs = Math.min(PROBE_MS_MIN * 2 ** this.#probeCount, PROBE_MS_MAX);
+    const restMs = this.#isFailing ? this.#failedAtMs + pauseMs - clock.monotonicMs() : 0;
+    const sleepMs = Math.min(warnMs, restMs > 0 ? restMs : this.#sendDue(outbox, nowMs()));
+    this.#cancelSleep?.();
+    this.#cancelSleep = Number.isFinite(sleepMs)
+      ? clock.after(Math.min(Math.max(1, sleepMs), SLEEP_MS_MAX), () => this.wake())
+      : undefined;
+  }
+
+  /** Returns how soon more can be sent if nothing happens meanwhile. */
+  #sendDue(outbox: Outbox, nowMs: number): number {
+    while (this.#hasRoom) {
+      const readers = this.#readersInTurn();
+      // The oldest events may be the very ones that the receiver cannot take.
+      const triesNewest = this.#isFailing && this.#probeCount % 2 === 0;
+      let taken = triesNewest ? this.#new.takeNewest(outbox) : undefined;
+      for (const reader of readers) taken ??= reader.take(outbox, nowMs);
+      if (taken === undefined) return Math.min(...readers.map((one) => one.dueMs(outbox))) - nowMs;
+      this.#send(taken);
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+
+  /** Retries go first, but take only half of the places, because each may hang until its timeout. */
+  #readersInTurn(): readonly QueueReader[] {
+    if (this.#isFailing) return [this.#new, ...this.#retries];
+    return 2 * this.#retryingCount < this.hook.inflightMax
+      ? [...this.#retries, this.#new]
+      : [this.#new];
+  }
+
+  #send({ queue, number, event }: Taken): void {
+    const retryCount = queue === NEW_QUEUE ? 0 : 1;
+    this.#inflightCount += 1;
+    this.#retryingCount += retryCount;
+    if (this.#isFailing) this.#probeCount += 1;
+    this.#receiver.send(this.hook, event, (reason) => {
+      if (this.#isStopped) return;
+      this.#inflightCount -= 1;
+      this.#retryingCount -= retryCount;
+      this.#results.push(reason === undefined ? [queue, number] : [queue, number, reason]);
+      this.#judgeReceiver(reason);
+      this.#recordSoon();
+      this.wake();
+    });
+  }
+
+  #judgeReceiver(reason: string | undefined): void {
+    const { logger, clock } = this.#ports;
+    const hook = this.hook.name;
+    if (reason === undefined) {
+      if (this.#probeCount > 1) logger.info({ hook }, 'a web hook takes events again');
+      this.#failureCount = 0;
+      this.#probeCount = 0;
+      return;
+    }
+    this.#failureCount += 1;
+    this.#failedAtMs = clock.monotonicMs();
+    if (this.#probeCount === 1)
+      logger.warn({ hook, reason }, 'a web hook keeps failing, so its events wait');
+  }
+
+  #recordSoon(): void {
+    if (this.#results.length === 0) return;
+    const delayMs = this.#results.length < EVENTS_AT_ONCE_MAX ? RECORD_MS : 0;
+    this.#cancelRecord ??= this.#ports.clock.after(delayMs, () => this.#record());
+  }
+
+  #record(): void {
+    const { directives, clock, fail } = this.#ports;
+    const { id, name } = this.hook;
+    const readers = [this.#new, ...this.#retries];
+    // A batch that was not recorded is the beginning of the next one, so what is closed here is never passed over.
+    const results = this.#results.slice(0, EVENTS_AT_ONCE_MAX);
+    for (const [queue, number] of results) readers[queue - NEW_QUEUE]?.close(number);
+    const firsts = readers.map(({ queue, first }) => [queue, first] as const);
+    const progress = { id, name, results, firsts, isFailing: this.#isFailing };
+    directives.give('recordDeliveries', progress, { actor: CLUSTER_ACTOR }).then(({ kind }) => {
+      if (this.#isStopped) return;
+      if (kind !== 'done') {
+        this.#cancelRecord = clock.after(10 * RECORD_MS, () => this.#record());
+        return;
+      }
+      this.#results.splice(0, results.length);
+      this.#cancelRecord = undefined;
+      this.#recordSoon();
+      this.wake();
+    }, fail);
+  }
+
+  /** Returns how soon a warning is due that it has put off. */
+  #warnOfLosses(outbox: Outbox): number {
+    const { logger, clock } = this.#ports;
+    const [dead, dropped, before] = [
+      outbox.bounds(DEAD_QUEUE).last,
+      outbox.dropped.count,
+      this.#warned,
+    ];
+    if (dead === before.dead && dropped === before.dropped) return Number.POSITIVE_INFINITY;
+    const atMs = clock.monotonicMs();
+    const restMs = before.atMs + WARN_EVERY_MS - atMs;
+    if (restMs > 0) return restMs;
+    this.#warned = { atMs, dead, dropped };
+    const hook = this.hook.name;
+    if (dead > before.dead)
+      logger.warn({ hook, count: dead - before.dead }, 'events have become dead letters');
+    if (dropped > before.dropped)
+      logger.warn(
+        { hook, count: dropped - before.dropped },
+        'a web hook is full, so events were dropped',
+      );
+    return Number.POSITIVE_INFINITY;
+  }
+}

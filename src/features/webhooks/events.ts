@@ -1,0 +1,82 @@
+// The events of web hooks as their receivers get them (docs/operations/webhooks.md).
+
+import { hash, randomUUID } from 'node:crypto';
+import type { Egress } from '../../server/egress/index.ts';
+import { SignedPoster } from '../../server/egress/signed-poster.ts';
+import type { WebhookReceiver } from './delivery.ts';
+import type { StatusEvent, Webhook } from './outbox.ts';
+
+const TIMEOUT_MS = 10_000;
+
+/**
+ * A transaction enters each status at most once. A counter would not do: a restored cluster would give the numbers of the old one to
+ * other events, and receivers would take these for repetitions.
+ */
+export function eventIdOf({ gid, createdMs, status }: StatusEvent): string {
+  return `evt_${hash('sha256', `${createdMs} ${status} ${gid}`).slice(0, 32)}`;
+}
+
+function messageOf(
+  { secret, previous }: Webhook,
+  id: string,
+  type: string,
+  timeMs: number,
+  data: object,
+) {
+  const isRotating = previous !== null && Date.now() < previous.expiresAtMs;
+  return {
+    id,
+    body: JSON.stringify({ id, type, timestamp: new Date(timeMs).toISOString(), data }),
+    secrets: isRotating ? [secret, previous.secret] : [secret],
+  };
+}
+
+function posterOf(
+  { url, inflightMax }: Webhook,
+  egress: Egress,
+): Pick<SignedPoster, 'post' | 'close'> {
+  try {
+    return new SignedPoster({ url, timeoutMs: TIMEOUT_MS, connectionsMax: inflightMax }, egress);
+  } catch {
+    // Versions of Node.js disagree about hosts such as xn--a. An error would end every leader, and nobody could remove the hook.
+    return {
+      post: (_message, done) =>
+        process.nextTick(done, 'this version of Node.js cannot use the URL'),
+      close: () => Promise.resolve(),
+    };
+  }
+}
+
+export function receiverOf(
+  first: Webhook,
+  egress: Egress,
+  counts: { delivered: number; failed: number },
+): WebhookReceiver {
+  const poster = posterOf(first, egress);
+  return {
+    close: () => void poster.close(),
+    send: (hook, event, done) => {
+      const { gid, type, status, previousStatus, forced, createdMs, timeMs } = event;
+      const createdAt = new Date(createdMs).toISOString();
+      const data = { gid, type, status, previousStatus, forced, createdAt };
+      poster.post(
+        messageOf(hook, eventIdOf(event), `transaction.${status}`, timeMs, data),
+        (reason) => {
+          counts[reason === undefined ? 'delivered' : 'failed'] += 1;
+          done(reason);
+        },
+      );
+    },
+  };
+}
+
+/** Resolves to the reason if it was not delivered. */
+export async function sendTest(hook: Webhook, egress: Egress): Promise<string | undefined> {
+  const poster = posterOf(hook, egress);
+  const message = messageOf(hook, `test_${randomUUID()}`, 'webhook.test', Date.now(), {
+    name: hook.name,
+  });
+  const reason = await new Promise<string | undefined>((resolve) => poster.post(message, resolve));
+  await poster.close();
+  return reason;
+}

@@ -1,0 +1,81 @@
+// How the web hooks are. The gauges are read from the replicated state, so every node shows the same.
+
+import { Counter, Gauge, type Registry } from 'prom-client';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+import { shownWebhook } from './commands.ts';
+import { WEBHOOKS } from './outbox.ts';
+
+type Shown = ReturnType<typeof shownWebhook>;
+
+const GAUGES: readonly (readonly [
+  name: string,
+  help: string,
+  read: (hook: Shown, nowMs: number) => number,
+])[] = [
+  ['assent_webhook_waiting_events', 'Events that wait for their delivery.', (hook) => hook.waiting],
+  [
+    'assent_webhook_events_max',
+    'How many events can wait, and how many can be dead letters.',
+    (hook) => hook.eventsMax,
+  ],
+  [
+    'assent_webhook_oldest_age_seconds',
+    'Age of the oldest event that waits.',
+    ({ oldestMs }, nowMs) => Math.max(0, nowMs - (oldestMs ?? nowMs)) / 1_000,
+  ],
+  [
+    'assent_webhook_dead_letters',
+    'Events that were given up, and wait for an operator.',
+    (hook) => hook.deadLetters,
+  ],
+  [
+    'assent_webhook_dropped_events',
+    'Events for which the hook had no room, since it was added.',
+    (hook) => hook.dropped,
+  ],
+];
+
+export class WebhookFigures {
+  /** Whoever sends counts here. */
+  readonly attempts = { delivered: 0, failed: 0 };
+  #replica: LocalReplica | undefined;
+
+  constructor(registry: Registry) {
+    const registers = [registry];
+    const attempts: Counter<'result'> = new Counter({
+      name: 'assent_webhook_attempts_total',
+      help: 'Attempts of this node to deliver an event: delivered or failed.',
+      labelNames: ['result'],
+      registers,
+      collect: () => {
+        attempts.reset();
+        for (const [result, count] of Object.entries(this.attempts))
+          attempts.inc({ result }, count);
+      },
+    });
+    for (const [name, help, read] of GAUGES) {
+      const collect = (): void => {
+        gauge.reset();
+        const nowMs = this.#replica?.raft.logTimeNowMs() ?? 0;
+        for (const hook of this.#hooks()) gauge.set({ hook: hook.name }, read(hook, nowMs));
+      };
+      const gauge = new Gauge({ name, help, labelNames: ['hook'], registers, collect });
+    }
+  }
+
+  opened(replica: LocalReplica): void {
+    this.#replica = replica;
+  }
+
+  #hooks(): readonly Shown[] {
+    try {
+      const state = this.#replica?.directives.state;
+      return state === undefined
+        ? []
+        : WEBHOOKS.all(state).map((hook) => shownWebhook(state, hook));
+    } catch {
+      // The store is closed or damaged, and the other metrics must still be able to say so.
+      return [];
+    }
+  }
+}

@@ -1,0 +1,265 @@
+// The web hooks, and the outbox in which each keeps its events until they are delivered.
+//
+// An outbox is a few queues of numbered events: one for dead letters, and one for each attempt. All events of a queue wait equally
+// long, so they are due in the order of their numbers, and one that has failed is in the way of no new one.
+//
+// Invariants
+//   OB1. An event is written by the command that changes the status. So neither is ever committed without the other.
+//   OB2. A queue never gives a number twice. So a report about an event can be repeated, or come late.
+//   OB3. An event for which there is no room is counted. Its transaction is never refused or held up.
+
+import {
+  Catalog,
+  type MutableState,
+  outboxEventKey,
+  outboxKey,
+  packVersioned,
+  type ReadableState,
+  unpackVersioned,
+} from '../../engine/state/index.ts';
+import type {
+  TransactionState,
+  TransactionStatus,
+  TransactionType,
+} from '../../engine/transaction/index.ts';
+
+export interface Webhook {
+  /** Names its outbox. It is drawn at random, so a hook inherits nothing from a former one of the same name. */
+  readonly id: string;
+  readonly name: string;
+  readonly url: string;
+  readonly statuses: readonly TransactionStatus[] | null;
+  readonly types: readonly TransactionType[] | null;
+  readonly gidPrefix: string | null;
+  readonly attemptsMax: number;
+  readonly inflightMax: number;
+  /** So many events can wait, and so many can be dead letters. */
+  readonly eventsMax: number;
+  readonly secret: string;
+  /** The secret before the last rotation. It ends by the wall clock, because the cluster's time can be far behind after a restore. */
+  readonly previous: { readonly secret: string; readonly expiresAtMs: number } | null;
+}
+
+export const WEBHOOKS = new Catalog<Webhook>('webhooks', 8);
+
+export interface StatusEvent {
+  readonly gid: string;
+  readonly type: TransactionType;
+  readonly status: TransactionStatus;
+  readonly previousStatus: TransactionStatus | null;
+  readonly forced: boolean;
+  readonly createdMs: number;
+  readonly timeMs: number;
+}
+
+type Failure = {
+  readonly atMs: number;
+  readonly reason: string;
+};
+
+export interface Letter {
+  readonly event: StatusEvent;
+  /** Of its last attempt. */
+  readonly failure?: Failure;
+}
+
+export interface DeliveryReport {
+  readonly deliveredCount: number;
+  readonly lastFailure: Failure | null;
+  /** So many attempts in a row have failed that the receiver is only probed. */
+  readonly isFailing: boolean;
+}
+
+/** No event is below `first`. There can be gaps behind it, because deliveries end in any order. */
+type Queue = [first: number, last: number, count: number];
+type Head = [droppedCount: number, droppedAtMs: number | null, queues: Queue[]];
+
+export const DEAD_QUEUE = 0;
+/** The events of the queue N wait for their Nth attempt. */
+export const NEW_QUEUE = 1;
+
+const OUTBOX_VERSION = 1;
+const NO_REPORT: DeliveryReport = { deliveredCount: 0, lastFailure: null, isFailing: false };
+/** How far behind the beginning of a queue its oldest event is looked for. */
+const GAP_MAX = 64;
+
+function unpacked(bytes: Uint8Array | undefined): readonly unknown[] | undefined {
+  return bytes && unpackVersioned('outbox', OUTBOX_VERSION, bytes);
+}
+
+function parsed(bytes: Uint8Array | undefined): unknown {
+  return bytes && JSON.parse(String(unpacked(bytes)?.[0]));
+}
+
+function packed(value: object): Uint8Array {
+  return packVersioned(OUTBOX_VERSION, [JSON.stringify(value)]);
+}
+
+/** It must not be kept while others change the state. Changes are complete only after `save`. */
+export class Outbox<State extends ReadableState = ReadableState> {
+  readonly #state: State;
+  readonly #id: string;
+  readonly #head: Head;
+
+  constructor(state: State, id: string) {
+    this.#state = state;
+    this.#id = id;
+    this.#head = (unpacked(state.get(outboxKey(id, 'head'))) ?? [0, null, []]) as Head;
+  }
+
+  get dropped(): { readonly count: number; readonly lastMs: number | null } {
+    return { count: this.#head[0], lastMs: this.#head[1] };
+  }
+
+  get report(): DeliveryReport {
+    return (parsed(this.#state.get(outboxKey(this.#id, 'report'))) ?? NO_REPORT) as DeliveryReport;
+  }
+
+  /** Queues that were never used do not count. */
+  get queueCount(): number {
+    return this.#head[2].length;
+  }
+
+  get waitingCount(): number {
+    return this.#head[2].reduce((sum, queue, at) => (at === DEAD_QUEUE ? sum : sum + queue[2]), 0);
+  }
+
+  /** The time of the oldest of the events that are next in their queues. */
+  get oldestMs(): number | null {
+    const times = this.#head[2].flatMap((_, queue) => {
+      if (queue === DEAD_QUEUE) return [];
+      return this.page(queue, 0, 1, GAP_MAX).letters.map(({ event }) => event.timeMs);
+    });
+    return times.length === 0 ? null : Math.min(...times);
+  }
+
+  bounds(queue: number): { readonly first: number; readonly last: number; readonly count: number } {
+    const [first, last, count] = this.#queue(queue);
+    return { first, last, count };
+  }
+
+  get(queue: number, number: number): Letter | undefined {
+    return parsed(this.#state.get(outboxEventKey(this.#id, queue, number))) as Letter | undefined;
+  }
+
+  /** Looks at no more than `looksMax` numbers. `next` is the first at which it has not looked. */
+  page(queue: number, from: number, limit: number, looksMax: number) {
+    const { first, last } = this.bounds(queue);
+    const letters: (Letter & { readonly number: number })[] = [];
+    let next = Math.max(from, first);
+    const end = Math.min(last + 1, next + looksMax);
+    for (; next < end && letters.length < limit; next += 1) {
+      const letter = this.get(queue, next);
+      if (letter !== undefined) letters.push({ ...letter, number: next });
+    }
+    return { letters, next };
+  }
+
+  append(this: Outbox<MutableState>, queue: number, letter: Letter): void {
+    const bounds = this.#queue(queue);
+    bounds[1] += 1;
+    bounds[2] += 1;
+    this.#state.put(outboxEventKey(this.#id, queue, bounds[1]), packed(letter), true);
+  }
+
+  /** False: it is gone already. */
+  delete(this: Outbox<MutableState>, queue: number, number: number): boolean {
+    const key = outboxEventKey(this.#id, queue, number);
+    if (this.#state.get(key) === undefined) return false;
+    this.#state.delete(key);
+    const bounds = this.#queue(queue);
+    bounds[2] -= 1;
+    if (bounds[2] === 0) bounds[0] = bounds[1] + 1;
+    return true;
+  }
+
+  /** The caller knows that no event is left below `first`. */
+  beginAt(queue: number, first: number): void {
+    const bounds = this.#queue(queue);
+    bounds[0] = Math.max(bounds[0], first);
+  }
+
+  countDrop(timeMs: number): void {
+    this.#head[0] += 1;
+    this.#head[1] = Math.floor(timeMs);
+  }
+
+  save(this: Outbox<MutableState>, report?: DeliveryReport): void {
+    this.#state.put(outboxKey(this.#id, 'head'), packVersioned(OUTBOX_VERSION, this.#head));
+    if (report !== undefined) this.#state.put(outboxKey(this.#id, 'report'), packed(report));
+  }
+
+  /** Deletes at most `countMax` events, and saves this. True: nothing is left of the outbox. */
+  sweep(this: Outbox<MutableState>, countMax: number): boolean {
+    const queue = this.#head[2].findIndex(([, , count]) => count > 0);
+    if (queue < 0) {
+      this.#state.delete(outboxKey(this.#id, 'head'));
+      this.#state.delete(outboxKey(this.#id, 'report'));
+      return true;
+    }
+    const { first, last } = this.bounds(queue);
+    const end = Math.min(last + 1, first + countMax);
+    for (let number = first; number < end; number += 1) this.delete(queue, number);
+    this.beginAt(queue, end);
+    this.save();
+    return false;
+  }
+
+  #queue(queue: number): Queue {
+    const queues = this.#head[2];
+    while (queues.length < queue) queues.push([1, 0, 0]);
+    queues[queue] ??= [1, 0, 0];
+    return queues[queue];
+  }
+}
+
+/** Puts the changes of status into the outboxes. It remembers the hooks, so that a transaction reads nothing if there are none. */
+export class Announcer {
+  #hooks: readonly Webhook[] | undefined;
+
+  /** The hooks may have changed. */
+  forget(): void {
+    this.#hooks = undefined;
+  }
+
+  announce(
+    state: MutableState,
+    before: TransactionStatus | undefined,
+    after: TransactionState,
+    timeMs: number,
+  ): void {
+    if (before === after.status) return;
+    this.#hooks ??= WEBHOOKS.all(state);
+    for (const hook of this.#hooks) {
+      if (!wants(hook, after)) continue;
+      const outbox = new Outbox(state, hook.id);
+      if (outbox.waitingCount >= hook.eventsMax) outbox.countDrop(timeMs);
+      else outbox.append(NEW_QUEUE, { event: eventOf(before, after, timeMs) });
+      outbox.save();
+    }
+  }
+}
+
+function wants(hook: Webhook, { gid, type, status }: TransactionState): boolean {
+  return (
+    hook.statuses?.includes(status) !== false &&
+    hook.types?.includes(type) !== false &&
+    gid.startsWith(hook.gidPrefix ?? '')
+  );
+}
+
+function eventOf(
+  before: TransactionStatus | undefined,
+  after: TransactionState,
+  timeMs: number,
+): StatusEvent {
+  return {
+    gid: after.gid,
+    type: after.type,
+    status: after.status,
+    previousStatus: before ?? null,
+    forced: after.forced !== undefined,
+    createdMs: Math.floor(after.createTimeMs),
+    timeMs: Math.floor(timeMs),
+  };
+}

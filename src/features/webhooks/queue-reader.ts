@@ -1,0 +1,81 @@
+// How far a leader has come in one queue of an outbox.
+//
+// Invariant: every event below `#next` is either open or gone. So the queue begins at the lowest of these numbers.
+
+import { NEW_QUEUE, type Outbox, type StatusEvent } from './outbox.ts';
+
+/** The pauses before the second attempt, the third, and so on. The last one is for all further attempts. */
+const PAUSES_SECONDS = [1, 5, 30, 120, 600, 1_800, 3_600, 4 * 3_600, 8 * 3_600];
+/** An earlier leader can have left a long gap. It is passed in several turns. */
+const LOOKS_MAX = 256;
+
+export interface Taken {
+  readonly queue: number;
+  readonly number: number;
+  readonly event: StatusEvent;
+}
+
+export class QueueReader {
+  readonly queue: number;
+  readonly #pauseMs: number;
+  /** These were taken, and their results are not on their way into the state yet. */
+  readonly #open = new Set<number>();
+  /** These were taken out of their turn. */
+  readonly #ahead = new Set<number>();
+  #next = 0;
+  #dueMs = 0;
+
+  constructor(queue: number) {
+    this.queue = queue;
+    this.#pauseMs = 1_000 * (PAUSES_SECONDS.slice(0, queue - NEW_QUEUE).at(-1) ?? 0);
+  }
+
+  get first(): number {
+    return Math.min(this.#next, ...this.#open);
+  }
+
+  /** When `take` may have something next, by the cluster's clock. */
+  dueMs(outbox: Outbox): number {
+    const { first, last } = outbox.bounds(this.queue);
+    return Math.max(this.#next, first) > last ? Number.POSITIVE_INFINITY : this.#dueMs;
+  }
+
+  take(outbox: Outbox, nowMs: number): Taken | undefined {
+    if (nowMs < this.#dueMs) return undefined;
+    const { first, last } = outbox.bounds(this.queue);
+    if (first > this.#next) {
+      this.#next = first;
+      for (const number of this.#ahead) if (number < first) this.#ahead.delete(number);
+    }
+    const end = Math.min(last + 1, this.#next + LOOKS_MAX);
+    for (; this.#next < end; this.#next += 1) {
+      const number = this.#next;
+      const letter = this.#ahead.delete(number) ? undefined : outbox.get(this.queue, number);
+      if (letter === undefined) continue;
+      this.#dueMs = (letter.failure?.atMs ?? 0) + this.#pauseMs;
+      if (nowMs < this.#dueMs) return undefined;
+      this.#next += 1;
+      return this.#opened(number, letter.event);
+    }
+    return undefined;
+  }
+
+  takeNewest(outbox: Outbox): Taken | undefined {
+    const { last } = outbox.bounds(this.queue);
+    const isTaken = last < this.#next || this.#ahead.has(last);
+    const letter = isTaken ? undefined : outbox.get(this.queue, last);
+    if (letter === undefined) return undefined;
+    this.#ahead.add(last);
+    return this.#opened(last, letter.event);
+  }
+
+  /** Its result is recorded together with the next value of `first`, or before it. */
+  close(number: number): void {
+    this.#open.delete(number);
+  }
+
+  #opened(number: number, event: StatusEvent): Taken {
+    this.#open.add(number);
+    return { queue: this.queue, number, event };
+  }
+}

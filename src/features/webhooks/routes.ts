@@ -1,0 +1,132 @@
+// Adds, tests and removes web hooks, and deals with their dead letters. A secret is drawn here, and only one answer shows it.
+
+import { randomBytes } from 'node:crypto';
+import type { CheckedInputOf } from '../../contract/index.ts';
+import { PLATFORM_VERSION } from '../../engine/machine/index.ts';
+import { clusterVersionOf } from '../../raft/index.ts';
+import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
+import { noted } from '../../server/admin/noted.ts';
+import { isPostableUrl } from '../../server/config/index.ts';
+import { newSigningSecret } from '../../server/egress/signed-poster.ts';
+import {
+  EVENTS_AT_ONCE_MAX,
+  objectionToWebhook,
+  planDeadLetters,
+  shownWebhook,
+} from './commands.ts';
+import { eventIdOf, sendTest } from './events.ts';
+import { DEAD_QUEUE, Outbox, WEBHOOKS, type Webhook } from './outbox.ts';
+
+const URL_LENGTH_MAX = 2_048;
+
+export const webhookHandlers = {
+  'GET /v1/webhooks': (_input, call) =>
+    call.read((state) => ({
+      webhooks: WEBHOOKS.all(state).map((hook) => shownWebhook(state, hook)),
+    })),
+
+  'POST /v1/webhooks': async ({ reason, dryRun, ...given }, call) => {
+    const { name, url, statuses = null, types = null, gidPrefix = null } = given;
+    checkUrl(url, call);
+    const objection = await call.read((state) =>
+      clusterVersionOf(call.replica.store.apply.configuration) < PLATFORM_VERSION
+        ? `web hooks need cluster version ${PLATFORM_VERSION}; upgrade all nodes, and then run "assent upgrade finalize"`
+        : objectionToWebhook(state, name),
+    );
+    if (objection !== undefined) throw new ApiError('NOT_POSSIBLE', objection);
+    const [id, secret] = [randomBytes(9).toString('base64url'), newSigningSecret()];
+    const hook = { ...given, statuses, types, gidPrefix, id, secret, previous: null };
+    const webhook = shown(hook, call);
+    if (dryRun) return { webhook, secret: null, index: null };
+    const { index } = await call.direct('addWebhook', hook, reason);
+    return { webhook, secret, index };
+  },
+
+  'POST /v1/webhooks/{name}/rotate': async ({ name, graceMs, reason, dryRun }, call) => {
+    const hook = await existing(name, call);
+    const previousExpiresAtMs = graceMs === 0 ? null : Date.now() + graceMs;
+    const webhook = { ...shown(hook, call), previousExpiresAtMs };
+    if (dryRun) return { webhook, secret: null, index: null };
+    const rotation = { id: hook.id, name, secret: newSigningSecret(), previousExpiresAtMs };
+    const { index } = await call.direct('rotateWebhook', rotation, reason);
+    return { webhook, secret: rotation.secret, index };
+  },
+
+  'POST /v1/webhooks/{name}/test': async ({ name, reason }, call) => {
+    const hook = await existing(name, call);
+    if (call.replica.quarantine.isActive)
+      throw new ApiError('NOT_POSSIBLE', 'the cluster is in quarantine, and sends nothing');
+    return noted(call, { action: 'webhook.test', subject: name }, reason, async () => {
+      const problem = (await sendTest(hook, call.parts.egress)) ?? null;
+      return { delivered: problem === null, problem };
+    });
+  },
+
+  'DELETE /v1/webhooks/{name}': async ({ name, reason, dryRun }, call) => {
+    const hook = await existing(name, call);
+    if (dryRun) return { webhook: shown(hook, call), index: null };
+    const { answer, index } = await call.direct('removeWebhook', { id: hook.id, name }, reason);
+    return { webhook: answer, index };
+  },
+
+  'GET /v1/webhooks/{name}/dead-letters': async ({ name, from, limit }, call) => {
+    const outbox = outboxOf(await existing(name, call), call);
+    const { letters, next } = outbox.page(DEAD_QUEUE, from, limit, EVENTS_AT_ONCE_MAX);
+    const deadLetters = letters.map(({ number, event, failure = null }) => {
+      const { gid, type, status, timeMs } = event;
+      return { number, id: eventIdOf(event), gid, type, status, timeMs, failure };
+    });
+    return { deadLetters, next: next > outbox.bounds(DEAD_QUEUE).last ? null : next };
+  },
+
+  'POST /v1/webhooks/{name}/redeliver': (input, call) => settle('redeliver', input, call),
+  'POST /v1/webhooks/{name}/discard': (input, call) => settle('discard', input, call),
+} satisfies Partial<Handlers>;
+
+/** The schema would show the URL in its complaint. @throws ApiError */
+function checkUrl(url: string, call: Call): void {
+  const isUsable =
+    url.length <= URL_LENGTH_MAX && /^https?:\/\/[^\s\p{C}]+$/u.test(url) && isPostableUrl(url);
+  const complaint = isUsable
+    ? call.parts.egress.refusalOfText(url)
+    : `must be an http or https URL of at most ${URL_LENGTH_MAX} characters; it is not shown here, because it may have a secret`;
+  if (complaint !== undefined) throw new ApiError('BAD_REQUEST', `url ${complaint}`);
+}
+
+async function existing(name: string, call: Call): Promise<Webhook> {
+  const hook = await call.read((state) => WEBHOOKS.get(state, name));
+  if (hook === undefined) throw new ApiError('NO_SUCH_THING', `there is no web hook ${name}`);
+  return hook;
+}
+
+function shown(hook: Webhook, call: Call) {
+  return shownWebhook(call.replica.directives.state, hook);
+}
+
+function outboxOf({ id }: Webhook, call: Call): Outbox {
+  return new Outbox(call.replica.directives.state, id);
+}
+
+async function settle(
+  action: 'redeliver' | 'discard',
+  { reason, dryRun, ...chosen }: CheckedInputOf<'POST /v1/webhooks/{name}/discard'>,
+  call: Call,
+) {
+  const hook = await existing(chosen.name, call);
+  const outbox = outboxOf(hook, call);
+  const absent = chosen.numbers?.find((number) => outbox.get(DEAD_QUEUE, number) === undefined);
+  if (absent !== undefined) {
+    throw new ApiError(
+      'NO_SUCH_THING',
+      `the web hook ${hook.name} has no dead letter ${absent}, so nothing was changed`,
+    );
+  }
+  const choice = { ...chosen, action, id: hook.id };
+  if (dryRun) {
+    const { objection, answer } = planDeadLetters(outbox, hook, choice);
+    if (objection !== undefined) throw new ApiError('NOT_POSSIBLE', objection);
+    return { ...answer, index: null };
+  }
+  const { answer, index } = await call.direct('settleDeadLetters', choice, reason);
+  return { ...answer, index };
+}

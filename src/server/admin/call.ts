@@ -1,0 +1,146 @@
+// One call of an endpoint of /v1, as its handler sees it.
+
+import type { HostPort } from '../../base/addresses.ts';
+import type { Logger } from '../../base/ports.ts';
+import type { AnswerOf, CheckedInputOf, EndpointName, StreamName } from '../../contract/index.ts';
+import type { Rescue } from '../../engine/backup/index.ts';
+import {
+  type Actor,
+  type DirectiveAnswer,
+  type DirectiveInput,
+  type DirectiveName,
+  may,
+  type Permission,
+} from '../../engine/machine/index.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+import type { ReadableState } from '../../engine/state/index.ts';
+import type { NodeId } from '../../raft/index.ts';
+import { actingAs, type Gate } from '../access/index.ts';
+import type { LiveSettings } from '../config/index.ts';
+import type { Egress } from '../egress/index.ts';
+import type { ApiRequest } from '../http/route.ts';
+import type { Stream } from '../http/stream.ts';
+import type { ErrorCode } from '../listener/errors.ts';
+import type { Health } from '../metrics/health.ts';
+import type { NodeStatusSource } from '../metrics/status-source.ts';
+import type { Probe } from '../peer/index.ts';
+import type { Certificates } from '../tls/index.ts';
+
+/** Finds out who is at the address of a peer port. */
+export interface Cluster {
+  readonly probe: (address: HostPort, soughtId?: NodeId) => Promise<Probe>;
+}
+
+/** The parts of the node that handlers use. */
+export interface V1Parts {
+  readonly gate: Gate;
+  readonly egress: Egress;
+  readonly certificates: Certificates;
+  /** Undefined until it is open. */
+  readonly replica: () => LocalReplica | undefined;
+  readonly cluster: () => Cluster | undefined;
+  readonly rescue: () => Rescue | undefined;
+  readonly status: NodeStatusSource;
+  readonly health: Health;
+  readonly logger: Logger;
+  readonly version: string;
+  readonly settings: LiveSettings;
+}
+
+export type Handlers = {
+  readonly [N in EndpointName]: (
+    input: CheckedInputOf<N>,
+    call: Call,
+  ) => N extends StreamName ? Stream | Promise<Stream> : AnswerOf<N> | Promise<AnswerOf<N>>;
+};
+
+/** A handler throws this to answer with an error. */
+export class ApiError extends Error {
+  override readonly name = 'ApiError';
+  readonly code: ErrorCode;
+  /** Further fields of the answer. */
+  readonly details: object;
+  readonly retryAfterMs: number | undefined;
+
+  constructor(code: ErrorCode, message: string, details: object = {}, retryAfterMs?: number) {
+    super(message);
+    this.code = code;
+    this.details = details;
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
+/** For a part that a node has only when it has started. @throws ApiError */
+export function opened<T>(part: T | undefined): T {
+  if (part === undefined) throw new ApiError('STARTING', 'the node is starting');
+  return part;
+}
+
+export class Call {
+  readonly parts: V1Parts;
+  readonly request: ApiRequest;
+  readonly actor: Actor;
+  /** Further headers of the answer, also of an error. */
+  readonly headers: Record<string, string> = {};
+
+  constructor(parts: V1Parts, request: ApiRequest) {
+    this.parts = parts;
+    this.request = request;
+    this.actor = request.actor;
+  }
+
+  may(permission: Permission): boolean {
+    return may(this.actor, permission);
+  }
+
+  /** To be awaited before payloads are shown. They are not shown if the audit log cannot take a record. @throws ApiError */
+  async auditReveal(gid: string, reason: string | undefined): Promise<void> {
+    if (!this.replica.directives.areKnown) return;
+    const waitMs = this.parts.gate.witness.takeReveal();
+    if (waitMs > 0) {
+      throw new ApiError(
+        'RATE_LIMITED',
+        'this node has shown so many payloads that their records could push others out of the audit log',
+        {},
+        waitMs,
+      );
+    }
+    await this.direct('note', { action: 'payload.read', subject: gid }, reason);
+  }
+
+  /** False as soon as its credentials have ended, or its address is refused. It costs little. */
+  stillStands(): boolean {
+    return this.parts.gate.stillStands(this.actor, this.request.arrival);
+  }
+
+  /** @throws ApiError */
+  get replica(): LocalReplica {
+    return opened(this.parts.replica());
+  }
+
+  /** For dtm's operations. The leader checks them, and audits those of operators. @throws ApiError */
+  coordinator(reason = ''): Coordinator {
+    const { replica, actor } = this;
+    return actingAs(replica.coordinator, replica, { actor, reason });
+  }
+
+  /** Runs `load` when this node has applied all that was committed before. @throws ApiError */
+  async read<T>(load: (state: ReadableState) => T | Promise<T>): Promise<T> {
+    const { coordinator, directives } = this.replica;
+    const read = await coordinator.readNewest(async () => load(directives.state));
+    if (read.kind === 'refused') throw new ApiError(read.code, read.message);
+    return read.value;
+  }
+
+  /** Gives a directive in the name of the actor. @throws ApiError */
+  async direct<N extends DirectiveName>(
+    name: N,
+    input: DirectiveInput<N>,
+    reason?: string,
+  ): Promise<{ readonly index: number; readonly answer: DirectiveAnswer<N> }> {
+    const directed = await this.replica.directives.give(name, input, { actor: this.actor, reason });
+    if (directed.kind === 'failed') throw new ApiError(directed.code, directed.message);
+    return directed;
+  }
+}

@@ -1,0 +1,78 @@
+// Shows and reloads the certificates of this node. Neither needs a leader, because a wrong certificate may be why there is none.
+
+import type { X509Certificate } from 'node:crypto';
+import type { AnswerOf } from '../../contract/index.ts';
+import { INTEGRITY_VERSION } from '../../engine/machine/index.ts';
+import { clusterVersionOf } from '../../raft/index.ts';
+import { isLoopback } from '../config/checks.ts';
+import { exposureWarnings } from '../config/index.ts';
+import { trustOf } from '../peer/index.ts';
+import { type Certificates, expiryMsOf, namesOf } from '../tls/index.ts';
+import type { Handlers, V1Parts } from './call.ts';
+
+type Uses = AnswerOf<'GET /v1/certificates'>['uses'];
+
+export const certificatesHandlers = {
+  'GET /v1/certificates': (_input, { parts }) => {
+    const uses = usesOf(parts.certificates);
+    const warnings = warningsOf(parts);
+    return warnings.length === 0 ? { uses } : { uses, warnings };
+  },
+
+  'POST /v1/certificates/reload': async ({ reason }, { parts, replica, actor }) => {
+    const before = fingerprintsOf(usesOf(parts.certificates));
+    parts.certificates.reload();
+    const uses = usesOf(parts.certificates);
+    const deed = {
+      action: 'certificates.reload',
+      subject: `node ${replica.identity.nodeId}`,
+      ...(uses.every(({ problem }) => problem === null) ? {} : { outcome: 'failed' as const }),
+      before,
+      after: fingerprintsOf(uses),
+    };
+    // The reload stands even if it cannot be recorded: the node would have read the files by itself within seconds.
+    await replica.directives.give('note', deed, { actor, reason });
+    return { uses };
+  },
+} satisfies Partial<Handlers>;
+
+function warningsOf({ settings: { started }, status }: V1Parts): readonly string[] {
+  const warnings = exposureWarnings(started);
+  const configuration = status.raft()?.configuration;
+  const isOld = configuration !== undefined && clusterVersionOf(configuration) < INTEGRITY_VERSION;
+  if (!isOld || isLoopback(started.listen.peerHost) || trustOf(started).isCertified)
+    return warnings;
+  return [...warnings, 'nodes that prove no secret are let in until the upgrade is finalized'];
+}
+
+function usesOf({ keyrings }: Certificates): Uses {
+  return keyrings.map(({ use, material, loadedAtMs, problem }) => ({
+    use,
+    certificates: material.certificates.map(shown),
+    authorities: material.authorities.map(shown),
+    loadedAtMs: Math.floor(loadedAtMs),
+    problem: problem ?? null,
+  }));
+}
+
+function shown(certificate: X509Certificate): Uses[number]['certificates'][number] {
+  // A certificate that has alternative names may lack a subject.
+  const line = (name = ''): string => name.replaceAll('\n', ', ');
+  return {
+    subject: line(certificate.subject),
+    issuer: line(certificate.issuer),
+    names: namesOf(certificate),
+    notBeforeMs: Date.parse(certificate.validFrom),
+    notAfterMs: expiryMsOf(certificate),
+    fingerprint: certificate.fingerprint256,
+  };
+}
+
+function fingerprintsOf(uses: Uses): Readonly<Record<string, readonly string[]>> {
+  return Object.fromEntries(
+    uses.map(({ use, certificates, authorities }) => [
+      use,
+      [...certificates, ...authorities].map(({ fingerprint }) => fingerprint),
+    ]),
+  );
+}

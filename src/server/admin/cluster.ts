@@ -1,0 +1,236 @@
+// Shows this node and the members, and changes the members, the leader and the cluster version (docs/api.md).
+//
+// Owns: reading a request as a wish, and the answer. Does not own: fulfilling it (engine/members).
+
+import { addressText, type HostPort, parseAddress } from '../../base/addresses.ts';
+import type { AnswerOf } from '../../contract/index.ts';
+import { noSuchMember, type Wish, type WishOutcome } from '../../engine/members/index.ts';
+import {
+  CLUSTER_VERSION_MAX,
+  type Configuration,
+  clusterVersionOf,
+  membersOf,
+  type NodeId,
+} from '../../raft/index.ts';
+import { shownValue } from '../dtm/index.ts';
+import { ApiError, type Call, type Handlers, opened, type V1Parts } from './call.ts';
+import { noted } from './noted.ts';
+
+/** For each endpoint, because each request asks other nodes again and again. */
+const REQUESTS_MAX = 16;
+const NO_LEADER = 'no majority of the voters follows a leader';
+
+type Changed = AnswerOf<'POST /v1/members'>;
+type Handler<Input, Answer> = (input: Input, call: Call) => Answer | Promise<Answer>;
+
+interface Change {
+  readonly id?: number;
+  readonly address?: string | undefined;
+  readonly timeoutMs: number;
+  readonly reason?: string | undefined;
+}
+
+export function clusterHandlers() {
+  return {
+    'GET /v1/node': (_input, { parts }) => nodeView(parts),
+    'GET /v1/members': few(async (_input, { replica }) => ({
+      clusterId: replica.identity.clusterId,
+      ...(await replica.members.describe()),
+    })),
+    'POST /v1/members': changing('member.add', ({ address, learner }, call) =>
+      admission(call, peerAddress(address), { asLearner: learner }),
+    ),
+    'POST /v1/members/{id}/replace': changing('member.replace', ({ id, address }, call) =>
+      replacement(call, id, address === undefined ? undefined : peerAddress(address)),
+    ),
+    'POST /v1/members/{id}/promote': changing('member.promote', ({ id }) => ({
+      kind: 'promote',
+      id,
+    })),
+    'POST /v1/members/{id}/demote': changing('member.demote', ({ id, acceptNoTolerance }) => ({
+      kind: 'demote',
+      id,
+      acceptsNoTolerance: acceptNoTolerance,
+    })),
+    'DELETE /v1/members/{id}': changing('member.remove', ({ id, acceptNoTolerance }) => ({
+      kind: 'remove',
+      id,
+      acceptsNoTolerance: acceptNoTolerance,
+    })),
+    'POST /v1/members/{id}/address': changing('member.move', async (input, call) => {
+      const at = peerAddress(input.address);
+      if (!input.acceptUnreachable) await checkMove(call, input.id, at);
+      return { kind: 'move', id: input.id, address: addressText(at) };
+    }),
+    'POST /v1/raft/transfer-leader': changing('raft.transfer-leader', ({ to }, call) =>
+      to === undefined ? resignation(call) : { kind: 'lead', id: to },
+    ),
+    'POST /v1/upgrade/finalize': changing('upgrade.finalize', ({ acceptUnreachable }) => ({
+      kind: 'finalize',
+      clusterVersion: CLUSTER_VERSION_MAX,
+      acceptsUnreachable: acceptUnreachable,
+    })),
+  } satisfies Partial<Handlers>;
+}
+
+/** What a node says of itself; `cluster/status.sh` reads it. */
+function nodeView({ status, version }: V1Parts): AnswerOf<'GET /v1/node'> {
+  const raft = status.raft();
+  return {
+    nodeId: status.nodeId,
+    version,
+    ...status.startup(),
+    role: raft?.role,
+    term: raft?.term,
+    leaderId: raft?.leaderId,
+    commitIndex: raft?.commitIndex,
+    appliedIndex: raft?.appliedIndex,
+    lastIndex: raft?.lastIndex,
+    firstIndex: raft?.firstIndex,
+    voters: raft?.configuration.voters,
+    learners: raft?.configuration.learners,
+    clusterVersion: raft && clusterVersionOf(raft.configuration),
+    clusterVersionMax: CLUSTER_VERSION_MAX,
+    recovering: status.log()?.recovering,
+    admissionOpen: status.log()?.admissionOpen,
+    quarantined: status.store()?.isQuarantined,
+    targets: status.targets().filter(({ circuit }) => circuit !== 'closed'),
+  };
+}
+
+function few<Input, Answer>(handle: Handler<Input, Answer>): Handler<Input, Answer> {
+  let count = 0;
+  return async (input, call) => {
+    if (count >= REQUESTS_MAX) throw new ApiError('OVERLOADED', 'too many such requests are open');
+    count += 1;
+    try {
+      return await handle(input, call);
+    } finally {
+      count -= 1;
+    }
+  };
+}
+
+function changing<Input extends Change>(
+  action: string,
+  wishOf: Handler<Input, Wish>,
+): Handler<Input, Changed> {
+  return few(async (input, call) => {
+    const { replica, parts } = call;
+    const wish = await wishOf(input, call);
+    const { timeoutMs, reason, ...after } = input;
+    const { configuration, leaderId } = replica.raft.status();
+    const { voters, learners } = configuration;
+    const address = membersOf(configuration).find(({ nodeId }) => nodeId === input.id)?.address;
+    const before = {
+      voters,
+      learners,
+      leaderId,
+      clusterVersion: clusterVersionOf(configuration),
+      address,
+    };
+    const subject = String(input.id ?? input.address ?? 'cluster');
+    return noted(call, { action, subject, before, after }, reason, async () => {
+      parts.logger.info({ wish }, 'an operator asks for a change of the cluster');
+      const outcome = await replica.members.change(wish, timeoutMs);
+      parts.logger.info({ wish, outcome }, 'the request for a change of the cluster has ended');
+      return answerOf(outcome);
+    });
+  });
+}
+
+function answerOf(outcome: WishOutcome): Changed {
+  const { tolerance } = outcome;
+  switch (outcome.kind) {
+    case 'done': {
+      const { id, voters, learners, leaderId, clusterVersion } = outcome;
+      return { id, voters, learners, tolerance, leaderId, clusterVersion };
+    }
+    case 'refused':
+      throw new ApiError(outcome.code, outcome.message, { tolerance });
+    case 'unfinished': {
+      const message = `the time is up, and ${outcome.message}; GET /v1/members shows how far it came, and the same request goes on from there`;
+      throw new ApiError('CHANGE_UNFINISHED', message, { id: outcome.id });
+    }
+  }
+}
+
+function peerAddress(text: string): HostPort {
+  const address = parseAddress(text);
+  if (address !== undefined && address.host !== '0.0.0.0' && address.host !== '::') return address;
+  const message = `address must be the host:port at which the others reach its peer port, got ${shownValue(text)}`;
+  throw new ApiError('BAD_REQUEST', message);
+}
+
+async function confirmedConfiguration({ replica, parts }: Call): Promise<Configuration> {
+  const { operationTimeoutMs } = parts.settings.current.api;
+  const configuration = await replica.members.configuration(operationTimeoutMs);
+  if (configuration === undefined) throw new ApiError('NO_LEADER', NO_LEADER);
+  return configuration;
+}
+
+/** A wrong address for a member that is connected would be noticed only when its connections break. */
+async function checkMove({ replica, parts }: Call, id: NodeId, at: HostPort): Promise<void> {
+  const found = await opened(parts.cluster()).probe(at, id);
+  if (found.kind === 'formatted' && found.isSought === true) return;
+  const { members } = await replica.members.describe();
+  if (!members.some((member) => member.id === id && member.state !== 'unreachable')) return;
+  const message = `node ${id} runs, but does not answer at ${addressText(at)}; stop it first, or say acceptUnreachable if it is about to move there`;
+  throw new ApiError('CHANGE_REFUSED', message);
+}
+
+async function resignation({ replica, parts }: Call): Promise<Wish> {
+  await replica.members.configuration(parts.settings.current.api.operationTimeoutMs);
+  const id = replica.raft.leadership().leaderId;
+  if (id === undefined) throw new ApiError('NO_LEADER', NO_LEADER);
+  return { kind: 'resign', id };
+}
+
+async function replacement(
+  call: Call,
+  replaces: NodeId,
+  named: HostPort | undefined,
+): Promise<Wish> {
+  const configuration = await confirmedConfiguration(call);
+  const place = { asLearner: configuration.learners.includes(replaces), replaces };
+  if (named !== undefined) return admission(call, named, place);
+  const old = membersOf(configuration).find(({ nodeId }) => nodeId === replaces);
+  if (old === undefined) {
+    const { code, message } = noSuchMember(configuration, replaces);
+    throw new ApiError(code, message);
+  }
+  const address = parseAddress(old.address ?? '');
+  if (address !== undefined) return admission(call, address, place);
+  const message = `the cluster has not recorded the address of node ${old.nodeId}; it does so when its upgrade is finalized (POST /v1/upgrade/finalize)`;
+  throw new ApiError('CHANGE_REFUSED', message);
+}
+
+/** Finds out who is at the address: a node that waits, or the one that an earlier attempt has added. */
+async function admission(
+  call: Call,
+  at: HostPort,
+  place: { readonly asLearner: boolean; readonly replaces?: NodeId },
+): Promise<Wish> {
+  const address = addressText(at);
+  const found = await opened(call.parts.cluster()).probe(at);
+  const configuration = await confirmedConfiguration(call);
+  if (found.kind === 'waiting') {
+    const { birthId, clusterVersionMax } = found.newcomer;
+    const version = clusterVersionOf(configuration);
+    if (clusterVersionMax >= version) return { kind: 'add', address, birthId, ...place };
+    const message = `the node at ${address} does not know cluster version ${version}: upgrade it first`;
+    throw new ApiError('CHANGE_REFUSED', message);
+  }
+  const added = membersOf(configuration).findLast((member) => member.address === address);
+  // The address of a voter that is down must not be answered as if a node had been added there.
+  const isDead = found.kind === 'unreachable' && configuration.voters.includes(added?.nodeId ?? 0);
+  if (added !== undefined && added.nodeId !== place.replaces && !isDead) {
+    return { kind: 'add', address, birthId: added.birthId, id: added.nodeId, ...place };
+  }
+  const problem =
+    found.kind === 'formatted'
+      ? `the node at ${address} has data already`
+      : `no peer port answers at ${address} (${found.reason})`;
+  const message = `${problem}; start the new node there first, with an empty data directory and cluster.join: true`;
+  throw new ApiError('CHANGE_REFUSED', message);
+}

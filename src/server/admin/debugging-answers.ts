@@ -1,0 +1,72 @@
+// What this node does when a member, which may be itself, passes on a request of debugging.ts.
+
+import {
+  type AnswerOf,
+  type CheckedInputOf,
+  ENDPOINTS,
+  type EndpointName,
+} from '../../contract/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+import type { ReportParts } from './node-report.ts';
+
+export type DebuggingName = Extract<EndpointName, `${string} /v1/${'log' | 'debug'}/${string}`>;
+type OwnAnswer<N extends DebuggingName> = {
+  [M in DebuggingName]: AnswerOf<M>['nodes'][number]['answer'];
+}[N];
+
+export function answerDebugging(replica: LocalReplica, parts: ReportParts): void {
+  const { logger } = parts;
+  const { levels, recent } = logger;
+
+  function on<N extends DebuggingName>(
+    name: N,
+    answer: (input: CheckedInputOf<N>, actor: unknown) => OwnAnswer<N> | Promise<OwnAnswer<N>>,
+  ): void {
+    replica.questions.answer(name, async ({ input, actor }) => {
+      const { data } = ENDPOINTS[name].input.safeParse(input);
+      if (data === undefined) return undefined;
+      try {
+        return { answer: await answer(data as CheckedInputOf<N>, actor) };
+      } catch (error) {
+        // Looking at a node must never end its process.
+        logger.error({ error, type: name }, 'a request for debugging has failed');
+        return { problem: 'it has failed, and its log says why' };
+      }
+    });
+  }
+
+  on('GET /v1/log/levels', () => levels.describe());
+  on('POST /v1/log/levels', (input, actor) => {
+    const to = input.modules.map(({ module, level }) => `${module}=${level}`).join() || 'debug';
+    // Without a majority, this line is the only record. So no level holds it back.
+    logger.write(
+      'node',
+      'info',
+      { actor, to, gid: input.gid, durationMs: input.forMs },
+      'an operator has changed the log level',
+    );
+    levels.except(input);
+    return levels.describe();
+  });
+  on('POST /v1/log/levels/reset', (_input, actor) => {
+    logger.write(
+      'node',
+      'info',
+      { actor, to: levels.usual },
+      'an operator has reset the log level',
+    );
+    levels.reset();
+    return levels.describe();
+  });
+  on('GET /v1/log/lines', (filter) => ({ lines: recent.last(filter) }));
+  on('POST /v1/debug/reports', async ({ profileMs }, actor) => {
+    logger.write(
+      'node',
+      'info',
+      { actor, durationMs: profileMs },
+      'an operator takes a debug bundle',
+    );
+    const { nodeReport } = await import('./node-report.ts');
+    return nodeReport(replica, parts, profileMs);
+  });
+}

@@ -1,0 +1,177 @@
+// The stream of events. It is read from the Raft log, so it can begin at any index that the log still has, on any node.
+//
+// Invariants
+//   EV1. Whoever has the event with the id N has been told of all changes up to the index N, or has been told to resync.
+//   EV2. Only entries are told that this node has applied. So whoever asks because of an event finds the change.
+//   EV3. Nothing is queued for a client. It has a place in the log, from which it goes on when it has taken its last event.
+//   EV4. While nobody listens, there is no timer, and nothing is read.
+
+import { setTimeout as delay } from 'node:timers/promises';
+import type { AnswerOf } from '../../contract/index.ts';
+import { changesOf, type LocalReplica } from '../../engine/replica/index.ts';
+import { shownValue } from '../dtm/index.ts';
+import { jsonTextWithoutReservedWords } from '../http/answer.ts';
+import { Pacing } from '../http/pacing.ts';
+import { ApiError, type Call, type Handlers } from './call.ts';
+
+const CLIENTS_MAX = 200;
+/** So that one viewer cannot take all places. It does not hold for admins. */
+const CLIENTS_PER_ACTOR_MAX = 50;
+const ROUND_MS = 250;
+const HEARTBEAT_MS = 10_000;
+/** Of one event. */
+const ENTRIES_MAX = 500;
+const ENTRY_BYTES_MAX = 512 * 1024;
+/** Whoever is further behind is quicker to read the state again. */
+const LAG_ENTRIES_MAX = 100_000;
+
+/** The text is empty if nothing of interest has happened up to the index. */
+interface Told {
+  readonly index: number;
+  readonly text: string;
+}
+
+export function eventHandlers() {
+  const rounds = new Rounds();
+  const clients = new Set<Call>();
+  return {
+    'GET /v1/events': (input, call) => {
+      const after = lastEventId(call) ?? input.after ?? call.replica.store.appliedIndex;
+      if (call.parts.health.draining) throw new ApiError('DRAINING', 'the node is stopping');
+      if (clients.size >= CLIENTS_MAX) {
+        throw new ApiError('OVERLOADED', `a node sends events to at most ${CLIENTS_MAX} clients`);
+      }
+      const own = [...clients].filter(({ actor }) => actor.name === call.actor.name);
+      if (own.length >= CLIENTS_PER_ACTOR_MAX && !call.may('cluster:admin')) {
+        throw new ApiError(
+          'OVERLOADED',
+          `a node sends at most ${CLIENTS_PER_ACTOR_MAX} streams of events to one actor`,
+        );
+      }
+      clients.add(call);
+      return {
+        // Otherwise nginx holds events back.
+        headers: { 'x-accel-buffering': 'no' },
+        pieces: events(rounds, call, after),
+        close: () => {
+          clients.delete(call);
+        },
+      };
+    },
+  } satisfies Partial<Handlers>;
+}
+
+function lastEventId({ request }: Call): number | undefined {
+  const id = String(request.arrival.headers['last-event-id'] ?? '');
+  if (id === '') return undefined;
+  if (/^\d{1,15}$/.test(id)) return Number(id);
+  throw new ApiError(
+    'BAD_REQUEST',
+    `the header Last-Event-ID must be the id of an event, got ${shownValue(id)}`,
+  );
+}
+
+async function* events(rounds: Rounds, call: Call, after: number): AsyncGenerator<string, void> {
+  const { replica, request } = call;
+  const { health } = call.parts;
+  const goesOn = (): boolean => !health.draining && !request.isGone() && call.stillStands();
+  let index = after;
+  let toldCluster = '';
+  let beatMs = performance.now();
+  while (goesOn()) {
+    const { leaderId = null, term } = replica.raft.leadership();
+    const { voters, learners } = replica.store.apply.configuration;
+    const cluster = { leaderId, term, voters, learners };
+    if (JSON.stringify(cluster) !== toldCluster)
+      yield tell({ kind: 'cluster', index, ...cluster }).text;
+    toldCluster = JSON.stringify(cluster);
+    const round = await rounds.next(replica, health.drainSignal);
+    while (goesOn()) {
+      const told = await round.after(index);
+      if (told === undefined) break;
+      index = told.index;
+      if (told.text !== '') yield told.text;
+    }
+    if (performance.now() - beatMs < HEARTBEAT_MS) continue;
+    beatMs = performance.now();
+    yield tell({ kind: 'heartbeat', index }).text;
+  }
+}
+
+function tell(event: AnswerOf<'GET /v1/events'>): Told {
+  const { index, kind } = event;
+  return {
+    index,
+    text: `id: ${index}\nevent: ${kind}\ndata: ${jsonTextWithoutReservedWords(event)}\n\n`,
+  };
+}
+
+class Rounds {
+  #next: Promise<Round> | undefined;
+
+  /** All who wait get the same one. The signal cuts the wait short. */
+  next(replica: LocalReplica, signal: AbortSignal): Promise<Round> {
+    const begin = (): Round => {
+      this.#next = undefined;
+      return new Round(replica);
+    };
+    this.#next ??= delay(ROUND_MS, undefined, { signal }).then(begin, begin);
+    return this.#next;
+  }
+}
+
+/** Brings its clients to the same index. So they are at the same place in the next round, and share what is read for them. */
+class Round {
+  readonly #replica: LocalReplica;
+  readonly #endIndex: number;
+  readonly #reading = new Map<number, Promise<Told>>();
+  readonly #pacing = new Pacing();
+  #lastRead: Promise<unknown> = Promise.resolve();
+
+  constructor(replica: LocalReplica) {
+    this.#replica = replica;
+    // Behind the durable index, the files may still have entries that were taken back.
+    this.#endIndex = Math.min(replica.store.appliedIndex, replica.raft.durableIndex);
+  }
+
+  /** Undefined: this round has nothing more. */
+  async after(index: number): Promise<Told | undefined> {
+    if (index >= this.#endIndex) return (await this.#isForeign(index)) ? this.#resync() : undefined;
+    let reading = this.#reading.get(index);
+    if (reading === undefined) {
+      // One read at a time, however many clients catch up from different places.
+      reading = this.#lastRead
+        .then(() => this.#read(index))
+        .finally(() => this.#reading.delete(index));
+      this.#reading.set(index, reading);
+      this.#lastRead = reading;
+    }
+    return reading;
+  }
+
+  /** A client may come from a node that is ahead. But an index that nobody has committed is of another cluster. */
+  async #isForeign(index: number): Promise<boolean> {
+    const { store, coordinator } = this.#replica;
+    if (index <= store.appliedIndex) return false;
+    const read = await coordinator.readNewest(async () => index > store.appliedIndex);
+    return read.kind === 'value' && read.value;
+  }
+
+  async #read(after: number): Promise<Told> {
+    const { log, store } = this.#replica;
+    if (store.appliedIndex - after > LAG_ENTRIES_MAX) return this.#resync();
+    const to = Math.min(this.#endIndex, after + ENTRIES_MAX);
+    const entries = await log.read(after + 1, to + 1, ENTRY_BYTES_MAX);
+    const last = entries.at(-1);
+    if (last === undefined) return this.#resync();
+    await this.#pacing.breathe();
+    const { index, timeMs } = last;
+    const { transactions, collections } = changesOf(entries);
+    if (transactions.length + collections.length === 0) return { index, text: '' };
+    return tell({ kind: 'change', index, timeMs, transactions, collections });
+  }
+
+  #resync(): Told {
+    return tell({ kind: 'resync', index: this.#replica.store.appliedIndex });
+  }
+}

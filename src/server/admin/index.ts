@@ -1,0 +1,101 @@
+// The operator's API: a route for every endpoint of the contract.
+
+import { ENDPOINTS, type Endpoint, type EndpointName } from '../../contract/index.ts';
+import { jobHandlers } from '../../features/jobs/routes.ts';
+import { webhookHandlers } from '../../features/webhooks/routes.ts';
+import type { TopicRequests } from '../dtm/index.ts';
+import { type Answer, errorAnswer, streamAnswer, valueAnswer } from '../http/answer.ts';
+import { PartedText } from '../http/long-json.ts';
+import type { Method, Route } from '../http/route.ts';
+import type { Stream } from '../http/stream.ts';
+import { ERROR_CODES, InvalidRequestError } from '../listener/errors.ts';
+import { auditHandlers } from './audit.ts';
+import { ApiError, Call, type Handlers, type V1Parts } from './call.ts';
+import { certificatesHandlers } from './certificates.ts';
+import { clusterHandlers } from './cluster.ts';
+import { debuggingHandlers } from './debugging.ts';
+import { egressHandlers } from './egress.ts';
+import { eventHandlers } from './events.ts';
+import { checkedInput } from './input.ts';
+import { loginHandlers } from './logins.ts';
+import { openApiHandlers } from './openapi.ts';
+import { overviewHandlers } from './overview.ts';
+import { repairHandlers } from './repairs.ts';
+import { rescueHandlers } from './rescue.ts';
+import { settingsHandlers } from './settings.ts';
+import { targetHandlers } from './targets.ts';
+import { tokenHandlers } from './tokens.ts';
+import { topicHandlers } from './topics.ts';
+import { transactionHandlers } from './transactions.ts';
+
+export type { V1Parts } from './call.ts';
+
+const HELD_LENGTH_MIN = 65_536;
+const RETRY_MS = 1_000;
+
+export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[] {
+  const handlers: Handlers = {
+    ...loginHandlers(),
+    ...tokenHandlers,
+    ...webhookHandlers,
+    ...auditHandlers,
+    ...clusterHandlers(),
+    ...transactionHandlers(),
+    ...overviewHandlers(),
+    ...eventHandlers(),
+    ...topicHandlers(topics),
+    ...openApiHandlers,
+    ...rescueHandlers,
+    ...egressHandlers,
+    ...certificatesHandlers,
+    ...debuggingHandlers(),
+    ...jobHandlers(),
+    ...repairHandlers(),
+    ...settingsHandlers,
+    ...targetHandlers,
+  };
+  return (Object.keys(ENDPOINTS) as EndpointName[]).map((name) => {
+    const [method, path] = name.split(' ') as [Method, string];
+    const handle: (input: never, call: Call) => unknown = handlers[name];
+    const { stream, isProbe = false }: Endpoint = ENDPOINTS[name];
+    return {
+      method,
+      path: path.replace(/\{\w+\}/, ':segment'),
+      api: path.split('/')[2] ?? '',
+      // Operators are needed most when a node is overloaded.
+      lane: 'progress',
+      standalone: isProbe,
+      isProbe,
+      handle: async (request) => {
+        const call = new Call(parts, request);
+        const { headers } = call;
+        try {
+          const input = checkedInput(name, ENDPOINTS[name], request);
+          const value = await handle(input as never, call);
+          return stream === undefined
+            ? { ...heldAnswer(value), headers }
+            : streamAnswer(stream, value as Stream);
+        } catch (error) {
+          if (error instanceof InvalidRequestError)
+            return errorAnswer('BAD_REQUEST', error.message);
+          if (error instanceof ApiError) return { ...refusal(error), headers };
+          throw error;
+        }
+      },
+    };
+  });
+}
+
+function refusal({ code, message, details, retryAfterMs: wantedMs }: ApiError): Answer {
+  const retryAfterMs = wantedMs ?? (ERROR_CODES[code].http === 503 ? RETRY_MS : undefined);
+  return errorAnswer(code, message, { details, retryAfterMs });
+}
+
+/** A long answer is given as parts, because then it counts as in flight until its client has taken it. */
+function heldAnswer(value: unknown): Answer {
+  const answer = valueAnswer(value);
+  if (typeof answer.body !== 'string' || answer.body.length < HELD_LENGTH_MIN) return answer;
+  const body = new PartedText();
+  body.add(answer.body);
+  return { ...answer, body };
+}

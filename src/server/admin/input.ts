@@ -1,0 +1,128 @@
+// The input of an endpoint: gathered from the path, the query and the body, and checked by its schema.
+
+import { z } from 'zod';
+import type { Endpoint } from '../../contract/index.ts';
+import { shownValue } from '../dtm/index.ts';
+import { parseJson } from '../dtm/json-body.ts';
+import type { ApiRequest } from '../http/route.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+import { ApiError } from './call.ts';
+
+const JSON_LIMITS = { depthMax: 16, valuesMax: 2_000 };
+
+/** `name`: the method and the path. @throws ApiError */
+export function checkedInput(
+  name: string,
+  { input, takesQuery = false }: Endpoint,
+  request: ApiRequest,
+): unknown {
+  const { parameters, segment } = request;
+  const isPost = name.startsWith('POST');
+  const [stray] = isPost && !takesQuery ? parameters.names() : [];
+  if (stray !== undefined) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      `a POST takes its input as JSON in the body, but the query has ${shownValue(stray)}`,
+    );
+  }
+  if (!takesQuery) refuseUnread(request, isPost);
+  const texts = new Map(parameters.names().map((key) => [key, parameters.text(key)]));
+  const body = isPost ? bodyOf(request) : {};
+  for (const [key, value] of takesQuery ? Object.entries(body) : []) {
+    if (typeof value === 'string') texts.set(key, value);
+    else texts.delete(key);
+  }
+  const named = /\{(\w+)\}/.exec(name)?.[1];
+  if (named !== undefined) texts.set(named, segment);
+  const given = {
+    ...body,
+    ...Object.fromEntries([...texts].map(([key, text]) => [key, typed(text, input.shape[key])])),
+  };
+  const { data, error } = input.safeParse(given, { reportInput: true });
+  const issue = error?.issues[0];
+  if (issue !== undefined) throw new ApiError('BAD_REQUEST', complaint(issue, input));
+  return data;
+}
+
+/** What would be passed over may be a `dryRun`, or a part of a filter. The changes that 0.5 had take neither. */
+function refuseUnread({ parameters, arrival: { headers } }: ApiRequest, isPost: boolean): void {
+  const hasBody = Number(headers['content-length']) > 0 || 'transfer-encoding' in headers;
+  if (hasBody && !isPost) {
+    throw new ApiError('BAD_REQUEST', 'only a POST has a body; give these fields in the query');
+  }
+  const repeated = parameters.names().find((key) => parameters.isRepeated(key));
+  if (repeated === undefined) return;
+  throw new ApiError(
+    'BAD_REQUEST',
+    `the query must have ${shownValue(repeated)} only once; a list is separated by commas`,
+  );
+}
+
+function bodyOf(request: ApiRequest): object {
+  let body: unknown;
+  try {
+    const text = request.text().trim();
+    body = text === '' ? {} : parseJson(text, JSON_LIMITS);
+  } catch (error) {
+    throw error instanceof InvalidRequestError ? new ApiError('BAD_REQUEST', error.message) : error;
+  }
+  if (namesPrototype(body)) throw new ApiError('BAD_REQUEST', 'no key may be __proto__');
+  if (typeof body === 'object' && body !== null && !Array.isArray(body)) return body;
+  throw new ApiError('BAD_REQUEST', `the body must be a JSON object, got ${shownValue(body)}`);
+}
+
+/** A schema would leave this key out without a word, and the request would seem to have been carried out. */
+function namesPrototype(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  return Object.hasOwn(value, '__proto__') || Object.values(value).some(namesPrototype);
+}
+
+/** A URL has only texts, and lists are separated by commas. What does not fit is left for the schema to refuse. */
+function typed(text: string, schema: unknown): unknown {
+  if (schema instanceof z.ZodOptional || schema instanceof z.ZodDefault)
+    return typed(text, schema.unwrap());
+  if (schema instanceof z.ZodArray)
+    return text.split(',').map((item) => typed(item, schema.element));
+  if (schema instanceof z.ZodNumber && /^-?\d{1,15}(\.\d+)?$/.test(text)) return Number(text);
+  if (schema instanceof z.ZodBoolean && /^(true|false)$/.test(text)) return text === 'true';
+  return text;
+}
+
+function complaint(issue: z.core.$ZodIssue, input: z.ZodObject): string {
+  const field = issue.path.join('.').slice(0, 120);
+  if (issue.code === 'unrecognized_keys') {
+    const unknown = `there is no field ${shownValue(issue.keys[0])}`;
+    if (field !== '') return `${unknown} in ${field}`;
+    return `${unknown}; this endpoint takes ${Object.keys(input.shape).join(', ') || 'none'}`;
+  }
+  if (field === '') return issue.message;
+  if (issue.input === undefined) return `${field} is missing, and ${demand(issue)}`;
+  return `${field} ${demand(issue)}, got ${shownValue(issue.input)}`;
+}
+
+const UNITS: Readonly<Record<string, string>> = {
+  string: ' characters long',
+  array: ' items long',
+};
+const TYPES: Readonly<Record<string, string>> = {
+  int: 'an integer',
+  boolean: 'true or false',
+  array: 'an array',
+  object: 'an object',
+  record: 'an object',
+};
+
+/** A refinement words its own message, which begins with "must". */
+function demand(issue: z.core.$ZodIssue): string {
+  if (issue.message.startsWith('must')) return issue.message;
+  if (issue.code === 'invalid_type')
+    return `must be ${TYPES[issue.expected] ?? `a ${issue.expected}`}`;
+  if (issue.code === 'invalid_value') return `must be one of ${issue.values.join(', ')}`;
+  if (issue.code === 'too_big')
+    return `must be at most ${issue.maximum}${UNITS[issue.origin] ?? ''}`;
+  if (issue.code === 'too_small') {
+    if (issue.origin in UNITS && issue.minimum === 1) return 'must not be empty';
+    return `must be ${issue.inclusive === false ? 'more than' : 'at least'} ${issue.minimum}${UNITS[issue.origin] ?? ''}`;
+  }
+  return 'must have the form that /v1/openapi.json describes';
+}

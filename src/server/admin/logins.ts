@@ -1,0 +1,165 @@
+// Logs browsers in and out, and tells a client who it is (docs/security.md).
+
+import { networkOf } from '../../base/ip.ts';
+import { Buckets } from '../../base/token-buckets.ts';
+import type { AnswerOf } from '../../contract/index.ts';
+import { type Actor, LOGINS, type Login, may, PERMISSIONS } from '../../engine/machine/index.ts';
+import {
+  actorAt,
+  cookieOf,
+  derived,
+  hashOf,
+  newSecret,
+  type Refusal,
+  secretOfCookie,
+} from '../access/index.ts';
+import { ApiError, type Call, type Handlers } from './call.ts';
+
+/** How long a person may take at the identity provider. */
+const OIDC_MS = 10 * 60_000;
+/** Of one actor, because each is a write on every node. By OIDC also of one address, because each asks the provider. */
+const LOGINS_PER_MINUTE = 60;
+
+export function loginHandlers() {
+  const rate = new Buckets(LOGINS_PER_MINUTE, 60_000);
+  return {
+    'GET /v1/whoami': (_input, { actor, request }) =>
+      shown(
+        actor,
+        actor.loginHash === undefined ? undefined : secretOfCookie(request.arrival, 'login'),
+      ),
+
+    'GET /v1/login': (_input, { parts, request }) => {
+      const { profile, oidcClientId } = parts.settings.current.security;
+      const has = {
+        local: parts.gate.identities.isLocal(request.arrival),
+        token: true,
+        oidc: oidcClientId !== '',
+      };
+      return { profile, ways: (['local', 'token', 'oidc'] as const).filter((way) => has[way]) };
+    },
+
+    'POST /v1/login': async (_input, call) => {
+      const { actor, parts, request } = call;
+      // A cookie must not renew itself, and nothing would end the login of a machine or a certificate.
+      if (request.arrival.headers.authorization === undefined) {
+        throw new ApiError(
+          'BAD_REQUEST',
+          'a login needs a token or a JWT in the header Authorization',
+        );
+      }
+      const found = await parts.gate.identities.required(request.arrival, actor.address, false);
+      if ('code' in found) throw errorOf(found);
+      return logIn(actor, found.grounds, call, rate);
+    },
+
+    'POST /v1/login/oidc': async (_input, call) => {
+      const secret = newSecret();
+      const url = await withOidc(call).jwts.loginUrl(secret);
+      if (typeof url !== 'string') throw errorOf(url);
+      call.headers['set-cookie'] = cookieOf(call.request.arrival, 'oidc', secret, OIDC_MS);
+      return { url };
+    },
+
+    'POST /v1/login/oidc/finish': async (input, call) => {
+      const identities = withOidc(call);
+      const { address } = call.actor;
+      count(rate, networkOf(address));
+      const secret = secretOfCookie(call.request.arrival, 'oidc');
+      const found = await identities.attempt(address, () =>
+        identities.jwts.finishLogin(secret, input),
+      );
+      if ('code' in found) throw errorOf(found);
+      return logIn(actorAt(address, found), found.grounds, call, rate);
+    },
+
+    'POST /v1/logout': async (_input, call) => {
+      const { actor, parts, request } = call;
+      // The browser forgets its cookie even if no majority can be told.
+      call.headers['set-cookie'] = cookieOf(request.arrival, 'login', '', 0);
+      if (actor.loginHash === undefined) return { index: null };
+      const { index } = await call.direct('logOut', null);
+      parts.gate.witness.saw(actor, { action: 'login.end', subject: actor.name });
+      return { index };
+    },
+
+    'GET /v1/logins': async (_input, call) => {
+      const logins = await call.read((state) => LOGINS.all(state));
+      const current = logins.filter(({ expiresAtMs }) => expiresAtMs > Date.now());
+      return { logins: current.map((login) => shownLogin(login, call)) };
+    },
+
+    'POST /v1/logins/{id}/revoke': async ({ id, reason, dryRun }, call) => {
+      const found = await call.read((state) => LOGINS.all(state).find((one) => idOf(one) === id));
+      if (found === undefined) throw new ApiError('NO_SUCH_THING', `there is no login ${id}`);
+      const login = shownLogin(found, call);
+      if (dryRun) return { login, index: null };
+      const { index } = await call.direct('revokeLogin', { loginHash: found.loginHash }, reason);
+      return { login, index };
+    },
+  } satisfies Partial<Handlers>;
+}
+
+function idOf({ loginHash }: Login): string {
+  return hashOf(loginHash).slice(0, 16);
+}
+
+function shownLogin(login: Login, { parts }: Call): AnswerOf<'GET /v1/logins'>['logins'][number] {
+  const { method, name, address, expiresAtMs } = login;
+  const roles = parts.gate.identities.credentials.rolesOfLogin(login);
+  return { id: idOf(login), method, name, roles, address, expiresAtMs };
+}
+
+function errorOf({ code, message, retryAfterMs }: Refusal): ApiError {
+  return new ApiError(code, message, {}, retryAfterMs);
+}
+
+function count(rate: Buckets, client: string): void {
+  const waitMs = rate.take(client, performance.now());
+  if (waitMs > 0)
+    throw new ApiError(
+      'RATE_LIMITED',
+      `a client may log in ${LOGINS_PER_MINUTE} times a minute`,
+      {},
+      waitMs,
+    );
+}
+
+function withOidc({ parts }: Call) {
+  if (parts.settings.current.security.oidcClientId !== '') return parts.gate.identities;
+  throw new ApiError(
+    'NOT_POSSIBLE',
+    'there is no login by OIDC, because security.oidcClientId is not set',
+  );
+}
+
+async function logIn(
+  actor: Actor,
+  grounds: Login['grounds'],
+  call: Call,
+  rate: Buckets,
+): Promise<AnswerOf<'POST /v1/login'>> {
+  const { method, name, roles, expiresAtMs: endMs = Number.POSITIVE_INFINITY } = actor;
+  if (roles.length === 0)
+    throw new ApiError('FORBIDDEN', `security.jwtRoles gives ${name} no role`);
+  count(rate, `${method} ${name}`);
+  const secret = newSecret();
+  const nowMs = Date.now();
+  const expiresAtMs = Math.min(endMs, nowMs + call.parts.settings.current.security.loginMs);
+  const given = await call.replica.directives.give(
+    'logIn',
+    { loginHash: hashOf(secret), expiresAtMs, grounds },
+    { actor },
+  );
+  if (given.kind === 'failed') throw errorOf(given);
+  call.parts.gate.witness.saw(actor, { action: 'login.begin', subject: name });
+  call.headers['set-cookie'] = cookieOf(call.request.arrival, 'login', secret, expiresAtMs - nowMs);
+  return shown({ ...actor, expiresAtMs }, secret);
+}
+
+function shown(actor: Actor, cookie: string | undefined): AnswerOf<'GET /v1/whoami'> {
+  const { method, name, roles, address, gidPrefix = null, expiresAtMs = null } = actor;
+  const permissions = PERMISSIONS.filter((permission) => may(actor, permission));
+  const csrf = cookie === undefined ? null : derived(cookie, 'csrf');
+  return { actor: { method, name, roles, address }, permissions, gidPrefix, expiresAtMs, csrf };
+}

@@ -1,0 +1,150 @@
+// What one node puts into a debug bundle.
+//
+// Invariant: it is the same whoever asks, and has no secret and no payload. So facts of the process are named one by
+// one: its environment, its command line and Node's own report would have secrets.
+
+import { statfs } from 'node:fs/promises';
+import os from 'node:os';
+import { setTimeout as delay } from 'node:timers/promises';
+import { getHeapStatistics } from 'node:v8';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+import type { LoadedConfig } from '../config/index.ts';
+import { processLimits } from '../listener/open-files.ts';
+import { type NodeLog, withBareUrls } from '../logging/logger.ts';
+import type { Metrics } from '../metrics/index.ts';
+import type { V1Parts } from './call.ts';
+import { settingsView } from './settings.ts';
+
+export interface ReportParts extends Pick<V1Parts, 'status' | 'health' | 'settings' | 'version'> {
+  readonly logger: NodeLog;
+  readonly metrics: Metrics;
+  readonly origins: LoadedConfig['origins'] | undefined;
+}
+
+/** A disk that hangs may be why the bundle is taken. */
+const DISK_MS_MAX = 3_000;
+const SAMPLE_EVERY_US = 2_000;
+const PROFILE_LENGTH_MAX = 8_000_000;
+
+const profiled = new WeakSet<LocalReplica>();
+
+export async function nodeReport(
+  replica: LocalReplica,
+  parts: ReportParts,
+  profileMs: number | undefined,
+) {
+  const { health, logger, version } = parts;
+  const missing: { part: string; problem: string }[] = [];
+  const lacking = (part: string) => (error: unknown) => {
+    missing.push({ part, problem: error instanceof Error ? error.message : String(error) });
+    return null;
+  };
+  const [disk, metrics] = await Promise.all([
+    diskFacts(parts.settings.started.node.dataDir).catch(lacking('disk')),
+    parts.metrics.text().catch(lacking('metrics')),
+  ]);
+  return {
+    version,
+    status: statusFacts(parts),
+    health: Object.fromEntries(health.readiness().map(({ name, ok }) => [name, ok])),
+    settings: settingsFacts(replica, parts),
+    process: processFacts(),
+    disk,
+    metrics,
+    lines: logger.recent.last(),
+    profile:
+      profileMs === undefined
+        ? null
+        : await cpuProfile(replica, profileMs, health.drainSignal).catch(lacking('profile')),
+    missing,
+  };
+}
+
+function statusFacts({ status, logger }: ReportParts) {
+  return {
+    raft: status.raft(),
+    leaderMissingMs: status.leaderMissingMs(),
+    peers: status.peers(),
+    log: status.log(),
+    store: status.store(),
+    operations: status.operations(),
+    scheduler: status.scheduler(),
+    targets: status.targets(),
+    logLevels: logger.levels.describe(),
+  };
+}
+
+function settingsFacts(replica: LocalReplica, parts: ReportParts) {
+  return Object.fromEntries(
+    settingsView(replica, parts.settings.current).settings.map(({ name, value, source }) => [
+      name,
+      {
+        value: typeof value === 'string' ? withBareUrls(value) : value,
+        source: source === 'cluster' ? source : (parts.origins?.get(name) ?? source),
+      },
+    ]),
+  );
+}
+
+function processFacts() {
+  return {
+    time: new Date().toISOString(),
+    pid: process.pid,
+    uptimeSeconds: process.uptime(),
+    versions: process.versions,
+    memory: process.memoryUsage(),
+    memoryBytesMax: process.constrainedMemory(),
+    heap: getHeapStatistics(),
+    usage: process.resourceUsage(),
+    limits: processLimits(),
+    machine: {
+      hostname: os.hostname(),
+      system: `${os.type()} ${os.release()} ${os.arch()}`,
+      processors: os.availableParallelism(),
+      load: os.loadavg(),
+      memoryBytes: os.totalmem(),
+      freeMemoryBytes: os.freemem(),
+    },
+  };
+}
+
+async function diskFacts(directory: string) {
+  const found = await Promise.race([
+    statfs(directory),
+    delay(DISK_MS_MAX, undefined, { ref: false }),
+  ]);
+  if (found === undefined) throw new Error(`the disk did not answer within ${DISK_MS_MAX} ms`);
+  const { type, bsize, blocks, bavail, ffree } = found;
+  return {
+    directory,
+    fileSystemType: `0x${type.toString(16)}`,
+    bytes: blocks * bsize,
+    freeBytes: bavail * bsize,
+    freeInodes: ffree,
+  };
+}
+
+/** It has names of functions and files, and no values. The session is within the process, and opens no port. */
+async function cpuProfile(
+  replica: LocalReplica,
+  forMs: number,
+  signal: AbortSignal,
+): Promise<string> {
+  const { Session } = await import('node:inspector/promises');
+  if (profiled.has(replica)) throw new Error('another profile is being taken');
+  const session = new Session();
+  session.connect();
+  profiled.add(replica);
+  try {
+    await session.post('Profiler.enable');
+    await session.post('Profiler.setSamplingInterval', { interval: SAMPLE_EVERY_US });
+    await session.post('Profiler.start');
+    await delay(forMs, undefined, { signal });
+    const text = JSON.stringify((await session.post('Profiler.stop')).profile);
+    if (text.length > PROFILE_LENGTH_MAX) throw new Error('it is too large; take a shorter one');
+    return text;
+  } finally {
+    profiled.delete(replica);
+    session.disconnect();
+  }
+}

@@ -1,0 +1,132 @@
+// Serves what is stuck, and the state of the whole cluster at a glance.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import type { Circumstances, Count } from '../../engine/queries/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+import { ApiError, type Handlers } from './call.ts';
+
+type Overview = AnswerOf<'GET /v1/overview'>;
+
+const OVERVIEW_GROUPS = 10;
+const MEAN_SECONDS = 5;
+
+export function overviewHandlers() {
+  // It asks all members, so those who come at once share one.
+  let making: Promise<Overview> | undefined;
+  return {
+    'GET /v1/stuck': async ({ limit }, call) => {
+      const { insight } = call.replica;
+      const count = await call.read(() => insight.count());
+      const now = insight.circumstances();
+      return {
+        ...stuckView(count, now, limit),
+        complete: count.isComplete,
+        nowMs: now.nowMs,
+        index: count.index,
+      };
+    },
+
+    'GET /v1/overview': (_input, { replica, parts }) => {
+      making ??= overview(replica, parts.settings.current.raft.electionTimeoutMs).finally(() => {
+        making = undefined;
+      });
+      return making;
+    },
+  } satisfies Partial<Handlers>;
+}
+
+async function overview(replica: LocalReplica, timeoutMs: number): Promise<Overview> {
+  const { members, insight, coordinator, store } = replica;
+  const [confirmed, description] = await Promise.all([
+    members.configuration(timeoutMs),
+    members.describe(),
+  ]);
+  const stale = confirmed === undefined;
+  const read = await coordinator.readHere(() => insight.count());
+  if (read.kind === 'refused') throw new ApiError(read.code, read.message);
+  const count = read.value;
+  const now = insight.circumstances();
+  const { nowMs } = now;
+  const { prepared, submitted, aborting } = count.byStatus;
+  const history = insight.history(nowMs);
+  const recent = history.slice(-MEAN_SECONDS);
+  const mean = (name: keyof Overview['perSecond']): number =>
+    recent.reduce((sum, second) => sum + second[name], 0) / Math.max(1, recent.length);
+  return {
+    nodeId: replica.identity.nodeId,
+    nowMs,
+    index: store.appliedIndex,
+    stale,
+    cluster: clusterView(replica, description, stale),
+    complete: count.isComplete,
+    unfinished: {
+      count: prepared + submitted + aborting,
+      prepared,
+      submitted,
+      aborting,
+      oldestAgeMs: ageOf(count.oldestMs, nowMs),
+    },
+    stuck: stuckView(count, now, OVERVIEW_GROUPS),
+    perSecond: { begun: mean('begun'), succeeded: mean('succeeded'), failed: mean('failed') },
+    history,
+  };
+}
+
+function clusterView(
+  { raft, quarantine, log, identity }: LocalReplica,
+  { members, leaderId, clusterVersion, tolerance }: Omit<AnswerOf<'GET /v1/members'>, 'clusterId'>,
+  isStale: boolean,
+): Overview['cluster'] {
+  const { term, clockSuspect } = raft.status();
+  const self = `node ${identity.nodeId}`;
+  const problems = [
+    isStale && `${self} reaches no leader that has a majority`,
+    quarantine.isActive && 'the cluster is in quarantine',
+    ...members.map(({ id, state }) => state !== 'well' && `node ${id} is ${state}`),
+    !log.admissionOpen() && `${self} has no room on its disk for new transactions`,
+    clockSuspect && `the clock of ${self} differs from that of the cluster`,
+  ].filter((problem) => problem !== false);
+  const working = problems.length === 0 ? 'well' : 'degraded';
+  return {
+    health: isStale || quarantine.isActive ? 'unavailable' : working,
+    problems,
+    leaderId: leaderId ?? null,
+    term,
+    clusterVersion,
+    tolerance,
+    quarantined: quarantine.isActive,
+    members: members.map(({ id, role, state, appliedIndex = null }) => ({
+      id,
+      role,
+      state,
+      appliedIndex,
+    })),
+  };
+}
+
+function stuckView(
+  count: Count,
+  { nowMs, holdOf }: Circumstances,
+  limit: number,
+): Overview['stuck'] {
+  return {
+    count: count.stuckCount,
+    oldestAgeMs: ageOf(count.oldestStuckMs, nowMs),
+    groupCount: count.groups.length,
+    groups: count.groups.slice(0, limit).map(({ target, samples, nextTryMs, ...group }) => {
+      const hold = holdOf(target)?.kind ?? null;
+      return {
+        target: target || null,
+        ...group,
+        hold,
+        oldestAgeMs: ageOf(samples[0]?.createdMs ?? nowMs, nowMs) ?? 0,
+        nextTryMs: hold === null ? (nextTryMs ?? null) : null,
+        sampleGids: samples.map(({ gid }) => gid),
+      };
+    }),
+  };
+}
+
+function ageOf(createdMs: number, nowMs: number): number | null {
+  return Number.isFinite(createdMs) ? Math.max(0, Math.round(nowMs - createdMs)) : null;
+}

@@ -1,0 +1,39 @@
+// What this node has lately shown in dry runs. So a request that names no hash is still bound to its operator's preview.
+
+import { createHash } from 'node:crypto';
+import type { Actor } from '../../engine/machine/index.ts';
+
+const KEPT_MS = 15 * 60_000;
+
+/** The same for the dry run and the real request of one operator. */
+export function previewKey({ method, name }: Actor, request: object): string {
+  return createHash('sha256')
+    .update(JSON.stringify([method, name, request]))
+    .digest('hex');
+}
+
+export class Previews<T> {
+  readonly #countMax: number;
+  /** The oldest first. */
+  readonly #kept = new Map<string, { readonly preview: T; readonly untilMs: number }>();
+
+  constructor(countMax: number) {
+    this.#countMax = countMax;
+  }
+
+  get(key: string): T | undefined {
+    const kept = this.#kept.get(key);
+    return kept !== undefined && performance.now() < kept.untilMs ? kept.preview : undefined;
+  }
+
+  set(key: string, preview: T): void {
+    this.#kept.delete(key);
+    this.#kept.set(key, { preview, untilMs: performance.now() + KEPT_MS });
+    const [oldest = key] = this.#kept.keys();
+    if (this.#kept.size > this.#countMax) this.#kept.delete(oldest);
+  }
+
+  delete(key: string): void {
+    this.#kept.delete(key);
+  }
+}

@@ -1,0 +1,173 @@
+// Repairs of one transaction. A dry run plans on the newest state of this node what the leader plans again when it is meant.
+
+import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
+import {
+  INTEGRITY_VERSION,
+  type Occasion,
+  objectionToDiscard,
+  planMismatch,
+  planRepair,
+  possibleRepairs,
+  type RepairRequest,
+  repairReport,
+} from '../../engine/machine/index.ts';
+import { findRemains } from '../../engine/queries/index.ts';
+import { readTransaction } from '../../engine/store/index.ts';
+import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
+import { checkCorrection, lostRegistration, shownValue } from '../dtm/index.ts';
+import { inputLimits } from '../dtm/input-defaults.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+import { ApiError, type Call, type Handlers } from './call.ts';
+import { Previews, previewKey } from './previews.ts';
+
+const PREVIEWS_MAX = 1_000;
+
+export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_MAX))) =>
+  ({
+    'GET /v1/transactions/{gid}/repairs': async ({ gid }, call) => {
+      const stored = await find(gid, call);
+      return {
+        gid,
+        actions: possibleRepairs(stored, occasionOf(call)),
+        repairs: shownRepairs(stored),
+      };
+    },
+    'POST /v1/transactions/{gid}/discard': discard,
+    'POST /v1/transactions/{gid}/retry': (input, call) =>
+      repair({ ...input, action: 'retry' }, call),
+    'POST /v1/transactions/{gid}/abort': (input, call) =>
+      repair({ ...input, action: 'abort' }, call),
+    'POST /v1/transactions/{gid}/force-stop': (input, call) =>
+      repair({ ...input, action: 'force-stop' }, call),
+    'POST /v1/transactions/{gid}/resolve-branch': (input, call) =>
+      repair({ ...input, action: 'resolve-branch' }, call),
+    'POST /v1/transactions/{gid}/release': (input, call) =>
+      repair({ ...input, action: 'release' }, call),
+    'POST /v1/transactions/{gid}/reverse': (input, call) =>
+      repair({ ...input, action: 'reverse' }, call),
+    'POST /v1/transactions/{gid}/add-branch': ({ confirm, cancel, url, ...input }, call) => {
+      const registration = checked(() =>
+        lostRegistration(
+          { ...input, confirm, cancel, url },
+          call.parts.egress,
+          inputLimits(call.parts.settings.current),
+        ),
+      );
+      return repair({ ...input, registration, action: 'add-branch' }, call);
+    },
+    'POST /v1/transactions/{gid}/edit-branch': async (input, call) => {
+      const stored = await find(input.gid, call);
+      checked(() => checkCorrection(input, stored, inputLimits(call.parts.settings.current)));
+      const refusal =
+        input.url === undefined ? undefined : call.parts.egress.refusalOfText(input.url);
+      if (refusal !== undefined) throw new ApiError('BAD_REQUEST', `url ${refusal}`);
+      const answer = await repair({ ...input, action: 'edit-branch' }, call);
+      const old =
+        stored.definition.branches.find(
+          ({ branchId, op }) => branchId === input.branchId && op === input.op,
+        )?.url ?? '';
+      // The report of the directive has no URL. Whoever may correct one may also read it.
+      const [from, to] = [shownUrl(old), shownUrl(input.url ?? old)];
+      if (!answer.changed || from === to) return answer;
+      return { ...answer, summary: `${answer.summary} It calls ${to} in the place of ${from}.` };
+    },
+  }) satisfies Partial<Handlers>;
+
+function checked<T>(check: () => T): T {
+  try {
+    return check();
+  } catch (error) {
+    throw error instanceof InvalidRequestError ? new ApiError('BAD_REQUEST', error.message) : error;
+  }
+}
+
+type Asked = RepairRequest & {
+  readonly gid: string;
+  readonly reason?: string | undefined;
+  readonly planHash?: string | undefined;
+  readonly dryRun: boolean;
+};
+
+const OF_RESTORED: ReadonlySet<string> = new Set(['add-branch', 'reverse', 'release']);
+
+function repairing(previews: Previews<string>) {
+  return async (
+    { reason, dryRun, planHash: given, ...request }: Asked,
+    call: Call,
+  ): Promise<AnswerOf<'POST /v1/transactions/{gid}/retry'>> => {
+    const { gid, action } = request;
+    const hasVersion = () => call.replica.directives.isAtLeast(INTEGRITY_VERSION);
+    const isUpgraded = hasVersion() || (await call.read(hasVersion));
+    if (!isUpgraded && OF_RESTORED.has(action))
+      throw new ApiError(
+        'NOT_POSSIBLE',
+        `this needs cluster version ${INTEGRITY_VERSION}; finalize the upgrade first`,
+      );
+    const key = previewKey(call.actor, request);
+    if (dryRun) {
+      const report = await reportOf(request, call);
+      if (action !== 'retry') previews.set(key, report.planHash);
+      return { gid, action, ...report, index: null };
+    }
+    const planHash = given ?? previews.get(key);
+    // An older leader ignores the hash, so this node compares it first.
+    const mismatch =
+      isUpgraded || planHash === undefined
+        ? undefined
+        : planMismatch(await reportOf(request, call), planHash);
+    if (mismatch !== undefined) throw new ApiError(mismatch.code, mismatch.message);
+    const { answer, index } = await call.direct(
+      'repairTransaction',
+      { ...request, planHash },
+      reason,
+    );
+    previews.delete(key);
+    return { gid, action, ...answer, index };
+  };
+}
+
+async function reportOf(request: RepairRequest & { readonly gid: string }, call: Call) {
+  const stored = await find(request.gid, call);
+  const occasion = occasionOf(call);
+  const plan = planRepair(stored, request, occasion);
+  if (plan.kind === 'refused') throw new ApiError(plan.code, plan.message);
+  return repairReport(stored, request, plan, occasion);
+}
+
+async function discard(
+  { gid, reason, dryRun }: CheckedInputOf<'POST /v1/transactions/{gid}/discard'>,
+  call: Call,
+): Promise<AnswerOf<'POST /v1/transactions/{gid}/discard'>> {
+  const { store, directives } = call.replica;
+  const remains = { gid, keys: await call.read(() => findRemains(store.reader, gid)) };
+  const objection = objectionToDiscard(directives.state, remains);
+  if (objection?.kind === 'refused') throw new ApiError(objection.code, objection.message);
+  const index = dryRun ? null : (await call.direct('discardTransaction', remains, reason)).index;
+  return { gid, keyCount: remains.keys.length, index };
+}
+
+async function find(gid: string, call: Call): Promise<Transaction> {
+  const stored = await call.read(() =>
+    readTransaction(call.replica.store.reader, gid, 'withoutPayloads'),
+  );
+  if (stored === undefined)
+    throw new ApiError('NO_SUCH_THING', `there is no transaction ${shownValue(gid)}`);
+  return stored;
+}
+
+/** For a dry run. */
+export function occasionOf({ replica, actor }: Call): Occasion {
+  return {
+    state: { get: (key) => replica.directives.state.get(key) },
+    timeMs: replica.raft.logTimeNowMs(),
+    by: actor.name,
+    reason: '',
+  };
+}
+
+function shownRepairs({ definition, state }: Transaction) {
+  return (state.repairs ?? []).map(({ seq, action, atMs, by, reason, jobId = null, row = -1 }) => {
+    const { branchId = null, op = null } = definition.branches[row] ?? {};
+    return { seq, action, atMs, by, reason, jobId, branchId, op };
+  });
+}

@@ -1,0 +1,127 @@
+// Serves backups, shows a quarantine, and ends it (docs/operations/restore.md).
+//
+// Owns: the answers and the audit records. Does not own: what is done (engine/backup/rescue.ts).
+
+import type { Backup, Rescue } from '../../engine/backup/index.ts';
+import type { OperationOutcome } from '../../engine/operations/index.ts';
+import { safekeepingStatus } from '../../features/archive/index.ts';
+import { requestsOptionsOf } from '../dtm/input-defaults.ts';
+import { Pacing } from '../http/pacing.ts';
+import type { Stream } from '../http/stream.ts';
+import { ApiError, type Call, type Handlers, opened } from './call.ts';
+import { note } from './noted.ts';
+
+const PROGRESS_MS = 5_000;
+const SAVING = { action: 'backup.save', subject: 'cluster' };
+
+export const rescueHandlers = {
+  'GET /v1/backup': async ({ reason }, call) => {
+    const begun = await opened(call.parts.rescue()).backup();
+    if (begun.kind === 'refused') throw new ApiError(begun.code, begun.message);
+    const backup = begun.value;
+    try {
+      // The state is taken before this record is written, because a full disk might have no room for a newer one.
+      await note(call, { ...SAVING, outcome: 'begun', after: { index: backup.index } }, reason);
+    } catch (error) {
+      await backup.close();
+      throw error;
+    }
+    return backupStream(backup, call, reason);
+  },
+
+  'GET /v1/backup/status': (_input, call) =>
+    call.read(() => safekeepingStatus(call.replica, call.parts.settings.current)),
+
+  'GET /v1/quarantine': async ({ position, limit }, { parts }) => {
+    const pacing = new Pacing();
+    const read = await opened(parts.rescue()).report(position, limit, () => pacing.breathe());
+    if (read.kind === 'refused') throw new ApiError(read.code, read.message);
+    const { origin, nowMs, unfinished, nextPosition } = read.value;
+    return {
+      quarantined: origin?.isQuarantined === true,
+      origin: origin && {
+        clusterId: origin.clusterId,
+        index: origin.index,
+        time: new Date(origin.timeMs).toISOString(),
+      },
+      clusterTime: new Date(nowMs).toISOString(),
+      unfinished,
+      uncommittedGids: origin?.uncommitted === 'all' ? undefined : origin?.uncommitted,
+      nextPosition,
+    };
+  },
+
+  'POST /v1/quarantine/submit': async ({ gid, reason = '' }, call) => {
+    const { defaults } = requestsOptionsOf(call.parts.settings.current);
+    await carryOut(call, (rescue, timeoutMs) =>
+      rescue.submit(gid, defaults, timeoutMs, { actor: call.actor, reason }),
+    );
+    return { gid, status: 'submitted' };
+  },
+
+  'POST /v1/quarantine/abort': async ({ gid, reason = '' }, call) => {
+    await carryOut(call, (rescue, timeoutMs) =>
+      rescue.abort(gid, timeoutMs, { actor: call.actor, reason }),
+    );
+    return { gid, status: 'aborting' };
+  },
+
+  'POST /v1/quarantine/release': async ({ reason = '' }, call) => {
+    await carryOut(call, (rescue, timeoutMs) =>
+      rescue.release(timeoutMs, { actor: call.actor, reason }),
+    );
+    return { quarantined: false };
+  },
+} satisfies Partial<Handlers>;
+
+async function carryOut(
+  { parts }: Call,
+  operation: (rescue: Rescue, timeoutMs: number) => Promise<OperationOutcome | undefined>,
+): Promise<void> {
+  const { operationTimeoutMs } = parts.settings.current.api;
+  const outcome = await operation(opened(parts.rescue()), operationTimeoutMs);
+  if (outcome === undefined) return;
+  if (outcome.kind === 'refused') throw new ApiError(outcome.code, outcome.message);
+  if (outcome.kind === 'unknown') throw new ApiError('OUTCOME_UNKNOWN', outcome.message);
+  const { result } = outcome;
+  if (result.kind === 'success') return;
+  const code = result.kind === 'error' ? result.code : undefined;
+  throw new ApiError(
+    code === 'FORBIDDEN' || code === 'UNAUTHENTICATED' ? code : 'BAD_REQUEST',
+    result.message,
+  );
+}
+
+function backupStream(backup: Backup, call: Call, reason: string | undefined): Stream {
+  const { logger } = call.parts;
+  const { index } = backup;
+  let bytes = 0;
+  async function* paced(): AsyncGenerator<Uint8Array, void> {
+    const pacing = new Pacing();
+    for await (const piece of backup.pieces) {
+      yield piece;
+      bytes += piece.length;
+      await pacing.breathe();
+    }
+  }
+  const progress = setInterval(
+    () => logger.info({ index, bytes }, 'a backup is being sent'),
+    PROGRESS_MS,
+  );
+  return {
+    headers: { 'assent-backup-index': String(index) },
+    pieces: paced(),
+    close: async (wasSent) => {
+      clearInterval(progress);
+      await backup.close();
+      const after = { index, bytes };
+      if (wasSent) logger.info(after, 'a backup was sent');
+      else logger.warn(after, 'a backup was broken off');
+      await note(
+        call,
+        wasSent ? { ...SAVING, after } : { ...SAVING, after, outcome: 'failed' },
+        reason,
+      );
+    },
+  };
+}

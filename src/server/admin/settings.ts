@@ -1,0 +1,169 @@
+// Shows the settings, and checks a change before the cluster is told of it.
+
+import { addressText } from '../../base/addresses.ts';
+import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
+import {
+  lackForSettings,
+  PLATFORM_VERSION,
+  SETTINGS_HISTORY,
+  type SettingValues,
+  settingChanges,
+} from '../../engine/machine/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+import type { ReadableState } from '../../engine/state/index.ts';
+import { clusterVersionOf } from '../../raft/index.ts';
+import { configProblems } from '../config/checks.ts';
+import { type Config, SETTINGS } from '../config/schema.ts';
+import { parseSetting, type Setting, type SettingValue } from '../config/values.ts';
+import { shownValue } from '../dtm/index.ts';
+import { ApiError, type Call, type Handlers } from './call.ts';
+
+const NOTHING_SET: { readonly version: number; readonly values: SettingValues } = {
+  version: 0,
+  values: {},
+};
+
+export const settingsHandlers = {
+  'GET /v1/settings': (_input, { replica, parts }) => settingsView(replica, parts.settings.current),
+
+  'POST /v1/settings': (input, call) =>
+    change(input, call, (_state, before) => {
+      const values = new Map(Object.entries(before));
+      for (const [name, given] of Object.entries(input.values)) {
+        const setting = liveSetting(name);
+        if (given === null) {
+          values.delete(name);
+          continue;
+        }
+        const parsed = parseSetting(given, setting);
+        if (!parsed.ok) throw new ApiError('BAD_REQUEST', `${name} ${parsed.complaint}`);
+        values.set(name, plain(parsed.value));
+      }
+      return Object.fromEntries(values);
+    }),
+
+  'GET /v1/settings/history': (_input, call) =>
+    call.read((state) => {
+      const { first, last } = SETTINGS_HISTORY.bounds(state);
+      const versions = Array.from({ length: last - first + 1 }, (_, age) =>
+        SETTINGS_HISTORY.get(state, last - age),
+      )
+        .filter((one) => one !== undefined)
+        .map(({ version, timeMs, by, reason, changes }) => ({
+          version,
+          timeMs,
+          by,
+          reason,
+          changes,
+        }));
+      return { versions };
+    }),
+
+  'POST /v1/settings/rollback': (
+    { version, reason = `back to version ${version}`, ...rest },
+    call,
+  ) =>
+    change({ ...rest, reason }, call, (state) => {
+      const earlier = version === 0 ? NOTHING_SET : SETTINGS_HISTORY.get(state, version);
+      if (earlier !== undefined) return earlier.values;
+      const { first, last } = SETTINGS_HISTORY.bounds(state);
+      const kept = last === 0 ? '0' : `0, or from ${first} to ${last}`;
+      throw new ApiError('NO_SUCH_THING', `version must be ${kept}, got ${version}`);
+    }),
+} satisfies Partial<Handlers>;
+
+export function settingsView(replica: LocalReplica, config: Config): AnswerOf<'GET /v1/settings'> {
+  const { version, values } = SETTINGS_HISTORY.newest(replica.directives.state) ?? NOTHING_SET;
+  const settings = [...SETTINGS].map(([name, setting]) => {
+    const value = shown(valueAt(config, name), setting);
+    const fallback = shown(setting.default, setting);
+    const own = value === fallback ? 'default' : 'node';
+    const source = name in values ? 'cluster' : own;
+    const { isLive = false, description } = setting;
+    return { name, value, default: fallback, source, live: isLive, description } as const;
+  });
+  return { nodeId: replica.identity.nodeId, version, settings };
+}
+
+async function change(
+  { basedOn, reason, dryRun }: Omit<CheckedInputOf<'POST /v1/settings'>, 'values'>,
+  call: Call,
+  wanted: (state: ReadableState, before: SettingValues) => SettingValues,
+): Promise<AnswerOf<'POST /v1/settings'>> {
+  const { before, values } = await call.read((state) => {
+    const newest = SETTINGS_HISTORY.newest(state) ?? NOTHING_SET;
+    return { before: newest, values: wanted(state, newest.values) };
+  });
+  const { version } = before;
+  if (basedOn !== undefined && basedOn !== version) {
+    throw new ApiError(
+      'NOT_POSSIBLE',
+      `basedOn is ${basedOn}, but the settings have version ${version} by now`,
+    );
+  }
+  const problems = configProblems(call.parts.settings.with(values));
+  if (problems.length > 0) throw new ApiError('BAD_REQUEST', problems.join('; '));
+  const changes = settingChanges(before.values, values);
+  const lack = lackForSettings(call.actor, changes);
+  if (lack !== undefined) throw new ApiError('FORBIDDEN', lack);
+  requireKnownToAll(call.replica, changes);
+  const lockOut = await call.parts.gate.lockOutBy(
+    call.parts.settings.with(values),
+    call.request.arrival,
+  );
+  if (lockOut !== undefined) throw new ApiError('NOT_POSSIBLE', lockOut);
+  if (dryRun) return { version, changes, index: null };
+  const { answer, index } = await call.direct(
+    'changeSettings',
+    { basedOn: version, values },
+    reason,
+  );
+  return { version: answer, changes, index };
+}
+
+/** A leader of 0.7 would ignore these settings, and delete what is not archived. */
+function requireKnownToAll(
+  { store }: LocalReplica,
+  changes: readonly { readonly name: string }[],
+): void {
+  const early = changes.find(({ name }) => /^(archive|backup)\./.test(name));
+  if (early === undefined || clusterVersionOf(store.apply.configuration) >= PLATFORM_VERSION)
+    return;
+  throw new ApiError(
+    'NOT_POSSIBLE',
+    `${early.name} needs cluster version ${PLATFORM_VERSION}; upgrade all nodes, and then run "assent upgrade finalize"`,
+  );
+}
+
+function liveSetting(name: string): Setting {
+  const setting = SETTINGS.get(name);
+  if (setting?.isLive === true) return setting;
+  if (setting !== undefined) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      `${name} cannot be changed while a node runs; change it for each node, and restart the node`,
+    );
+  }
+  const live = [...SETTINGS].filter(([, { isLive }]) => isLive).map(([path]) => path);
+  const near = live.filter((path) => path.split('.')[0] === name.split('.')[0]);
+  throw new ApiError(
+    'BAD_REQUEST',
+    `there is no setting ${shownValue(name)}; among those that can be changed are ${(near.length > 0 ? near : live).join(', ')}`,
+  );
+}
+
+function valueAt(config: Config, name: string): SettingValue {
+  const [section = '', key = ''] = name.split('.');
+  const sections: Readonly<Record<string, Readonly<Record<string, SettingValue>>>> = config;
+  return sections[section]?.[key] ?? '';
+}
+
+function plain(value: SettingValue): SettingValues[string] {
+  return typeof value === 'object'
+    ? value.map((peer) => `${peer.id}=${addressText(peer)}`).join()
+    : value;
+}
+
+function shown(value: SettingValue, { isSecret }: Setting): SettingValues[string] {
+  return isSecret === true && value !== '' ? '[redacted]' : plain(value);
+}

@@ -1,0 +1,196 @@
+// Serves targets and alerts: what is replicated from this node's state, and the live figures from the leader.
+
+import type { AnswerOf } from '../../contract/index.ts';
+import {
+  type Alert,
+  changedTarget,
+  plainTarget,
+  type TargetChange,
+  type TargetRecord,
+  targetHistory,
+} from '../../engine/machine/index.ts';
+import { findTarget, HEALTHS, type LiveTarget, viewOfTarget } from '../../engine/targets/index.ts';
+import { INVALID_TARGET } from '../../engine/transaction/index.ts';
+import { shownValue } from '../dtm/index.ts';
+import { ApiError, type Call, type Handlers } from './call.ts';
+
+const NAMES_SHOWN_MAX = 5;
+
+type Served = Extract<keyof Handlers, `${string} /v1/${'targets' | 'alerts'}${string}`>;
+
+interface Survey {
+  readonly names: readonly string[];
+  readonly figures: ReadonlyMap<string, LiveTarget> | undefined;
+  /** The open ones. */
+  readonly alerts: readonly Alert[];
+}
+
+interface Changing {
+  readonly target: string;
+  readonly reason?: string | undefined;
+  readonly dryRun: boolean;
+  readonly force?: boolean;
+}
+
+export const targetHandlers: Pick<Handlers, Served> = {
+  'GET /v1/targets': async ({ limit }, call) => {
+    const { names, figures, alerts } = await survey(call);
+    const targets = names
+      .map((name) => viewOfTarget(recordOf(call, name), figures, alerts))
+      .sort((one, other) => HEALTHS.indexOf(one.health) - HEALTHS.indexOf(other.health));
+    return { targets: targets.slice(0, limit), total: targets.length };
+  },
+  'GET /v1/targets/{target}': async ({ target }, call) => {
+    const { names, figures, alerts } = await survey(call);
+    const isKnown = findTarget(target, names).found.length > 0;
+    const name = nameOf(target, isKnown ? names : await withStuckTargets(names, call));
+    const { directives, raft, targets } = call.replica;
+    const found = figures?.has(name) === true ? await targets.addresses(name) : undefined;
+    return {
+      ...viewOfTarget(recordOf(call, name), figures, alerts),
+      ...found,
+      alerts: alerts.filter((alert) => alert.target === name).map(shownAlert),
+      history: targetHistory(directives.state, name, raft.logTimeNowMs()),
+    };
+  },
+  'POST /v1/targets/{target}/pause': (input, call) =>
+    change(call, input, { kind: 'pause', forMs: input.forMs ?? null }),
+  'POST /v1/targets/{target}/resume': (input, call) => change(call, input, { kind: 'resume' }),
+  'POST /v1/targets/{target}/limits': (input, call) => {
+    const { callsPerSecond, concurrency, releasePerSecond } = input;
+    const limits = { callsPerSecond, concurrency, releasePerSecond };
+    if (Object.values(limits).every((limit) => limit === undefined)) {
+      throw new ApiError(
+        'BAD_REQUEST',
+        `at least one of ${Object.keys(limits).join(', ')} is needed`,
+      );
+    }
+    return change(call, input, { kind: 'limits', limits });
+  },
+  'GET /v1/alerts': async ({ state, limit }, call) => {
+    const all = await call.read(() => call.replica.alerts?.list());
+    if (all === undefined) {
+      throw new ApiError(
+        'NOT_POSSIBLE',
+        'until the upgrade is finalized only the leader has the alerts, and it has an older version or does not answer',
+      );
+    }
+    const shown = all.map(shownAlert).reverse();
+    const states = state === undefined ? ['open', 'ended'] : [state];
+    const alerts = states.flatMap((wanted) => shown.filter((alert) => alert.state === wanted));
+    return { alerts: alerts.slice(0, limit) };
+  },
+};
+
+/** The filter with the exact name of its target, which a person may spell as for a pause. @throws ApiError */
+export async function withTargetName<F extends { readonly target?: string | undefined }>(
+  filter: F,
+  call: Call,
+): Promise<F> {
+  const { target: text } = filter;
+  if (text === undefined || text === INVALID_TARGET) return filter;
+  const { name } = findTarget(text, []);
+  if (name?.includes('://') === true) return { ...filter, target: name };
+  const { names } = await survey(call);
+  const known = await withStuckTargets(names, call);
+  // A complete name need not be known, because finished transactions can have it.
+  return { ...filter, target: nameOf(text, known, name === undefined ? undefined : true) };
+}
+
+/** A new leader does not know a target before the next try of what is stuck on it. */
+async function withStuckTargets(names: readonly string[], call: Call): Promise<string[]> {
+  const { groups } = await call.replica.insight.count();
+  return [...new Set([...names, ...groups.map(({ target }) => target).filter(Boolean)])];
+}
+
+function survey(call: Call): Promise<Survey> {
+  const { targets, alerts: desk } = call.replica;
+  return call.read(async () => {
+    const [figures, all = []] = await Promise.all([targets.live(), desk?.list()]);
+    const names = [...new Set([...targets.records().keys(), ...(figures?.keys() ?? [])])].sort();
+    return { names, figures, alerts: all.filter(({ endedMs }) => endedMs === null) };
+  });
+}
+
+function recordOf(call: Call, name: string): TargetRecord {
+  return call.replica.targets.conditionOf(name) ?? plainTarget(name);
+}
+
+/** `force` is undefined where the endpoint has no such field. @throws ApiError */
+function nameOf(text: string, known: readonly string[], force?: boolean): string {
+  const { name, found } = findTarget(text, known);
+  const some = (names: readonly string[]): string =>
+    names.slice(0, NAMES_SHOWN_MAX).join(', ') +
+    (names.length > NAMES_SHOWN_MAX ? ' and more' : '');
+  if (found.length > 1) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      `target ${shownValue(text)} fits ${some(found)}; name one of them`,
+    );
+  }
+  const chosen = found[0] ?? (force === true ? name : undefined);
+  if (chosen !== undefined) return chosen;
+  if (force === true) {
+    throw new ApiError(
+      'BAD_REQUEST',
+      `target must be a URL of HTTP, or host:port for gRPC, got ${shownValue(text)}`,
+    );
+  }
+  const others = known.length === 0 ? '' : `; it knows ${some(known)}`;
+  const advice = force === undefined ? '' : '; if the name is right, repeat this with force';
+  throw new ApiError(
+    'NO_SUCH_THING',
+    `the present leader has never seen the target ${shownValue(name ?? text)}${others}${advice}`,
+  );
+}
+
+async function change(
+  call: Call,
+  { target: text, reason = '', dryRun, force }: Changing,
+  wanted: TargetChange,
+): Promise<AnswerOf<'POST /v1/targets/{target}/pause'>> {
+  const { names, figures, alerts } = await survey(call);
+  const { targets, raft } = call.replica;
+  const target = nameOf(text, names, force);
+  if (dryRun) {
+    const before = recordOf(call, target);
+    const after = changedTarget(before, wanted, {
+      timeMs: Math.round(raft.logTimeNowMs()),
+      actor: call.actor,
+      reason,
+    });
+    return { target: viewOfTarget(after, figures, alerts), changed: after !== before, index: null };
+  }
+  const { index, answer } = await call.direct('changeTarget', { target, change: wanted }, reason);
+  // This node can have applied a pause before the leader, which would then still start calls.
+  const confirmed = await targets.live(target);
+  if (confirmed === undefined && wanted.kind === 'pause') {
+    throw new ApiError(
+      'OUTCOME_UNKNOWN',
+      'the pause is recorded, but no leader has confirmed that it starts no more calls; repeat the request',
+    );
+  }
+  return { target: viewOfTarget(answer.record, confirmed, alerts), changed: answer.changed, index };
+}
+
+/** Without the example, whose URL and error not every reader may see. */
+function shownAlert(alert: Alert): AnswerOf<'GET /v1/alerts'>['alerts'][number] {
+  const { id, target, errorKind, summary, count, countMax, oldestMs, gids } = alert;
+  const { openedMs, updatedMs, endedMs, delivery } = alert;
+  const state = endedMs === null ? 'open' : 'ended';
+  return {
+    id,
+    state,
+    target,
+    errorKind,
+    summary,
+    count,
+    countMax,
+    oldestMs,
+    gids,
+    openedMs,
+    updatedMs,
+    endedMs,
+    delivery,
+  };
+}

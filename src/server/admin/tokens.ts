@@ -1,0 +1,107 @@
+// Creates, rotates and revokes tokens. A secret is drawn here, and leaves this node only in the answer.
+
+import { newGid } from '../../base/gid.ts';
+import type { AnswerOf } from '../../contract/index.ts';
+import { BOOTSTRAP_NAME, shownToken, TOKENS, type Token } from '../../engine/machine/index.ts';
+import { hashOf, newSecret, TOKEN_PREFIX } from '../access/index.ts';
+import { gidComplaint, shownValue } from '../dtm/index.ts';
+import { ApiError, type Call, type Handlers } from './call.ts';
+
+/** In the audit log, these names stand for others. */
+const RESERVED_NAMES = [BOOTSTRAP_NAME, 'anonymous', 'local', 'cluster'];
+
+export const tokenHandlers = {
+  'GET /v1/tokens': (_input, call) =>
+    call.read((state) => ({ tokens: TOKENS.all(state).map(shownToken) })),
+
+  'POST /v1/tokens': async ({ name, role, gidPrefix = null, expiresInMs, ...how }, call) => {
+    if (RESERVED_NAMES.includes(name)) {
+      throw new ApiError(
+        'BAD_REQUEST',
+        `name must be none of ${RESERVED_NAMES.join(', ')}, got "${name}"`,
+      );
+    }
+    if (gidPrefix !== null && role !== 'service') {
+      throw new ApiError(
+        'BAD_REQUEST',
+        `gidPrefix is only for the role service, but role is ${role}`,
+      );
+    }
+    if (gidPrefix !== null && gidComplaint(gidPrefix + newGid()) !== undefined) {
+      throw new ApiError(
+        'BAD_REQUEST',
+        `gidPrefix must be the beginning of a valid gid, got ${shownValue(gidPrefix)}`,
+      );
+    }
+    if ((await call.read((state) => TOKENS.get(state, name))) !== undefined) {
+      throw new ApiError(
+        'NOT_POSSIBLE',
+        `there is a token ${name} already; rotate it to get a new secret`,
+      );
+    }
+    const createdAtMs = Date.now();
+    const expiresAtMs = expiresInMs === undefined ? null : createdAtMs + expiresInMs;
+    const fields = {
+      name,
+      role,
+      gidPrefix,
+      createdAtMs,
+      createdBy: call.actor.name,
+      rotatedAtMs: null,
+    };
+    return issue(call, how, (hash) => ({ ...fields, secrets: [{ hash, expiresAtMs }] }));
+  },
+
+  'POST /v1/tokens/{name}/rotate': async ({ name, graceMs, expiresInMs, ...how }, call) => {
+    const before = await existing(name, call);
+    const [{ hash: basedOn, expiresAtMs: endMs }] = before.secrets;
+    const nowMs = Date.now();
+    const lifeMs =
+      expiresInMs ?? (endMs === null ? null : endMs - (before.rotatedAtMs ?? before.createdAtMs));
+    const graceEndMs = Math.min(nowMs + graceMs, endMs ?? Number.POSITIVE_INFINITY);
+    const previous = graceEndMs > nowMs ? [{ hash: basedOn, expiresAtMs: graceEndMs }] : [];
+    return issue(call, { ...how, basedOn }, (hash) => ({
+      ...before,
+      rotatedAtMs: nowMs,
+      secrets: [{ hash, expiresAtMs: lifeMs === null ? null : nowMs + lifeMs }, ...previous],
+    }));
+  },
+
+  'POST /v1/tokens/{name}/revoke': async ({ name, reason, dryRun }, call) => {
+    const token = shownToken(await existing(name, call));
+    if (dryRun) return { token, index: null };
+    const { index } = await call.direct(
+      'changeToken',
+      { name, basedOn: null, token: null },
+      reason,
+    );
+    return { token, index };
+  },
+} satisfies Partial<Handlers>;
+
+async function existing(name: string, call: Call): Promise<Token> {
+  const token = await call.read((state) => TOKENS.get(state, name));
+  if (token !== undefined) return token;
+  const hint =
+    name === BOOTSTRAP_NAME
+      ? ' in the cluster; it is the setting security.adminToken of each node'
+      : '';
+  throw new ApiError('NO_SUCH_THING', `there is no token ${name}${hint}`);
+}
+
+async function issue(
+  call: Call,
+  how: {
+    readonly basedOn?: string;
+    readonly reason?: string | undefined;
+    readonly dryRun: boolean;
+  },
+  make: (hash: string) => Token,
+): Promise<AnswerOf<'POST /v1/tokens'>> {
+  const secret = TOKEN_PREFIX + newSecret();
+  const token = make(hashOf(secret));
+  if (how.dryRun) return { token: shownToken(token), secret: null, index: null };
+  const change = { name: token.name, basedOn: how.basedOn ?? null, token };
+  const { index } = await call.direct('changeToken', change, how.reason);
+  return { token: shownToken(token), secret, index };
+}

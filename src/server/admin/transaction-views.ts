@@ -1,0 +1,195 @@
+// A transaction as /v1 shows it.
+//
+// Invariants
+//   V1. What clients and participants wrote appears only in a detail, and only as far as `Shown` allows. That is payloads, headers,
+//       custom data, answers, reasons, and the query and the user of a URL.
+
+import { isUtf8 } from 'node:buffer';
+import type { AnswerOf } from '../../contract/index.ts';
+import {
+  awaitedRows,
+  isHeld as awaitsRelease,
+  describeTransaction,
+  errorKindOf,
+  obstacleOf,
+  targetOfRow,
+} from '../../engine/machine/index.ts';
+import { rowOrderOf } from '../../engine/patterns/index.ts';
+import { type Circumstances, explain, rollbackWords } from '../../engine/queries/index.ts';
+import {
+  awaitsOperator,
+  payloadBytes,
+  shownUrl,
+  type Transaction,
+} from '../../engine/transaction/index.ts';
+
+type Summary = AnswerOf<'GET /v1/transactions'>['transactions'][number];
+type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
+type Row = Detail['rows'][number];
+type Progress = Transaction['state']['branches'][number];
+
+interface Shown {
+  /** Answers, reasons and whole URLs. */
+  readonly texts: boolean;
+  readonly payloads: boolean;
+  readonly fromRow: number;
+}
+
+/** The rows of one answer end with the one that reaches this length. */
+const ROWS_LENGTH_MAX = 1_024 * 1_024;
+const HIDDEN = '[redacted]';
+
+export function summaryView(transaction: Transaction, circumstances: Circumstances): Summary {
+  const { definition, state } = transaction;
+  const { gid, type, status, branches } = state;
+  const countOf = (wanted: Row['status']): number =>
+    branches.filter((row) => row.status === wanted).length;
+  return {
+    gid,
+    type,
+    status,
+    protocol: definition.protocol,
+    createdMs: state.createTimeMs,
+    updatedMs: state.updateTimeMs,
+    finishedMs: state.finishTimeMs ?? state.rollbackTimeMs ?? null,
+    rowCounts: { all: branches.length, succeeded: countOf('succeed'), failed: countOf('failed') },
+    attemptCount: branches.reduce((most, row) => Math.max(most, row.attemptCount), 0),
+    obstacle: obstacleView(transaction, circumstances),
+  };
+}
+
+function obstacleView(
+  transaction: Transaction,
+  { nowMs, isHeld, holdOf }: Circumstances,
+): Summary['obstacle'] {
+  const obstacle = obstacleOf(transaction, nowMs, isHeld);
+  if (obstacle === undefined) return null;
+  const { row = null, target, errorKind, attemptCount, nextTryMs = null } = obstacle;
+  const { branchId = null, op = null } = transaction.definition.branches[row ?? -1] ?? {};
+  const hold = awaitsRelease(transaction) ? 'quarantine' : (holdOf(target)?.kind ?? null);
+  return {
+    row,
+    branchId,
+    op,
+    target: target || null,
+    errorKind,
+    attemptCount,
+    nextTryMs: hold === null ? nextTryMs : null,
+    hold,
+  };
+}
+
+export function explanationView(
+  transaction: Transaction,
+  circumstances: Circumstances,
+): Detail['explanation'] {
+  const {
+    sentence,
+    cause,
+    waitsFor = null,
+    untilMs = null,
+    unblock = null,
+  } = explain(transaction, circumstances);
+  return { sentence, cause, waitsFor, untilMs, unblock };
+}
+
+export function detailView(
+  transaction: Transaction,
+  circumstances: Circumstances,
+  shown: Shown,
+): Omit<Detail, 'index'> {
+  const { definition, state } = transaction;
+  const { options, customData } = definition;
+  const { rollbackReason, forced, result } = state;
+  const { nowMs } = circumstances;
+  const reasonOf = (text: string): string =>
+    shown.texts || text === '' ? text : (rollbackWords(text) ?? HIDDEN);
+  return {
+    ...summaryView(transaction, circumstances),
+    explanation: explanationView(transaction, circumstances),
+    concurrent: definition.concurrent,
+    timeoutMs: definition.timeoutMs ?? null,
+    requestTimeoutMs: definition.requestTimeoutMs,
+    retryIntervalMs: definition.baseIntervalMs,
+    retryLimit: options.retryLimit > 0 ? options.retryLimit : null,
+    traceId: definition.trace?.anchor && definition.trace.context.traceId,
+    rollbackReason: reasonOf(rollbackReason) || null,
+    forced:
+      forced === undefined
+        ? null
+        : {
+            by: forced.by,
+            reason: reasonOf(forced.reason),
+            notUndone: describeTransaction(transaction, nowMs).notUndone,
+          },
+    redacted: !shown.texts,
+    data: shown.payloads ? { headers: options.branchHeaders, customData, result } : null,
+    ...rowsView(transaction, nowMs, shown),
+    nowMs,
+  };
+}
+
+function rowsView(
+  transaction: Transaction,
+  nowMs: number,
+  shown: Shown,
+): Pick<Detail, 'rows' | 'nextRow'> {
+  const { definition, state } = transaction;
+  const orderOf = rowOrderOf(definition);
+  const awaited = new Set(awaitedRows(transaction, nowMs));
+  const rows: Row[] = [];
+  let length = 0;
+  for (let row = shown.fromRow; ; row += 1) {
+    const branch = definition.branches[row];
+    const progress = state.branches[row];
+    if (branch === undefined || progress === undefined) return { rows, nextRow: null };
+    if (length >= ROWS_LENGTH_MAX) return { rows, nextRow: row };
+    const { after, compensates = null } = orderOf(row);
+    const payload = definition.payloads[branch.payload ?? -1];
+    const view = {
+      row,
+      branchId: branch.branchId,
+      op: branch.op,
+      url: shown.texts ? branch.url : shownUrl(branch.url),
+      target: targetOfRow(transaction, row) || null,
+      after,
+      compensates,
+      ...progressView(progress, awaited.has(row), shown),
+      ...(awaitsOperator(state) ? { nextTryMs: null } : {}),
+      payloadBytes: payload?.length ?? 0,
+      payload: shown.payloads && payload !== undefined ? payloadView(payloadBytes(payload)) : null,
+    };
+    rows.push(view);
+    length += JSON.stringify(view).length;
+  }
+}
+
+function progressView(progress: Progress, awaited: boolean, shown: Shown) {
+  return {
+    status: progress.status,
+    awaited,
+    wanted: progress.wanted,
+    createdMs: progress.createTimeMs,
+    finishedMs: progress.finishTimeMs ?? null,
+    nextTryMs: awaited ? (progress.retryAtMs ?? null) : null,
+    attemptCount: progress.attemptCount,
+    attempts: [...progress.firstAttempts, ...progress.lastAttempts].map((one) => ({
+      attempt: one.attempt,
+      term: one.term,
+      atMs: one.atMs,
+      durationMs: one.durationMs,
+      outcome: one.outcome,
+      // A wide transaction keeps only the text of its last attempt, and the kind is read from the text.
+      errorKind: one.outcome === 'unknown' && one.detail === '' ? null : (errorKindOf(one) ?? null),
+      answer: shown.texts ? one.detail : null,
+      nextTryMs: one.retryAtMs ?? null,
+    })),
+  };
+}
+
+function payloadView(bytes: Uint8Array): Row['payload'] {
+  // JSON would take six characters for each control character.
+  const isText = isUtf8(bytes) && !/[^\P{Cc}\t\n\r]/u.test(Buffer.from(bytes).toString());
+  const encoding = isText ? 'utf8' : 'base64';
+  return { encoding, data: Buffer.from(bytes).toString(encoding) };
+}

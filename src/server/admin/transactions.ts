@@ -1,0 +1,100 @@
+// Lists transactions, shows one, and explains it.
+
+import { searchTransactions } from '../../engine/queries/index.ts';
+import { readTransaction } from '../../engine/store/index.ts';
+import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
+import { shownValue } from '../dtm/index.ts';
+import { FewAtATime, Pacing } from '../http/pacing.ts';
+import { ApiError, type Call, type Handlers } from './call.ts';
+import { withTargetName } from './targets.ts';
+import { detailView, explanationView, summaryView } from './transaction-views.ts';
+
+export function transactionHandlers() {
+  const lists = new FewAtATime({ atOnceMax: 2, waitingMax: 64 });
+  const details = new FewAtATime({ atOnceMax: 4, waitingMax: 256 });
+  // The majority is asked first, so that nobody waits in line behind those who wait for it.
+  const inLine = <T>(line: FewAtATime, call: Call, work: () => Promise<T>): Promise<T> =>
+    call.read(() => line.serve(call.request, work));
+  return {
+    'GET /v1/transactions': async ({ cursor, limit, ...given }, call) => {
+      const filter = await withTargetName(given, call);
+      return inLine(lists, call, async () => {
+        const { store, insight } = call.replica;
+        const index = store.appliedIndex;
+        const circumstances = insight.circumstances();
+        const { nowMs, isHeld } = circumstances;
+        const pacing = new Pacing();
+        const breathe = (): Promise<void> => pacing.breathe();
+        const page = await searchTransactions(() => store.reader, {
+          filter,
+          cursor,
+          limit,
+          nowMs,
+          isHeld,
+          breathe,
+        });
+        if (page === undefined) {
+          throw new ApiError(
+            'BAD_REQUEST',
+            `cursor must be the next of an earlier answer with the same filter, got ${shownValue(cursor)}`,
+          );
+        }
+        const transactions = [];
+        for (const transaction of page.transactions) {
+          await breathe();
+          transactions.push(summaryView(transaction, circumstances));
+        }
+        return { transactions, next: page.cursor ?? null, scanned: page.scanned, nowMs, index };
+      });
+    },
+
+    'GET /v1/transactions/{gid}': async ({ gid, payloads, fromRow, reason }, call) => {
+      const { store, insight } = call.replica;
+      const texts = call.may('payload:read');
+      if (payloads && !texts)
+        throw new ApiError('FORBIDDEN', 'payloads are shown only with the permission payload:read');
+      return inLine(details, call, async () => {
+        const index = store.appliedIndex;
+        const transaction = await load(call, gid, payloads);
+        if (payloads) await call.auditReveal(gid, reason);
+        return {
+          ...detailView(transaction, insight.circumstances(), { texts, payloads, fromRow }),
+          index,
+        };
+      });
+    },
+
+    'GET /v1/transactions/{gid}/explanation': ({ gid }, call) =>
+      inLine(details, call, () => explained(call, gid)),
+  } satisfies Partial<Handlers>;
+}
+
+async function explained(call: Call, gid: string) {
+  const transaction = await load(call, gid, false);
+  const now = call.replica.insight.circumstances();
+  const { type, status, obstacle } = summaryView(transaction, now);
+  const branch = transaction.definition.branches[obstacle?.row ?? -1];
+  const url = branch === undefined ? null : shownUrl(branch.url);
+  return {
+    gid,
+    type,
+    status,
+    ...explanationView(transaction, now),
+    obstacle,
+    url,
+    nowMs: now.nowMs,
+  };
+}
+
+async function load({ replica }: Call, gid: string, withPayloads: boolean): Promise<Transaction> {
+  const found = await readTransaction(
+    replica.store.reader,
+    gid,
+    withPayloads ? 'withPayloads' : 'withoutPayloads',
+  );
+  if (found !== undefined) return found;
+  throw new ApiError(
+    'NO_SUCH_THING',
+    `there is no transaction with the gid ${shownValue(gid)}; a finished one is deleted when its retention ends`,
+  );
+}

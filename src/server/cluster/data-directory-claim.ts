@@ -1,0 +1,83 @@
+// One process per data directory. Opening the log repairs and writes, so a second process must stop before that.
+//
+// There are two claims, and both end with the process however that dies. A lock on the file `node.lock` holds between
+// containers and machines. A name in Linux's abstract socket namespace, made of the directory's device and inode, also
+// holds for a directory that cannot be written, and within one process.
+
+import { type FileHandle, open, readdir } from 'node:fs/promises';
+import { createServer, type Server } from 'node:net';
+import { join } from 'node:path';
+import { lockFile } from '../../engine/store/index.ts';
+
+export const LOCK_NAME = 'node.lock';
+
+class DataInUseError extends Error {
+  override readonly name = 'DataInUseError';
+  readonly code = 'DATA_IN_USE';
+
+  constructor(directory: string) {
+    super(`node.dataDir ${directory} is in use by another process`);
+  }
+}
+
+export class DataDirectoryClaim {
+  readonly #releases: (() => Promise<void>)[] = [];
+
+  /**
+   * `asVisitor`: no file is created.
+   *
+   * @throws DataInUseError
+   */
+  static async take(directory: string, asVisitor = false): Promise<DataDirectoryClaim> {
+    const claim = new DataDirectoryClaim();
+    try {
+      if (process.platform === 'linux') await claim.#takeName(directory);
+      await claim.#takeLock(directory, asVisitor);
+    } catch (error) {
+      await claim.release();
+      throw error;
+    }
+    return claim;
+  }
+
+  async release(): Promise<void> {
+    for (const release of this.#releases.splice(0).reverse()) await release();
+  }
+
+  async #takeName(directory: string): Promise<void> {
+    // While it is open, no other directory gets the inode, even when this one is deleted.
+    const handle: FileHandle = await open(directory, 'r');
+    this.#releases.push(() => handle.close());
+    const { dev, ino } = await handle.stat({ bigint: true });
+    const server = await listen(`\0assent-data-${dev}-${ino}`, directory);
+    this.#releases.push(() => new Promise((resolve) => server.close(() => resolve())));
+  }
+
+  async #takeLock(directory: string, asVisitor: boolean): Promise<void> {
+    const names = await readdir(directory);
+    if (!asVisitor || names.includes(LOCK_NAME)) {
+      const lock = await lockFile(join(directory, LOCK_NAME));
+      if (lock.kind === 'taken') throw new DataInUseError(directory);
+      if (lock.kind === 'held') this.#releases.push(() => lock.release());
+    }
+    if (asVisitor) return;
+    // A node of 0.8 holds only the lock of its state.
+    for (const name of names.filter((one) => /^state-\d+$/.test(one))) {
+      const lock = await lockFile(join(directory, name, 'LOCK'));
+      if (lock.kind === 'taken') throw new DataInUseError(directory);
+      if (lock.kind === 'held') await lock.release();
+    }
+  }
+}
+
+async function listen(name: string, directory: string): Promise<Server> {
+  const server = createServer((socket) => socket.destroy());
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', (error: NodeJS.ErrnoException) => {
+      reject(error.code === 'EADDRINUSE' ? new DataInUseError(directory) : error);
+    });
+    server.listen(name, resolve);
+  });
+  server.unref();
+  return server;
+}

@@ -1,0 +1,101 @@
+// Empty nodes find each other by `cluster.seeds`, and found a cluster.
+//
+// Owns: whether a cluster is founded, and by whom. Does not own: how the others hear of it. The founder formats its directory,
+// starts, and admits them as any cluster admits its members (peer/waiting-room.ts).
+//
+// Invariants
+//   F1. A cluster is founded only if the seeds are exactly `cluster.expect` nodes, and all are empty and expect as many. So
+//       nodes that have lost their data found nothing while a seed has data, or is not heard.
+//   F2. Only the node with the lowest birth id founds it, after two rounds of questions with the same answers. Between the
+//       rounds all were empty at the same moment, so none of them has served another cluster.
+
+import { addressText, type HostPort } from '../../base/addresses.ts';
+import type { Member } from '../../raft/index.ts';
+import type { Newcomer, Probe } from '../peer/index.ts';
+
+export interface FoundingPorts {
+  /** The IP addresses of a name. Empty: it has none at the moment. */
+  readonly resolve: (host: string) => Promise<readonly string[]>;
+  readonly probe: (address: HostPort) => Promise<Probe>;
+}
+
+export type Round =
+  | { readonly kind: 'found'; readonly voters: readonly Member[]; readonly version: number }
+  | { readonly kind: 'wait'; readonly reason: string };
+
+export class FoundingRounds {
+  readonly #ports: FoundingPorts;
+  readonly #seeds: readonly HostPort[];
+  readonly #self: Newcomer;
+  #previous = '';
+
+  constructor(ports: FoundingPorts, seeds: readonly HostPort[], self: Newcomer) {
+    this.#ports = ports;
+    this.#seeds = seeds;
+    this.#self = self;
+  }
+
+  async next(): Promise<Round> {
+    const round = await this.#ask();
+    const previous = this.#previous;
+    this.#previous = JSON.stringify(round);
+    if (round.kind === 'wait' || previous === this.#previous) return round;
+    return wait('all seeds have answered, and are asked once more');
+  }
+
+  async #ask(): Promise<Round> {
+    const { expect, birthId } = this.#self;
+    const addresses = (await Promise.all(this.#seeds.map((seed) => this.#expand(seed)))).flat();
+    if (addresses.length !== expect) {
+      return wait(`cluster.expect is ${expect}, but cluster.seeds stands for ${addresses.length}`);
+    }
+    const answers = await Promise.all(
+      addresses.map(async (one) => ({
+        address: addressText(one),
+        ...(await this.#ports.probe(one)),
+      })),
+    );
+    const voters: Member[] = [];
+    let version = this.#self.clusterVersionMax;
+    for (const answer of answers) {
+      const { address } = answer;
+      if (answer.kind === 'unreachable')
+        return wait(`${address} does not answer: ${answer.reason}`);
+      if (answer.kind === 'formatted') {
+        return wait(`${address} belongs to a cluster already, which must admit this node`);
+      }
+      if (answer.newcomer.expect !== expect) {
+        return wait(
+          `cluster.expect is ${expect} here, and ${answer.newcomer.expect} at ${address}`,
+        );
+      }
+      voters.push({
+        nodeId: voters.length + 1,
+        birthId: answer.newcomer.birthId,
+        address: answer.newcomer.address ?? address,
+      });
+      version = Math.min(version, answer.newcomer.clusterVersionMax);
+    }
+    const births = [...new Set(voters.map((voter) => voter.birthId))].sort();
+    if (births.length < expect) return wait('two of cluster.seeds lead to the same node');
+    if (new Set(voters.map(({ address }) => address)).size < expect) {
+      return wait('two nodes have the same listen.advertisedAddress');
+    }
+    if (!births.includes(birthId)) return wait('none of cluster.seeds leads to this node');
+    if (births[0] !== birthId) return wait('all seeds have answered, and another one founds');
+    return { kind: 'found', voters, version };
+  }
+
+  /** The name of a single node is kept, so that the node may get another IP address later. */
+  async #expand(seed: HostPort): Promise<readonly HostPort[]> {
+    const all = [...new Set(await this.#ports.resolve(seed.host))].sort();
+    // A machine that has addresses of both families must not count twice.
+    const version4 = all.filter((host) => !host.includes(':'));
+    const hosts = version4.length > 0 ? version4 : all;
+    return hosts.length <= 1 ? [seed] : hosts.map((host) => ({ host, port: seed.port }));
+  }
+}
+
+function wait(reason: string): Round {
+  return { kind: 'wait', reason };
+}

@@ -1,0 +1,211 @@
+// How a data directory enters a cluster without `--format`, and how it leaves one.
+//
+// Owns: two small files, and the wait of an empty node. `birth` holds the birth id of a node that waits, so that it is the same
+// node after a restart. `removed` says that the node is out for good.
+//
+// Invariants: only an empty directory waits. It is formatted once, for the first identity that it gets. `birth` is deleted
+// before the node runs, so a node that loses its data cannot be admitted as the one that it was.
+
+import { randomBytes } from 'node:crypto';
+import { lookup } from 'node:dns/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { parseAddress, splitAddresses } from '../../base/addresses.ts';
+import type { Cancel, Logger } from '../../base/ports.ts';
+import {
+  FORMATTING_NAME,
+  formatDirectory,
+  type Identity,
+  NodeFiles,
+} from '../../engine/log/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../raft/index.ts';
+import { isLoopback } from '../config/checks.ts';
+import type { Config } from '../config/index.ts';
+import { listening } from '../listener/listening.ts';
+import {
+  type DialDeps,
+  type Newcomer,
+  probe,
+  probeSecrets,
+  trustOf,
+  WaitingRoom,
+  waitingSecrets,
+} from '../peer/index.ts';
+import { LOCK_NAME } from './data-directory-claim.ts';
+import { FoundingRounds } from './founding.ts';
+
+const BIRTH_NAME = 'birth';
+const REMOVED_NAME = 'removed';
+const ROUND_PAUSE_MS_MIN = 100;
+const ROUND_PAUSE_MS_MAX = 5_000;
+
+export const PEER_KEYS = { host: 'listen.peerHost', port: 'listen.peerPort' } as const;
+
+/** The directory is not one on which this node may run. */
+export class ForeignDataError extends Error {
+  override readonly name = 'ForeignDataError';
+  readonly code = 'DATA_REFUSED';
+}
+
+export interface JoiningPorts {
+  readonly config: Config;
+  readonly logger: Logger;
+  readonly dialing: DialDeps;
+  /** Told what the node waits for, whenever that changes. */
+  readonly waitsFor: (reason: string) => void;
+}
+
+export class Joining {
+  readonly #ports: JoiningPorts;
+  /** The IP addresses of each host in `cluster.seeds`, as they were last found. */
+  readonly #seeds = new Map<string, readonly string[]>();
+  #room: WaitingRoom | undefined;
+  #cancelPause: Cancel | undefined;
+  #isOver = false;
+
+  constructor(ports: JoiningPorts) {
+    this.#ports = ports;
+  }
+
+  /** Resolves when the directory is formatted, and never if the node stops before. */
+  async run(): Promise<Identity> {
+    const { config } = this.#ports;
+    const { dataDir } = config.node;
+    const birthId = await birthIdOf(dataDir);
+    const self = {
+      birthId,
+      clusterVersionMax: CLUSTER_VERSION_MAX,
+      expect: config.cluster.expect,
+      address: config.listen.advertisedAddress,
+    };
+    const identity = await new Promise<Identity>((resolve, reject) => {
+      this.#wait(self, (given) => {
+        if (!this.#isOver) resolve(given);
+        this.stop();
+      }).catch(reject);
+    });
+    await formatDirectory(new NodeFiles(), dataDir, identity, config.log);
+    await forgetBirth(dataDir);
+    return identity;
+  }
+
+  stop(): void {
+    this.#isOver = true;
+    this.#cancelPause?.();
+    this.#room?.close();
+  }
+
+  async #wait(self: Newcomer, take: (identity: Identity) => void): Promise<void> {
+    const { config, logger, dialing } = this.#ports;
+    const trust = trustOf(config);
+    const room = new WaitingRoom(dialing, self, {
+      secretsFor: (address) => waitingSecrets(trust, self.birthId, this.#isNear(address)),
+      admitted: take,
+    });
+    const { peerHost: host, peerPort: port } = config.listen;
+    await listening({ host, port, keys: PEER_KEYS }, (address) => room.listen(address), logger);
+    this.#room = room;
+    if (this.#isOver) room.close();
+    else if (self.expect > 0) await this.#found(self, take);
+    else this.#tell('a member must be asked to admit it (POST /v1/members)');
+  }
+
+  async #found(self: Newcomer, take: (identity: Identity) => void): Promise<void> {
+    const { config, dialing } = this.#ports;
+    const seeds = splitAddresses(config.cluster.seeds).flatMap((text) => parseAddress(text) ?? []);
+    const secrets = probeSecrets(trustOf(config));
+    const rounds = new FoundingRounds(
+      { resolve: (host) => this.#resolve(host), probe: (to) => probe(dialing, to, secrets) },
+      seeds,
+      self,
+    );
+    let told = '';
+    let pauseMs = ROUND_PAUSE_MS_MIN;
+    for (let round = await rounds.next(); !this.#isOver; round = await rounds.next()) {
+      if (round.kind === 'found') {
+        const { voters, version } = round;
+        const { birthId } = self;
+        const nodeId = 1 + voters.findIndex((voter) => voter.birthId === birthId);
+        take({ clusterId: randomId(), nodeId, birthId, voters, version, isIdAssigned: true });
+        return;
+      }
+      const isNews = round.reason !== told;
+      if (isNews) this.#tell(round.reason);
+      told = round.reason;
+      pauseMs = isNews ? ROUND_PAUSE_MS_MIN : Math.min(1.3 * pauseMs, ROUND_PAUSE_MS_MAX);
+      await new Promise<void>((wake) => {
+        this.#cancelPause = dialing.clock.after(pauseMs, wake);
+      });
+    }
+  }
+
+  async #resolve(host: string): Promise<readonly string[]> {
+    // The attempt to reach a name that is not found says why.
+    const found = await lookup(host, { all: true }).catch(() => []);
+    const addresses = found.map(({ address }) => address);
+    this.#seeds.set(host, addresses);
+    return addresses;
+  }
+
+  #isNear(remoteAddress: string): boolean {
+    const address = remoteAddress.replace(/^::ffff:/, '');
+    return isLoopback(address) || [...this.#seeds.values()].flat().includes(address);
+  }
+
+  #tell(reason: string): void {
+    this.#ports.waitsFor(reason);
+    this.#ports.logger.info({ reason }, 'this node has no data, and waits');
+  }
+}
+
+function randomId(): string {
+  return randomBytes(16).toString('hex');
+}
+
+/** @throws ForeignDataError */
+export async function birthIdOf(directory: string): Promise<string> {
+  const names = await readdir(directory);
+  const others = names.filter((name) => ![BIRTH_NAME, LOCK_NAME, 'lost+found'].includes(name));
+  if (others.length > 0 && !names.includes(FORMATTING_NAME)) {
+    throw new ForeignDataError(
+      `${directory} is neither formatted nor empty (it holds ${others.slice(0, 3).join(', ')}); only a node with an empty directory can join a cluster`,
+    );
+  }
+  // Formatting for a join makes no state. Going on would put an empty cluster in the place of the restored one.
+  if (names.some((name) => name.startsWith('state-'))) {
+    throw new ForeignDataError(
+      `${directory} holds what an interrupted "data restore" or "data recover" has left; run that command again, or empty the directory with "data reset"`,
+    );
+  }
+  const kept = names.includes(BIRTH_NAME)
+    ? await readFile(join(directory, BIRTH_NAME), 'utf8')
+    : '';
+  // If it is not whole, the node has ended before it told anybody.
+  if (/^[0-9a-f]{32}$/.test(kept)) return kept;
+  const birthId = randomId();
+  await writeDurably(directory, BIRTH_NAME, birthId);
+  return birthId;
+}
+
+export async function forgetBirth(directory: string): Promise<void> {
+  if (!(await readdir(directory)).includes(BIRTH_NAME)) return;
+  await rm(join(directory, BIRTH_NAME));
+  await new NodeFiles().syncDirectory(directory);
+}
+
+export function markRemoved(directory: string): Promise<void> {
+  return writeDurably(directory, REMOVED_NAME, '');
+}
+
+/** @throws ForeignDataError */
+export async function requireNotRemoved(directory: string, { nodeId }: Identity): Promise<void> {
+  if (!(await readdir(directory)).includes(REMOVED_NAME)) return;
+  throw new ForeignDataError(
+    `this node was removed from the cluster, in which it was node ${nodeId}. To use its machine again, empty ${directory}, start it with cluster.join, and add it as a new member`,
+  );
+}
+
+async function writeDurably(directory: string, name: string, text: string): Promise<void> {
+  await writeFile(join(directory, name), text, { flush: true });
+  await new NodeFiles().syncDirectory(directory);
+}

@@ -1,0 +1,65 @@
+// The messages of alerts: a POST of JSON to the web hook, with the fields of dtm and more (docs/protocol.md §9).
+//
+// Owns: the payload. Which alerts, how often and how many at once is the engine's (src/engine/alerts).
+
+import type { AlertOutcome, AlertSender } from '../../engine/alerts/index.ts';
+import type { Alert } from '../../engine/machine/index.ts';
+import type { Config } from '../config/index.ts';
+import type { Egress } from '../egress/index.ts';
+import { type PosterOptions, SignedPoster } from '../egress/signed-poster.ts';
+import { jsonText } from '../http/answer.ts';
+import { RESULT_HINT } from './index.ts';
+
+/** dtm's keys come first, in the order in which dtm writes them. */
+export function alertBody(alert: Alert): string {
+  const { example, message } = alert;
+  return jsonText({
+    branch: example.url,
+    // A receiver that knows only dtm's keys must not show the end as one more error.
+    error: message.event === 'end' ? alert.summary : RESULT_HINT + example.detail,
+    gid: example.gid,
+    retry_count: example.retryCount,
+    status: example.status,
+    id: alert.id,
+    event: message.event,
+    sequence: message.sequence,
+    target: alert.target,
+    error_kind: alert.errorKind,
+    count: alert.count,
+    oldest_age_seconds:
+      alert.count === 0 ? 0 : Math.round((message.timeMs - alert.oldestMs) / 1_000),
+    gids: alert.gids,
+    text: alert.summary,
+  });
+}
+
+export class AlertWebHook implements AlertSender {
+  readonly #poster: SignedPoster;
+  readonly #secrets: readonly string[];
+
+  constructor(options: PosterOptions, egress: Egress, secrets: readonly string[] = []) {
+    this.#poster = new SignedPoster(options, egress);
+    this.#secrets = secrets;
+  }
+
+  send(alert: Alert, done: (outcome: AlertOutcome) => void): void {
+    const id = `alert_${alert.id}_${alert.message.sequence}`;
+    this.#poster.post({ id, body: alertBody(alert), secrets: this.#secrets }, (reason) =>
+      done(reason === undefined ? { delivered: true } : { delivered: false, reason }),
+    );
+  }
+
+  /** Ends what is under way. */
+  close(): Promise<void> {
+    return this.#poster.close();
+  }
+}
+
+/** Undefined where no web hook is set. */
+export function alertWebHook({ alerts }: Config, egress: Egress): AlertWebHook | undefined {
+  const { webHook: url, timeoutMs, inflightMax: connectionsMax } = alerts;
+  const secrets = alerts.signingSecret.split(',').filter((secret) => secret !== '');
+  return url === ''
+    ? undefined
+    : new AlertWebHook({ url, timeoutMs, connectionsMax }, egress, secrets);
+}

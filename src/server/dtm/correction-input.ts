@@ -1,0 +1,81 @@
+// The URL and the payload with which an operator corrects or adds a branch, checked as those of a new transaction are.
+
+import { scanJson } from '../../base/json-scan.ts';
+import type { Correction } from '../../engine/machine/index.ts';
+import {
+  isJsonPayload,
+  type Registration,
+  type Transaction,
+} from '../../engine/transaction/index.ts';
+import type { Egress } from '../egress/index.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+import { checkRegistrationAllowed } from './allowed-urls.ts';
+import { checkBytes, type InputLimits, mayBeJsonRpc, textOf } from './input-limits.ts';
+import { registrationInput } from './registration-input.ts';
+import { checkBranchUrl } from './validation.ts';
+
+/** A directive is not held back as a large new transaction is, so it must be smaller. */
+const PAYLOAD_BYTES_MAX = 1024 * 1024;
+
+/** @throws InvalidRequestError */
+export function checkCorrection(
+  { url, payloadBase64, branchId }: Correction,
+  { definition }: Transaction,
+  limits: InputLimits,
+): void {
+  if (url === undefined && payloadBase64 === undefined)
+    throw new InvalidRequestError('url or payloadBase64 must be given');
+  if (url === '')
+    throw new InvalidRequestError(
+      'url must not be empty; to do without the call, resolve the branch',
+    );
+  if (url !== undefined) checkBranchUrl(url, definition.protocol, 'url');
+  if (payloadBase64 === undefined) return;
+  const payload = payloadOf(payloadBase64, limits);
+  const isParsed =
+    definition.protocol === 'json-rpc' &&
+    definition.branches.some((row) => row.branchId === branchId && mayBeJsonRpc(row.url));
+  if (!isParsed) return;
+  const excess = scanJson(textOf(payload), limits);
+  if (excess !== undefined) throw new InvalidRequestError(`the payload has ${excess}`);
+  if (!isJsonPayload(payload))
+    throw new InvalidRequestError('the payload must be JSON to be sent by JSON-RPC');
+}
+
+function payloadOf(payloadBase64: string, limits: InputLimits): Uint8Array {
+  const payload = Buffer.from(payloadBase64, 'base64');
+  if (payload.toString('base64') !== payloadBase64) {
+    throw new InvalidRequestError('payloadBase64 must be base64 with padding, on one line');
+  }
+  checkBytes(
+    'the payload',
+    payload.length,
+    Math.min(PAYLOAD_BYTES_MAX, limits.transactionBytesMax),
+  );
+  return payload;
+}
+
+type Texts<Name extends string> = Readonly<Partial<Record<Name, string | undefined>>>;
+
+/** @throws InvalidRequestError */
+export function lostRegistration(
+  given: { readonly gid: string; readonly branchId: string } & Texts<
+    'confirm' | 'cancel' | 'url' | 'payloadBase64'
+  >,
+  egress: Egress,
+  limits: InputLimits,
+): Registration {
+  const { gid, branchId, confirm = '', cancel = '', url = '', payloadBase64 = '' } = given;
+  if (url === '' ? confirm === '' || cancel === '' : confirm + cancel !== '')
+    throw new InvalidRequestError(
+      'give confirm and cancel for a TCC, or url for an XA transaction',
+    );
+  const texts = new Map(Object.entries({ confirm, cancel, url }));
+  const payload = payloadOf(payloadBase64, limits);
+  const { registration } = registrationInput(
+    { gid, branchId, type: url === '' ? 'tcc' : 'xa', texts, payload },
+    limits,
+  );
+  checkRegistrationAllowed(egress, registration);
+  return registration;
+}

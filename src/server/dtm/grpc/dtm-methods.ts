@@ -1,0 +1,120 @@
+// The nine methods of dtmgimp.Dtm: from a message to a request and from its reply to a message.
+//
+// Source: docs/protocol.md §3.1–§3.3. If a caller disconnects or reaches its deadline, no call of a branch is
+// cancelled (§12.22).
+
+import { status as Status } from '@grpc/grpc-js';
+import { newGidFor } from '../../access/index.ts';
+import type { Method, StandaloneMethod } from '../../grpc/method.ts';
+import type { InvalidStatus } from '../../grpc/status.ts';
+import type { Lane } from '../../listener/admission.ts';
+import { type Reply, successReply } from '../../listener/reply.ts';
+import {
+  type InputLimits,
+  registrationInput,
+  type TopicRequests,
+  TransactionInputs,
+  type TransactionRequests,
+} from '../index.ts';
+import {
+  type DtmBranchRequest,
+  type DtmRequest,
+  type DtmTopicRequest,
+  givenRegistration,
+  givenTransaction,
+  namedTransaction,
+  progressesReply,
+} from './messages.ts';
+
+export interface MethodsOptions {
+  readonly limits: InputLimits;
+  readonly requests: TransactionRequests;
+  readonly topics: TopicRequests;
+}
+
+/** What a method's deserializer made; each method takes the message that is its own. */
+export type DtmMessage = DtmRequest & DtmBranchRequest & DtmTopicRequest;
+
+const EMPTY = {};
+
+export const newGidMethod: StandaloneMethod = {
+  name: 'NewGid',
+  handle: (actor) => ({ Gid: newGidFor(actor) }),
+};
+
+const asInternal = (): InvalidStatus => Status.INTERNAL;
+const asUnknown = (): InvalidStatus => Status.UNKNOWN;
+/**
+ * A step of a workflow was recorded with another result. A client must not take this error for a refusal by a
+ * service (docs/protocol.md §12.11).
+ */
+const asRegistration = ({ TransType }: DtmBranchRequest): InvalidStatus =>
+  TransType === 'workflow' ? Status.INTERNAL : Status.UNKNOWN;
+
+export function dtmMethods(options: MethodsOptions): readonly Method<DtmMessage>[] {
+  return [...transactionMethods(options), ...topicMethods(options)];
+}
+
+function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage>[] {
+  const { requests, limits } = options;
+  const inputs = new TransactionInputs(limits);
+  const transactionOf = (message: DtmRequest) =>
+    inputs.transaction(givenTransaction(message, limits));
+  return [
+    method('Submit', 'admission', asInternal, async (coordinator, message: DtmRequest) =>
+      empty(await requests.submit(coordinator, transactionOf(message))),
+    ),
+    method('Prepare', 'admission', asInternal, async (coordinator, message: DtmRequest) =>
+      empty(await requests.prepare(coordinator, transactionOf(message))),
+    ),
+    method('Abort', 'progress', asInternal, async (coordinator, message: DtmRequest) =>
+      empty(await requests.abort(coordinator, inputs.named(namedTransaction(message)))),
+    ),
+    method(
+      'RegisterBranch',
+      'progress',
+      asRegistration,
+      async (coordinator, message: DtmBranchRequest) => {
+        const branch = registrationInput(givenRegistration(message), limits);
+        return empty(await requests.registerBranch(coordinator, branch));
+      },
+    ),
+    method('PrepareWorkflow', 'admission', asInternal, async (coordinator, message: DtmRequest) => {
+      const reply = await requests.prepareWorkflow(coordinator, transactionOf(message));
+      return reply.kind === 'success' ? successReply(progressesReply(reply.value)) : reply;
+    }),
+  ];
+}
+
+function topicMethods({ topics }: MethodsOptions): readonly Method<DtmMessage>[] {
+  return [
+    method('Subscribe', 'admission', asUnknown, async (coordinator, message) =>
+      empty(
+        await topics.subscribe(coordinator, {
+          topic: message.Topic,
+          url: message.URL,
+          remark: message.Remark,
+        }),
+      ),
+    ),
+    method('Unsubscribe', 'admission', asUnknown, async (coordinator, message) =>
+      empty(await topics.unsubscribe(coordinator, { topic: message.Topic, url: message.URL })),
+    ),
+    method('DeleteTopic', 'admission', asUnknown, async (coordinator, message) =>
+      empty(await topics.deleteTopic(coordinator, message.Topic)),
+    ),
+  ];
+}
+
+function method(
+  name: string,
+  lane: Lane,
+  invalid: Method<DtmMessage>['invalid'],
+  handle: Method<DtmMessage>['handle'],
+): Method<DtmMessage> {
+  return { name, lane, invalid, handle };
+}
+
+function empty(reply: Reply): Reply<object> {
+  return reply.kind === 'success' ? successReply(EMPTY) : reply;
+}

@@ -1,0 +1,46 @@
+// What dtm's routes show of a transaction to those who may not see payloads.
+//
+// The keys that stay are listed, and not those that go. So a new key is hidden until somebody has thought about it.
+
+import { type Actor, may } from '../../../engine/machine/index.ts';
+import { shownUrl } from '../../../engine/transaction/index.ts';
+import { jsonText } from '../../http/answer.ts';
+import { LongValue, type View } from '../../http/long-json.ts';
+
+const OPTIONS = [
+  'wait_result',
+  'timeout_to_fail',
+  'request_timeout',
+  'retry_interval',
+  'concurrent',
+  'retry_limit',
+  'retry_count',
+];
+const PLAIN: ReadonlySet<string> = new Set([
+  ...OPTIONS,
+  ...['id', 'gid', 'trans_type', 'status', 'protocol', 'branch_id', 'op', 'attempt_count'],
+  ...['create_time', 'update_time', 'finish_time', 'rollback_time'],
+  ...['next_cron_interval', 'next_cron_time', 'next_attempt_time'],
+]);
+const URLS: ReadonlySet<string> = new Set(['url', 'query_prepared', 'action', 'compensate']);
+
+/** An anonymous client gets so far only where the routes are as open as dtm's. */
+export function seesPayloads(actor: Actor): boolean {
+  return actor.method === 'anonymous' || may(actor, 'payload:read');
+}
+
+/** `hidden` names the keys that were left out. `steps`: those of a transaction, whose view has them only as text. */
+export function maskedView(view: View, steps: readonly View[] = []): View {
+  const shown: View = {};
+  const hidden: string[] = [];
+  for (const [key, value] of Object.entries(view)) {
+    if (PLAIN.has(key)) shown[key] = value;
+    else if (URLS.has(key) && typeof value === 'string') shown[key] = shownUrl(value);
+    else if (key === 'steps') shown[key] = LongValue.list(steps.map((step) => maskedView(step)));
+    else if (key === 'options')
+      shown[key] = jsonText(Object.fromEntries(OPTIONS.map((name) => [name, view[name]])));
+    else hidden.push(key);
+  }
+  if (hidden.length > 0) shown['hidden'] = hidden;
+  return shown;
+}

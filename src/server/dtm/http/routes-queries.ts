@@ -1,0 +1,171 @@
+// The routes that look: query, all; and resetCronTime, which looks for what to wake.
+//
+// Source: docs/protocol.md §1.4.
+
+import { type Actor, may } from '../../../engine/machine/index.ts';
+import type { ListFilter } from '../../../engine/operations/index.ts';
+import type { TransactionStatus } from '../../../engine/transaction/index.ts';
+import type { Gate } from '../../access/index.ts';
+import { type Answer, replyAnswer, textAnswer, valueAnswer } from '../../http/answer.ts';
+import { FewAtATime } from '../../http/pacing.ts';
+import type { Parameters } from '../../http/request-body.ts';
+import { type ApiRequest, type Route, route } from '../../http/route.ts';
+import { InvalidRequestError } from '../../listener/errors.ts';
+import { readReply } from '../../listener/reply.ts';
+import { gidComplaint, isTransactionType, type TransactionRequests } from '../index.ts';
+import { seesPayloads } from './masked-view.ts';
+import {
+  foundText,
+  heldBytes,
+  LISTED_LENGTH_MAX,
+  listText,
+  queryBytes,
+  queryText,
+} from './transaction-text.ts';
+import type { ViewTimes } from './transaction-view.ts';
+
+export interface QueryRoutesOptions {
+  readonly gate: Gate;
+  readonly times: ViewTimes;
+  readonly listLimitMax: number;
+  readonly answerBytesMax: number;
+  readonly timeoutToFailMs: () => number;
+  readonly requests: TransactionRequests;
+}
+
+/** Of each kind of request that is served a few at a time. */
+const WAITING_MAX = 100;
+const POSITION_LENGTH_MAX = 1_024;
+const STATUSES: ReadonlySet<string> = new Set([
+  'prepared',
+  'submitted',
+  'aborting',
+  'succeed',
+  'failed',
+] satisfies TransactionStatus[]);
+
+function isStatus(text: string): text is TransactionStatus {
+  return STATUSES.has(text);
+}
+
+/** Undefined: nothing can match. */
+function filterOf(
+  parameters: Parameters,
+  bounds: Pick<ListFilter, 'limit' | 'bytesMax'>,
+): ListFilter | undefined {
+  const status = parameters.text('status');
+  const type = parameters.text('transType');
+  const fromMs = parameters.integer('createTimeStart');
+  const toMs = parameters.integer('createTimeEnd');
+  const position = parameters.text('position');
+  if (position.length > POSITION_LENGTH_MAX) {
+    throw new InvalidRequestError('position must be the next_position of an earlier answer');
+  }
+  if (status !== '' && !isStatus(status)) return undefined;
+  if (type !== '' && !isTransactionType(type)) return undefined;
+  return {
+    status: status === '' ? undefined : status,
+    type: type === '' ? undefined : type,
+    createdFromMs: fromMs === undefined ? undefined : wholeSecond(fromMs),
+    createdToMs: toMs === undefined ? undefined : wholeSecond(toMs) + 999,
+    position,
+    ...bounds,
+  };
+}
+
+/** dtm truncates to whole seconds and includes both bounds. */
+function wholeSecond(timeMs: number): number {
+  return Math.floor(timeMs / 1_000) * 1_000;
+}
+
+class QueryRoutes {
+  readonly #options: QueryRoutesOptions;
+  readonly #lists = new FewAtATime({ atOnceMax: 2, waitingMax: WAITING_MAX });
+  readonly #resets = new FewAtATime({ atOnceMax: 1, waitingMax: WAITING_MAX });
+
+  constructor(options: QueryRoutesOptions) {
+    this.#options = options;
+  }
+
+  async query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<Answer> {
+    const { answerBytesMax } = this.#options;
+    const gid = parameters.text('gid');
+    if (gid === '') throw new InvalidRequestError('no gid specified');
+    const nothing = valueAnswer({ branches: [], transaction: null });
+    // A gid that cannot be created is unknown.
+    if (gidComplaint(gid) !== undefined) return nothing;
+    const reply = readReply(await coordinator.query(gid));
+    if (reply.kind !== 'success') return replyAnswer(reply);
+    if (reply.value === undefined) return nothing;
+    hold(queryBytes(reply.value, answerBytesMax));
+    // A service finds only its own gids, and may see what it has sent.
+    const isOwn = may(actor, 'txn:write') && !may(actor, 'payload:read');
+    const times = isOwn ? this.#options.times : this.#viewFor(actor, gid);
+    return textAnswer(await queryText(reply.value, times, answerBytesMax));
+  }
+
+  async all(request: ApiRequest): Promise<Answer> {
+    const { parameters } = request;
+    const gid = parameters.text('gid');
+    if (gid !== '') return this.#allByGid(request, gid);
+    const limit = parameters.limit(this.#options.listLimitMax);
+    const bytesMax = Math.min(this.#options.answerBytesMax, limit * LISTED_LENGTH_MAX);
+    const filter = filterOf(parameters, { limit, bytesMax });
+    if (filter === undefined) return valueAnswer({ next_position: '', transactions: [] });
+    return this.#lists.serve(request, () => this.#list(request, filter));
+  }
+
+  async #list({ coordinator, hold, actor }: ApiRequest, filter: ListFilter): Promise<Answer> {
+    hold(filter.bytesMax);
+    const reply = readReply(await coordinator.list(filter));
+    if (reply.kind !== 'success') return replyAnswer(reply);
+    return textAnswer(await listText(reply.value, this.#viewFor(actor, 'a list'), filter.bytesMax));
+  }
+
+  async resetCronTime(request: ApiRequest): Promise<Answer> {
+    const { coordinator, parameters } = request;
+    const { timeoutToFailMs, requests } = this.#options;
+    const timeoutS = parameters.integer('timeout');
+    const afterMs = timeoutS === undefined ? 3 * timeoutToFailMs() : timeoutS * 1_000;
+    const limit = parameters.limit(this.#options.listLimitMax);
+    const reply = await this.#resets.serve(request, () =>
+      requests.resetCronTime(coordinator, afterMs, limit),
+    );
+    return replyAnswer(reply, ({ count, hasRemaining }) =>
+      valueAnswer({ has_remaining: hasRemaining, succeed_count: count }),
+    );
+  }
+
+  #viewFor(actor: Actor, subject: string): ViewTimes {
+    const { times, gate } = this.#options;
+    if (may(actor, 'payload:read')) gate.witness.saw(actor, { action: 'payload.read', subject });
+    return seesPayloads(actor) ? times : { ...times, isMasked: true };
+  }
+
+  /** With a gid all other filters are ignored, and `position` comes back as it was sent. */
+  async #allByGid(
+    { coordinator, parameters, hold, actor }: ApiRequest,
+    gid: string,
+  ): Promise<Answer> {
+    const { answerBytesMax } = this.#options;
+    const position = parameters.text('position').slice(0, POSITION_LENGTH_MAX);
+    const nothing = valueAnswer({ next_position: position, transactions: null });
+    if (gidComplaint(gid) !== undefined) return nothing;
+    const reply = readReply(await coordinator.query(gid));
+    if (reply.kind !== 'success') return replyAnswer(reply);
+    if (reply.value === undefined) return nothing;
+    hold(heldBytes(reply.value));
+    return textAnswer(
+      await foundText(reply.value, position, this.#viewFor(actor, gid), answerBytesMax),
+    );
+  }
+}
+
+export function queryRoutes(options: QueryRoutesOptions): readonly Route[] {
+  const routes = new QueryRoutes(options);
+  return [
+    route('GET', 'query', 'admission', (request) => routes.query(request)),
+    route('GET', 'all', 'admission', (request) => routes.all(request)),
+    route('GET', 'resetCronTime', 'progress', (request) => routes.resetCronTime(request)),
+  ];
+}

@@ -1,0 +1,123 @@
+// The routes of topics, and of the KV that shows them. dtm's KV has one category that anybody uses,
+// `topics`; here it is the only one.
+//
+// Source: docs/protocol.md §1.4, §1.5, §6.
+
+import type { Actor } from '../../../engine/machine/index.ts';
+import { positionAfterTopic, type Topic, type TopicPage } from '../../../engine/state/index.ts';
+import { shownUrl } from '../../../engine/transaction/index.ts';
+import { type Answer, jsonText, replyAnswer, textAnswer, valueAnswer } from '../../http/answer.ts';
+import { LongValue, PartedText, type View, viewText } from '../../http/long-json.ts';
+import { Pacing } from '../../http/pacing.ts';
+import type { Parameters } from '../../http/request-body.ts';
+import { type ApiRequest, type Route, route } from '../../http/route.ts';
+import type { TopicRequests } from '../index.ts';
+import { seesPayloads } from './masked-view.ts';
+import type { TimeFormat } from './transaction-view.ts';
+
+export interface TopicRoutesOptions {
+  readonly time: TimeFormat;
+  readonly listLimitMax: number;
+  readonly answerBytesMax: number;
+  readonly topics: TopicRequests;
+}
+
+const CATEGORY = 'topics';
+
+/** All keys always; `v` is JSON text of an array (docs/protocol.md §1.5, §1.6). */
+function topicView(topic: Topic, time: TimeFormat, actor: Actor): View {
+  const shown = seesPayloads(actor) ? String : shownUrl;
+  return {
+    id: 0,
+    create_time: time(topic.createTimeMs),
+    update_time: time(topic.updateTimeMs),
+    cat: CATEGORY,
+    k: topic.name,
+    v: LongValue.text(
+      jsonText(topic.subscribers.map(({ url, remark }) => ({ url: shown(url), remark }))),
+    ),
+    version: topic.version,
+  };
+}
+
+/** A page that grows too long ends early: the next one begins behind the last topic that is shown. */
+async function pageText(page: TopicPage, time: TimeFormat, lengthMax: number, actor: Actor) {
+  const pacing = new Pacing();
+  const kv = new PartedText();
+  for (const [at, topic] of page.topics.entries()) {
+    // A topic is shown whole, however long it is: what may be subscribed bounds it.
+    const shown = await viewText(topicView(topic, time, actor), Number.POSITIVE_INFINITY, pacing);
+    const last = page.topics[at - 1];
+    if (last !== undefined && kv.length + shown.length > lengthMax) {
+      return { kv, nextPosition: positionAfterTopic(last) };
+    }
+    if (at > 0) kv.add(',');
+    kv.addAll(shown);
+    await pacing.breathe();
+  }
+  return { kv, nextPosition: page.nextPosition };
+}
+
+function kvAnswer(kv: PartedText, rest: string): Answer {
+  const text = new PartedText();
+  text.add('{"kv":[');
+  text.addAll(kv);
+  text.add(`]${rest}}`);
+  return textAnswer(text);
+}
+
+/** An empty category means every one. */
+function isOtherCategory(parameters: Parameters): boolean {
+  const category = parameters.text('cat');
+  return category !== '' && category !== CATEGORY;
+}
+
+export function topicRoutes(options: TopicRoutesOptions): readonly Route[] {
+  const { time, listLimitMax, answerBytesMax: bytesMax, topics } = options;
+
+  async function subscribe({ coordinator, parameters }: ApiRequest): Promise<Answer> {
+    const [topic, url] = [parameters.text('topic'), parameters.text('url')];
+    const remark = parameters.text('remark');
+    return replyAnswer(await topics.subscribe(coordinator, { topic, url, remark }));
+  }
+
+  async function unsubscribe({ coordinator, parameters }: ApiRequest): Promise<Answer> {
+    const [topic, url] = [parameters.text('topic'), parameters.text('url')];
+    return replyAnswer(await topics.unsubscribe(coordinator, { topic, url }));
+  }
+
+  async function deleteTopic({ coordinator, segment }: ApiRequest): Promise<Answer> {
+    return replyAnswer(await topics.deleteTopic(coordinator, segment));
+  }
+
+  async function scan({ coordinator, parameters, hold, actor }: ApiRequest): Promise<Answer> {
+    const limit = parameters.limit(listLimitMax);
+    const position = parameters.text('position');
+    if (isOtherCategory(parameters)) return valueAnswer({ kv: [], next_position: '' });
+    hold(bytesMax);
+    const reply = await topics.list(coordinator, { name: '', position, limit, bytesMax });
+    if (reply.kind !== 'success') return replyAnswer(reply);
+    const { kv, nextPosition } = await pageText(reply.value, time, bytesMax, actor);
+    return kvAnswer(kv, `,"next_position":"${nextPosition}"`);
+  }
+
+  /** Without a key the whole category, as far as one page holds it (P8); scanKV goes on from there. */
+  async function query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<Answer> {
+    if (isOtherCategory(parameters)) return valueAnswer({ kv: [] });
+    const filter = { name: parameters.text('key'), position: '', limit: listLimitMax, bytesMax };
+    if (filter.name === '') hold(bytesMax);
+    const reply = await topics.list(coordinator, filter);
+    if (reply.kind !== 'success') return replyAnswer(reply);
+    const { kv, nextPosition } = await pageText(reply.value, time, bytesMax, actor);
+    const isWhole = filter.name !== '' || nextPosition === '';
+    return kvAnswer(kv, isWhole ? '' : `,"next_position":"${nextPosition}"`);
+  }
+
+  return [
+    route('GET', 'subscribe', 'admission', subscribe),
+    route('GET', 'unsubscribe', 'admission', unsubscribe),
+    route('DELETE', 'topic/:segment', 'admission', deleteTopic),
+    route('GET', 'scanKV', 'admission', scan),
+    route('GET', 'queryKV', 'admission', query),
+  ];
+}

@@ -1,0 +1,157 @@
+// The answers that show transactions: bounded in length, and saying what they leave out (P8).
+
+import { positionAfter } from '../../../engine/state/index.ts';
+import type { Transaction } from '../../../engine/transaction/index.ts';
+import { jsonTextWithoutReservedWords } from '../../http/answer.ts';
+import { base64Pieces, LongValue, PartedText, viewText } from '../../http/long-json.ts';
+import { Pacing } from '../../http/pacing.ts';
+import { shownLease } from '../index.ts';
+import { maskedView } from './masked-view.ts';
+import { branchRows, branchView, transactionView, type ViewTimes } from './transaction-view.ts';
+
+/** Of one transaction in a list; `query` shows the long values that are left out there. */
+export const LISTED_LENGTH_MAX = 64 * 1024;
+/** What a row may need without its payload: so much is kept free for each. */
+const ROW_LENGTH = 1_024;
+
+/** What a transaction holds in memory, near enough: its payloads, its texts and its rows. */
+export function heldBytes({ definition, state }: Transaction): number {
+  let bytes = definition.customData.length + state.result.length;
+  for (const { length } of definition.payloads) bytes += length;
+  return bytes + ROW_LENGTH * state.branches.length;
+}
+
+/**
+ * What a query of it takes: the length of its text, or what it is made from, if that is more. To be known before
+ * the text is made: it costs much, and would be thrown away where it finds no room.
+ */
+export function queryBytes(transaction: Transaction, lengthMax: number): number {
+  const { payloads } = transaction.definition;
+  const held = heldBytes(transaction);
+  let length = held;
+  for (const { definition } of branchRows(transaction)) {
+    const payload = definition.payload === undefined ? undefined : payloads[definition.payload];
+    length += base64Length(payload?.length ?? 0);
+  }
+  return Math.max(held, Math.min(length, lengthMax));
+}
+
+function base64Length(byteLength: number): number {
+  return 4 * Math.ceil(byteLength / 3);
+}
+
+/** The rows, in the order of creation, as far as they fit; the number of the others is returned. */
+async function addBranches(
+  to: PartedText,
+  transaction: Transaction,
+  times: ViewTimes,
+  lengthMax: number,
+  pacing: Pacing,
+): Promise<number> {
+  // Many rows may share a payload, such as those of a topic's subscribers.
+  const values = new Map<Uint8Array, LongValue>();
+  const dataOf = (payload: Uint8Array): LongValue => {
+    const known = values.get(payload) ?? base64Value(payload);
+    values.set(payload, known);
+    return known;
+  };
+  const rows = branchRows(transaction);
+  for (const [at, row] of rows.entries()) {
+    const room = lengthMax - to.length;
+    const dataRoom = room - ROW_LENGTH * (rows.length - at);
+    const view = branchView(transaction, row, times.format, dataOf);
+    const text = await viewText(
+      times.isMasked === true ? maskedView(view) : view,
+      dataRoom,
+      pacing,
+    );
+    if (text.length > room) return rows.length - at;
+    if (at > 0) to.add(',');
+    to.addAll(text);
+    await pacing.breathe();
+  }
+  return 0;
+}
+
+function base64Value(payload: Uint8Array): LongValue {
+  return new LongValue(base64Length(payload.length), () => base64Pieces(payload));
+}
+
+export async function queryText(
+  transaction: Transaction,
+  times: ViewTimes,
+  lengthMax: number,
+): Promise<PartedText> {
+  const pacing = new Pacing();
+  const shown = await viewText(transactionView(transaction, times), lengthMax / 3, pacing);
+  const text = new PartedText();
+  text.add('{"branches":[');
+  const room = lengthMax - shown.length;
+  const omittedCount = await addBranches(text, transaction, times, room, pacing);
+  text.add('],"transaction":');
+  text.addAll(shown);
+  text.add(omittedCount === 0 ? '}' : `,"omitted_branch_count":${omittedCount}}`);
+  return text;
+}
+
+/**
+ * prepareWorkflow: `progresses` is never null, `transaction` always there (docs/protocol.md §1.4). Its client
+ * needs every step, so nothing is left out: what may be registered bounds it.
+ */
+export async function workflowText(
+  transaction: Transaction,
+  times: ViewTimes,
+): Promise<PartedText> {
+  const pacing = new Pacing();
+  const text = new PartedText();
+  const lease = shownLease(transaction);
+  text.add(lease === undefined ? '{' : `{"lease":${jsonTextWithoutReservedWords(lease)},`);
+  text.add('"progresses":[');
+  await addBranches(text, transaction, times, Number.POSITIVE_INFINITY, pacing);
+  text.add('],"transaction":');
+  const view = transactionView(transaction, times);
+  text.addAll(await viewText(view, Number.POSITIVE_INFINITY, pacing));
+  text.add('}');
+  return text;
+}
+
+/** `all` with a gid: its one transaction has all the room. */
+export async function foundText(
+  transaction: Transaction,
+  position: string,
+  times: ViewTimes,
+  lengthMax: number,
+): Promise<PartedText> {
+  const text = new PartedText();
+  text.add(`{"next_position":${jsonTextWithoutReservedWords(position)},"transactions":[`);
+  text.addAll(await viewText(transactionView(transaction, times), lengthMax, new Pacing()));
+  text.add(']}');
+  return text;
+}
+
+/** A page that grows too long ends early: the next one begins behind the last that is shown. */
+export async function listText(
+  page: { readonly transactions: readonly Transaction[]; readonly nextPosition: string },
+  times: ViewTimes,
+  lengthMax: number,
+): Promise<PartedText> {
+  const pacing = new Pacing();
+  const list = new PartedText();
+  let { nextPosition } = page;
+  for (const [at, transaction] of page.transactions.entries()) {
+    const shown = await viewText(transactionView(transaction, times), LISTED_LENGTH_MAX, pacing);
+    const last = page.transactions[at - 1];
+    if (last !== undefined && list.length + shown.length > lengthMax) {
+      nextPosition = positionAfter(last.state);
+      break;
+    }
+    if (at > 0) list.add(',');
+    list.addAll(shown);
+    await pacing.breathe();
+  }
+  const text = new PartedText();
+  text.add(`{"next_position":${jsonTextWithoutReservedWords(nextPosition)},"transactions":[`);
+  text.addAll(list);
+  text.add(']}');
+  return text;
+}

@@ -1,0 +1,214 @@
+// A transaction as dtm shows it in `query` and `all`: which keys, in which order, when present; and
+// behind dtm's keys those that say what it waits for, what went wrong last, and when the next try is.
+//
+// `id`, `create_time`, `update_time` and `concurrent` are always there; everything else only when it is not
+// empty, never null: C# clients fail on null (docs/protocol.md §1.5, §11.26–28, §11.40). So what is too long
+// for an answer can be left out.
+
+import { describeTransaction, lastError, rowError } from '../../../engine/machine/index.ts';
+import { payloadBytes, type Transaction } from '../../../engine/transaction/index.ts';
+import { jsonText } from '../../http/answer.ts';
+import { LongValue, type View } from '../../http/long-json.ts';
+import { isShownRow } from '../index.ts';
+import { maskedView } from './masked-view.ts';
+
+type BranchDefinition = Transaction['definition']['branches'][number];
+type Payload = Transaction['definition']['payloads'][number];
+type BranchProgress = Transaction['state']['branches'][number];
+const INT32_MAX = 2_147_483_647;
+
+function putText(view: View, key: string, text: string): void {
+  if (text !== '') view[key] = text;
+}
+function putSaid(view: View, key: string, text: string | undefined): void {
+  if (text !== undefined) view[key] = text;
+}
+function putNumber(view: View, key: string, number: number): void {
+  if (number !== 0) view[key] = number;
+}
+function putTime(view: View, key: string, timeMs: number | undefined, time: TimeFormat): void {
+  if (timeMs !== undefined) view[key] = time(timeMs);
+}
+
+/** An empty text is absent. */
+function putLong(view: View, key: string, text: string): void {
+  if (text !== '') view[key] = LongValue.text(text);
+}
+
+/** The option block: as text in `options`, and flattened beside it. */
+function putOptions(view: View, { definition, state }: Transaction): void {
+  const { options } = definition;
+  if (options.waitResult) view['wait_result'] = true;
+  putNumber(view, 'timeout_to_fail', options.timeoutToFailS);
+  putNumber(view, 'request_timeout', options.requestTimeoutS);
+  putNumber(view, 'retry_interval', options.retryIntervalS);
+  const headers = Object.entries(options.branchHeaders);
+  if (headers.length > 0) {
+    headers.sort(([left], [right]) => (left < right ? -1 : 1));
+    view['branch_headers'] = Object.fromEntries(headers);
+  }
+  view['concurrent'] = options.concurrent;
+  putNumber(view, 'retry_limit', options.retryLimit);
+  putNumber(view, 'retry_count', state.retryCount);
+}
+
+function seconds(durationMs: number): number {
+  return Math.min(INT32_MAX, Math.ceil(durationMs / 1_000));
+}
+
+function stepsView({ definition }: Transaction): readonly View[] {
+  return definition.steps.map((step) => {
+    const view: View = { action: step.action };
+    if (definition.type === 'saga' || step.compensate !== '') view['compensate'] = step.compensate;
+    return view;
+  });
+}
+
+function payloadsValue(payloads: readonly Payload[]): LongValue {
+  // Those of a listed transaction that are stored apart are so long that they were not even read.
+  const wasRead = payloads.every((payload) => payload instanceof Uint8Array);
+  let lengthMin = wasRead ? 0 : Number.POSITIVE_INFINITY;
+  // Of three bytes of UTF-8 at least one unit of text is made.
+  for (const payload of payloads) lengthMin += payload.length / 3;
+  return LongValue.texts(payloads.length, lengthMin, (at) => {
+    const { buffer, byteOffset, length } = payloadBytes(payloads[at] ?? new Uint8Array());
+    return Buffer.from(buffer, byteOffset, length).toString();
+  });
+}
+
+/** The clock of the server: what a transaction waits for depends on the time. */
+export interface ViewTimes {
+  readonly format: TimeFormat;
+  readonly nowMs: () => number;
+  /** The client may not see payloads. */
+  readonly isMasked?: boolean;
+}
+
+export function transactionView(transaction: Transaction, times: ViewTimes): View {
+  const time = times.format;
+  const { definition, state } = transaction;
+  const options: View = {};
+  putOptions(options, transaction);
+  const view: View = {
+    id: 0,
+    create_time: time(state.createTimeMs),
+    update_time: time(state.updateTimeMs),
+    gid: state.gid,
+    trans_type: state.type,
+  };
+  const { steps } = definition;
+  if (steps.length > 0) view['steps'] = LongValue.list(stepsView(transaction));
+  // Behind those of the steps stand the payloads of registered branches.
+  const payloads = definition.payloads.slice(0, steps.length);
+  if (payloads.length > 0) view['payloads'] = payloadsValue(payloads);
+  view['status'] = state.status;
+  putText(view, 'query_prepared', definition.queryPrepared);
+  putText(view, 'protocol', definition.protocol);
+  putTime(view, 'finish_time', state.finishTimeMs, time);
+  putTime(view, 'rollback_time', state.rollbackTimeMs, time);
+  putLong(view, 'result', state.result);
+  putText(view, 'rollback_reason', state.rollbackReason);
+  view['options'] = jsonText(options);
+  putLong(view, 'custom_data', definition.customData);
+  putNumber(view, 'next_cron_interval', seconds(state.intervalMs));
+  putTime(view, 'next_cron_time', state.dueMs ?? lastDueMs(state), time);
+  Object.assign(view, options);
+  const isFinal = state.status === 'succeed' || state.status === 'failed';
+  const { waitingFor, notUndone } = describeTransaction(transaction, times.nowMs());
+  if (!isFinal) view['waiting_for'] = waitingFor;
+  putSaid(view, 'last_error', lastError(transaction)?.text);
+  if (notUndone.length > 0) view['not_undone'] = LongValue.list(notUndone);
+  return times.isMasked === true ? maskedView(view, stepsView(transaction)) : view;
+}
+
+/** Nothing finished is due. dtm leaves the time there at which it would have looked again. */
+function lastDueMs({ finishTimeMs, rollbackTimeMs, intervalMs }: Transaction['state']) {
+  const endMs = finishTimeMs ?? rollbackTimeMs;
+  return endMs === undefined ? undefined : endMs + intervalMs;
+}
+
+export interface BranchRow {
+  readonly definition: BranchDefinition;
+  readonly progress: BranchProgress;
+}
+
+/** Those that clients see, in the order of creation. */
+export function branchRows({ definition, state }: Transaction): readonly BranchRow[] {
+  return definition.branches.flatMap((branch, row) => {
+    const progress = state.branches[row];
+    const isShown = progress !== undefined && isShownRow(branch);
+    return isShown ? [{ definition: branch, progress }] : [];
+  });
+}
+
+export function branchView(
+  transaction: Transaction,
+  { definition, progress }: BranchRow,
+  time: TimeFormat,
+  dataOf: (payload: Uint8Array) => LongValue,
+): View {
+  const { payload } = definition;
+  const stored = payload === undefined ? undefined : transaction.definition.payloads[payload];
+  const bytes = stored === undefined ? undefined : payloadBytes(stored);
+  const view: View = {
+    id: 0,
+    create_time: time(progress.createTimeMs),
+    update_time: time(progress.updateTimeMs),
+    gid: transaction.state.gid,
+  };
+  putText(view, 'url', definition.url);
+  if (bytes !== undefined && bytes.length > 0) view['bin_data'] = dataOf(bytes);
+  putText(view, 'branch_id', definition.branchId);
+  view['op'] = definition.op;
+  view['status'] = progress.status;
+  putTime(view, 'finish_time', progress.finishTimeMs, time);
+  const error = rowError(definition, progress);
+  // One attempt that succeeded is nothing to speak of.
+  if (error !== undefined || progress.attemptCount > 1) {
+    view['attempt_count'] = progress.attemptCount;
+  }
+  putSaid(view, 'last_error', error);
+  const isOpen = progress.status === 'prepared' && error !== undefined;
+  putTime(view, 'next_attempt_time', isOpen ? progress.retryAtMs : undefined, time);
+  return view;
+}
+
+// ------------------------------------------------------------------------------------------------
+// Times as dtm shows them: RFC 3339 with the server's offset, trailing zeros of the fraction dropped.
+//
+// Source: docs/protocol.md §1.5, §11.40.
+
+const MINUTE_MS = 60_000;
+
+export type TimeFormat = (timeMs: number) => string;
+
+function pad(value: number, width: number): string {
+  return String(value).padStart(width, '0');
+}
+
+/** `offsetMinutes`: east of Greenwich, at a given time. */
+export function timeFormat(offsetMinutes: (timeMs: number) => number): TimeFormat {
+  // The times of one transaction are often the same.
+  let last = { timeMs: Number.NaN, text: '' };
+  return (timeMs) => {
+    if (timeMs === last.timeMs) return last.text;
+    const offset = offsetMinutes(timeMs);
+    const local = new Date(timeMs + offset * MINUTE_MS).toISOString();
+    const fraction = local.slice(19, 23).replace(/\.?0+$/, '');
+    last = { timeMs, text: `${local.slice(0, 19)}${fraction}${offsetText(offset)}` };
+    return last.text;
+  };
+}
+
+function offsetText(minutes: number): string {
+  if (minutes === 0) return 'Z';
+  const size = Math.abs(minutes);
+  return `${minutes < 0 ? '-' : '+'}${pad(Math.floor(size / 60), 2)}:${pad(size % 60, 2)}`;
+}
+
+/** `hours` such as "+8" or "-3.5"; empty: the time zone of this process. */
+export function timeFormatOf(hours: string): TimeFormat {
+  if (hours === '') return timeFormat((timeMs) => -new Date(timeMs).getTimezoneOffset());
+  const minutes = Math.round(Number(hours) * 60);
+  return timeFormat(() => minutes);
+}

@@ -1,0 +1,26 @@
+// The door of the protocol-neutral requests: HTTP, JSON-RPC and gRPC are codecs around these.
+//
+// A codec reads its bytes into a `Given…`, lets it be checked (what is wrong is thrown as an
+// InvalidRequestError, whose message is for the client), calls a function here, and writes the
+// `Reply`. Nothing behind this door knows a status code but the catalogue of errors.
+
+export { checkCorrection, lostRegistration } from './correction-input.ts';
+export type { InputLimits } from './input-limits.ts';
+export {
+  type GivenRegistration,
+  type RegistrationInput,
+  registrationInput,
+} from './registration-input.ts';
+export { isShownRow, shownLease, type WorkflowProgress, workflowProgresses } from './shown-rows.ts';
+export { TopicRequests } from './topic-requests.ts';
+export {
+  type GivenOptions,
+  type GivenStep,
+  type GivenTransaction,
+  isTransactionType,
+  type NamedTransaction,
+  TransactionInputs,
+} from './transaction-input.ts';
+export { type RequestsOptions, TransactionRequests } from './transaction-requests.ts';
+export { cleanGid, gidComplaint, shownValue } from './validation.ts';
+export { RESULT_HINT } from './wait-reply.ts';

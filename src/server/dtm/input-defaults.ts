@@ -1,0 +1,41 @@
+// What the settings mean for requests: the defaults that travel with each command, so that those of the node
+// count that received the request; and the limits of what every protocol accepts and the API answers.
+
+import type { TransactionDefaults } from '../../engine/transaction/index.ts';
+import type { Config } from '../config/index.ts';
+import type { InputLimits, RequestsOptions } from './index.ts';
+
+export function transactionDefaults(config: Config): TransactionDefaults {
+  const { transactions, retention, compat } = config;
+  return {
+    timeoutToFailMs: transactions.timeoutToFailMs,
+    retryIntervalMs: transactions.retryIntervalMs,
+    requestTimeoutMs: transactions.requestTimeoutMs,
+    retentionMs: retention.finishedMs,
+    preparedExpiryMs: retention.preparedExpiryMs,
+    strictResubmit: compat.strictResubmit,
+    rowsMax: transactions.rowsMax,
+  };
+}
+
+export function requestsOptionsOf(config: Config): RequestsOptions {
+  return {
+    defaults: transactionDefaults(config),
+    operationTimeoutMs: config.api.operationTimeoutMs,
+  };
+}
+
+export function inputLimits({ api, transactions }: Config): InputLimits {
+  return {
+    rowsMax: transactions.rowsMax,
+    transactionBytesMax: api.transactionBytesMax,
+    customDataBytesMax: api.customDataBytesMax,
+    depthMax: api.jsonDepthMax,
+    valuesMax: api.jsonValuesMax,
+  };
+}
+
+/** One answer must fit into what may be in flight, with some room beside it, or it could never be given. */
+export function answerBytesMax({ api }: Config): number {
+  return Math.min(api.answerBytesMax, Math.floor((3 * api.inflightBytesMax) / 4));
+}

@@ -1,0 +1,87 @@
+// How much a client may ask for in one transaction. The same for every protocol, checked before anything
+// is replicated, and each by one look at the value (P8).
+
+import { type JsonLimits, scanJson } from '../../base/json-scan.ts';
+import { workflowDataOf } from '../../engine/patterns/index.ts';
+import {
+  isJsonPayload,
+  type StepInput,
+  type TransactionInput,
+  transportOf,
+} from '../../engine/transaction/index.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+import { printable } from './validation.ts';
+
+/** Of JSON: that of a body and that in a text which is parsed later. */
+export interface InputLimits extends JsonLimits {
+  /** A step of a saga has two. */
+  readonly rowsMax: number;
+  /** All payloads and texts of a transaction together. */
+  readonly transactionBytesMax: number;
+  /** Of all types but workflows, whose input it holds. */
+  readonly customDataBytesMax: number;
+}
+
+export function checkBytes(field: string, bytes: number, bytesMax: number): void {
+  if (bytes <= bytesMax) return;
+  throw new InvalidRequestError(`${field} must be at most ${bytesMax} bytes, got ${bytes}`);
+}
+
+/** For a text that is parsed when the transaction runs; whether it is JSON at all is asked elsewhere. */
+export function checkJsonBounds(field: string, text: string, limits: JsonLimits): void {
+  const excess = scanJson(text, limits);
+  if (excess === undefined) return;
+  throw new InvalidRequestError(`${field} has ${excess}, got ${printable(text)}`);
+}
+
+// ------------------------------------------------------------------------------------------------
+// Texts of clients that are parsed when their transaction runs: `custom_data`, and what is sent as params
+// of JSON-RPC. How deep they are and how much they hold is known before anything is replicated.
+
+const TOPIC = 'topic://';
+
+/** @throws InvalidRequestError */
+export function checkParsedLater(input: TransactionInput, limits: JsonLimits): void {
+  const { type, customData = '', protocol, queryPrepared = '' } = input;
+  if (type === 'saga' || type === 'msg' || type === 'workflow') {
+    checkJsonBounds('custom_data', customData, limits);
+  }
+  if (protocol !== 'json-rpc') return;
+  if (type === 'workflow' && mayBeJsonRpc(queryPrepared)) {
+    const data = workflowDataOf(customData) ?? new Uint8Array();
+    checkJsonBounds('custom_data.data', textOf(data), limits);
+  }
+  for (const [at, step] of (input.steps ?? []).entries()) {
+    checkParams(step, { field: `payloads[${at}]`, payload: input.payloads?.[at] }, limits);
+  }
+}
+
+/**
+ * Whether a URL is called by JSON-RPC, if that is the protocol of its transaction (docs/protocol.md §4.1).
+ */
+export function mayBeJsonRpc(url: string): boolean {
+  return url !== '' && transportOf('json-rpc', url) === 'json-rpc';
+}
+
+export function textOf(payload: Uint8Array): string {
+  return Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString();
+}
+
+/**
+ * A payload that is no JSON could never be sent (docs/protocol.md §12.13). The subscribers of a topic may be
+ * called in another way, so the leader checks their payload.
+ */
+function checkParams(
+  { action, compensate }: StepInput,
+  { field, payload }: { readonly field: string; readonly payload: Uint8Array | undefined },
+  limits: JsonLimits,
+): void {
+  const isSent = mayBeJsonRpc(action) || mayBeJsonRpc(compensate);
+  if (payload === undefined || (!isSent && !action.startsWith(TOPIC))) return;
+  const text = textOf(payload);
+  checkJsonBounds(field, text, limits);
+  if (!isSent || isJsonPayload(payload)) return;
+  throw new InvalidRequestError(
+    `${field} must be JSON to be sent by JSON-RPC, got ${printable(text)}`,
+  );
+}

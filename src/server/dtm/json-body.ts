@@ -1,0 +1,152 @@
+// A JSON body as dtm reads it: the rules of Go's decoder, on top of JSON.parse.
+//
+// Unknown keys are ignored; the keys we know match in any case; of several the last wins; null leaves
+// a field at its zero value; a value of a wrong type is an error that names field, value and type.
+// Ours beyond that: the text must be valid UTF-8, and depth and count of values are bounded.
+//
+// Source: docs/protocol.md §1.1.
+
+import { type JsonLimits, scanJson, topLevelMembers } from '../../base/json-scan.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+import { wellFormed } from '../listener/text.ts';
+import type { GivenStep } from './transaction-input.ts';
+import { shownValue } from './validation.ts';
+
+/** The values of the known keys of a body; absent and null ones are undefined. */
+export type Fields<Name extends string> = Pick<ReadonlyMap<Name, unknown>, 'get'>;
+
+const NO_TEXTS: ReadonlyMap<string, string> = new Map();
+
+export function wrongType(field: string, wanted: string, value: unknown): InvalidRequestError {
+  return new InvalidRequestError(`${field} must be ${wanted}, got ${shownValue(value)}`);
+}
+
+export function parseJson(text: string, limits: JsonLimits, subject = 'the body'): unknown {
+  if (text === '') throw new InvalidRequestError('unexpected end of JSON input');
+  const broken = scanJson(text, limits);
+  if (broken !== undefined) throw new InvalidRequestError(`${subject} has ${broken}`);
+  try {
+    return JSON.parse(text) as unknown;
+  } catch (error) {
+    const why = error instanceof Error ? error.message : String(error);
+    throw new InvalidRequestError(`${subject} is not valid JSON: ${why}`);
+  }
+}
+
+/** Names must be lower case. */
+export class BodyReader<Name extends string> {
+  readonly #names: ReadonlyMap<string, Name>;
+  readonly #limits: JsonLimits;
+
+  constructor(names: readonly Name[], limits: JsonLimits) {
+    this.#names = new Map(names.map((name) => [name, name]));
+    this.#limits = limits;
+  }
+
+  read(text: string): Fields<Name> {
+    const parsed = parseJson(text, this.#limits);
+    const fields = new Map<Name, unknown>();
+    if (parsed === null) return fields;
+    if (typeof parsed !== 'object' || Array.isArray(parsed)) {
+      throw wrongType('the body', 'a JSON object', parsed);
+    }
+    const object = parsed as Readonly<Record<string, unknown>>;
+    for (const key of Object.keys(object)) {
+      const name = this.#names.get(key) ?? this.#names.get(key.toLowerCase());
+      if (name === undefined) continue;
+      // Two spellings of one name: JSON.parse keeps both, in an order that hides which came last.
+      if (fields.has(name)) return this.#readInOrder(object, text);
+      fields.set(name, object[key] ?? undefined);
+    }
+    return fields;
+  }
+
+  #readInOrder(object: Readonly<Record<string, unknown>>, text: string): Fields<Name> {
+    const fields = new Map<Name, unknown>();
+    for (const { key } of topLevelMembers(text)) {
+      const name = this.#names.get(key.toLowerCase());
+      if (name === undefined) continue;
+      fields.set(name, object[key] ?? undefined);
+    }
+    return fields;
+  }
+}
+
+export function readText<Name extends string>(fields: Fields<Name>, name: Name): string {
+  const value = fields.get(name);
+  if (value === undefined) return '';
+  if (typeof value !== 'string') throw wrongType(name, 'a string', value);
+  return wellFormed(value);
+}
+
+export function readBoolean<Name extends string>(
+  fields: Fields<Name>,
+  name: Name,
+): boolean | undefined {
+  const value = fields.get(name);
+  if (value === undefined) return undefined;
+  if (typeof value !== 'boolean') throw wrongType(name, 'true or false', value);
+  return value;
+}
+
+/** An object of strings. PHP sends an empty array for an empty object (docs/protocol.md §12.35). */
+export function readTexts<Name extends string>(
+  fields: Fields<Name>,
+  name: Name,
+): ReadonlyMap<string, string> {
+  const value = fields.get(name);
+  if (value === undefined || (Array.isArray(value) && value.length === 0)) return NO_TEXTS;
+  const object = objectOfTexts(value, name);
+  const texts = new Map<string, string>();
+  for (const key of Object.keys(object)) texts.set(key, wellFormed(object[key] ?? ''));
+  return texts;
+}
+
+function objectOfTexts(value: unknown, name: string): Readonly<Record<string, string | null>> {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
+    throw wrongType(name, 'an object of strings', value);
+  }
+  const object = value as Readonly<Record<string, unknown>>;
+  for (const key of Object.keys(object)) {
+    const text = object[key];
+    if (text !== null && typeof text !== 'string')
+      throw wrongType(`${name}.${key}`, 'a string', text);
+  }
+  return object as Readonly<Record<string, string | null>>;
+}
+
+export function readList<Name extends string>(
+  fields: Fields<Name>,
+  name: Name,
+): readonly unknown[] {
+  const value = fields.get(name);
+  if (value === undefined) return [];
+  if (!Array.isArray(value)) throw wrongType(name, 'an array', value);
+  return value as readonly unknown[];
+}
+
+// ------------------------------------------------------------------------------------------------
+// The `steps` of a saga or a message, as JSON has them: in an HTTP body, and as text in a gRPC request.
+
+/** @throws InvalidRequestError */
+export function givenSteps(list: readonly unknown[]): readonly GivenStep[] {
+  return list.map((item, position) => {
+    const { action, compensate, data } = objectOfTexts(item ?? {}, `steps[${position}]`);
+    return {
+      action: wellFormed(action ?? ''),
+      compensate: wellFormed(compensate ?? ''),
+      data: wellFormed(data ?? ''),
+    };
+  });
+}
+
+/**
+ * The empty text and `null` both mean that there are no steps (docs/protocol.md §3.2).
+ * @throws InvalidRequestError
+ */
+export function givenStepsOfText(text: string, limits: JsonLimits): readonly GivenStep[] {
+  const parsed = text === '' ? null : parseJson(text, limits, 'Steps');
+  if (parsed === null) return [];
+  if (!Array.isArray(parsed)) throw wrongType('Steps', 'a JSON array', parsed);
+  return givenSteps(parsed as readonly unknown[]);
+}

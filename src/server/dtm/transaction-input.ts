@@ -1,0 +1,298 @@
+// A transaction as a client gave it, in whichever protocol, checked and in our words.
+//
+// Owns: the meaning of the fields of docs/protocol.md §1.3, and the checks that no pattern repeats: types,
+// ranges, sizes, URLs, headers. Does not own: how a protocol writes the fields, nor what is particular to a
+// pattern.
+
+import {
+  isHttpUrl,
+  type Protocol,
+  REASON_BYTES_MAX,
+  type StepInput,
+  type TransactionInput,
+  type TransactionOptions,
+  type TransactionType,
+  truncateText,
+  type WorkflowEnd,
+} from '../../engine/transaction/index.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+import { checkBytes, checkParsedLater, type InputLimits } from './input-limits.ts';
+import {
+  checkBranchHeaders,
+  checkBranchUrl,
+  checkGid,
+  checkPrintable,
+  checkRun,
+  shownValue,
+} from './validation.ts';
+
+/** What a codec reads; absent fields are empty. */
+export interface GivenTransaction {
+  readonly gid: string;
+  readonly type: string;
+  readonly steps: readonly GivenStep[];
+  readonly payloads: readonly Uint8Array[];
+  readonly queryPrepared: string;
+  readonly protocol: string;
+  readonly customData: string;
+  readonly rollbackReason: string;
+  readonly options: GivenOptions;
+  readonly requestExtra: ReadonlyMap<string, string>;
+}
+export interface GivenStep {
+  readonly action: string;
+  readonly compensate: string;
+  /** The legacy form of a payload; empty: none. */
+  readonly data: string;
+}
+/** Numbers as they came: what is no integer in range is refused by its name. */
+export interface GivenOptions {
+  readonly waitResult: boolean;
+  readonly concurrent: boolean;
+  readonly timeoutToFailS: unknown;
+  readonly requestTimeoutS: unknown;
+  readonly retryIntervalS: unknown;
+  readonly retryLimit: unknown;
+  readonly retryCount: unknown;
+  readonly branchHeaders: ReadonlyMap<string, string>;
+}
+
+/** abort, forceStop and resetNextCronTime need no more than this. */
+export interface NamedTransaction {
+  readonly gid: string;
+  readonly type: string;
+  readonly rollbackReason: string;
+}
+
+const TYPES: ReadonlySet<string> = new Set([
+  'saga',
+  'tcc',
+  'xa',
+  'msg',
+  'workflow',
+] satisfies TransactionType[]);
+const PROTOCOLS: ReadonlySet<string> = new Set(['http', 'grpc', 'json-rpc'] satisfies Protocol[]);
+/** A longer word is no type; a shorter one is compared with what is stored. */
+const TYPE_LENGTH_MAX = 64;
+const TEN_YEARS_S = 315_360_000;
+const RETRIES_MAX = 1_000_000;
+/** Sagas name the same few URLs again and again; those that passed are remembered. */
+const KNOWN_URLS_MAX = 1_024;
+const TOPIC = 'topic://';
+/** Each is read whole when its message is created, and may have a thousand long URLs. */
+const TOPICS_MAX = 20;
+
+export function isTransactionType(text: string): text is TransactionType {
+  return TYPES.has(text);
+}
+function isProtocol(text: string): text is Protocol {
+  return PROTOCOLS.has(text);
+}
+function nonEmpty(text: string): string | undefined {
+  return text === '' ? undefined : text;
+}
+
+type Writable<T> = { -readonly [K in keyof T]: T[K] };
+
+export class TransactionInputs {
+  readonly #limits: InputLimits;
+  readonly #knownUrls = new Set<string>();
+
+  constructor(limits: InputLimits) {
+    this.#limits = limits;
+  }
+
+  /** @throws InvalidRequestError */
+  named(given: NamedTransaction): NamedTransaction {
+    checkGid(given.gid);
+    if (given.type.length > TYPE_LENGTH_MAX) throw wrongTransactionType(given.type);
+    return { ...given, rollbackReason: shortReason(given.rollbackReason) };
+  }
+
+  /** @throws InvalidRequestError */
+  transaction(given: GivenTransaction): TransactionInput {
+    const gid = checkGid(given.gid);
+    const { type } = given;
+    if (!isTransactionType(type)) throw wrongTransactionType(type);
+    const protocol = protocolOf(given.protocol);
+    if (protocol === 'grpc' || (protocol === 'json-rpc' && namesGrpc(given))) {
+      checkPrintable(gid, 'gid');
+    }
+    const steps = this.#steps(given, type, protocol ?? 'http');
+    const payloads = this.#payloads(given, type);
+    if (type === 'msg' || type === 'workflow') {
+      checkBranchUrl(given.queryPrepared, protocol ?? 'http', 'query_prepared');
+    }
+    const input: TransactionInput = {
+      gid,
+      type,
+      steps: steps.length === 0 ? undefined : steps,
+      payloads: payloads.length === 0 ? undefined : payloads,
+      queryPrepared: nonEmpty(given.queryPrepared),
+      protocol,
+      customData: nonEmpty(given.customData),
+      rollbackReason: nonEmpty(shortReason(given.rollbackReason)),
+      ...(type === 'workflow' ? workflowFieldsOf(given.requestExtra) : {}),
+      options: optionsOf(given.options, protocol ?? 'http'),
+    };
+    this.#checkSize(input);
+    checkParsedLater(input, this.#limits);
+    return input;
+  }
+
+  #checkCount(field: 'steps' | 'payloads', count: number, type: TransactionType): void {
+    const { rowsMax } = this.#limits;
+    const countMax = type === 'saga' ? Math.floor(rowsMax / 2) : rowsMax;
+    if (count <= countMax) return;
+    throw new InvalidRequestError(`${field} must be at most ${countMax}, got ${count}`);
+  }
+
+  #steps(
+    { steps }: GivenTransaction,
+    type: TransactionType,
+    protocol: Protocol,
+  ): readonly StepInput[] {
+    this.#checkCount('steps', steps.length, type);
+    const topics = new Set<string>();
+    const checked = steps.map(({ action, compensate }, at) => {
+      const isTopic = type === 'msg' && action.startsWith(TOPIC) && action !== TOPIC;
+      if (isTopic) topics.add(action);
+      else this.#checkUrl(action, protocol, `steps[${at}].action`);
+      this.#checkUrl(compensate, protocol, `steps[${at}].compensate`);
+      return { action, compensate };
+    });
+    if (topics.size <= TOPICS_MAX) return checked;
+    throw new InvalidRequestError(
+      `steps must name at most ${TOPICS_MAX} different topics, got ${topics.size}`,
+    );
+  }
+
+  /**
+   * The payloads of older clients, which are in the steps, come behind those of `payloads`
+   * (docs/protocol.md §1.3, §11.33).
+   */
+  #payloads({ steps, payloads }: GivenTransaction, type: TransactionType): readonly Uint8Array[] {
+    this.#checkCount('payloads', payloads.length, type);
+    const all = [...payloads];
+    for (const { data } of steps) if (data !== '') all.push(Buffer.from(data));
+    if (all.length < steps.length) {
+      throw new InvalidRequestError(
+        `payloads must be one for each of ${steps.length} steps, got ${all.length}`,
+      );
+    }
+    // Nothing would be called, and the answer would be a success: the steps are misspelt, or were forgotten.
+    if (steps.length === 0 && all.length > 0 && (type === 'saga' || type === 'msg')) {
+      throw new InvalidRequestError(`steps must not be empty, got ${all.length} payloads for them`);
+    }
+    // dtm never looks at payloads beyond the steps.
+    return all.slice(0, steps.length);
+  }
+
+  #checkUrl(url: string, protocol: Protocol, field: string): void {
+    const remembered = protocol === 'http';
+    if (remembered && this.#knownUrls.has(url)) return;
+    checkBranchUrl(url, protocol, field);
+    if (!remembered) return;
+    if (this.#knownUrls.size >= KNOWN_URLS_MAX) this.#knownUrls.clear();
+    this.#knownUrls.add(url);
+  }
+
+  #checkSize(input: TransactionInput): void {
+    const { customData = '', queryPrepared = '', workflowEnd } = input;
+    const customDataBytes = Buffer.byteLength(customData);
+    const { customDataBytesMax, transactionBytesMax } = this.#limits;
+    if (input.type !== 'workflow') checkBytes('custom_data', customDataBytes, customDataBytesMax);
+    let bytes = customDataBytes + Buffer.byteLength(queryPrepared);
+    bytes += Buffer.byteLength(workflowEnd?.result ?? '');
+    for (const payload of input.payloads ?? []) bytes += payload.length;
+    for (const { action, compensate } of input.steps ?? []) {
+      bytes += Buffer.byteLength(action) + Buffer.byteLength(compensate);
+    }
+    checkBytes('all payloads and texts together', bytes, transactionBytesMax);
+  }
+}
+
+/** Whether a URL will be called by gRPC, unless the protocol is `http`. */
+function namesGrpc({ steps, queryPrepared }: GivenTransaction): boolean {
+  const isGrpc = (url: string) => url !== '' && !url.startsWith(TOPIC) && !isHttpUrl(url);
+  return (
+    isGrpc(queryPrepared) || steps.some((step) => isGrpc(step.action) || isGrpc(step.compensate))
+  );
+}
+
+function wrongTransactionType(type: string): InvalidRequestError {
+  return new InvalidRequestError(
+    `trans_type must be one of ${[...TYPES].join(', ')}, got ${shownValue(type)}`,
+  );
+}
+
+/** No more of it is ever remembered. */
+function shortReason(reason: string): string {
+  return truncateText(reason, REASON_BYTES_MAX);
+}
+
+function protocolOf(protocol: string): Protocol | undefined {
+  if (protocol === '') return undefined;
+  if (isProtocol(protocol)) return protocol;
+  throw new InvalidRequestError(
+    `protocol must be one of ${[...PROTOCOLS].join(', ')} or empty, got ${shownValue(protocol)}`,
+  );
+}
+
+/** Other keys of `req_extra` mean nothing. */
+function workflowFieldsOf(
+  extra: ReadonlyMap<string, string>,
+): Pick<TransactionInput, 'workflowEnd' | 'workflowRun'> {
+  const workflowEnd = workflowEndOf(extra);
+  const run = extra.get('run') ?? '';
+  return run === ''
+    ? { workflowEnd }
+    : { workflowEnd, workflowRun: checkRun(run, 'req_extra.run') };
+}
+
+/** Of a workflow's submit: how the client's run ended. */
+function workflowEndOf(extra: ReadonlyMap<string, string>): WorkflowEnd | undefined {
+  const status = extra.get('status') ?? '';
+  if (status === '') return undefined;
+  if (status !== 'succeed' && status !== 'failed') {
+    throw new InvalidRequestError(
+      `req_extra.status must be succeed or failed, got ${shownValue(status)}`,
+    );
+  }
+  return {
+    status,
+    rollbackReason: shortReason(extra.get('rollback_reason') ?? ''),
+    result: extra.get('result') ?? '',
+  };
+}
+
+function integerOf(value: unknown, name: string, max: number): number {
+  if (value === undefined) return 0;
+  if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= max) {
+    return value;
+  }
+  throw new InvalidRequestError(
+    `${name} must be an integer from 0 to ${max}, got ${shownValue(value)}`,
+  );
+}
+
+/** Zero and false mean "not given", as for Go's zero values: they override nothing. */
+function optionsOf(given: GivenOptions, protocol: Protocol): Partial<TransactionOptions> {
+  const options: Writable<Partial<TransactionOptions>> = {};
+  if (given.waitResult) options.waitResult = true;
+  if (given.concurrent) options.concurrent = true;
+  const timeoutToFailS = integerOf(given.timeoutToFailS, 'timeout_to_fail', TEN_YEARS_S);
+  if (timeoutToFailS > 0) options.timeoutToFailS = timeoutToFailS;
+  const requestTimeoutS = integerOf(given.requestTimeoutS, 'request_timeout', TEN_YEARS_S);
+  if (requestTimeoutS > 0) options.requestTimeoutS = requestTimeoutS;
+  const retryIntervalS = integerOf(given.retryIntervalS, 'retry_interval', TEN_YEARS_S);
+  if (retryIntervalS > 0) options.retryIntervalS = retryIntervalS;
+  const retryLimit = integerOf(given.retryLimit, 'retry_limit', RETRIES_MAX);
+  if (retryLimit > 0) options.retryLimit = retryLimit;
+  const retryCount = integerOf(given.retryCount, 'retry_count', RETRIES_MAX);
+  if (retryCount > 0) options.retryCount = retryCount;
+  if (given.branchHeaders.size > 0) {
+    options.branchHeaders = checkBranchHeaders(given.branchHeaders, protocol);
+  }
+  return options;
+}

@@ -1,0 +1,200 @@
+// What clients ask of transactions, in no protocol: each function takes checked input and the
+// coordinator, and answers with a `Reply`.
+//
+// Source: docs/protocol.md §1.4, §5.4.
+
+import { type OperationRequest, validateInput } from '../../engine/machine/index.ts';
+import type { Coordinator, OperationOutcome } from '../../engine/operations/index.ts';
+import type {
+  Transaction,
+  TransactionDefaults,
+  TransactionInput,
+} from '../../engine/transaction/index.ts';
+import type { Egress } from '../egress/index.ts';
+import {
+  type ErrorReply,
+  invalidReply,
+  operationReply,
+  type Reply,
+  readReply,
+  successReply,
+  unknownReply,
+} from '../listener/reply.ts';
+import { checkRegistrationAllowed, forbiddenUrlOf, refusalIfNew } from './allowed-urls.ts';
+import type { RegistrationInput } from './registration-input.ts';
+import type { NamedTransaction } from './transaction-input.ts';
+import { waitReply } from './wait-reply.ts';
+
+export interface RequestsOptions {
+  readonly defaults: TransactionDefaults;
+  readonly operationTimeoutMs: number;
+}
+
+/** Each of them is read completely, and may have some megabytes. */
+const WOKEN_AT_ONCE = 20;
+
+/** For resetCronTime. */
+export interface Woken {
+  readonly count: number;
+  readonly hasRemaining: boolean;
+}
+
+function succeeded(outcome: OperationOutcome): boolean {
+  return outcome.kind === 'applied' && outcome.result.kind === 'success';
+}
+
+/** A transaction that can never end is refused before it is replicated (docs/protocol.md §12.13). */
+function problemOf(transaction: TransactionInput): ErrorReply | undefined {
+  const problem = validateInput(transaction);
+  return problem?.kind === 'error' ? invalidReply(problem.message) : undefined;
+}
+
+export class TransactionRequests {
+  readonly #options: RequestsOptions;
+  readonly #egress: Egress;
+
+  constructor(options: RequestsOptions, egress: Egress) {
+    this.#egress = egress;
+    this.#options = options;
+  }
+
+  async prepare(coordinator: Coordinator, transaction: TransactionInput): Promise<Reply> {
+    const forbidden = forbiddenUrlOf(this.#egress, transaction);
+    const refusal =
+      forbidden === undefined
+        ? undefined
+        : await refusalIfNew(coordinator, this.#egress, transaction, forbidden);
+    if (refusal !== undefined) return refusal;
+    const problem = problemOf(transaction);
+    if (problem !== undefined) return problem;
+    const { defaults } = this.#options;
+    const request = { kind: 'prepare', transaction, defaults } as const;
+    return operationReply(await this.#execute(coordinator, request), transaction.gid);
+  }
+
+  async submit(coordinator: Coordinator, transaction: TransactionInput): Promise<Reply> {
+    const { gid, type, options, workflowEnd } = transaction;
+    const { defaults } = this.#options;
+    const isWorkflow = type === 'workflow';
+    if (isWorkflow && workflowEnd === undefined) {
+      return invalidReply('req_extra.status must be succeed or failed to submit a workflow');
+    }
+    // The submit of a workflow ends it, so nobody is called back any more.
+    const forbidden = isWorkflow ? undefined : forbiddenUrlOf(this.#egress, transaction);
+    const refusal =
+      forbidden === undefined
+        ? undefined
+        : await refusalIfNew(coordinator, this.#egress, transaction, forbidden);
+    if (refusal !== undefined) return refusal;
+    // After a prepare, a submit may have no steps. Then its custom_data can only be checked together with the
+    // stored transaction, when the command is executed.
+    const problem =
+      isWorkflow || transaction.steps === undefined ? undefined : problemOf(transaction);
+    if (problem !== undefined) return problem;
+    const request = { kind: 'submit', transaction, defaults } as const;
+    const outcome = await this.#execute(coordinator, request);
+    // The `wait_result` of the request counts, and not the stored one. The submit of a workflow never waits
+    // (docs/protocol.md §5.4, §11.7).
+    const waits = options.waitResult === true && !isWorkflow;
+    if (!succeeded(outcome) || !waits) return operationReply(outcome, gid);
+    return waitReply(await coordinator.waitResult(gid), gid, 'submit');
+  }
+
+  async abort(coordinator: Coordinator, named: NamedTransaction): Promise<Reply> {
+    const { gid, type, rollbackReason } = named;
+    const request = { kind: 'abort', gid, type, rollbackReason, ...this.#strictness() } as const;
+    const outcome = await this.#execute(coordinator, request);
+    // Whether an abort waits depends on the stored `wait_result` (docs/protocol.md §11.7).
+    const waits =
+      outcome.kind === 'applied' && outcome.result.kind === 'success' && outcome.result.waitResult;
+    if (!waits) return operationReply(outcome, gid);
+    return waitReply(await coordinator.waitResult(gid), gid, 'abort');
+  }
+
+  /** `by`: who asked, as it is recorded. */
+  async forceStop(coordinator: Coordinator, named: NamedTransaction, by: string): Promise<Reply> {
+    const { gid, rollbackReason: reason } = named;
+    const request = { kind: 'forceStop', gid, by, reason, ...this.#strictness() } as const;
+    return operationReply(await this.#execute(coordinator, request), gid);
+  }
+
+  async registerBranch(coordinator: Coordinator, branch: RegistrationInput): Promise<Reply> {
+    checkRegistrationAllowed(this.#egress, branch.registration);
+    const { rowsMax } = this.#options.defaults;
+    const bound = rowsMax === undefined ? {} : { rowsMax };
+    const request = { kind: 'registerBranch', ...branch, ...bound } as const;
+    return operationReply(await this.#execute(coordinator, request), branch.gid);
+  }
+
+  /** Creates the workflow, or finds it in any status: as it then stands, with its progress. */
+  async prepareWorkflow(
+    coordinator: Coordinator,
+    transaction: TransactionInput,
+  ): Promise<Reply<Transaction>> {
+    const { gid, type } = transaction;
+    if (type !== 'workflow') {
+      return invalidReply(`trans_type must be workflow to prepare a workflow, got '${type}'`);
+    }
+    const forbidden = forbiddenUrlOf(this.#egress, transaction);
+    const refusal =
+      forbidden === undefined
+        ? undefined
+        : await refusalIfNew(coordinator, this.#egress, transaction, forbidden);
+    if (refusal !== undefined) return refusal;
+    const problem = problemOf(transaction);
+    if (problem !== undefined) return problem;
+    const { defaults } = this.#options;
+    const request = { kind: 'prepareWorkflow', transaction, defaults } as const;
+    const outcome = await this.#execute(coordinator, request);
+    const reply = operationReply(outcome, gid);
+    if (reply.kind !== 'success') return reply;
+    const found = readReply(await coordinator.readBack(gid));
+    // The workflow is on record by now, so the refusal of the read must not say that nothing was done.
+    if (found.kind !== 'success') return unknownReply(gid, found.message);
+    // A finished workflow may have been deleted between the operation and this read.
+    if (found.value === undefined) return unknownReply(gid, 'the workflow was forgotten meanwhile');
+    return successReply(found.value);
+  }
+
+  async resetNextCronTime(coordinator: Coordinator, gid: string): Promise<Reply> {
+    const request = { kind: 'resetNextCronTime', gids: [gid], mustExist: true } as const;
+    return operationReply(await this.#execute(coordinator, request), gid);
+  }
+
+  /** Wakes at most `limit` of those that are due later than `afterMs` from now. */
+  async resetCronTime(
+    coordinator: Coordinator,
+    afterMs: number,
+    limit: number,
+  ): Promise<Reply<Woken>> {
+    const found = readReply(await coordinator.dueLaterThan(afterMs, limit));
+    if (found.kind !== 'success') return found;
+    const hasRemaining = found.value.length > limit;
+    let count = 0;
+    for (let at = 0; at < limit && at < found.value.length; at += WOKEN_AT_ONCE) {
+      const gids = found.value.slice(at, Math.min(limit, at + WOKEN_AT_ONCE));
+      const outcomes = await Promise.all(gids.map((gid) => this.#wake(coordinator, gid)));
+      for (const outcome of outcomes) {
+        if (outcome.kind !== 'applied' || outcome.result.kind !== 'success') {
+          return operationReply(outcome, '') as Exclude<Reply, { kind: 'success' }>;
+        }
+        count += outcome.result.count;
+      }
+    }
+    return successReply({ count, hasRemaining });
+  }
+
+  /** Each by a command of its own: an operation is executed as a whole, and its changes are in one log entry. */
+  #wake(coordinator: Coordinator, gid: string): Promise<OperationOutcome> {
+    const request = { kind: 'resetNextCronTime', gids: [gid], mustExist: false } as const;
+    return this.#execute(coordinator, request);
+  }
+
+  #execute(coordinator: Coordinator, request: OperationRequest): Promise<OperationOutcome> {
+    return coordinator.execute(request, this.#options.operationTimeoutMs);
+  }
+
+  #strictness(): { readonly strict?: boolean } {
+    return this.#options.defaults.strictResubmit ? { strict: true } : {};
+  }
+}

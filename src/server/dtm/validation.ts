@@ -1,0 +1,202 @@
+// What a gid, a URL and the headers of a transaction may be. What can never be carried out is refused here,
+// before anything is recorded (docs/protocol.md §12.13, §12.33).
+
+import { isHttpUrl, isMetadataText, type Protocol } from '../../engine/transaction/index.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+import { parseGrpcUrl } from '../participants/grpc/request.ts';
+
+/**
+ * No barrier stores a longer gid or branch id (docs/protocol.md §10.1), so its services would refuse every call.
+ */
+const ID_CHARS_MAX = 128;
+const CLEANED_LENGTH_MAX = 1_024;
+const URL_LENGTH_MAX = 4_096;
+const HEADERS_MAX = 64;
+const HEADER_BYTES_MAX = 8_192;
+
+// Control characters, and those that reorder or break a line where a gid is shown.
+const NOT_IN_A_GID = /[\p{Cc}\p{Cs}\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/u;
+// What is no text becomes this wherever it is read, in JSON, protobuf and queries: ids would meet in it.
+const REPLACEMENT = '\ufffd';
+const DROPPED_FROM_A_GID = /[\n\r;]/g;
+
+/** dtm deletes these from a gid in the body of a POST, and nowhere else (docs/protocol.md §1.1). */
+export function cleanGid(gid: string): string {
+  // Whatever is deleted from a longer one, it is refused.
+  return gid.length > CLEANED_LENGTH_MAX ? gid : gid.replace(DROPPED_FROM_A_GID, '');
+}
+
+function idComplaint(name: string, field: string): string | undefined {
+  if (name.length > ID_CHARS_MAX) {
+    return `${field} must be at most ${ID_CHARS_MAX} characters, got ${shownValue(name)}`;
+  }
+  if (name.includes(REPLACEMENT)) {
+    return `${field} must be valid Unicode, got ${printable(name)}`;
+  }
+  if (NOT_IN_A_GID.test(name)) {
+    return `${field} must not contain control characters, got ${printable(name)}`;
+  }
+  return undefined;
+}
+
+export function gidComplaint(gid: string): string | undefined {
+  if (gid === '') return 'gid must not be empty';
+  return idComplaint(gid, 'gid');
+}
+
+export function checkGid(gid: string): string {
+  const complaint = gidComplaint(gid);
+  if (complaint !== undefined) throw new InvalidRequestError(complaint);
+  return gid;
+}
+
+/**
+ * Clients choose the ids of branches, and some choose odd ones, so they are not interpreted
+ * (docs/protocol.md §11.32).
+ */
+export function checkBranchId(branchId: string): string {
+  const complaint = idComplaint(branchId, 'branch_id');
+  if (complaint !== undefined) throw new InvalidRequestError(complaint);
+  return branchId;
+}
+
+/** The id of one run of a workflow. */
+export function checkRun(run: string, field: string): string {
+  if (/^[\w-]{1,64}$/.test(run)) return run;
+  throw new InvalidRequestError(
+    `${field} must be at most 64 letters, digits, _ and -, got ${shownValue(run)}`,
+  );
+}
+
+/** What travels as gRPC metadata must arrive as it is, or no call could be made (docs/protocol.md §12.33). */
+export function checkPrintable(text: string, field: string): void {
+  if (isMetadataText(text)) return;
+  const allowed = 'printable ASCII without blanks at its ends';
+  throw new InvalidRequestError(
+    `${field} must be ${allowed} in a transaction of gRPC, got ${printable(text)}`,
+  );
+}
+
+const CONTROL = /[\p{Cc}\p{Cs}]/u;
+
+/**
+ * `protocol`: of the transaction; undefined where it is not known, so that either form will do. With `http`
+ * every URL is called by HTTP; with the others what has no scheme is gRPC (docs/protocol.md §4.1).
+ */
+export function checkBranchUrl(url: string, protocol: Protocol | undefined, field: string): void {
+  // An empty URL succeeds without a call (docs/protocol.md §11.3).
+  if (url === '') return;
+  const refuse = (what: string): never => {
+    throw new InvalidRequestError(`${field} ${what}, got ${printable(url)}`);
+  };
+  if (url.length > URL_LENGTH_MAX) refuse(`must be at most ${URL_LENGTH_MAX} characters`);
+  if (CONTROL.test(url)) refuse('must not contain control characters');
+  if (isHttpUrl(url) && URL.canParse(url)) return;
+  if (protocol === 'http')
+    refuse('must be empty or an http:// or https:// URL (a gRPC service needs "protocol": "grpc")');
+  // As it will be dialled: what the caller could not read would be retried for ever.
+  if (typeof parseGrpcUrl(url, false) === 'string') {
+    if (/^(?:etcd|discov|discovery):\/\//.test(url)) {
+      refuse(
+        'must be like etcd://host1:2379,host2:2379/name/package.Service/Method, with up to seven hosts and no user or query',
+      );
+    }
+    refuse('must be empty, an http:// or https:// URL, or host:port/package.Service/Method');
+  }
+}
+
+const TOKEN = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
+const METADATA_KEY = /^[0-9A-Za-z_.-]+$/;
+const NOT_IN_A_HEADER = /[^\P{Cc}\t]/u;
+const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
+  '__proto__',
+  'connection',
+  'content-length',
+  'expect',
+  'host',
+  'keep-alive',
+  'proxy-authorization',
+  'proxy-connection',
+  'te',
+  'trailer',
+  'transfer-encoding',
+  'upgrade',
+]);
+
+function checkHeader(name: string, value: string, protocol: Protocol): void {
+  if (!TOKEN.test(name)) {
+    throw new InvalidRequestError(`branch_headers: ${printable(name)} is not a header name`);
+  }
+  if (CONNECTION_HEADERS.has(name.toLowerCase())) {
+    throw new InvalidRequestError(`branch_headers must not set ${printable(name)}`);
+  }
+  if (NOT_IN_A_HEADER.test(value)) {
+    throw new InvalidRequestError(
+      `branch_headers.${name} must not contain control characters, got ${printable(value)}`,
+    );
+  }
+  if (protocol !== 'grpc') return;
+  const key = name.toLowerCase();
+  if (!METADATA_KEY.test(key) || key.startsWith('grpc-') || key.endsWith('-bin')) {
+    throw new InvalidRequestError(`branch_headers: ${printable(name)} is not a key of metadata`);
+  }
+  checkPrintable(value, `branch_headers.${name}`);
+}
+
+export function checkBranchHeaders(
+  headers: ReadonlyMap<string, string>,
+  protocol: Protocol,
+): Readonly<Record<string, string>> {
+  if (headers.size > HEADERS_MAX) {
+    throw new InvalidRequestError(
+      `branch_headers must be at most ${HEADERS_MAX}, got ${headers.size}`,
+    );
+  }
+  let length = 0;
+  for (const [name, value] of headers) length += name.length + Buffer.byteLength(value);
+  if (length > HEADER_BYTES_MAX) {
+    throw new InvalidRequestError(
+      `branch_headers must be at most ${HEADER_BYTES_MAX} bytes together, got ${length}`,
+    );
+  }
+  for (const [name, value] of headers) checkHeader(name, value, protocol);
+  return Object.fromEntries(headers);
+}
+
+// ------------------------------------------------------------------------------------------------
+// Values of clients as messages show them: short, on one line, harmless. However large a value is, only
+// its beginning is looked at.
+
+const LENGTH_MAX = 60;
+
+/** A short, one-line form of a value. */
+export function shownValue(value: unknown): string {
+  const text = beginning(value, LENGTH_MAX + 1);
+  return text.length > LENGTH_MAX ? `${text.slice(0, LENGTH_MAX - 3)}...` : text;
+}
+
+/** JSON text in ASCII, so that nothing in a message can act on a terminal. */
+export function printable(text: string): string {
+  return shownValue(text).replace(
+    /[^ -~]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}
+
+/** The JSON text of a value that JSON text was parsed into, or a beginning that has `length` characters. */
+function beginning(value: unknown, length: number): string {
+  if (typeof value === 'string') return JSON.stringify(value.slice(0, length));
+  // JSON text may hold 1e400, which is read as infinite and would be shown as null.
+  if (typeof value === 'number' && !Number.isFinite(value)) return 'a number out of range';
+  if (typeof value !== 'object') return JSON.stringify(value);
+  if (value === null) return 'null';
+  const isList = Array.isArray(value);
+  let text = isList ? '[' : '{';
+  for (const key in value) {
+    if (text.length >= length) return text;
+    if (text.length > 1) text += ',';
+    if (!isList) text += `${beginning(key, length - text.length)}:`;
+    text += beginning((value as Readonly<Record<string, unknown>>)[key], length - text.length);
+  }
+  return `${text}${isList ? ']' : '}'}`;
+}

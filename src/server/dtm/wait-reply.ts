@@ -1,0 +1,95 @@
+// What `wait_result` answers once the wait ended: the table of docs/protocol.md §5.4.
+//
+// Where it differs: a message that was accepted for later is a success (docs/protocol.md §12.21), a wait
+// that runs out is unknown (§12.42), and `detail` says what went wrong last.
+
+import { errorKindOf, lastError } from '../../engine/machine/index.ts';
+import { unfinishedBecause, type WaitOutcome } from '../../engine/operations/index.ts';
+import type { Transaction } from '../../engine/transaction/index.ts';
+import {
+  errorReply,
+  failureReply,
+  NOT_FINISHED,
+  ONGOING,
+  type Reply,
+  SUCCESS,
+  unknownReply,
+} from '../listener/reply.ts';
+
+/** dtm's words, which precede what a branch answered. */
+export const RESULT_HINT =
+  'your http/grpc result should be specified as in:\nhttps://dtm.pub/summary/arch.html#http\nunkown result will be retried: ';
+
+const STILL_RUNNING = 'the request is on record, but its calls have not ended in time';
+
+/** `waited`: what was asked. */
+export function waitReply(outcome: WaitOutcome, gid: string, waited: 'submit' | 'abort'): Reply {
+  switch (outcome.kind) {
+    case 'unknown':
+      return unknownReply(gid, outcome.message);
+    case 'final': {
+      const { status, forced, rollbackReason } = outcome.transaction.state;
+      const asAsked = waited === 'submit' ? status === 'succeed' : forced === undefined;
+      return asAsked
+        ? SUCCESS
+        : explained(reasonReply(rollbackReason), lastError(outcome.transaction)?.text);
+    }
+    case 'notFinished':
+    case 'timedOut': {
+      const reply = unfinishedReply(outcome, waited) ?? unknownReply(gid, STILL_RUNNING);
+      return explained(reply, whatGoesOn(outcome.transaction));
+    }
+  }
+}
+
+function explained(reply: Reply, detail: string | undefined): Reply {
+  return reply.kind === 'success' || detail === undefined ? reply : { ...reply, detail };
+}
+
+/** Says what has gone wrong so far, and that the transaction goes on, although dtm's status code sounds final. */
+function whatGoesOn(transaction: Transaction): string | undefined {
+  const isAborting = transaction.state.status === 'aborting';
+  const goesOn = isAborting
+    ? 'the rollback goes on'
+    : 'the transaction goes on and may still succeed';
+  const error = lastError(transaction);
+  // The answer itself says why it is rolled back.
+  if (error === undefined) return isAborting ? undefined : goesOn;
+  const { text, retryAtMs } = error;
+  const next =
+    retryAtMs === undefined
+      ? ''
+      : `; the next call is made by ${new Date(retryAtMs).toISOString()}`;
+  return `${text}; ${goesOn}${next}`;
+}
+
+/**
+ * 409 does not mean rolled back: the transaction goes on. Undefined: no answer of a service has ended the wait. No node
+ * can tell from its state whether a call is slow or held back by a pause, a limit or a backlog, so no business word fits (P7).
+ */
+function unfinishedReply(
+  { kind, transaction }: Extract<WaitOutcome, { readonly kind: 'notFinished' | 'timedOut' }>,
+  waited: 'submit' | 'abort',
+): Reply | undefined {
+  const { type, status, rollbackReason } = transaction.state;
+  const isSaga = type === 'saga' && waited === 'submit';
+  if (isSaga && status === 'aborting') return reasonReply(rollbackReason);
+  const because = unfinishedBecause(transaction);
+  if (because.kind === 'delayed') return SUCCESS;
+  if (kind === 'timedOut' || because.kind === 'running') return undefined;
+  const wasDenied =
+    errorKindOf({ outcome: because.kind, detail: because.detail }) === 'egress_denied';
+  if (isSaga && !wasDenied) return reasonReply(rollbackReason);
+  switch (because.kind) {
+    case 'ongoing':
+      return type === 'msg' ? failureReply(NOT_FINISHED) : ONGOING;
+    case 'unknown':
+      return errorReply(undefined, RESULT_HINT + because.detail);
+    case 'failure':
+      return failureReply(RESULT_HINT + because.detail);
+  }
+}
+
+function reasonReply(reason: string): Reply {
+  return failureReply(reason === '' ? NOT_FINISHED : reason);
+}

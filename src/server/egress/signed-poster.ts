@@ -1,0 +1,155 @@
+// Posts JSON to one URL under the egress policy, signed as Standard Webhooks describes it (https://www.standardwebhooks.com).
+//
+// Only the status of the answer matters: 2xx is delivered, even if the rest never comes. Redirects are not followed. The reason of a
+// failure has nothing of the answer's body, and of the URL at most its host and port.
+
+import { createHmac, randomBytes } from 'node:crypto';
+import type { Socket } from 'node:net';
+import { type Dispatcher, Pool } from 'undici';
+import { type Egress, guardedConnections } from './index.ts';
+
+const SECRET_PREFIX = 'whsec_';
+const ANSWER_BYTES_MAX = 64 * 1024;
+const REASON_LENGTH_MAX = 200;
+
+export interface PosterOptions {
+  readonly url: string;
+  /** From the start of an attempt to the last byte of its answer. */
+  readonly timeoutMs: number;
+  readonly connectionsMax: number;
+}
+
+interface Message {
+  /** It is the same in every attempt. */
+  readonly id: string;
+  readonly body: string;
+  /** Each gives one signature. */
+  readonly secrets: readonly string[];
+}
+
+type Done = (reason: string | undefined) => void;
+
+export function newSigningSecret(): string {
+  return SECRET_PREFIX + randomBytes(32).toString('base64');
+}
+
+function signatureHeaders({ id, body, secrets }: Message): readonly string[] {
+  if (secrets.length === 0) return [];
+  const seconds = String(Math.floor(Date.now() / 1_000));
+  const signatures = secrets.map((secret) => {
+    const key = Buffer.from(secret.slice(SECRET_PREFIX.length), 'base64');
+    return `v1,${createHmac('sha256', key).update(`${id}.${seconds}.${body}`).digest('base64')}`;
+  });
+  return [
+    'webhook-id',
+    id,
+    'webhook-timestamp',
+    seconds,
+    'webhook-signature',
+    signatures.join(' '),
+  ];
+}
+
+export class SignedPoster {
+  readonly #url: URL;
+  readonly #egress: Egress;
+  readonly #pool: Pool;
+  readonly #headers = ['content-type', 'application/json'];
+  readonly #timeoutMs: number;
+  /** The open connections by their addresses. */
+  readonly #sockets = new Map<string, Set<Socket>>();
+
+  constructor({ url, timeoutMs, connectionsMax }: PosterOptions, egress: Egress) {
+    this.#url = new URL(url);
+    this.#egress = egress;
+    this.#timeoutMs = timeoutMs;
+    const { origin, username, password } = this.#url;
+    const { connect } = guardedConnections(egress, this.#url, timeoutMs);
+    this.#pool = new Pool(origin, {
+      connections: connectionsMax,
+      maxResponseSize: ANSWER_BYTES_MAX,
+      connect: (options, done) =>
+        connect(options, (...result) => {
+          if (result[0] === null) this.#remember(result[1]);
+          done(...result);
+        }),
+    });
+    if (username === '' && password === '') return;
+    const credentials = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`;
+    this.#headers.push('authorization', `Basic ${Buffer.from(credentials).toString('base64')}`);
+  }
+
+  /** One attempt. `done` runs once and never synchronously, with the reason if the message was not delivered. */
+  post(message: Message, done: Done): void {
+    // A connection outlives a change of the policy, so the policy is asked again for each request.
+    for (const [address, sockets] of this.#sockets) {
+      if (this.#egress.refusal(this.#url, address) === undefined) continue;
+      for (const socket of sockets) socket.destroy();
+    }
+    const path = this.#url.pathname + this.#url.search;
+    const headers = this.#headers.concat(signatureHeaders(message));
+    this.#pool.dispatch(
+      { method: 'POST', path, headers, body: message.body },
+      new Attempt(this.#timeoutMs, done),
+    );
+  }
+
+  /** Ends what is under way. */
+  close(): Promise<void> {
+    return this.#pool.destroy();
+  }
+
+  #remember(socket: Socket): void {
+    const address = socket.remoteAddress ?? '';
+    const sockets = this.#sockets.get(address) ?? new Set();
+    this.#sockets.set(address, sockets.add(socket));
+    socket.once('close', () => {
+      sockets.delete(socket);
+      if (sockets.size === 0) this.#sockets.delete(address);
+    });
+  }
+}
+
+/** A handler costs much less than the stream and the signal of an ordinary request, and there are thousands of these in a second. */
+class Attempt implements Dispatcher.DispatchHandler {
+  readonly #timer: NodeJS.Timeout;
+  #done: Done | undefined;
+  #controller: Dispatcher.DispatchController | undefined;
+  #status: number | undefined;
+
+  constructor(timeoutMs: number, done: Done) {
+    this.#done = done;
+    this.#timer = setTimeout(() => {
+      this.#end(`timeout: no answer within ${timeoutMs} ms`);
+      this.#controller?.abort(new Error('the time is up'));
+    }, timeoutMs);
+  }
+
+  onRequestStart(controller: Dispatcher.DispatchController): void {
+    this.#controller = controller;
+    if (this.#done === undefined) controller.abort(new Error('the time is up'));
+  }
+
+  onResponseStart(_controller: unknown, status: number): void {
+    if (status >= 200) this.#status = status;
+  }
+
+  onResponseEnd(): void {
+    this.#end('the answer has no status');
+  }
+
+  onResponseError(_controller: unknown, error: NodeJS.ErrnoException): void {
+    // If all addresses of a name have failed, the error has only a code.
+    this.#end(error.message === '' ? (error.code ?? error.name) : error.message);
+  }
+
+  /** `trouble` counts only if no status has come. */
+  #end(trouble: string): void {
+    const [done, status] = [this.#done, this.#status];
+    if (done === undefined) return;
+    this.#done = undefined;
+    clearTimeout(this.#timer);
+    const reason = status === undefined ? trouble.slice(0, REASON_LENGTH_MAX) : `status ${status}`;
+    process.nextTick(done, status !== undefined && status < 300 ? undefined : reason);
+  }
+}

@@ -1,0 +1,21 @@
+// A unary method, as the gRPC server needs it.
+
+import type { Actor } from '../../engine/machine/index.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import type { Lane } from '../listener/admission.ts';
+import type { Reply } from '../listener/reply.ts';
+import type { InvalidStatus } from './status.ts';
+
+export interface Method<Message = never> {
+  readonly name: string;
+  readonly lane: Lane;
+  readonly invalid: (message: Message) => InvalidStatus;
+  /** Resolves to the message of the answer. */
+  readonly handle: (coordinator: Coordinator, message: Message) => Promise<Reply<object>>;
+}
+
+/** Answered without the engine: also while it starts. */
+export interface StandaloneMethod {
+  readonly name: string;
+  handle(actor: Actor): object;
+}

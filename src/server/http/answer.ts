@@ -1,0 +1,164 @@
+// What a route answers over HTTP: the mapping of replies to statuses and JSON text.
+//
+// Source: docs/protocol.md §1.2.
+
+import { ERROR_CODES, type ErrorCode } from '../listener/errors.ts';
+import type { Reply } from '../listener/reply.ts';
+import type { PartedText } from './long-json.ts';
+import type { Stream } from './stream.ts';
+
+export interface Answer {
+  readonly status: number;
+  /** JSON text; in parts where it may be long. */
+  readonly body: string | PartedText;
+  /** It is sent in place of the body. */
+  readonly stream?: Stream;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Undefined: JSON. */
+  readonly contentType?: string;
+  /** Undefined: an answer of the log. */
+  readonly code: ErrorCode | undefined;
+  readonly retryAfterMs: number | undefined;
+}
+
+const OVERLOAD_RETRY_MS = 1_000;
+
+const SUCCESS: Answer = {
+  status: 200,
+  body: '{"dtm_result":"SUCCESS"}',
+  code: undefined,
+  retryAfterMs: undefined,
+};
+
+/**
+ * Clients take a 200 for an error if it contains certain words (docs/protocol.md §1.2, §10.6), and a stored
+ * text may have them.
+ */
+export function valueAnswer(value: unknown): Answer {
+  const body = jsonTextWithoutReservedWords(value);
+  return { status: 200, body, code: undefined, retryAfterMs: undefined };
+}
+
+/** `body`: JSON text, already without those words. */
+export function textAnswer(body: PartedText): Answer {
+  return { status: 200, body, code: undefined, retryAfterMs: undefined };
+}
+
+export function streamAnswer(contentType: string, stream: Stream): Answer {
+  return { status: 200, body: '', stream, contentType, code: undefined, retryAfterMs: undefined };
+}
+
+/** An answer about the transaction: the text says which, and `detail` must not say otherwise. */
+function businessAnswer(
+  status: 409 | 425,
+  word: 'FAILURE' | 'ONGOING',
+  { message, detail }: { readonly message: string; readonly detail?: string },
+): Answer {
+  const fields = jsonText({ dtm_result: word, message });
+  const body =
+    detail === undefined
+      ? fields
+      : `${fields.slice(0, -1)},"detail":${jsonTextWithoutReservedWords(detail)}}`;
+  return { status, body, code: undefined, retryAfterMs: undefined };
+}
+
+/** dtm's plain error: 500 and a message. */
+function plainErrorAnswer(message: string, code: ErrorCode | undefined, detail?: string): Answer {
+  const body = jsonTextWithoutReservedWords({ message, detail });
+  return { status: ERROR_CODES.INVALID_REQUEST.http, body, code, retryAfterMs: undefined };
+}
+
+export function invalidAnswer(message: string): Answer {
+  return plainErrorAnswer(message, 'INVALID_REQUEST');
+}
+
+/**
+ * The answer to a registerBranch that is no flat map: 400, with JSON in the body but a content type of plain
+ * text, as from dtm (docs/protocol.md §1.2).
+ */
+export function unreadableAnswer(message: string): Answer {
+  const answer = invalidAnswer(message);
+  return { ...answer, status: 400, contentType: 'text/plain; charset=utf-8' };
+}
+
+export function errorAnswer(
+  code: ErrorCode,
+  message: string,
+  more: {
+    readonly gid?: string | undefined;
+    readonly retryAfterMs?: number | undefined;
+    /** Further fields of the body. */
+    readonly details?: object;
+  } = {},
+): Answer & { readonly body: string } {
+  const fields = {
+    code,
+    ...(more.gid === undefined ? {} : { gid: more.gid }),
+    message,
+    ...more.details,
+  };
+  return {
+    status: ERROR_CODES[code].http,
+    body: jsonTextWithoutReservedWords(fields),
+    code,
+    retryAfterMs: more.retryAfterMs,
+  };
+}
+
+export function overloadedAnswer(message: string): Answer {
+  return errorAnswer('OVERLOADED', message, { retryAfterMs: OVERLOAD_RETRY_MS });
+}
+
+/** `view`: the answer of a success; without it, that of a success with nothing to return. */
+export function replyAnswer<T>(reply: Reply<T>, view?: (value: T) => Answer): Answer {
+  switch (reply.kind) {
+    case 'success':
+      return view === undefined ? SUCCESS : view(reply.value);
+    case 'failure':
+      return businessAnswer(409, 'FAILURE', reply);
+    case 'ongoing':
+      return businessAnswer(425, 'ONGOING', reply);
+    case 'error': {
+      const { code, message, detail } = reply;
+      if (code === undefined || code === 'INVALID_REQUEST') {
+        return plainErrorAnswer(message, code, detail);
+      }
+      return errorAnswer(code, message, reply);
+    }
+  }
+}
+
+// ------------------------------------------------------------------------------------------------
+// JSON as Go writes it: what a dtm client's substring search sees.
+//
+// Source: docs/protocol.md §1.1: `<`, `>` and `&` are escaped.
+
+const ESCAPES: Readonly<Record<string, string>> = {
+  '<': '\\u003c',
+  '>': '\\u003e',
+  '&': '\\u0026',
+  '\u2028': '\\u2028',
+  '\u2029': '\\u2029',
+};
+const ESCAPED = /[<>&\u2028\u2029]/;
+const ALL_ESCAPED = /[<>&\u2028\u2029]/g;
+
+export function jsonText(value: unknown): string {
+  const text = JSON.stringify(value);
+  // One look is cheaper than a replacement, and most replies need none.
+  return ESCAPED.test(text) ? text.replace(ALL_ESCAPED, (unit) => ESCAPES[unit] ?? unit) : text;
+}
+
+// Clients search the raw text of a reply for these two words (P7). Where they come from a client's
+// own values, in a reply that is no answer about a transaction, one letter is written as an escape:
+// the same JSON, another text.
+const RESERVED = /FAILURE|ONGOING/g;
+
+export function jsonTextWithoutReservedWords(value: unknown): string {
+  return withoutReservedWords(jsonText(value));
+}
+
+/** `text`: JSON text already, or a part of it. */
+export function withoutReservedWords(text: string): string {
+  return text.replace(RESERVED, (word) => (word === 'FAILURE' ? '\\u0046AILURE' : '\\u004fNGOING'));
+}

@@ -1,0 +1,57 @@
+// Puts TLS in front of the HTTP server, which gets a connection only when its handshake is over.
+//
+// Node's own HTTPS server would hide connections from our limits until then, and lets a handshake last for as long as bytes trickle.
+
+import { type Server, STATUS_CODES } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Connections } from '../listener/listening.ts';
+import { Handshakes, type PortTls, REJECTIONS, type Rejection } from '../tls/index.ts';
+
+/** To be called when the server has all its listeners for connections and requests. */
+export function serveHttps(
+  server: Server,
+  tls: PortTls,
+  connections: Connections<unknown>,
+  timeoutMs: number,
+): Handshakes {
+  const listeners = server.listeners('connection');
+  const retired = new WeakSet<Socket>();
+  const handshakes = new Handshakes(tls, {
+    protocol: { ALPNProtocols: ['http/1.1', 'http/1.0'] },
+    timeoutMs,
+    explain,
+    secured: (socket, wire) => {
+      connections.forget(wire);
+      for (const listener of listeners) listener.call(server, socket);
+      return (isLate) => {
+        retired.add(socket);
+        if (isLate && connections.countOf(socket) === 0) socket.destroy();
+      };
+    },
+  });
+  server.removeAllListeners('connection');
+  server.on('connection', (wire: Socket) => {
+    if (connections.accept(wire)) handshakes.accept(wire);
+  });
+  // Closing a connection between two requests would fail the next one, which may be on its way. So an answer announces it.
+  server.prependListener('request', ({ socket }, response) => {
+    if (retired.has(socket)) response.setHeader('connection', 'close');
+  });
+  server.on('request', (request) => {
+    if (retired.has(request.socket)) connections.closeAfter(request.socket, request);
+  });
+  return handshakes;
+}
+
+function explain(reason: Rejection): string {
+  const [status, code, message] =
+    reason === 'plain_text'
+      ? [400, 'MALFORMED_HTTP', `${REJECTIONS[reason]}: write https:// in place of http://`]
+      : [401, 'UNAUTHENTICATED', `this client is rejected: ${REJECTIONS[reason]}`];
+  const body = JSON.stringify({ code, message });
+  return (
+    `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\nassent-code: ${code}\r\n` +
+    'content-type: application/json; charset=utf-8\r\n' +
+    `content-length: ${body.length}\r\nconnection: close\r\n\r\n${body}`
+  );
+}

@@ -1,0 +1,171 @@
+// What a request brings: its body, and the parameters of its query.
+//
+// Reads the body, whatever its content type says (docs/protocol.md §1.1), within bounds.
+//
+// The framework's own parser is not used: it refuses bodies by their content type, and does not count the
+// bytes of all requests together.
+
+import type { IncomingMessage } from 'node:http';
+import { Socket } from 'node:net';
+import { addPiece } from '../../base/pieces.ts';
+import type { Admission, Lane } from '../listener/admission.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+
+/** After so many bytes a body lets others go first. Nearly every body is shorter. */
+const TURN_BYTES = 32 * 1024;
+/** Node reads 64 KiB of each at once, so this takes about a millisecond. */
+const BODIES_PER_TURN = 16;
+
+/** How much of a refused body is thrown away, beyond what a body may have, and for how long. */
+const DISCARDED_BYTES_MAX = 32 * 1024 * 1024;
+const DISCARDING_MS_MAX = 5_000;
+
+/** dtm's. */
+const DEFAULT_LIMIT = 100;
+
+export type BodyOutcome =
+  /** `bytes` count as in flight until they are given back. */
+  | { readonly kind: 'body'; readonly bytes: Buffer }
+  | { readonly kind: 'tooLarge' | 'overloaded' }
+  /** The client went away. */
+  | { readonly kind: 'gone' };
+
+/** `done` runs once; synchronously when the declared length already decides. */
+export function readRequestBody(
+  request: IncomingMessage,
+  { bytesMax, lane }: { readonly bytesMax: number; readonly lane: Lane },
+  admission: Admission,
+  done: (outcome: BodyOutcome) => void,
+): void {
+  if (Number(request.headers['content-length'] ?? 0) > bytesMax) {
+    done({ kind: 'tooLarge' });
+    return;
+  }
+  const chunks: Buffer[] = [];
+  let taken = 0;
+  let restAt = TURN_BYTES;
+  let ended = false;
+  const end = (outcome: BodyOutcome): void => {
+    if (ended) return;
+    ended = true;
+    chunks.length = 0;
+    if (outcome.kind !== 'body') {
+      request.off('data', onData);
+      admission.giveBytes(taken);
+    }
+    done(outcome);
+  };
+  const onData = (chunk: Buffer): void => {
+    if (taken + chunk.length > bytesMax) end({ kind: 'tooLarge' });
+    else if (!admission.takeBytes(chunk.length, lane, taken)) end({ kind: 'overloaded' });
+    else {
+      taken += chunk.length;
+      addPiece(chunks, chunk);
+      if (taken >= restAt) {
+        restAt = taken + TURN_BYTES;
+        readOnInTurn(request);
+      }
+    }
+  };
+  const onEnd = (): void => {
+    const [only] = chunks;
+    const whole = chunks.length === 1 && only !== undefined ? only : Buffer.concat(chunks);
+    end({ kind: 'body', bytes: whole });
+  };
+  const onGone = (): void => end({ kind: 'gone' });
+  request.on('data', onData).on('end', onEnd).on('close', onGone);
+  // An aborted request reports an error as well as its end.
+  request.on('error', onGone);
+}
+
+/**
+ * To be called before the last answer of a connection is sent, if the body of its request may still arrive. The system
+ * resets a connection that is closed with bytes unread, and the client then loses the answer (RFC 9112, section 9.6).
+ * So only the sending side is closed at first, and the rest of the body is thrown away, within bounds.
+ */
+export function discardBeforeClosing(
+  request: IncomingMessage,
+  limits: { readonly bodyBytesMax: number; readonly sendTimeoutMs: number },
+): void {
+  const { socket } = request;
+  // A request that was injected has no real connection.
+  if (request.complete || !(socket instanceof Socket) || socket.destroyed) return;
+  const closeAfterAnswer = socket.destroySoon.bind(socket);
+  // Node calls this behind an answer with "Connection: close", and has no setting for it.
+  socket.destroySoon = () => (request.complete ? closeAfterAnswer() : void socket.end());
+  const timeoutMs = Math.min(DISCARDING_MS_MAX, limits.sendTimeoutMs);
+  const timer = setTimeout(() => socket.destroy(), timeoutMs);
+  socket.once('close', () => clearTimeout(timer));
+  const endAt = socket.bytesRead + limits.bodyBytesMax + DISCARDED_BYTES_MAX;
+  let restAt = socket.bytesRead + TURN_BYTES;
+  request.on('data', () => {
+    const { bytesRead } = socket;
+    if (bytesRead > endAt) socket.destroy();
+    else if (bytesRead >= restAt) {
+      restAt = bytesRead + TURN_BYTES;
+      readOnInTurn(request);
+    }
+  });
+  request.on('end', () => {
+    if (socket.writableEnded) closeAfterAnswer();
+  });
+}
+
+// ------------------------------------------------------------------------------------------------
+// Long bodies are read in turn. Node would read two megabytes of each in one turn of the event loop: with two
+// hundred of them everybody else would wait for as long as it takes to read all of that.
+
+const resting: IncomingMessage[] = [];
+
+function readOnInTurn(request: IncomingMessage): void {
+  request.pause();
+  if (resting.length === 0) setImmediate(readOn);
+  resting.push(request);
+}
+
+function readOn(): void {
+  for (const request of resting.splice(0, BODIES_PER_TURN)) request.resume();
+  if (resting.length > 0) setImmediate(readOn);
+}
+
+// ------------------------------------------------------------------------------------------------
+// Query parameters, read as dtm reads them: of several the first counts, empty means absent.
+
+export class Parameters {
+  readonly #values: Readonly<Record<string, unknown>>;
+
+  constructor(query: unknown) {
+    this.#values = (query ?? {}) as Readonly<Record<string, unknown>>;
+  }
+
+  names(): readonly string[] {
+    return Object.keys(this.#values);
+  }
+
+  isRepeated(name: string): boolean {
+    return Array.isArray(this.#values[name]);
+  }
+
+  text(name: string): string {
+    const value: unknown = Object.hasOwn(this.#values, name) ? this.#values[name] : undefined;
+    const first: unknown = Array.isArray(value) ? value[0] : value;
+    return typeof first === 'string' ? first : '';
+  }
+
+  /** @throws InvalidRequestError in dtm's words (docs/protocol.md §1.4). */
+  integer(name: string): number | undefined {
+    const text = this.text(name);
+    if (text === '') return undefined;
+    if (!/^[+-]?\d{1,15}$/.test(text)) {
+      throw new InvalidRequestError(`convert to int error: ${text.slice(0, 60)}`);
+    }
+    return Number(text);
+  }
+
+  /** How many entries a page may have: `most` at most, also when more are asked for. */
+  limit(most: number): number {
+    const asked = this.integer('limit') ?? DEFAULT_LIMIT;
+    if (asked < 1) throw new InvalidRequestError(`limit must be at least 1, is ${asked}`);
+    return Math.min(most, asked);
+  }
+}

@@ -1,0 +1,58 @@
+// What a route is, to the server that carries it: a name, a lane, and a function from a request to an
+// answer. Nothing of the framework.
+
+import type { Actor } from '../../engine/machine/index.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import type { Arrival } from '../access/index.ts';
+import type { Lane } from '../listener/admission.ts';
+import type { Answer } from './answer.ts';
+import type { Parameters } from './request-body.ts';
+
+export interface ApiRequest {
+  /** It acts in the name of the actor. */
+  readonly coordinator: Coordinator;
+  readonly parameters: Parameters;
+  /** The segment of the path that the route names with a colon; empty for others. */
+  readonly segment: string;
+  /** Empty on GET and DELETE. @throws InvalidRequestError when it is not UTF-8. */
+  readonly text: () => string;
+  readonly actor: Actor;
+  readonly arrival: Arrival;
+  /** Room is left for progress alone: what turns out to be new work must be refused. */
+  readonly isCrowded: boolean;
+  /** Its client has left: the answer would go nowhere. */
+  readonly isGone: () => boolean;
+  /** Counts what was read for the answer as in flight until the answer is made. @throws CrowdedError */
+  readonly hold: (bytes: number) => void;
+}
+
+export type Method = 'GET' | 'POST' | 'DELETE';
+type Handle = (request: ApiRequest) => Promise<Answer> | Answer;
+
+export interface Route {
+  readonly method: Method;
+  readonly path: string;
+  /**
+   * The label in the metrics. It is one of a fixed set, whatever the client has sent
+   * (docs/protocol.md §12.27).
+   */
+  readonly api: string;
+  readonly lane: Lane;
+  /** Answered without the engine: also while it starts. */
+  readonly standalone: boolean;
+  /** It is never refused for load, and not counted in the metrics. */
+  readonly isProbe?: boolean;
+  readonly handle: Handle;
+}
+
+const PREFIX = '/api/dtmsvr/';
+
+export function route(method: Method, name: string, lane: Lane, handle: Handle): Route {
+  const [api = name] = name.toLowerCase().split('/');
+  return { method, path: PREFIX + name, api, lane, standalone: false, handle };
+}
+
+export function standaloneRoute(name: string, handle: Handle): Route {
+  const api = name.toLowerCase();
+  return { method: 'GET', path: PREFIX + name, api, lane: 'admission', standalone: true, handle };
+}

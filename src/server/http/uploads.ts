@@ -1,0 +1,37 @@
+// Lets requests into an admission so that one address cannot keep all places with bodies that never come.
+
+import type { IncomingMessage } from 'node:http';
+import { networkOf } from '../../base/ip.ts';
+import type { Admission, Lane } from '../listener/admission.ts';
+import { FairShare } from '../listener/fair-share.ts';
+
+export class Uploads {
+  readonly admission: Admission;
+  /** Requests whose body is under way. Only those in the second half of the places are noted, which spares the usual ones. */
+  readonly #arriving = new FairShare<IncomingMessage>();
+
+  constructor(admission: Admission) {
+    this.admission = admission;
+  }
+
+  /** False: refused. After true, `arrived` and the `leave` of the admission must follow. */
+  enter(lane: Lane, request: IncomingMessage, address: string): boolean {
+    const { admission } = this;
+    if (!admission.enter(lane)) {
+      const [displaced] = this.#arriving.richerThan(networkOf(address));
+      if (displaced === undefined) return false;
+      this.#arriving.delete(displaced);
+      displaced.socket.destroy();
+      admission.enterInsteadOfAnother();
+    }
+    if (admission.isHalfFull && request.method === 'POST') {
+      this.#arriving.add(networkOf(address), request);
+    }
+    return true;
+  }
+
+  /** Its body is complete, or never will be. */
+  arrived(request: IncomingMessage): void {
+    if (this.#arriving.size > 0) this.#arriving.delete(request);
+  }
+}

@@ -1,0 +1,62 @@
+// Who holds how many of a limited number of places, by address, so that a full port takes from whoever has the most.
+
+import { networkOf } from '../../base/ip.ts';
+
+/** What counts as one client. */
+export function clientOf({
+  remoteAddress = '',
+}: {
+  readonly remoteAddress?: string | undefined;
+}): string {
+  return networkOf(remoteAddress);
+}
+
+export class FairShare<T> {
+  readonly #clients = new Map<T, string>();
+  readonly #held = new Map<string, Set<T>>();
+
+  get size(): number {
+    return this.#clients.size;
+  }
+
+  get clientCount(): number {
+    return this.#held.size;
+  }
+
+  add(client: string, item: T): void {
+    this.#clients.set(item, client);
+    this.#held.set(client, (this.#held.get(client) ?? new Set<T>()).add(item));
+  }
+
+  delete(item: T): boolean {
+    const client = this.#clients.get(item);
+    if (client === undefined) return false;
+    this.#clients.delete(item);
+    const held = this.#held.get(client);
+    held?.delete(item);
+    if (held?.size === 0) this.#held.delete(client);
+    return true;
+  }
+
+  all(): Iterable<T> {
+    return this.#clients.keys();
+  }
+
+  /** The oldest first. */
+  of(client: string): ReadonlySet<T> {
+    return this.#held.get(client) ?? new Set();
+  }
+
+  /** What the client holds that has the most. */
+  largest(): ReadonlySet<T> {
+    let largest: ReadonlySet<T> = new Set();
+    for (const held of this.#held.values()) if (held.size > largest.size) largest = held;
+    return largest;
+  }
+
+  /** As `largest`, but empty unless giving one of them to `client` makes the shares more even. */
+  richerThan(client: string): ReadonlySet<T> {
+    const largest = this.largest();
+    return largest.size > this.of(client).size + 1 ? largest : new Set();
+  }
+}

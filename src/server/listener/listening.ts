@@ -1,0 +1,328 @@
+// The ports of a node: what an operator is told when one cannot be bound, and how many connections one takes.
+
+import { connect, type Socket } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
+import { isToItself } from '../../base/ip.ts';
+import type { Logger } from '../../base/ports.ts';
+import { clientOf, FairShare } from './fair-share.ts';
+
+export class ListenError extends Error {
+  override readonly name = 'ListenError';
+  readonly code: 'ADDRESS_IN_USE' | 'ADDRESS_REFUSED';
+
+  constructor(code: ListenError['code'], message: string, cause: unknown) {
+    super(message, { cause });
+    this.code = code;
+  }
+}
+
+export interface ListenAddress {
+  readonly host: string;
+  readonly port: number;
+  /** The settings that host and port come from. */
+  readonly keys: { readonly host: string; readonly port: string };
+}
+
+type Listen<T> = (address: { readonly host: string; readonly port: number }) => Promise<T>;
+
+/**
+ * An outgoing connection may have the port, because the system takes the ports for these from a range in which
+ * those of dtm lie. It keeps such a port for another minute after the connection has ended.
+ */
+const OUTGOING_MS_MAX = 70_000;
+const RETRY_MS = 100;
+
+/** @throws ListenError for what the operating system refuses */
+export async function listening<T>(
+  { host, port, keys }: ListenAddress,
+  listen: Listen<T>,
+  logger: Logger,
+): Promise<T> {
+  const untilMs = performance.now() + OUTGOING_MS_MAX;
+  let isTold = false;
+  try {
+    for (;;) {
+      try {
+        return await listen({ host, port });
+      } catch (error) {
+        const isTaken = codeOf(error) === 'EADDRINUSE';
+        if (!isTaken || performance.now() >= untilMs || (await isServed(host, port))) throw error;
+      }
+      if (!isTold) {
+        logger.warn(
+          { address: host, port },
+          'an outgoing connection has the port; this node waits for it',
+        );
+      }
+      isTold = true;
+      await pause(RETRY_MS);
+    }
+  } catch (error) {
+    if (!(error instanceof Error)) throw error;
+    const code = codeOf(error);
+    const address = `${host}:${port}`;
+    switch (code) {
+      case 'EADDRINUSE':
+        throw new ListenError(
+          'ADDRESS_IN_USE',
+          `cannot listen on ${address}: another process does (EADDRINUSE); stop it, or change ${keys.port}`,
+          error,
+        );
+      case 'EACCES':
+        throw new ListenError(
+          'ADDRESS_REFUSED',
+          `cannot listen on ${address}: not permitted (EACCES); change ${keys.port}`,
+          error,
+        );
+      case 'EADDRNOTAVAIL':
+      case 'ENOTFOUND':
+      case 'EAI_AGAIN':
+        throw new ListenError(
+          'ADDRESS_REFUSED',
+          `cannot listen on ${address}: no address of this machine (${code}); change ${keys.host}`,
+          error,
+        );
+      default:
+        throw error;
+    }
+  }
+}
+
+/** Whether a process listens there. */
+function isServed(host: string, port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host, port });
+    socket.on('connect', () => {
+      resolve(!isToItself(socket));
+      if (isToItself(socket)) socket.resetAndDestroy();
+      else socket.destroy();
+    });
+    socket.on('error', () => resolve(false));
+  });
+}
+
+function codeOf(error: unknown): unknown {
+  return error instanceof Error && 'code' in error ? error.code : undefined;
+}
+
+// ------------------------------------------------------------------------------------------------
+// The connections of a port: how many there may be, and who has to go.
+//
+// Owns: which of them are idle, and since when; which requests wait for their answers to leave; which
+// clients do not take what they were answered.
+// Invariant: a connection with a request under way is closed only when its client does not read (P8), or when the port is
+// full and its address has more than its share.
+
+export interface ConnectionLimits {
+  readonly connectionsMax: number;
+  /** How long a client may take to read one answer. */
+  readonly sendTimeoutMs: number;
+}
+
+const CHECK_MS_MAX = 2_000;
+
+interface Open<Request> {
+  readonly request: Request;
+  /** To be called when its answer has left. */
+  done: (() => void) | undefined;
+  /** To be called when the answers to all requests before it have left. */
+  begin: (() => void) | undefined;
+}
+
+interface Connection<Request> {
+  /** Those whose answer has not left yet, in their order: few, and gone soon. */
+  readonly requests: Open<Request>[];
+  /** After its answer the connection is closed. */
+  last: Request | undefined;
+  /** Since when something has waited to be read. */
+  unreadSinceMs: number | undefined;
+  /** It stops being read at the end of this turn. */
+  isPausing: boolean;
+}
+
+/** `Request`: what stands for one request of the protocol, the same object from its begin to its end. */
+export class Connections<Request> {
+  readonly #limits: ConnectionLimits;
+  readonly #all = new Map<Socket, Connection<Request>>();
+  /** Those without a request; the longest idle first. */
+  readonly #idle = new Set<Socket>();
+  readonly #shares = new FairShare<Socket>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(limits: ConnectionLimits) {
+    this.#limits = limits;
+  }
+
+  get size(): number {
+    return this.#all.size;
+  }
+
+  /** When there are too many, another one makes room. False: none could, the new one is closed. */
+  accept(socket: Socket): boolean {
+    const client = clientOf(socket);
+    if (this.#all.size >= this.#limits.connectionsMax) {
+      const displaced = this.#displacedBy(client);
+      if (displaced === undefined) {
+        socket.destroy();
+        return false;
+      }
+      this.forget(displaced);
+      displaced.destroy();
+    }
+    this.#shares.add(client, socket);
+    this.#all.set(socket, {
+      requests: [],
+      last: undefined,
+      unreadSinceMs: undefined,
+      isPausing: false,
+    });
+    this.#idle.add(socket);
+    socket.once('close', () => this.forget(socket));
+    this.#checkLater();
+    return true;
+  }
+
+  requestBegan(socket: Socket, request: Request): void {
+    const connection = this.#all.get(socket);
+    if (connection === undefined) return;
+    connection.requests.push({ request, done: undefined, begin: undefined });
+    this.#idle.delete(socket);
+  }
+
+  /** An answer may take longer than `sendTimeoutMs` if it calls this whenever its client has taken a piece. */
+  pieceTaken(socket: Socket): void {
+    const connection = this.#all.get(socket);
+    if (connection !== undefined) connection.unreadSinceMs = undefined;
+  }
+
+  /** Its answer has left this process, or never will. */
+  requestEnded(socket: Socket, request: Request): void {
+    const connection = this.#all.get(socket);
+    if (connection === undefined) return;
+    const { requests, last } = connection;
+    const at = requests.findIndex((open) => open.request === request);
+    if (at >= 0) requests.splice(at, 1)[0]?.done?.();
+    connection.unreadSinceMs = undefined;
+    if (requests.length === 0) this.#idle.add(socket);
+    if (request === last) {
+      socket.destroySoon();
+      return;
+    }
+    const [next] = requests;
+    const begin = next?.begin;
+    if (next === undefined || begin === undefined) return;
+    next.begin = undefined;
+    begin();
+  }
+
+  /**
+   * Calls `begin` when the answers to all earlier requests of the connection have left: at once where there are
+   * none, and never when the connection ends before.
+   */
+  inTurn(socket: Socket, request: Request, begin: () => void): void {
+    const requests = this.#all.get(socket)?.requests ?? [];
+    const at = requests.findIndex((one) => one.request === request);
+    const open = requests[at];
+    if (open === undefined || at === 0) begin();
+    else open.begin = begin;
+  }
+
+  /**
+   * Calls `done` when the request has ended, or its connection has: at once where that is over already. The
+   * server tells nothing of an answer whose turn on the connection had not come when the client left.
+   */
+  onceEnded(socket: Socket, request: Request, done: () => void): void {
+    const open = this.#all.get(socket)?.requests.find((one) => one.request === request);
+    if (open === undefined) done();
+    else open.done = done;
+  }
+
+  /**
+   * Stops reading, as soon as what was read is taken apart. Node reads on when a request ends, so this is to be
+   * repeated.
+   */
+  pause(socket: Socket): void {
+    const connection = this.#all.get(socket);
+    if (connection === undefined || connection.isPausing) return;
+    connection.isPausing = true;
+    process.nextTick(() => {
+      connection.isPausing = false;
+      socket.pause();
+    });
+  }
+
+  /** In the order in which they began. */
+  requestsOf(socket: Socket): readonly Request[] {
+    return (this.#all.get(socket)?.requests ?? []).map(({ request }) => request);
+  }
+
+  /** How many of its requests wait for their answers to leave. */
+  countOf(socket: Socket): number {
+    return this.#all.get(socket)?.requests.length ?? 0;
+  }
+
+  /** No request behind its last one is served. */
+  isEnding(socket: Socket): boolean {
+    return this.#all.get(socket)?.last !== undefined;
+  }
+
+  /** False: that was known. */
+  closeAfter(socket: Socket, request: Request): boolean {
+    const connection = this.#all.get(socket);
+    if (connection === undefined || connection.last !== undefined) return false;
+    connection.last = request;
+    return true;
+  }
+
+  /** It has ended, or goes on as another socket, with TLS. */
+  forget(socket: Socket): void {
+    const requests = this.#all.get(socket)?.requests ?? [];
+    this.#all.delete(socket);
+    this.#shares.delete(socket);
+    this.#idle.delete(socket);
+    for (const { done } of requests.splice(0)) done?.();
+    if (this.#all.size > 0) return;
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  /** Idle ones go first, and those of the address that has the most. An address with more than its share displaces only its own. */
+  #displacedBy(client: string): Socket | undefined {
+    const own = this.#shares.of(client);
+    const richer = this.#shares.richerThan(client);
+    const idle = this.#longestIdleOf(richer) ?? this.#longestIdleOf(own);
+    if (idle !== undefined) return idle;
+    const [anyIdle] = own.size * this.#shares.clientCount > this.#all.size ? [] : this.#idle;
+    const [busy] = richer;
+    return anyIdle ?? busy;
+  }
+
+  #longestIdleOf(sockets: ReadonlySet<Socket>): Socket | undefined {
+    if (sockets.size === 0) return undefined;
+    for (const socket of this.#idle) if (sockets.has(socket)) return socket;
+    return undefined;
+  }
+
+  #checkLater(): void {
+    const { sendTimeoutMs } = this.#limits;
+    this.#timer ??= setTimeout(
+      () => {
+        this.#timer = undefined;
+        this.#closeThoseThatDoNotRead();
+        if (this.#all.size > 0) this.#checkLater();
+      },
+      Math.min(CHECK_MS_MAX, sendTimeoutMs / 4),
+    ).unref();
+  }
+
+  #closeThoseThatDoNotRead(): void {
+    const nowMs = performance.now();
+    for (const [socket, connection] of this.#all) {
+      if (socket.writableLength === 0) connection.unreadSinceMs = undefined;
+      else connection.unreadSinceMs ??= nowMs;
+      const { unreadSinceMs } = connection;
+      if (unreadSinceMs === undefined) continue;
+      if (nowMs - unreadSinceMs >= this.#limits.sendTimeoutMs) socket.destroy();
+    }
+  }
+}

@@ -1,0 +1,138 @@
+// What a request is answered, before any protocol: HTTP, JSON-RPC and gRPC are mappings of this.
+//
+// Business answers (failure, ongoing) come only from what the log says of a transaction; a condition of the
+// cluster is an error with a code and never uses the reserved words (P7; docs/protocol.md §1.2).
+
+import type { OperationOutcome, ReadOutcome, RefusalCode } from '../../engine/operations/index.ts';
+import { ACCEPTED_BEFORE, type OperationResult } from '../../engine/transaction/index.ts';
+import type { ErrorCode } from './errors.ts';
+
+export type Reply<T = undefined> = SuccessReply<T> | FailureReply | OngoingReply | ErrorReply;
+
+export interface SuccessReply<T> {
+  readonly kind: 'success';
+  readonly value: T;
+}
+/** An answer about the transaction; the message ends in the word FAILURE. */
+export interface FailureReply extends Explained {
+  readonly kind: 'failure';
+  readonly message: string;
+}
+export interface OngoingReply extends Explained {
+  readonly kind: 'ongoing';
+  readonly message: 'ONGOING';
+}
+/** `message` is what dtm says, and clients look for. */
+interface Explained {
+  /**
+   * What the transaction that was waited for is held up by, or that the gid belongs to another one.
+   * Absent: there is nothing to say.
+   */
+  readonly detail?: string;
+}
+export interface ErrorReply extends Explained {
+  readonly kind: 'error';
+  /**
+   * Of the catalogue, which also says whether to retry and whether it may have happened. Undefined: dtm's
+   * plain error, and the transaction goes on, as when a branch that was waited for gave no result.
+   */
+  readonly code: ErrorCode | undefined;
+  readonly message: string;
+  readonly gid: string | undefined;
+  readonly retryAfterMs: number | undefined;
+}
+
+export const SUCCESS: SuccessReply<undefined> = { kind: 'success', value: undefined };
+export const ONGOING: OngoingReply = { kind: 'ongoing', message: 'ONGOING' };
+
+export function successReply<T>(value: T): SuccessReply<T> {
+  return { kind: 'success', value };
+}
+
+/** The text always ends in the word FAILURE, and has it there only once (docs/protocol.md §5.12, §11.6). */
+export function failureReply(text: string): FailureReply {
+  return { kind: 'failure', message: text.endsWith(' FAILURE') ? text : `${text} FAILURE` };
+}
+
+export function errorReply(
+  code: ErrorCode | undefined,
+  message: string,
+  more: { readonly gid?: string; readonly retryAfterMs?: number } = {},
+): ErrorReply {
+  return { kind: 'error', code, message, gid: more.gid, retryAfterMs: more.retryAfterMs };
+}
+
+/** dtm's plain error: the request cannot be carried out. */
+export function invalidReply(message: string): ErrorReply {
+  return errorReply('INVALID_REQUEST', message);
+}
+
+interface Refusal {
+  readonly code: RefusalCode;
+  readonly message: string;
+  readonly retryAfterMs: number;
+}
+
+function refusedReply({ code, message, retryAfterMs }: Refusal): ErrorReply {
+  return errorReply(code, message, { retryAfterMs });
+}
+
+export function unknownReply(gid: string, message: string): ErrorReply {
+  const query = gid === '' ? '' : `, query gid ${gid}`;
+  const text = `outcome unknown${query}: ${message}`;
+  return errorReply('OUTCOME_UNKNOWN', text, gid === '' ? {} : { gid });
+}
+
+/** How `detail` begins when a request is refused for the transaction that its gid already names. */
+export const GID_TAKEN = 'this gid belongs to another transaction';
+
+/** Without it, a client that queries the gid takes the other transaction for its own. */
+function gidTaken(differsIn: string): string {
+  const verb = differsIn.endsWith('s') ? 'differ' : 'differs';
+  return `${GID_TAKEN}: its ${differsIn} ${verb}. Nothing was done for this request`;
+}
+
+function resultReply(result: OperationResult): Reply {
+  switch (result.kind) {
+    case 'success':
+      return SUCCESS;
+    case 'failure': {
+      const reply = failureReply(result.message);
+      const { differsIn } = result;
+      return differsIn === undefined ? reply : { ...reply, detail: gidTaken(differsIn) };
+    }
+    case 'error':
+      // Every code of an invalid request tells clients that nothing is on record.
+      if (result.code === ACCEPTED_BEFORE) return errorReply(undefined, result.message);
+      if (result.code === 'QUARANTINED' || result.code === 'OVERLOADED')
+        return errorReply(result.code, result.message, { retryAfterMs: 1000 });
+      return result.code === 'FORBIDDEN' || result.code === 'UNAUTHENTICATED'
+        ? errorReply(result.code, result.message)
+        : invalidReply(result.message);
+  }
+}
+
+export function operationReply(outcome: OperationOutcome, gid: string): Reply {
+  switch (outcome.kind) {
+    case 'applied':
+      return resultReply(outcome.result);
+    case 'refused':
+      return refusedReply(outcome);
+    case 'unknown':
+      return unknownReply(gid, outcome.message);
+  }
+}
+
+export function readReply<T>(outcome: ReadOutcome<T>): SuccessReply<T> | ErrorReply {
+  switch (outcome.kind) {
+    case 'value':
+      return successReply(outcome.value);
+    case 'refused':
+      return refusedReply(outcome);
+    case 'badPosition':
+      return invalidReply('position must be the next_position of an earlier answer');
+  }
+}
+
+/** dtm's words for a saga or a message that goes on; they tell nothing about the reason. */
+export const NOT_FINISHED = 'wait result not return success: FAILURE';

@@ -1,0 +1,95 @@
+// Which lines a node writes: those of the setting logging.level, unless an operator has made an exception for a while.
+//
+// Exceptions are in memory only, so that they need neither a majority nor a disk. They have no timers: whoever asks
+// notices that one has ended. Without any exception, not even the clock is read.
+
+import type { LogLevel, LogModule } from '../../contract/index.ts';
+
+export const SEVERITY = { debug: 0, info: 1, warn: 2, error: 3 } as const;
+const GIDS_MAX = 64;
+
+interface Exceptions {
+  readonly modules: readonly { readonly module: LogModule | 'all'; readonly level: LogLevel }[];
+  readonly gid?: string | undefined;
+  readonly forMs: number;
+}
+
+export class LogLevels {
+  /** As logging.level says. */
+  usual: LogLevel;
+  readonly #nowMs: () => number;
+  readonly #modules = new Map<string, { readonly level: LogLevel; readonly untilMs: number }>();
+  readonly #gids = new Map<string, { readonly untilMs: number }>();
+  #nextEndMs: number | undefined;
+
+  constructor(usual: LogLevel, nowMs: () => number) {
+    this.usual = usual;
+    this.#nowMs = nowMs;
+  }
+
+  allows(module: LogModule, level: LogLevel, gid?: string): boolean {
+    if (!this.#hasExceptions()) return SEVERITY[level] >= SEVERITY[this.usual];
+    if (gid !== undefined && this.#gids.has(gid)) return true;
+    const exception = this.#modules.get(module) ?? this.#modules.get('all');
+    return SEVERITY[level] >= SEVERITY[exception?.level ?? this.usual];
+  }
+
+  follows(gid: string): boolean {
+    return this.#hasExceptions() && this.#gids.has(gid);
+  }
+
+  followsAny(): boolean {
+    return this.#hasExceptions() && this.#gids.size > 0;
+  }
+
+  /** If too many gids are followed, the one that was named longest ago makes room. */
+  except({ modules, gid, forMs }: Exceptions): void {
+    this.#dropEnded();
+    const untilMs = this.#nowMs() + forMs;
+    for (const { module, level } of modules) this.#modules.set(module, { level, untilMs });
+    if (gid !== undefined) {
+      this.#gids.delete(gid);
+      const [oldest = ''] = this.#gids.keys();
+      if (this.#gids.size >= GIDS_MAX) this.#gids.delete(oldest);
+      this.#gids.set(gid, { untilMs });
+    }
+    this.#nextEndMs = Math.min(this.#nextEndMs ?? untilMs, untilMs);
+  }
+
+  reset(): void {
+    this.#modules.clear();
+    this.#gids.clear();
+    this.#nextEndMs = undefined;
+  }
+
+  describe() {
+    const nowMs = this.#nowMs();
+    this.#dropEnded();
+    const left = (untilMs: number): number => Math.round(untilMs - nowMs);
+    return {
+      level: this.usual,
+      modules: [...this.#modules].map(([module, { level, untilMs }]) => ({
+        module,
+        level,
+        leftMs: left(untilMs),
+      })),
+      gids: [...this.#gids].map(([gid, { untilMs }]) => ({ gid, leftMs: left(untilMs) })),
+    };
+  }
+
+  #hasExceptions(): boolean {
+    if (this.#nextEndMs !== undefined && this.#nowMs() >= this.#nextEndMs) this.#dropEnded();
+    return this.#nextEndMs !== undefined;
+  }
+
+  #dropEnded(): void {
+    const nowMs = this.#nowMs();
+    this.#nextEndMs = undefined;
+    for (const exceptions of [this.#modules, this.#gids]) {
+      for (const [name, { untilMs }] of exceptions) {
+        if (untilMs <= nowMs) exceptions.delete(name);
+        else this.#nextEndMs = Math.min(this.#nextEndMs ?? untilMs, untilMs);
+      }
+    }
+  }
+}

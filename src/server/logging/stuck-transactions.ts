@@ -1,0 +1,167 @@
+// Says in the log which transactions are stuck, why, and when the next try is: one line for each, and
+// another one when the reason changes, or after a long time, which doubles.
+//
+// Invariants: so many lines a minute over all, and so many transactions are remembered; what goes beyond
+// is summed up in a line of its own. Nothing that a client or a participant wrote is logged but gid,
+// branch id and address.
+
+import type { Clock, Logger } from '../../base/ports.ts';
+import type { EndedCall } from '../../engine/scheduler/index.ts';
+import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
+
+const MINUTE_MS = 60_000;
+const DAY_MS = 24 * 60 * MINUTE_MS;
+const FIRST_REPEAT_MS = 10 * MINUTE_MS;
+const LINES_PER_MINUTE_MAX = 60;
+const TRANSACTIONS_MAX = 4_096;
+/** What is told anew when it changes; a transaction with more reasons is repeated by time alone. */
+const REASONS_MAX = 5;
+const ADDRESS_LENGTH_MAX = 256;
+
+class Repeats {
+  #intervalMs = FIRST_REPEAT_MS;
+  #nextAtMs = Number.NEGATIVE_INFINITY;
+
+  isDue(nowMs: number): boolean {
+    return nowMs >= this.#nextAtMs;
+  }
+
+  told(nowMs: number): void {
+    this.#nextAtMs = nowMs + this.#intervalMs;
+    this.#intervalMs = Math.min(DAY_MS, this.#intervalMs * 2);
+  }
+}
+
+interface Stuck {
+  /** Of the last line. */
+  branch: string;
+  readonly reasons: Set<string>;
+  readonly repeats: Repeats;
+  failedAtMs: number;
+}
+
+export class StuckTransactions {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  /** Those that were told of, by gid; the least recently failing first. */
+  readonly #stuck = new Map<string, Stuck>();
+  readonly #unnamed = new Repeats();
+  #minuteStartMs = Number.NEGATIVE_INFINITY;
+  #lineCount = 0;
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  callEnded(ended: EndedCall): void {
+    const reason = reasonOf(ended);
+    if (reason !== undefined) this.#failed(ended, reason);
+    else if (this.#stuck.size > 0) this.#answered(ended);
+  }
+
+  /** `transaction` as a command left it. */
+  changed({ state: { gid, status } }: Transaction): void {
+    if (status !== 'succeed' && status !== 'failed') return;
+    if (this.#stuck.delete(gid) && this.#mayWrite(this.#clock.monotonicMs())) {
+      this.#logger.info({ gid, status }, 'a transaction that was stuck has ended');
+    }
+  }
+
+  #failed(ended: EndedCall, reason: string): void {
+    const { gid } = ended.call;
+    const nowMs = this.#clock.monotonicMs();
+    const known = this.#stuck.get(gid);
+    if (known !== undefined) {
+      known.failedAtMs = nowMs;
+      this.#stuck.delete(gid);
+      this.#stuck.set(gid, known);
+      const isNew = !known.reasons.has(reason) && known.reasons.size < REASONS_MAX;
+      if (!isNew && !known.repeats.isDue(nowMs)) return;
+    }
+    if ((known === undefined && !this.#hasRoom(nowMs)) || !this.#mayWrite(nowMs)) {
+      this.#tellUnnamed(nowMs);
+      return;
+    }
+    const stuck = known ?? {
+      branch: '',
+      reasons: new Set<string>(),
+      repeats: new Repeats(),
+      failedAtMs: nowMs,
+    };
+    if (stuck.reasons.size < REASONS_MAX) stuck.reasons.add(reason);
+    stuck.branch = branchOf(ended);
+    stuck.repeats.told(nowMs);
+    this.#stuck.set(gid, stuck);
+    const text = known === undefined ? 'a transaction is stuck' : 'a transaction is still stuck';
+    const { call, attempt } = ended;
+    const { type, branchId } = call;
+    const [op, target] = [opOf(call), shownAddress(call.url)];
+    const nextTryAt = this.#nextTryAt(ended);
+    this.#logger.warn({ gid, type, branchId, op, target, error: reason, attempt, nextTryAt }, text);
+  }
+
+  #nextTryAt({ retryInMs }: EndedCall): string {
+    if (retryInMs === undefined) return 'none';
+    return new Date(Math.round(this.#clock.wallMs() + retryInMs)).toISOString();
+  }
+
+  #answered(ended: EndedCall): void {
+    const { gid, branchId } = ended.call;
+    if (this.#stuck.get(gid)?.branch !== branchOf(ended)) return;
+    this.#stuck.delete(gid);
+    if (!this.#mayWrite(this.#clock.monotonicMs())) return;
+    this.#logger.info({ gid, branchId, op: opOf(ended.call) }, 'a transaction is no longer stuck');
+  }
+
+  /** One that ended unseen, such as inside a snapshot, gives its place up after a day. */
+  #hasRoom(nowMs: number): boolean {
+    if (this.#stuck.size < TRANSACTIONS_MAX) return true;
+    const [oldest] = this.#stuck;
+    if (oldest === undefined || nowMs - oldest[1].failedAtMs <= DAY_MS) return false;
+    return this.#stuck.delete(oldest[0]);
+  }
+
+  #tellUnnamed(nowMs: number): void {
+    if (!this.#unnamed.isDue(nowMs)) return;
+    this.#unnamed.told(nowMs);
+    this.#logger.warn(
+      { count: this.#stuck.size },
+      'more transactions are stuck than the log names; GET /api/dtmsvr/all lists all of them',
+    );
+  }
+
+  #mayWrite(nowMs: number): boolean {
+    if (nowMs - this.#minuteStartMs >= MINUTE_MS) {
+      this.#minuteStartMs = nowMs;
+      this.#lineCount = 0;
+    }
+    this.#lineCount += 1;
+    return this.#lineCount <= LINES_PER_MINUTE_MAX;
+  }
+}
+
+/** Undefined: the call says nothing of a transaction that is stuck. */
+function reasonOf({ call, end, retryInMs }: EndedCall): string | undefined {
+  if (end.kind === 'unknown') return end.reason ?? 'the call could not be sent';
+  // Only the action of a saga and a check-back may fail; all else is called until it succeeds.
+  const isRetried = end.kind === 'failure' && retryInMs !== undefined;
+  return isRetried
+    ? `answered that it failed; ${opOf(call)} is retried until it succeeds`
+    : undefined;
+}
+
+function branchOf({ call }: EndedCall): string {
+  return `${call.branchId} ${call.op}`;
+}
+
+/** What is called of a workflow bears the workflow's name, which its client chose. */
+export function opOf({ type, op }: EndedCall['call']): string {
+  return type === 'workflow' ? 'callback' : op;
+}
+
+/** Where a call goes, without its query, its fragment and its user information. */
+export function shownAddress(url: string): string {
+  const bare = shownUrl(url);
+  return bare.length <= ADDRESS_LENGTH_MAX ? bare : `${bare.slice(0, ADDRESS_LENGTH_MAX)}…`;
+}

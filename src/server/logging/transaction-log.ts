@@ -1,0 +1,195 @@
+// Tells in debug lines what happens to transactions: requests, calls, decisions and ends.
+//
+// Invariants: every line has the gid. Nothing is built for a line that is not written. Of what a client or a service
+// wrote, only gid, branch id and the address without its query are told.
+
+import type { Clock, Logger } from '../../base/ports.ts';
+import {
+  type AppliedEntry,
+  errorKindOf,
+  gidsOf,
+  type OperationRequest,
+} from '../../engine/machine/index.ts';
+import type { Coordinator, OperationOutcome, WaitOutcome } from '../../engine/operations/index.ts';
+import { rollbackWords } from '../../engine/queries/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+import type { EndedCall } from '../../engine/scheduler/index.ts';
+import type { ParticipantCaller } from '../../engine/targets/index.ts';
+import type { Transaction, TransactionStatus } from '../../engine/transaction/index.ts';
+import type { LogLevels } from './log-levels.ts';
+import { opOf, shownAddress } from './stuck-transactions.ts';
+
+export class Story {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #levels: LogLevels;
+  #replica: LocalReplica | undefined;
+
+  constructor(clock: Clock, logger: Logger, levels: LogLevels) {
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#levels = levels;
+  }
+
+  opened(replica: LocalReplica): void {
+    this.#replica = replica;
+    replica.raft.onRole(({ role, term }) => {
+      if (role !== 'leader') return;
+      for (const { gid } of this.#levels.describe().gids)
+        this.#logger.debug({ gid, term }, 'this node leads now, and takes over what is unfinished');
+    });
+  }
+
+  /** The same coordinator, whose requests and answers are told. */
+  ofRequests(inner: Coordinator): Coordinator {
+    return {
+      execute: (request, timeoutMs) => {
+        const outcome = inner.execute(request, timeoutMs);
+        return this.#tellsAny() ? this.#requested(request, outcome) : outcome;
+      },
+      waitResult: (gid) =>
+        this.#tells(gid) ? this.#waited(gid, inner.waitResult(gid)) : inner.waitResult(gid),
+      query: (gid) => inner.query(gid),
+      readBack: (gid) => inner.readBack(gid),
+      list: (filter) => inner.list(filter),
+      topics: (filter) => inner.topics(filter),
+      dueLaterThan: (afterMs, limit) => inner.dueLaterThan(afterMs, limit),
+    };
+  }
+
+  /** The same caller. It is told when a call begins, and when it is not sent. */
+  ofCalls(inner: ParticipantCaller): ParticipantCaller {
+    return {
+      call: (call, mayWrite, done) => {
+        inner.call(call, mayWrite, this.#tells(call.gid) ? this.#began(call, done) : done);
+      },
+      addresses: (target) => inner.addresses?.(target),
+      targets: () => inner.targets(),
+      close: () => inner.close(),
+    };
+  }
+
+  heldBack(gid: string, target: string): void {
+    if (!this.#tells(gid)) return;
+    this.#logger.debug(
+      { gid, target },
+      'a call waits, because its target is paused, down or limited',
+    );
+  }
+
+  callEnded({ call, end, attempt, retryInMs }: EndedCall): void {
+    if (!this.#tells(call.gid)) return;
+    const { kind: outcome, detail, reason } = end;
+    const code = errorKindOf({ outcome, detail });
+    const durationMs = Math.round(end.durationMs);
+    const nextTryAt =
+      retryInMs === undefined ? undefined : timeText(this.#clock.wallMs() + retryInMs);
+    this.#logger.debug(
+      { ...callFields(call), attempt, outcome, code, reason, durationMs, nextTryAt },
+      'a call has ended',
+    );
+  }
+
+  applied({ changes, changedGids, index, term, timeMs }: AppliedEntry): void {
+    if (!this.#tellsAny()) return;
+    for (const { gid, before, after } of changes) {
+      if (!this.#tells(gid)) continue;
+      const repair = after?.state.repairs?.findLast(({ atMs }) => atMs === timeMs)?.action;
+      this.#logger.debug(
+        { gid, from: before, ...stateFields(after), repair, index, term },
+        changeText(before, after?.state.status),
+      );
+    }
+    // A leader may die before it has told of a decision. To look it up costs a read, so it is done for single gids only.
+    for (const gid of changedGids)
+      if (this.#levels.follows(gid)) void this.#lookUp(gid, index, term);
+  }
+
+  #tells(gid: string): boolean {
+    return this.#levels.allows('txn', 'debug', gid);
+  }
+
+  #tellsAny(): boolean {
+    return this.#levels.allows('txn', 'debug') || this.#levels.followsAny();
+  }
+
+  async #lookUp(gid: string, index: number, term: number): Promise<void> {
+    const read = await this.#replica?.coordinator.readBack(gid).catch(() => undefined);
+    const found = read?.kind === 'value' ? read.value : undefined;
+    this.#logger.debug(
+      { gid, ...stateFields(found), index, term },
+      'a change by the leader was applied',
+    );
+  }
+
+  async #requested(
+    request: OperationRequest,
+    coming: Promise<OperationOutcome>,
+  ): Promise<OperationOutcome> {
+    const gids = gidsOf(request).filter((gid) => this.#tells(gid));
+    if (gids.length === 0) return coming;
+    const op = request.kind;
+    const actor = request.asker?.actor.name;
+    const branchId = request.kind === 'registerBranch' ? request.branchId : undefined;
+    const leaderId = this.#replica?.raft.leadership().leaderId;
+    const beganMs = this.#clock.monotonicMs();
+    for (const gid of gids)
+      this.#logger.debug({ gid, op, branchId, actor, leaderId }, 'a request has arrived');
+    const ended = await coming;
+    // The message of a result can quote what a client or a service wrote.
+    const outcome = ended.kind === 'applied' ? ended.result.kind : ended.kind;
+    const code = ended.kind === 'refused' ? ended.code : undefined;
+    const durationMs = Math.round(this.#clock.monotonicMs() - beganMs);
+    for (const gid of gids)
+      this.#logger.debug({ gid, op, outcome, code, durationMs }, 'a request has its outcome');
+    return ended;
+  }
+
+  async #waited(gid: string, coming: Promise<WaitOutcome>): Promise<WaitOutcome> {
+    const ended = await coming;
+    const status = ended.kind === 'unknown' ? undefined : ended.transaction.state.status;
+    this.#logger.debug({ gid, outcome: ended.kind, status }, 'the wait of a client has ended');
+    return ended;
+  }
+
+  #began(call: EndedCall['call'], done: Done): Done {
+    const fields = callFields(call);
+    this.#logger.debug(fields, 'a call begins');
+    return (outcome) => {
+      if (outcome.kind === 'notSent')
+        this.#logger.debug({ ...fields, reason: outcome.reason }, 'a call was not sent');
+      done(outcome);
+    };
+  }
+}
+
+type Done = Parameters<ParticipantCaller['call']>[2];
+
+function callFields(call: EndedCall['call']) {
+  return { gid: call.gid, branchId: call.branchId, op: opOf(call), target: shownAddress(call.url) };
+}
+
+function stateFields(transaction: Transaction | undefined) {
+  if (transaction === undefined) return {};
+  const { type, status, rollbackReason, dueMs, parked } = transaction.state;
+  const dueAt = dueMs === undefined ? undefined : timeText(dueMs);
+  return { type, status, reason: rollbackWords(rollbackReason), dueAt, state: parked && 'parked' };
+}
+
+function changeText(
+  before: TransactionStatus | undefined,
+  after: TransactionStatus | undefined,
+): string {
+  if (after === undefined) return 'a transaction was deleted';
+  if (before === undefined) return 'a transaction was accepted';
+  if (before === after) return 'a change of a transaction was recorded';
+  if (after === 'aborting') return 'it is decided that a transaction rolls back';
+  return after === 'submitted'
+    ? 'it is decided that a transaction commits'
+    : 'a transaction has ended';
+}
+
+/** A client can name times that no calendar has. For those, `toJSON` gives null where `toISOString` would throw. */
+function timeText(ms: number): string | null {
+  return new Date(ms).toJSON();
+}

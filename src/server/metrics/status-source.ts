@@ -1,0 +1,102 @@
+// What the server may know of its node, as plain values that are read and never waited for: for
+// health, metrics and operators.
+//
+// Owns: the shapes. The composition root (node.ts) fills them from the replica's parts.
+// Invariant: every accessor answers from memory, at once; `undefined` = that part is not open yet.
+
+import type { AlertStats } from '../../engine/alerts/index.ts';
+import type { TargetStats, TargetStatus } from '../../engine/targets/index.ts';
+import type { RaftStatus, RecoveringInfo } from '../../raft/index.ts';
+
+export type StartupPhase =
+  | 'opening'
+  | 'waiting'
+  | 'auditingLog'
+  | 'openingState'
+  | 'joining'
+  | 'running';
+
+export interface StartupStatus {
+  readonly phase: StartupPhase;
+  /** How far the phase is, 0 to 1. */
+  readonly done: number;
+  /** In the phase `waiting`, why this node has no cluster yet. */
+  readonly reason?: string | undefined;
+}
+
+export interface LogStatus {
+  readonly segments: number;
+  /** Zero-filled segments waiting to be used. */
+  readonly segmentsAhead: number;
+  readonly bytes: number;
+  /** Undefined: it could not be measured. */
+  readonly freeBytes?: number | undefined;
+  /** False: no space, new work is refused. */
+  readonly admissionOpen: boolean;
+  /** How long the write that is under way has taken so far. */
+  readonly writePendingMs: number;
+  readonly recovering: RecoveringInfo | undefined;
+}
+
+export interface StoreStatus {
+  readonly appliedIndex: number;
+  /** What a durable flush mark covers. */
+  readonly flushedIndex: number;
+  readonly overlayBytes: number;
+  readonly generation: number;
+  readonly isQuarantined: boolean;
+  readonly flushesTotal: number;
+  readonly flushedBytesTotal: number;
+  readonly diskReadsTotal: number;
+  readonly scrubPassesTotal: number;
+  readonly damagedValuesTotal: number;
+  readonly wasDamagedAtStart: boolean;
+  readonly comparisonsTotal: number;
+  readonly differencesTotal: number;
+  readonly undecidedDifferencesTotal: number;
+}
+
+export interface SchedulerStatus {
+  /** Transactions being driven now. */
+  readonly running: number;
+  /** Due times in memory. */
+  readonly due: number;
+  readonly callsInflight: number;
+  /** Transactions whose calls wait for the dispatch lease. */
+  readonly leaseWaiting: number;
+  /** Transactions that a new leader has yet to resume. */
+  readonly resuming: number;
+  readonly memoryBytes: number;
+}
+
+export interface PeerLinkStatus {
+  readonly nodeId: number;
+  readonly connected: boolean;
+  readonly queuedBytes: number;
+  readonly forwardsInflight: number;
+}
+
+export interface OperationsStatus {
+  readonly operations: number;
+  readonly waits: number;
+  readonly sessionOpen: boolean;
+}
+
+export interface NodeStatusSource {
+  /** 0 while the node waits for one. */
+  readonly nodeId: number;
+  startup(): StartupStatus;
+  raft(): RaftStatus | undefined;
+  /** How long no leader has been known; 0 while one is. */
+  leaderMissingMs(): number;
+  /** Undefined: this node does not lead. */
+  failureTolerance(): number | undefined;
+  log(): LogStatus | undefined;
+  store(): StoreStatus | undefined;
+  scheduler(): SchedulerStatus | undefined;
+  targetStats(): TargetStats | undefined;
+  alerts(): AlertStats | undefined;
+  operations(): OperationsStatus | undefined;
+  peers(): readonly PeerLinkStatus[];
+  targets(): readonly TargetStatus[];
+}

@@ -1,0 +1,200 @@
+// The command line of a node.
+
+import { readFileSync } from 'node:fs';
+import type { Member } from '../../raft/index.ts';
+import type { FormatIdentity } from '../cluster/format.ts';
+import { ConfigError } from '../config/index.ts';
+
+const DATA_ACTIONS = ['info', 'verify', 'restore', 'recover', 'reset'] as const;
+const AGREEMENT = '--accept-data-loss';
+const DAMAGE_AGREEMENT = '--accept-damage';
+
+export interface DataCommand {
+  readonly action: (typeof DATA_ACTIONS)[number];
+  /** Of a backup or a data directory. */
+  readonly path: string;
+  readonly isAgreed: boolean;
+  readonly acceptsDamage: boolean;
+}
+
+export type CommandLine =
+  | ({ readonly kind: 'data'; readonly command: DataCommand } & ConfigArguments)
+  | { readonly kind: 'help' | 'version' }
+  | ({ readonly kind: 'run' | 'printConfig' } & ConfigArguments)
+  | ({ readonly kind: 'dev'; readonly onlyPrints: boolean } & ConfigArguments)
+  | ({ readonly kind: 'format'; readonly identity: FormatIdentity } & ConfigArguments);
+
+interface ConfigArguments {
+  readonly file: string | undefined;
+  /** Settings by path. */
+  readonly flags: ReadonlyMap<string, string>;
+}
+
+export const USAGE = `usage: assent-node [--dev] [--config FILE] [--SECTION.KEY VALUE …]
+
+Runs one node of a cluster.
+
+      --dev              run a single node for development, on loopback and without configuration.
+                         Its data is deleted at the end, unless --node.dataDir names a folder
+  -c, --config FILE      read settings from this YAML file (see docs/configuration.md)
+      --SECTION.KEY V    make one setting, such as --node.id 2 or --listen.httpPort 36799
+  -d                     log everything (the same as --logging.level debug)
+      --print-config     print all settings and where each one was made, and exit
+  -v, --version          print the version and exit
+  -h, --help             print this text and exit
+
+Prepare the data directory of each node once, before its first start:
+
+      --format           prepare the data directory and exit. It needs these two:
+      --cluster-id …         a name for the cluster, the same on every node
+      --voters 1=…,2=…       all nodes, each with a random text of its own, the same on every node
+
+Work on a backup, or on the data directory of a node that does not run (see docs/operations/restore.md):
+
+  data info PATH         say to which cluster it belongs, and how far it reaches
+  data verify PATH       read all of it, and check every checksum
+  data restore FILE      make a new cluster from a backup, in the empty node.dataDir
+  data recover DIR       the same from the data directory of a survivor, which is only read
+  data reset DIR         delete the data of a node
+      --accept-data-loss     without it, the last three only say what they would do
+      --accept-damage        restore or recover what is left of a source that verify calls damaged
+`;
+
+const ALIASES: ReadonlyMap<string, string> = new Map([
+  ['-c', '--config'],
+  ['-v', '--version'],
+  ['-h', '--help'],
+]);
+const SWITCHES: ReadonlySet<string> = new Set([
+  '--version',
+  '--help',
+  '--print-config',
+  '--format',
+  '--dev',
+  '-d',
+]);
+/** An example must not be accepted when somebody copies it: "…" is no birth id. */
+const VOTERS_FORM = '1=…,2=…,3=… (each node with a random text of its own)';
+const ID = /^[0-9A-Za-z_-]{1,64}$/;
+
+function parseVoters(text: string): readonly Member[] {
+  const voters = text.split(',').map((item): Member => {
+    const match = /^([1-9]\d{0,6})=([0-9A-Za-z_-]{1,64})$/.exec(item.trim());
+    const [, id, birthId] = match ?? [];
+    if (id === undefined || birthId === undefined) {
+      throw new ConfigError([`--voters must be ${VOTERS_FORM}; got "${text.slice(0, 80)}"`]);
+    }
+    return { nodeId: Number(id), birthId };
+  });
+  if (new Set(voters.map(({ nodeId }) => nodeId)).size < voters.length) {
+    throw new ConfigError(['--voters names a node twice']);
+  }
+  if (new Set(voters.map(({ birthId }) => birthId)).size < voters.length) {
+    throw new ConfigError([
+      '--voters has the same text for two nodes; each needs a random one of its own',
+    ]);
+  }
+  return voters.sort((left, right) => left.nodeId - right.nodeId);
+}
+
+interface Words {
+  readonly switches: ReadonlySet<string>;
+  readonly values: Map<string, string>;
+}
+
+function readWords(words: readonly string[]): Words {
+  const switches = new Set<string>();
+  const values = new Map<string, string>();
+  for (let at = 0; at < words.length; at += 1) {
+    const word = words[at] ?? '';
+    const equals = word.startsWith('--') ? word.indexOf('=') : -1;
+    const written = equals === -1 ? word : word.slice(0, equals);
+    const name = ALIASES.get(written) ?? written;
+    if (SWITCHES.has(name)) {
+      // `--dev=false` or `--dev=folder` must not start a node whose data is deleted.
+      if (equals !== -1) throw new ConfigError([`${name} takes no value; see --help`]);
+      switches.add(name);
+      continue;
+    }
+    if (!name.startsWith('--')) {
+      throw new ConfigError([`unexpected argument "${word.slice(0, 80)}"; see --help`]);
+    }
+    if (equals === -1) at += 1;
+    const value = equals === -1 ? words[at] : word.slice(equals + 1);
+    if (value === undefined) throw new ConfigError([`${name} needs a value`]);
+    values.set(name.slice(2), value);
+  }
+  return { switches, values };
+}
+
+function take(values: Map<string, string>, name: string): string | undefined {
+  const value = values.get(name);
+  values.delete(name);
+  return value;
+}
+
+function formatIdentity(clusterId: string | undefined, voters: string | undefined): FormatIdentity {
+  if (clusterId === undefined || !ID.test(clusterId)) {
+    throw new ConfigError(['--format needs --cluster-id: letters, digits, - and _, at most 64']);
+  }
+  if (voters === undefined) throw new ConfigError([`--format needs --voters ${VOTERS_FORM}`]);
+  return { clusterId, voters: parseVoters(voters) };
+}
+
+function parseData(words: readonly string[]): CommandLine {
+  if (words.includes('--help') || words.includes('-h')) return { kind: 'help' };
+  const [word = '', path, ...rest] = words.filter(
+    (one) => one !== AGREEMENT && one !== DAMAGE_AGREEMENT,
+  );
+  const action = DATA_ACTIONS.find((one) => one === word);
+  if (action === undefined) {
+    throw new ConfigError([
+      `data must be followed by one of ${DATA_ACTIONS.join(', ')}; got "${word.slice(0, 80)}"`,
+    ]);
+  }
+  if (path === undefined || path.startsWith('-')) {
+    throw new ConfigError([`data ${action} must be followed by a path; see --help`]);
+  }
+  const line = parseCommandLine(rest);
+  if (line.kind !== 'run')
+    throw new ConfigError([
+      `data ${action} takes only settings, ${AGREEMENT} and ${DAMAGE_AGREEMENT}`,
+    ]);
+  const isAgreed = words.includes(AGREEMENT);
+  const acceptsDamage = words.includes(DAMAGE_AGREEMENT);
+  return { ...line, kind: 'data', command: { action, path, isAgreed, acceptsDamage } };
+}
+
+/** @throws ConfigError */
+export function parseCommandLine(words: readonly string[]): CommandLine {
+  if (words[0] === 'data') return parseData(words.slice(1));
+  const { switches, values } = readWords(words);
+  if (switches.has('--help')) return { kind: 'help' };
+  if (switches.has('--version')) return { kind: 'version' };
+  const file = take(values, 'config');
+  const clusterId = take(values, 'cluster-id');
+  const voters = take(values, 'voters');
+  if (switches.has('-d')) values.set('logging.level', 'debug');
+  const configured = { file, flags: values };
+  if (switches.has('--format')) {
+    if (switches.has('--dev')) throw new ConfigError(['--dev formats by itself; omit --format']);
+    return { kind: 'format', identity: formatIdentity(clusterId, voters), ...configured };
+  }
+  if (clusterId !== undefined || voters !== undefined) {
+    throw new ConfigError(['--cluster-id and --voters belong to --format']);
+  }
+  const onlyPrints = switches.has('--print-config');
+  if (switches.has('--dev')) return { kind: 'dev', onlyPrints, ...configured };
+  return { kind: onlyPrints ? 'printConfig' : 'run', ...configured };
+}
+
+// ------------------------------------------------------------------------------------------------
+// The version of this build, as package.json says it.
+
+function readVersion(): string {
+  const file = new URL('../../../package.json', import.meta.url);
+  const { version } = JSON.parse(readFileSync(file, 'utf8')) as { readonly version: string };
+  return `v${version}`;
+}
+
+export const VERSION = readVersion();

@@ -1,0 +1,251 @@
+// `assent-node data …`: what is done with backups and data directories while no node runs on them.
+//
+// Invariants
+//   A directory is claimed before it is looked at, as a node claims it.
+//   Nothing is written before the whole source was read and the operator has agreed to the loss.
+
+import { randomBytes } from 'node:crypto';
+import { stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { parseAddress } from '../../../base/addresses.ts';
+import {
+  BackupError,
+  type Census,
+  type DataPorts,
+  foundCluster,
+  openBackup,
+  openSurvivor,
+  requireEmpty,
+  resetDirectory,
+  type Source,
+  type Survivor,
+  takeCensus,
+} from '../../../engine/backup/index.ts';
+import { type Identity, NodeFiles } from '../../../engine/log/index.ts';
+import { LevelKvOpener } from '../../../engine/store/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../../raft/index.ts';
+import { DataDirectoryClaim } from '../../cluster/data-directory-claim.ts';
+import { addressesOf } from '../../cluster/format.ts';
+import { type Config, ConfigError } from '../../config/index.ts';
+import type { DataCommand } from '../command-line.ts';
+import { replicaConfig } from '../engine-config.ts';
+import { EXIT, exitCodeOf } from '../exit.ts';
+import { censusLines, lossLines, positionLines } from './texts.ts';
+
+export interface DataOutput {
+  readonly say: (line: string) => void;
+  /** Told every few seconds while the work lasts. */
+  readonly progress: (line: string) => void;
+}
+
+const PROGRESS_MS = 2_000;
+
+/** @throws ConfigError, and errors whose code exit.ts knows. */
+export async function runDataCommand(
+  command: DataCommand,
+  config: Config,
+  output: DataOutput,
+): Promise<void> {
+  const work = new DataWork(config, output);
+  const timer = setInterval(() => output.progress(work.progress), PROGRESS_MS);
+  try {
+    await work.run(command);
+  } catch (error) {
+    throw explained(error, command);
+  } finally {
+    clearInterval(timer);
+    await work.close();
+  }
+}
+
+class DataWork {
+  readonly #config: Config;
+  readonly #output: DataOutput;
+  readonly #ports: DataPorts;
+  readonly #claims: DataDirectoryClaim[] = [];
+  #source: Source | undefined;
+  #describe = (): string => 'opening the data';
+
+  constructor(config: Config, output: DataOutput) {
+    const { store } = replicaConfig(config);
+    this.#config = config;
+    this.#output = output;
+    this.#ports = { files: new NodeFiles(), opener: new LevelKvOpener(store), store };
+  }
+
+  get progress(): string {
+    return this.#describe();
+  }
+
+  async run(command: DataCommand): Promise<void> {
+    switch (command.action) {
+      case 'info':
+        await this.#open(command);
+        return;
+      case 'verify':
+        return this.#verify(command);
+      case 'restore':
+      case 'recover':
+        return this.#found(command);
+      case 'reset':
+        return this.#reset(command);
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#source?.close();
+    for (const claim of this.#claims) await claim.release();
+  }
+
+  async #verify(command: DataCommand): Promise<void> {
+    const source = await this.#open(command);
+    const census = await this.#count(source);
+    if (isDamaged(source, census)) {
+      throw new BackupError('DATA_REFUSED', `${command.path} is damaged`);
+    }
+    this.#say([`${command.path} is whole.`]);
+  }
+
+  async #found(command: DataCommand): Promise<void> {
+    const {
+      node: { dataDir: directory },
+      log: { segmentBytes },
+    } = this.#config;
+    const { files } = this.#ports;
+    const identity = newIdentity(this.#config);
+    await requireEmpty(this.#ports, directory);
+    const source = await this.#open(command);
+    const census = await this.#count(source);
+    this.#say(lossLines(source, census));
+    if (isDamaged(source, census) && !command.acceptsDamage) {
+      throw new BackupError(
+        'DATA_REFUSED',
+        `${command.path} is damaged, so more may be lost than these numbers say. Nothing was changed. Use another node or backup; if there is none, add --accept-damage.`,
+      );
+    }
+    if (!command.isAgreed)
+      throw notAgreed('If the old cluster is stopped for good, add --accept-data-loss');
+    await files.makeDirectory(directory);
+    await files.syncDirectory(dirname(resolve(directory)));
+    await this.#claim(directory);
+    const watched = this.#watched(source, (count) =>
+      count < census.keyCount
+        ? `written ${count} of ${census.keyCount} records`
+        : 'checking what was written',
+    );
+    await foundCluster(this.#ports, watched, { directory, identity, segmentBytes });
+    this.#say([
+      '',
+      `${directory} now holds node ${identity.nodeId} at ${identity.voters[0]?.address ?? ''}, the only member of the new cluster ${identity.clusterId}.`,
+      'It starts in quarantine. docs/operations/restore.md says how to go on.',
+    ]);
+  }
+
+  async #reset(command: DataCommand): Promise<void> {
+    const { path } = command;
+    await isDirectory(command);
+    await this.#claim(path);
+    if (!command.isAgreed)
+      throw notAgreed(`To delete the log and the state in ${path}, add --accept-data-loss`);
+    this.#describe = () => 'deleting';
+    const count = await resetDirectory(this.#ports, path);
+    this.#say([`Deleted ${count} files and folders. ${path} holds no node now.`]);
+  }
+
+  async #open(command: DataCommand): Promise<Source | Survivor> {
+    const { path } = command;
+    const ofNode = await isDirectory(command);
+    if (ofNode) await this.#claim(path);
+    const source = await (ofNode
+      ? openSurvivor(this.#ports, path)
+      : openBackup(this.#ports.files, path));
+    this.#source = source;
+    this.#say([...positionLines(source, Date.now()), ...problemsOf(source)]);
+    return source;
+  }
+
+  async #count(source: Source) {
+    const census = await takeCensus(this.#watched(source, (count) => `checked ${count} records`));
+    this.#say([...censusLines(census), ...census.problems]);
+    return census;
+  }
+
+  #watched<S extends Source>(source: S, describe: (count: number) => string): S {
+    let count = 0;
+    this.#describe = () => describe(count);
+    return {
+      ...source,
+      async *pairs() {
+        for await (const pair of source.pairs()) {
+          count += 1;
+          yield pair;
+        }
+      },
+    };
+  }
+
+  async #claim(directory: string): Promise<void> {
+    this.#claims.push(await DataDirectoryClaim.take(directory, true));
+  }
+
+  #say(lines: readonly string[]): void {
+    for (const line of lines) this.#output.say(line);
+  }
+}
+
+/** These would end a node as a defect. Here they are findings about the data or the disk. */
+function explained(error: unknown, { action, path }: DataCommand): unknown {
+  if (!(error instanceof Error && 'code' in error) || error instanceof ConfigError) return error;
+  if (exitCodeOf(error) !== EXIT.brokenInvariant) return error;
+  return new BackupError('DATA_REFUSED', `data ${action} ${path}: ${error.message}`);
+}
+
+function problemsOf(source: Source | Survivor): readonly string[] {
+  return 'problems' in source ? source.problems : [];
+}
+
+function isDamaged(source: Source, census: Census): boolean {
+  return problemsOf(source).length + census.problems.length > 0;
+}
+
+function notAgreed(advice: string): BackupError {
+  return new BackupError('NOT_AGREED', `nothing was changed. ${advice}.`);
+}
+
+/** @throws ConfigError if the path is not of the kind that the action takes. */
+async function isDirectory({ action, path }: DataCommand): Promise<boolean> {
+  const found = await stat(path).catch((error: unknown) => {
+    throw new ConfigError([`${path} cannot be read: ${String(error)}`]);
+  });
+  if (action === 'restore' && found.isDirectory()) {
+    throw new ConfigError([
+      `data restore takes a backup, and ${path} is a directory; see data recover`,
+    ]);
+  }
+  if ((action === 'recover' || action === 'reset') && !found.isDirectory()) {
+    throw new ConfigError([`data ${action} takes a data directory, and ${path} is a file`]);
+  }
+  return found.isDirectory();
+}
+
+/** @throws ConfigError */
+function newIdentity(config: Config): Identity {
+  const { node, listen } = config;
+  // cluster.peers may still describe the old cluster.
+  const address = listen.advertisedAddress || (addressesOf(config).get(node.id) ?? '');
+  const host = parseAddress(address)?.host;
+  if (host === undefined || host === '0.0.0.0' || host === '::') {
+    throw new ConfigError([
+      `other nodes could not reach this one at ${address}; give its address with --listen.advertisedAddress HOST:PORT`,
+    ]);
+  }
+  const self = { nodeId: node.id, birthId: randomBytes(8).toString('hex') };
+  const voters = [{ ...self, address }];
+  return {
+    clusterId: randomBytes(8).toString('hex'),
+    ...self,
+    voters,
+    version: CLUSTER_VERSION_MAX,
+    isIdAssigned: true,
+  };
+}

@@ -1,0 +1,75 @@
+// What the commands of `assent-node data` say about a backup or a data directory.
+
+import {
+  type Census,
+  type Source,
+  type Survivor,
+  UNCERTAIN_NAME,
+} from '../../../engine/backup/index.ts';
+import { CLUSTER_VERSION_MAX, clusterVersionOf } from '../../../raft/index.ts';
+
+const GIDS_SHOWN_MAX = 20;
+
+function timeText(timeMs: number): string {
+  return new Date(timeMs).toISOString();
+}
+
+function ageText(timeMs: number, nowMs: number): string {
+  const seconds = Math.round((nowMs - timeMs) / 1_000);
+  return seconds >= 0 ? `${seconds} s ago` : `${-seconds} s ahead of the clock of this machine`;
+}
+
+export function positionLines(source: Source, nowMs: number): readonly string[] {
+  const { index, term, timeMs, configuration } = source.meta;
+  return [
+    `cluster       ${source.clusterId}, cluster version ${clusterVersionOf(configuration)}`,
+    `node          ${source.nodeId}; the voters are ${configuration.voters.join(', ')}`,
+    index === 0
+      ? 'last entry    none'
+      : `last entry    term ${term}, index ${index}, of ${timeText(timeMs)} (${ageText(timeMs, nowMs)})`,
+  ];
+}
+
+export function censusLines({
+  transactionCount,
+  unfinishedCount,
+  origin,
+}: Census): readonly string[] {
+  const counts = `transactions  ${transactionCount}, of which ${unfinishedCount} unfinished`;
+  if (origin === undefined) return [counts];
+  const state = origin.isQuarantined ? 'in quarantine' : 'released';
+  return [counts, `origin        cluster ${origin.clusterId} at index ${origin.index}; ${state}`];
+}
+
+/** What came after the last entry cannot be known here. So it is given as a time and a rate. */
+export function lossLines(source: Source | Survivor, census: Census): readonly string[] {
+  const { index, timeMs } = source.meta;
+  const lines = [
+    '',
+    'What may be lost:',
+    `- Everything that the old cluster accepted after index ${index}, which is after ${timeText(timeMs)}.`,
+    `  New transactions in the minute before: ${census.lastMinuteCount}. Expect as many for each minute that it went on.`,
+    `- Unfinished transactions, which may have gone on or ended since then: ${census.unfinishedCount}.`,
+  ];
+  if (clusterVersionOf(source.meta.configuration) < CLUSTER_VERSION_MAX)
+    lines.push(
+      '- The way back to the older release: the old cluster was not finalized, but the new one is.',
+    );
+  if (!('storedIndex' in source)) return lines;
+  return [
+    ...lines,
+    `- Entries that are kept, although they may not have been committed: ${index - source.storedIndex}.`,
+    `  Transactions that they change: ${source.uncertainGids.length}.`,
+    ...uncertainLines(source.uncertainGids),
+  ];
+}
+
+function uncertainLines(gids: readonly string[]): readonly string[] {
+  if (gids.length === 0) return [];
+  return [
+    '  The old cluster may have decided the opposite for these. Compare each with your services before the release:',
+    ...gids.slice(0, GIDS_SHOWN_MAX).map((gid) => `    ${JSON.stringify(gid)}`),
+    ...(gids.length > GIDS_SHOWN_MAX ? [`    and ${gids.length - GIDS_SHOWN_MAX} more`] : []),
+    `  The recovery writes all of them to the file ${UNCERTAIN_NAME} in node.dataDir.`,
+  ];
+}

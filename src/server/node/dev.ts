@@ -1,0 +1,145 @@
+// `assent-node --dev`: a single node for trying things out, which needs no configuration.
+//
+// Invariants: it listens on loopback only. It writes only to a folder that was empty or that it has formatted itself,
+// and deletes only the temporary one that this process has made.
+
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { addressText } from '../../base/addresses.ts';
+import { identityOf, LogError, NodeFiles } from '../../engine/log/index.ts';
+import { format } from '../cluster/format.ts';
+import { isLoopback } from '../config/checks.ts';
+import { type Config, ConfigError, type LoadedConfig } from '../config/index.ts';
+import { MIB, type SettingValue } from '../config/values.ts';
+import { ListenError } from '../listener/listening.ts';
+import { VERSION } from './command-line.ts';
+import { EXIT } from './exit.ts';
+import type { Node } from './node.ts';
+import { runNode } from './run.ts';
+
+/** The name of the cluster tells the data of such a node from all other. */
+const CLUSTER_ID = /^dev-mode-[0-9a-f]{16}$/;
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+const READY_POLL_MS = 10;
+
+class NotDevDataError extends Error {
+  override readonly name = 'NotDevDataError';
+  readonly code = 'DATA_REFUSED';
+}
+
+function randomId(): string {
+  return randomBytes(8).toString('hex');
+}
+
+export function devDefaults(): ReadonlyMap<string, SettingValue> {
+  return new Map<string, SettingValue>([
+    ['node.dataDir', join(tmpdir(), `assent-dev-${randomId()}`)],
+    ['listen.host', '127.0.0.1'],
+    ['logging.level', 'warn'],
+    // Only Linux tells who owns a connection, and the console of a developer should open everywhere.
+    ['security.localAdmins', process.platform === 'linux' ? 'owner' : 'all'],
+    // Two of these files are filled with zeros before the first start.
+    ['log.segmentBytes', 16 * MIB],
+    // With more, the limit of open files of many shells would cause a warning.
+    ['api.connectionsMax', 1_000],
+  ]);
+}
+
+/** @throws ConfigError */
+export function requireAloneOnLoopback({ config, origins }: LoadedConfig): void {
+  const problems = [...origins]
+    .filter(([path]) => path.startsWith('cluster.'))
+    .map(([path, origin]) => `${origin}: --dev runs a single node, so ${path} must not be set`);
+  for (const key of ['host', 'peerHost'] as const) {
+    const host = config.listen[key];
+    if (isLoopback(host)) continue;
+    problems.push(`with --dev, listen.${key} must be loopback, such as 127.0.0.1, not "${host}"`);
+  }
+  if (problems.length > 0) throw new ConfigError(problems);
+}
+
+function isEmptyOrAbsent(directory: string): boolean {
+  try {
+    return readdirSync(directory).length === 0;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return true;
+    throw new ConfigError([`node.dataDir ${directory} cannot be read: ${String(error)}`]);
+  }
+}
+
+/** Formats an empty folder, accepts one of an earlier run, and refuses every other. */
+export async function prepareDevData(config: Config): Promise<void> {
+  const { id: nodeId, dataDir } = config.node;
+  if (isEmptyOrAbsent(dataDir)) {
+    const voters = [{ nodeId, birthId: randomId() }];
+    return format(config, { clusterId: `dev-mode-${randomId()}`, voters });
+  }
+  const identity = await identityOf(new NodeFiles(), dataDir).catch((error: unknown) => {
+    if (error instanceof LogError) return undefined;
+    throw error;
+  });
+  if (identity !== undefined && CLUSTER_ID.test(identity.clusterId)) return;
+  const found =
+    identity === undefined ? 'is not empty' : `belongs to the cluster "${identity.clusterId}"`;
+  throw new NotDevDataError(
+    `node.dataDir ${dataDir} ${found}, and was left as it is; --dev needs a folder that is new, empty, or from an earlier --dev`,
+  );
+}
+
+function makeTemporary(directory: string): void {
+  // This fails if the folder exists, so nothing of somebody else's is ever deleted.
+  mkdirSync(directory, { mode: 0o700 });
+  process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
+}
+
+export function withAdvice(error: unknown): never {
+  if (!(error instanceof ListenError) || error.code !== 'ADDRESS_IN_USE') throw error;
+  // The advice is for the ports that are open by default. The message already names this one.
+  if (error.message.endsWith('listen.monitoringPort')) throw error;
+  const advice = `Perhaps another node, or dtm, runs on this machine. To run beside it, choose three other ports:
+  assent-node --dev --listen.httpPort 26789 --listen.grpcPort 26790 --listen.peerPort 26791`;
+  throw new ListenError(error.code, `${error.message}\n${advice}`, error);
+}
+
+function greeting(config: Config, node: Node, isTemporary: boolean): string {
+  const { host } = config.listen;
+  const scheme = node.certificates.http === undefined ? 'http' : 'https';
+  const url = `${scheme}://${addressText({ host, port: node.ports.http })}`;
+  const fate = isTemporary ? 'deleted at the end; to keep data, use --node.dataDir' : 'kept';
+  return `Assent ${VERSION} is ready. This is a single node for development, and only this machine can reach it.
+
+  Console   ${url}/
+  HTTP API  ${url}/api/dtmsvr
+  gRPC API  ${addressText({ host, port: node.ports.grpc })}
+  Data      ${resolve(config.node.dataDir)} (${fate})
+
+In another terminal, run a saga and look at it:
+
+  curl ${url}/api/dtmsvr/submit -d '{"gid": "hello", "trans_type": "saga", "wait_result": true,
+    "steps": [{"action": "${url}/api/ping", "compensate": ""}], "payloads": ["{}"]}'
+  assent txn show hello --endpoints ${url}
+
+Press Ctrl+C to stop.
+`;
+}
+
+/** `loaded`: with `devDefaults`. */
+export async function runDevNode(loaded: LoadedConfig): Promise<void> {
+  requireAloneOnLoopback(loaded);
+  // Until the node handles them, signals would end the process without deleting the temporary folder.
+  const leave = (): never => process.exit(EXIT.ok);
+  for (const signal of STOP_SIGNALS) process.on(signal, leave);
+  // Unlike a server, this node must not outlive its terminal.
+  process.on('SIGHUP', () => process.kill(process.pid, 'SIGTERM'));
+  const isTemporary = !loaded.origins.has('node.dataDir');
+  if (isTemporary) makeTemporary(loaded.config.node.dataDir);
+  await prepareDevData(loaded.config);
+  const starting = runNode(loaded);
+  for (const signal of STOP_SIGNALS) process.off(signal, leave);
+  const node = await starting.catch(withAdvice);
+  while (!node.isReady) await pause(READY_POLL_MS);
+  process.stdout.write(greeting(loaded.config, node, isTemporary));
+}

@@ -1,0 +1,141 @@
+// From the settings of a node to those of its replica's parts.
+
+import type { AlertsConfig } from '../../engine/alerts/index.ts';
+import type { ReplicaConfig } from '../../engine/replica/index.ts';
+import { DEFAULT_SCHEDULER_CONFIG } from '../../engine/scheduler/index.ts';
+import { DEFAULT_STORE_CONFIG } from '../../engine/store/index.ts';
+import { raftNodeConfig } from '../../raft/index.ts';
+import type { Config, LiveSettings } from '../config/index.ts';
+import { DEFAULT_PARTICIPANTS_CONFIG, type ParticipantsConfig } from '../participants/index.ts';
+import type { Certificates } from '../tls/index.ts';
+
+/** dtm answers a waited-for submit within RequestTimeout + 4 s (docs/protocol.md §5.4). */
+const WAIT_GRACE_MS = 4_000;
+const RETRY_MS = 20;
+/** The rest of the time that a request has is for the commit and for the way back. */
+const ADMISSION_WAIT_SHARE = 0.8;
+/** Room for what encloses the largest body or entry: headers, lengths, options. */
+const ENTRY_OVERHEAD_BYTES = 1024 * 1024;
+
+/** The scheduler, the alerts and the coordinator look up each setting that can change when they need it. */
+export function liveReplicaConfig(settings: LiveSettings): ReplicaConfig {
+  return {
+    ...replicaConfig(settings.started),
+    scheduler: settings.track((config) => replicaConfig(config).scheduler),
+    alerts: settings.track(alertsConfig),
+    coordinator: settings.track((config) => replicaConfig(config).coordinator),
+  };
+}
+
+export function replicaConfig(config: Config): ReplicaConfig {
+  const { raft, log, store, scheduler, transactions, api, retention } = config;
+  return {
+    directory: config.node.dataDir,
+    trailingEntries: raft.trailingEntries,
+    raft: raftNodeConfig(
+      {
+        electionTimeoutMs: raft.electionTimeoutMs,
+        heartbeatIntervalMs: raft.heartbeatIntervalMs,
+        electionRetryMsMin: Math.ceil(raft.electionTimeoutMs / 20),
+        electionRetryMsMax: Math.ceil(raft.electionTimeoutMs / 4),
+        refusedDelayMsMax: Math.ceil(raft.electionTimeoutMs / 20),
+        spareDelayMsMax: raft.spareDelayMsMax,
+        appendBytesMax: raft.appendBytesMax,
+        inflightAppendsMax: 2,
+        inflightBytesMax: raft.inflightBytesMax,
+        uncommittedBytesMax: raft.uncommittedBytesMax,
+        windowBytesMax: raft.windowBytesMax,
+        pendingReadsMax: raft.pendingReadsMax,
+      },
+      {
+        commandBytesMax: 2 * api.bodyBytesMax + ENTRY_OVERHEAD_BYTES,
+        admissionWaitMsMax: Math.round(ADMISSION_WAIT_SHARE * api.operationTimeoutMs),
+      },
+    ),
+    log: {
+      segmentBytes: log.segmentBytes,
+      trailingBytesMax: raft.trailingBytesMax,
+      markIdleMs: log.markIdleMs,
+      freeBytesMin: log.freeSpaceFloorBytes,
+      ballastBytes: log.ballastBytes,
+    },
+    store: {
+      ...DEFAULT_STORE_CONFIG,
+      flushIntervalMs: store.flushIntervalMs,
+      overlayBytesMax: store.overlayBytesMax,
+      flushBytes: Math.ceil(store.overlayBytesMax / 4),
+      scrubBytesMax: store.scrubBytesPerSecond,
+    },
+    scheduler: {
+      ...DEFAULT_SCHEDULER_CONFIG,
+      transactionsInFlightMax: scheduler.runningMax,
+      callsPerTransactionMax: scheduler.callsPerTransactionMax,
+      dueEntriesMax: scheduler.dueEntriesMax,
+      dueWindowMs: scheduler.dueHorizonMs,
+      unfinishedMax: config.targets.unfinishedMax,
+      unfinishedBytesMax: config.targets.unfinishedBytesMax,
+      releasePerSecond: config.targets.releasePerSecond,
+      rampMs: scheduler.rampUpMs,
+      commitEachResult: transactions.commitEachResult,
+      retryIntervalMsMax: transactions.retryIntervalMsMax,
+      purgeIntervalMs: retention.purgeIntervalMs,
+      purgeBatchMax: retention.purgeBatchMax,
+    },
+    alerts: alertsConfig(config),
+    coordinator: {
+      openOperationsMax: api.inflightRequestsMax,
+      waitLeaderMs: api.operationTimeoutMs,
+      retryMs: RETRY_MS,
+      waitGraceMs: WAIT_GRACE_MS,
+      requestTimeoutMs: transactions.requestTimeoutMs,
+      readTimeoutMs: api.operationTimeoutMs,
+    },
+  };
+}
+
+function alertsConfig({ alerts, transactions }: Config): AlertsConfig {
+  return {
+    retryLimit: alerts.retryLimit,
+    intervalMsMax: transactions.retryIntervalMsMax,
+    updateIntervalMs: alerts.updateIntervalMs,
+    quietMs: alerts.quietMs,
+    inflightMax: alerts.inflightMax,
+    attemptsMax: alerts.attemptsMax,
+    retryDelayMs: alerts.retryDelayMs,
+  };
+}
+
+/** A leader calls services for four fifths of the shortest election timeout. This stays within the rest. */
+const SEND_DELAY_SHARE = 0.15;
+
+export function participantsConfig(config: Config, certificates: Certificates): ParticipantsConfig {
+  const { participants, raft } = config;
+  return {
+    ...DEFAULT_PARTICIPANTS_CONFIG,
+    connectionsPerTargetMax: participants.connectionsPerTargetMax,
+    sendDelayMsMax: Math.ceil(SEND_DELAY_SHARE * raft.electionTimeoutMs),
+    // One service alone must not take all of them.
+    inflightTotalMax: Math.max(
+      DEFAULT_PARTICIPANTS_CONFIG.inflightTotalMax,
+      2 * participants.connectionsPerTargetMax,
+    ),
+    queuePerTargetMax: participants.queuePerTargetMax,
+    queueTotalMax: participants.queueTotalMax,
+    answerBytesMax: participants.answerBytesMax,
+    keepAliveMs: participants.keepAliveMs,
+    trustsAnyPage: config.compat.trustAnyPage,
+    circuitFailuresMax: participants.circuitFailuresMax,
+    circuitDelayMsMin: participants.circuitDelayMsMin,
+    circuitDelayMsMax: participants.circuitDelayMsMax,
+    addressRefreshMs: participants.addressRefreshMs,
+    grpcIdleMs: participants.grpcIdleMs,
+    grpcTls: certificates.participants?.material.pem,
+    // A variable of dtm. It is set inside a container whose host runs the services (docs/protocol.md §4.2).
+    dockerHost: isDocker(),
+  };
+}
+
+/** dtm reads this variable, too. */
+export function isDocker(): boolean {
+  return (process.env['IS_DOCKER'] ?? '') !== '';
+}

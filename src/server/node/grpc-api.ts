@@ -1,0 +1,72 @@
+// The door of the gRPC API: dtm's service, health, and reflection where it is wanted.
+
+import type { Logger } from '../../base/ports.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import type { Tracing } from '../../features/tracing/index.ts';
+import type { Gate } from '../access/index.ts';
+import type { Config, LiveSettings } from '../config/index.ts';
+import { dtmMethods, newGidMethod } from '../dtm/grpc/dtm-methods.ts';
+import { TopicRequests, TransactionRequests } from '../dtm/index.ts';
+import { inputLimits, requestsOptionsOf } from '../dtm/input-defaults.ts';
+import type { Egress } from '../egress/index.ts';
+import { GrpcServer } from '../grpc/grpc-server.ts';
+import { HealthService, healthProto } from '../grpc/health-service.ts';
+import { loadService } from '../grpc/protos.ts';
+import { ReflectionService, reflectionProto } from '../grpc/reflection-service.ts';
+import type { Health } from '../metrics/health.ts';
+import type { Metrics } from '../metrics/index.ts';
+import type { PortTls } from '../tls/index.ts';
+
+export interface GrpcParts {
+  readonly gate: Gate;
+  readonly egress: Egress;
+  /** Absent: plain text, as with dtm. */
+  readonly tls?: PortTls | undefined;
+  readonly coordinator: () => Coordinator | undefined;
+  readonly settings: LiveSettings;
+  readonly health: Health;
+  readonly metrics: Metrics;
+  readonly tracing?: Tracing | undefined;
+  readonly logger: Logger;
+}
+
+const dtmProto = loadService('dtmgimp.proto', 'dtmgimp.Dtm');
+
+/** The whole gRPC API of a node, not listening yet. */
+export function createGrpcServer(config: Config, parts: GrpcParts): GrpcServer {
+  const { api } = config;
+  const { coordinator, health, metrics, logger } = parts;
+  const options = parts.settings.track(requestsOptionsOf);
+  const methods = dtmMethods({
+    limits: inputLimits(config),
+    requests: new TransactionRequests(options, parts.egress),
+    topics: new TopicRequests(options, parts.egress),
+  });
+  const healthService = new HealthService(health, dtmProto.name);
+  const reflection = new ReflectionService([
+    { file: 'dtmgimp.proto', service: dtmProto },
+    { file: 'grpc/health/v1/health.proto', service: healthProto },
+    { file: 'grpc/reflection/v1alpha/reflection.proto', service: reflectionProto },
+  ]);
+  const others = [
+    { service: healthProto, implementation: healthService.implementation },
+    ...(api.grpcReflection
+      ? [{ service: reflectionProto, implementation: reflection.implementation }]
+      : []),
+  ];
+  return new GrpcServer(api, {
+    service: dtmProto,
+    tracing: parts.tracing,
+    tls: parts.tls,
+    httpPort: config.listen.httpPort,
+    methods,
+    newGid: newGidMethod,
+    gate: parts.gate,
+    others,
+    coordinator,
+    health,
+    metrics,
+    logger,
+    closing: () => healthService.close(),
+  });
+}

@@ -1,0 +1,68 @@
+// The door of the HTTP API.
+
+import { systemClock } from '../../base/system.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import type { Tracing } from '../../features/tracing/index.ts';
+import { type V1Parts, v1Routes } from '../admin/index.ts';
+import type { Config } from '../config/index.ts';
+import { jsonRpcRoute } from '../dtm/http/json-rpc.ts';
+import { queryRoutes } from '../dtm/http/routes-queries.ts';
+import { topicRoutes } from '../dtm/http/routes-topics.ts';
+import { transactionRoutes } from '../dtm/http/routes-transactions.ts';
+import { TransactionBodyReader } from '../dtm/http/transaction-body.ts';
+import { timeFormatOf } from '../dtm/http/transaction-view.ts';
+import { TopicRequests, TransactionRequests } from '../dtm/index.ts';
+import { answerBytesMax, inputLimits, requestsOptionsOf } from '../dtm/input-defaults.ts';
+import { ApiServer } from '../http/api-server.ts';
+import { CONSOLE_DIRECTORY, registerConsole } from '../http/console.ts';
+import type { Metrics } from '../metrics/index.ts';
+
+export interface ApiParts extends V1Parts {
+  readonly coordinator: () => Coordinator | undefined;
+  readonly metrics: Metrics;
+  readonly tracing?: Tracing | undefined;
+}
+
+/** The whole HTTP API of a node, not listening yet. */
+export function createApiServer(config: Config, parts: ApiParts): ApiServer {
+  const { api } = config;
+  const { health, metrics, status, version } = parts;
+  const requestsOptions = parts.settings.track(requestsOptionsOf);
+  const requests = new TransactionRequests(requestsOptions, parts.egress);
+  const topics = new TopicRequests(requestsOptions, parts.egress);
+  const limits = inputLimits(config);
+  const time = timeFormatOf(api.timeZoneOffset);
+  const times = { format: time, nowMs: () => systemClock.wallMs() };
+  const answers = { listLimitMax: api.listLimitMax, answerBytesMax: answerBytesMax(config) };
+  const timeoutToFailMs = (): number => requestsOptions.defaults.timeoutToFailMs;
+  const routes = [
+    ...transactionRoutes({
+      reader: new TransactionBodyReader(limits, { cleansGids: true }),
+      requests,
+      times,
+      version,
+    }),
+    ...queryRoutes({ ...answers, times, timeoutToFailMs, requests, gate: parts.gate }),
+    ...topicRoutes({ ...answers, time, topics }),
+    ...v1Routes(parts, topics),
+    jsonRpcRoute({
+      gate: parts.gate,
+      reader: new TransactionBodyReader(limits, { cleansGids: false }),
+      limits,
+      requests,
+    }),
+  ];
+  const server = new ApiServer(api, {
+    routes,
+    gate: parts.gate,
+    tracing: parts.tracing,
+    tls: parts.certificates.http,
+    coordinator: parts.coordinator,
+    operator: { health, metrics, status },
+    health,
+    metrics,
+    logger: parts.logger,
+  });
+  if (api.console) registerConsole(server.app, CONSOLE_DIRECTORY);
+  return server;
+}

@@ -1,0 +1,248 @@
+// A node: its replica and its APIs, from start to a graceful stop.
+//
+// Owns: the order in which parts come and go. The APIs listen first, so that probes see a long
+// opening; requests are refused until the replica is open. At the stop: not ready, leadership handed
+// over, requests in flight ended, then everything closed.
+
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Fatal } from '../../base/ports.ts';
+import { systemClock } from '../../base/system.ts';
+import { PLATFORM_VERSION } from '../../engine/machine/index.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+import { Etcd } from '../../features/etcd/index.ts';
+import { Tracing } from '../../features/tracing/index.ts';
+import { clusterVersionOf } from '../../raft/index.ts';
+import { Gate, SocketOwners } from '../access/index.ts';
+import { answerDebugging } from '../admin/debugging-answers.ts';
+import { type Config, LiveSettings, type LoadedConfig } from '../config/index.ts';
+import { Egress, guardedFetch } from '../egress/index.ts';
+import type { GrpcServer } from '../grpc/grpc-server.ts';
+import type { ApiServer } from '../http/api-server.ts';
+import { createMonitoringServer, type MonitoringServer } from '../http/monitoring-server.ts';
+import { listening } from '../listener/listening.ts';
+import type { NodeLog } from '../logging/logger.ts';
+import { Health } from '../metrics/health.ts';
+import { Metrics } from '../metrics/index.ts';
+import { NameLookups } from '../participants/discovery/names.ts';
+import { Certificates } from '../tls/index.ts';
+import { isDocker } from './engine-config.ts';
+import { createGrpcServer } from './grpc-api.ts';
+import { createApiServer } from './http-api.ts';
+import type { Replica, ReplicaFactory } from './replica-port.ts';
+
+const API_KEYS = {
+  http: { host: 'listen.host', port: 'listen.httpPort' },
+  grpc: { host: 'listen.host', port: 'listen.grpcPort' },
+  monitoring: { host: 'listen.host', port: 'listen.monitoringPort' },
+} as const;
+
+export interface NodeParts {
+  readonly config: Config;
+  readonly logger: NodeLog;
+  /** Where the settings come from, for a debug bundle. */
+  readonly origins?: LoadedConfig['origins'];
+  readonly fatal: Fatal;
+  /** This node was removed from the cluster. Its owner stops it. */
+  readonly removed: () => void;
+  readonly replicas: ReplicaFactory;
+  readonly version: string;
+}
+
+export class Node {
+  readonly certificates: Certificates;
+  readonly settings: LiveSettings;
+  /** Where the APIs listen after the start, also if the system has chosen the ports. */
+  readonly ports = { http: 0, grpc: 0 };
+  readonly #parts: NodeParts;
+  readonly #replica: Replica;
+  readonly #health: Health;
+  readonly #metrics: Metrics;
+  readonly #etcd: Etcd;
+  readonly #gate: Gate;
+  readonly #tracing: Tracing | undefined;
+  readonly #api: ApiServer;
+  readonly #grpc: GrpcServer;
+  #monitoring: MonitoringServer | undefined;
+  #coordinator: Coordinator | undefined;
+  #isRemoved = false;
+  #stopping: Promise<void> | undefined;
+
+  constructor(parts: NodeParts) {
+    this.#parts = parts;
+    const { config, logger, fatal, version } = parts;
+    const removed = (): void => {
+      this.#isRemoved = true;
+      parts.removed();
+    };
+    const metrics = new Metrics(version);
+    this.#metrics = metrics;
+    const certificates = new Certificates(config, {
+      clock: systemClock,
+      logger: logger.of('tls'),
+      metrics,
+    });
+    this.certificates = certificates;
+    const settings = new LiveSettings(config);
+    this.settings = settings;
+    const { lookup } = new NameLookups();
+    const outward = { lookup, settings, dockerHost: isDocker(), clock: systemClock, metrics };
+    const egress = new Egress({
+      ...outward,
+      awaitsUpgrade: () => awaitsUpgrade(this.#replica.engine),
+      logger: logger.of('egress'),
+    });
+    this.#etcd = new Etcd(config, { ...outward, egress, certificates, logger: logger.of('etcd') });
+    const replica = () => this.#replica.engine;
+    this.#tracing = Tracing.of({ settings, egress, metrics, logger, version, replica });
+    this.#replica = parts.replicas.create({
+      etcd: this.#etcd,
+      tracing: this.#tracing,
+      egress,
+      certificates,
+      config,
+      settings,
+      logger,
+      metrics,
+      fatal,
+      removed,
+      version,
+    });
+    const { status } = this.#replica;
+    metrics.observeNode(status);
+    this.#health = new Health(status, config.raft.electionTimeoutMs);
+    this.#gate = new Gate(settings, {
+      fetch: guardedFetch(egress),
+      checkOwner: new SocketOwners().check,
+      clock: systemClock,
+      logger: logger.of('access'),
+    });
+    const shared = {
+      gate: this.#gate,
+      tracing: this.#tracing,
+      coordinator: () => this.#coordinator,
+      egress,
+      health: this.#health,
+      metrics,
+      logger: logger.of('api'),
+      settings,
+    };
+    this.#api = createApiServer(config, {
+      ...shared,
+      certificates,
+      cluster: () => this.#replica.cluster,
+      replica,
+      rescue: () => this.#replica.rescue,
+      status,
+      version,
+    });
+    this.#grpc = createGrpcServer(config, { ...shared, tls: certificates.grpc });
+  }
+
+  get nodeId(): number {
+    return this.#replica.status.nodeId;
+  }
+
+  get isReady(): boolean {
+    return this.#health.readiness().every(({ ok }) => ok);
+  }
+
+  async start(): Promise<void> {
+    const { config, logger, version } = this.#parts;
+    const { host, httpPort, grpcPort } = config.listen;
+    this.#metrics.logLines.observe(logger.recent.counts);
+    this.settings.follow(({ logging }) => {
+      logger.levels.usual = logging.level;
+    });
+    this.certificates.start();
+    await this.#replica.claim();
+    logger.debug({ directory: config.node.dataDir }, 'this node has claimed its data directory');
+    await this.#listenForMonitoring();
+    const http = { host, port: httpPort, keys: API_KEYS.http };
+    const bound = await listening(http, (address) => this.#api.listen(address), logger);
+    logger.info({ address: bound.address, port: bound.port, version }, 'the HTTP API listens');
+    const grpc = { host, port: grpcPort, keys: API_KEYS.grpc };
+    const grpcBound = await listening(grpc, (address) => this.#grpc.listen(address), logger);
+    logger.info({ address: grpcBound.address, port: grpcBound.port }, 'the gRPC API listens');
+    this.ports.http = bound.port;
+    this.ports.grpc = grpcBound.port;
+    await this.#tracing?.start();
+    this.#coordinator = await this.#replica.open();
+    if (this.#replica.engine !== undefined) this.#opened(this.#replica.engine);
+    logger.info({}, 'the replica is open');
+    await this.#etcd.register(() => this.isReady);
+  }
+
+  #opened(engine: LocalReplica): void {
+    const { logger, origins, version } = this.#parts;
+    this.#gate.opened(engine);
+    this.#metrics.webhooks.opened(engine);
+    answerDebugging(engine, {
+      logger,
+      origins,
+      version,
+      settings: this.settings,
+      status: this.#replica.status,
+      health: this.#health,
+      metrics: this.#metrics,
+    });
+  }
+
+  /** Repeated calls join the first. */
+  stop(): Promise<void> {
+    this.#stopping ??= this.#stop();
+    return this.#stopping;
+  }
+
+  async #listenForMonitoring(): Promise<void> {
+    const { config, logger } = this.#parts;
+    const { host, monitoringPort: port } = config.listen;
+    if (port === 0) return;
+    const { status } = this.#replica;
+    const server = createMonitoringServer({ health: this.#health, metrics: this.#metrics, status });
+    this.#monitoring = server;
+    await listening({ host, port, keys: API_KEYS.monitoring }, (at) => server.listen(at), logger);
+    logger.info({ address: host, port }, 'the monitoring port listens');
+  }
+
+  async #stop(): Promise<void> {
+    const { logger } = this.#parts;
+    const { drainDelayMs, handOverTimeoutMs, drainTimeoutMs } = this.#parts.config.shutdown;
+    this.certificates.stop();
+    this.#health.drain();
+    logger.info({}, 'stopping');
+    await this.#etcd.withdraw();
+    // A removed node gets the log only for a short while, and could not answer what it would accept later.
+    const isBalanced = drainDelayMs > 0 && !this.#isRemoved;
+    if (isBalanced) {
+      await delay(drainDelayMs);
+      // New connections go elsewhere by now. Clients that have kept theirs must follow before anything is refused.
+      this.#api.closeIdleConnections();
+    }
+    await Promise.all([
+      this.#replica.handOverLeadership(handOverTimeoutMs),
+      ...(isBalanced ? [this.#grpc.dismiss(handOverTimeoutMs, drainTimeoutMs)] : []),
+    ]);
+    logger.debug({}, 'this node takes no more requests, and waits for those that it serves');
+    // New requests are refused from here on. Otherwise a node under load would never come to an end of them.
+    this.#coordinator = undefined;
+    const apis = [this.#api, this.#grpc];
+    const left = await Promise.all(apis.map((api) => api.drain(drainTimeoutMs)));
+    const count = left.reduce((sum, one) => sum + one, 0);
+    if (count > 0)
+      logger.warn({ count }, 'the time to stop was over while requests were still being served');
+    await Promise.all(apis.map((api) => api.close()));
+    logger.debug({}, 'the APIs are closed, and the replica stops');
+    await this.#replica.stop(drainTimeoutMs);
+    await this.#etcd.close();
+    await this.#tracing?.stop();
+    await this.#monitoring?.close();
+    logger.info({}, 'stopped');
+  }
+}
+
+/** A node that has no replica yet refuses requests for that reason, which lets clients try again. */
+function awaitsUpgrade(replica: LocalReplica | undefined): boolean {
+  const state = replica?.store.apply;
+  return state !== undefined && clusterVersionOf(state.configuration) < PLATFORM_VERSION;
+}

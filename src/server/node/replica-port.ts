@@ -1,0 +1,56 @@
+// The replica of a node, as the server needs it: the seam between the composition of the server
+// (node.ts) and that of the engine.
+
+import type { Fatal } from '../../base/ports.ts';
+import type { Rescue } from '../../engine/backup/index.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+import type { Tracing } from '../../features/tracing/index.ts';
+import type { Cluster } from '../admin/call.ts';
+import type { Config, LiveSettings } from '../config/index.ts';
+import type { Egress } from '../egress/index.ts';
+import type { NodeLog } from '../logging/logger.ts';
+import type { Metrics } from '../metrics/index.ts';
+import type { NodeStatusSource } from '../metrics/status-source.ts';
+import type { Directory } from '../participants/discovery/directory.ts';
+import type { Certificates } from '../tls/index.ts';
+
+export interface ReplicaPorts {
+  readonly certificates: Certificates;
+  readonly config: Config;
+  /** The replica tells them what the cluster has changed. */
+  readonly settings: LiveSettings;
+  readonly logger: NodeLog;
+  /** Durations are observed here as they happen. */
+  readonly metrics: Metrics;
+  readonly tracing?: Tracing | undefined;
+  readonly egress: Egress;
+  readonly etcd?: Directory;
+  readonly version: string;
+  readonly fatal: Fatal;
+  /** This node is no member any more, and should stop. */
+  readonly removed: () => void;
+}
+
+export interface Replica {
+  /** Answers at once, also before `open`. */
+  readonly status: NodeStatusSource;
+  /** Undefined until it is open. */
+  readonly cluster: Cluster | undefined;
+  /** Absent until the replica is open. */
+  readonly rescue?: Rescue;
+  /** Absent until the replica is open. */
+  readonly engine?: LocalReplica;
+  /** Rejects, before anything is opened or listens, where the data directory cannot be this node's. */
+  claim(): Promise<void>;
+  /** An empty node first waits to be admitted. Opens log and state, starts consensus and the peer port. Rejects: the process ends. */
+  open(): Promise<Coordinator>;
+  /** Resolves when another node leads, this one did not, or after `timeoutMs`. */
+  handOverLeadership(timeoutMs: number): Promise<void>;
+  /** Lets calls in flight end and be recorded, within `timeoutMs`; then closes everything. */
+  stop(timeoutMs: number): Promise<void>;
+}
+
+export interface ReplicaFactory {
+  create(ports: ReplicaPorts): Replica;
+}

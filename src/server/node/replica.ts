@@ -1,0 +1,427 @@
+// The replica of this process: the engine's parts on real disks, sockets and clocks.
+//
+// Owns: which port is served by what, and the status that health, metrics and operators read.
+
+import { addressText } from '../../base/addresses.ts';
+import type { Cancel, Logger } from '../../base/ports.ts';
+import { systemClock, systemRandom } from '../../base/system.ts';
+import { Rescue } from '../../engine/backup/index.ts';
+import { type Identity, identityOf, LogError, NodeFiles } from '../../engine/log/index.ts';
+import { SETTINGS_HISTORY } from '../../engine/machine/index.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import { LocalReplica, type ReplicaSelf } from '../../engine/replica/index.ts';
+import { LevelKvOpener } from '../../engine/store/index.ts';
+import type { ParticipantCaller } from '../../engine/targets/index.ts';
+import { awaitsOperator } from '../../engine/transaction/index.ts';
+import { Safekeeping } from '../../features/archive/index.ts';
+import { receiverOf } from '../../features/webhooks/events.ts';
+import {
+  CLUSTER_VERSION_MAX,
+  clusterVersionOf,
+  highestId,
+  type MembersView,
+  membersOf,
+  type RaftObserver,
+} from '../../raft/index.ts';
+import type { Cluster } from '../admin/call.ts';
+import { DataDirectoryClaim } from '../cluster/data-directory-claim.ts';
+import { markIfCopied } from '../cluster/directory-home.ts';
+import { addressesOf, areTheNodesOf, nodesOf } from '../cluster/format.ts';
+import {
+  ForeignDataError,
+  forgetBirth,
+  Joining,
+  markRemoved,
+  PEER_KEYS,
+  requireNotRemoved,
+} from '../cluster/joining.ts';
+import { configProblems } from '../config/checks.ts';
+import { type Config, ConfigError } from '../config/index.ts';
+import { type AlertWebHook, alertWebHook } from '../dtm/alert-payload.ts';
+import { listenersOf } from '../egress/index.ts';
+import { listening } from '../listener/listening.ts';
+import { toldRaft } from '../logging/raft-log.ts';
+import { StuckTransactions } from '../logging/stuck-transactions.ts';
+import { Story } from '../logging/transaction-log.ts';
+import type { Metrics } from '../metrics/index.ts';
+import { ObservedCaller } from '../metrics/observed-caller.ts';
+import { GrpcCaller } from '../participants/grpc/caller.ts';
+import { HttpCaller } from '../participants/http/caller.ts';
+import { JsonRpcCaller } from '../participants/http/json-rpc-caller.ts';
+import { ProtocolCaller } from '../participants/index.ts';
+import {
+  DEFAULT_PEER_LIMITS,
+  type DialDeps,
+  mutualTls,
+  PeerNetwork,
+  type PeerObserver,
+  plainTcp,
+  probe,
+  probeSecrets,
+  trustOf,
+} from '../peer/index.ts';
+import { toldPeers } from '../peer/logged-observer.ts';
+import { liveReplicaConfig, participantsConfig } from './engine-config.ts';
+import { withFlushDelay } from './flush-delay.ts';
+import type { Replica, ReplicaFactory, ReplicaPorts } from './replica-port.ts';
+import { ReplicaStatus } from './status.ts';
+
+class ProcessReplica implements Replica {
+  readonly status: ReplicaStatus;
+  cluster: Cluster | undefined;
+  rescue?: Rescue;
+  engine?: LocalReplica;
+  readonly #ports: ReplicaPorts;
+  readonly #dialing: DialDeps;
+  readonly #caller: ParticipantCaller;
+  readonly #webHook: AlertWebHook | undefined;
+  #clusterId = '';
+  #network: PeerNetwork | undefined;
+  #replica: LocalReplica | undefined;
+  #claim: DataDirectoryClaim | undefined;
+  #safekeeping: Safekeeping | undefined;
+  #joining: Joining | undefined;
+  #cancelDoubt: Cancel | undefined;
+
+  constructor(ports: ReplicaPorts) {
+    this.#ports = ports;
+    this.#caller = new ObservedCaller(
+      participantCaller(ports, () => this.#clusterId),
+      ports.metrics,
+    );
+    this.#webHook = alertWebHook(ports.config, ports.egress);
+    const { peer } = ports.certificates;
+    const sockets = peer === undefined ? plainTcp() : mutualTls(peer, ports.config.peerTls.stage);
+    this.#dialing = { sockets, clock: systemClock, limits: DEFAULT_PEER_LIMITS };
+    this.status = new ReplicaStatus(ports.config.node.id, systemClock, this.#caller);
+  }
+
+  async claim(): Promise<void> {
+    const { config, logger } = this.#ports;
+    const { dataDir } = config.node;
+    const identity = await ownIdentity(config);
+    this.status.nodeId = identity?.nodeId ?? 0;
+    if (identity === undefined) await new NodeFiles().makeDirectory(dataDir);
+    this.#claim = await DataDirectoryClaim.take(dataDir);
+    if (identity !== undefined) return forgetBirth(dataDir);
+    const waitsFor = (reason: string): void => this.status.phase('waiting', reason);
+    this.#joining = new Joining({ config, logger, dialing: this.#dialing, waitsFor });
+  }
+
+  async open(): Promise<Coordinator> {
+    const { config, logger, fatal, metrics, version } = this.#ports;
+    const addresses = addressesOf(config);
+    const settings = { ...liveReplicaConfig(this.#ports.settings), addresses, version };
+    if (this.#joining !== undefined) await this.#join(this.#joining);
+    this.status.phase('auditingLog');
+    await markIfCopied(config.node.dataDir, await identityOf(new NodeFiles(), config.node.dataDir));
+    const spans = this.#ports.tracing?.transactions;
+    const stuck = new StuckTransactions(systemClock, logger.of('txn'));
+    const story = new Story(systemClock, logger.of('txn'), logger.levels);
+    const replica = await LocalReplica.open(
+      {
+        files: withFlushDelay(new NodeFiles(), config.log.injectedFlushDelayMs),
+        kvOpener: new LevelKvOpener(settings.store, logger.of('storage')),
+        clock: systemClock,
+        random: systemRandom,
+        fatal,
+        logger: logger.of('storage'),
+        loggerOf: (module) => logger.of(module),
+        connect: (self) => {
+          this.#clusterId = self.identity.clusterId;
+          const network = this.#connect(self);
+          return { transport: network, forward: network };
+        },
+        caller: story.ofCalls(this.#caller),
+        heldBack: (gid, target) => story.heldBack(gid, target),
+        ...(this.#webHook === undefined ? {} : { alerts: this.#webHook }),
+        receiverOf: (hook) => receiverOf(hook, this.#ports.egress, metrics.webhooks.attempts),
+        withContext: spans?.withContext.bind(spans),
+        callEnded: (ended) => {
+          spans?.callEnded(ended);
+          story.callEnded(ended);
+          stuck.callEnded(ended);
+        },
+        raftObserver: toldRaft(observer(metrics), logger),
+        announceApplied: (entry) => story.applied(entry),
+        onApplied: (entry) => {
+          spans?.applied(entry);
+          // Every node applies; the one that leads has processed.
+          const isLeader = this.#replica?.raft.leadership().isLeader === true;
+          for (const { after } of entry.changes) {
+            if (after === undefined) continue;
+            stuck.changed(after);
+            if (!isLeader) continue;
+            const { type, status, createTimeMs, parked } = after.state;
+            metrics.transactionProcessed(type, status !== 'failed', entry.timeMs - createTimeMs);
+            if (parked?.atMs === entry.timeMs && !awaitsOperator(after.state))
+              metrics.transactionParked(type);
+          }
+        },
+      },
+      settings,
+    );
+    this.#replica = replica;
+    story.opened(replica);
+    const network = this.#network;
+    if (network === undefined) throw new Error('the replica opened without a network');
+    this.#followMembers(replica, network);
+    this.#followSettings(replica);
+    this.status.opened(replica, network, config.raft.electionTimeoutMs);
+    metrics.transactions.opened(replica, systemClock, logger);
+    const { peerHost, peerPort } = config.listen;
+    const peer = { host: peerHost, port: peerPort, keys: PEER_KEYS };
+    await listening(peer, () => network.listen(), logger);
+    replica.start();
+    this.#started(replica);
+    this.status.phase('running');
+    return story.ofRequests(replica.coordinator);
+  }
+
+  async handOverLeadership(timeoutMs: number): Promise<void> {
+    if (this.#replica === undefined) return;
+    // Half of the time for the calls that run, the other half for the transfer.
+    await within(timeoutMs, this.#replica.handOverLeadership(timeoutMs / 2));
+  }
+
+  async stop(timeoutMs: number): Promise<void> {
+    this.#joining?.stop();
+    await within(
+      timeoutMs,
+      (async () => {
+        await this.#safekeeping?.stop();
+        await this.#replica?.stop();
+        await this.#caller.close();
+        await this.#webHook?.close();
+        await this.#network?.close();
+        this.#ports.egress.close();
+        this.#cancelDoubt?.();
+        await this.#claim?.release();
+      })(),
+    );
+  }
+
+  #started(replica: LocalReplica): void {
+    const rescue = new Rescue(replica);
+    const logger = this.#ports.logger.of('storage');
+    this.engine = replica;
+    this.rescue = rescue;
+    this.#safekeeping = new Safekeeping({ ...this.#ports, replica, rescue, logger });
+  }
+
+  async #join(joining: Joining): Promise<void> {
+    const { nodeId, clusterId } = await joining.run();
+    this.status.nodeId = nodeId;
+    this.#ports.logger.info({ clusterId }, 'this node has become a member of a cluster');
+  }
+
+  #followSettings({ directives }: LocalReplica): void {
+    const { settings, logger } = this.#ports;
+    directives.watch(SETTINGS_HISTORY, (state) => {
+      const newest = SETTINGS_HISTORY.newest(state);
+      if (newest === undefined) return;
+      settings.adopt(newest.values);
+      logger.info({ version: newest.version }, "this node has taken over the cluster's settings");
+      // The change was checked together with the own settings of another node.
+      for (const warning of configProblems(settings.current))
+        logger.warn({ warning }, 'configuration');
+    });
+  }
+
+  #followMembers({ identity, raft }: LocalReplica, network: PeerNetwork): void {
+    const { config, logger } = this.#ports;
+    let told = raft.members.view();
+    // A node that has lost its log knows only how the cluster began.
+    if (identity.isIdAssigned !== true && !raft.leadership().recovering) {
+      checkPeersSetting(config, identity, told, logger);
+    }
+    network.follow(told);
+    raft.members.onView((view) => {
+      network.follow(view);
+      if (view.committed !== told.committed) {
+        const { voters, outgoing, learners, version } = view.committed;
+        logger.info({ voters, outgoing, learners, version }, 'the cluster has a new configuration');
+      }
+      told = view;
+    });
+    raft.members.onRemoved(() => void this.#removed());
+    this.cluster = {
+      probe: (address, toNodeId) =>
+        toNodeId === undefined
+          ? probe(this.#dialing, address, probeSecrets(trustOf(config)))
+          : probe(this.#dialing, address, network.secrets(), {
+              clusterId: identity.clusterId,
+              toNodeId,
+            }),
+    };
+  }
+
+  /**
+   * Whoever listens at the address of a member can say this. So it is believed only if no leader is heard for a while, and it
+   * is not noted on disk.
+   */
+  #calledRemoved(): void {
+    const doubtMs = 2 * this.#ports.config.raft.electionTimeoutMs;
+    const sinceMs = systemClock.monotonicMs();
+    this.#cancelDoubt ??= systemClock.after(doubtMs, () => {
+      this.#cancelDoubt = undefined;
+      if ((this.status.raft()?.leaderContactMs ?? 0) < sinceMs) this.#ports.removed();
+    });
+  }
+
+  /** The log of this node says so. */
+  async #removed(): Promise<void> {
+    const { config, logger, removed } = this.#ports;
+    // Without the note, the others tell this node again at its next start.
+    await markRemoved(config.node.dataDir).catch((error: unknown) => {
+      logger.warn({ error }, 'the removal could not be noted in the data directory');
+    });
+    removed();
+  }
+
+  #connect({ identity, bootId }: ReplicaSelf): PeerNetwork {
+    const { config, logger, metrics } = this.#ports;
+    const { voters, version } = identity;
+    const { advertisedAddress } = config.listen;
+    const network = new PeerNetwork({
+      self: {
+        nodeId: identity.nodeId,
+        birthId: identity.birthId,
+        clusterId: identity.clusterId,
+        bootId,
+        clusterVersionMax: CLUSTER_VERSION_MAX,
+        address: advertisedAddress === '' ? undefined : advertisedAddress,
+        listeners: listenersOf(config.listen),
+      },
+      roster: {
+        founding: version === undefined ? { voters } : { voters, version },
+        fallbacks: identity.isIdAssigned === true ? new Map() : addressesOf(config),
+        overrides: new Map(config.cluster.peerOverrides.map((one) => [one.id, addressText(one)])),
+      },
+      trust: trustOf(config),
+      // Longer than the ten election timeouts for which the leader sends a removed node the log.
+      limits: { farewellMs: 15 * config.raft.electionTimeoutMs },
+      removed: () => this.#calledRemoved(),
+      outdated: () => this.#replica?.startCheck.calledOutdated(),
+      located: (members) => this.#ports.egress.followMembers(members),
+      listen: { host: config.listen.peerHost, port: config.listen.peerPort },
+      clock: systemClock,
+      random: systemRandom,
+      logger: logger.of('peer'),
+      observer: toldPeers(peerObserver(metrics), logger.of('peer')),
+      sockets: this.#dialing.sockets,
+    });
+    this.#network = network;
+    return network;
+  }
+}
+
+/**
+ * Undefined: the directory is not formatted, and the node is to wait for a cluster.
+ * @throws ForeignDataError, LogError
+ */
+async function ownIdentity({ node, cluster }: Config): Promise<Identity | undefined> {
+  let identity: Identity;
+  try {
+    identity = await identityOf(new NodeFiles(), node.dataDir);
+  } catch (error) {
+    const isEmpty = error instanceof LogError && error.code === 'NOT_FORMATTED';
+    if (isEmpty && (cluster.join || cluster.expect > 0)) return undefined;
+    throw error;
+  }
+  await requireNotRemoved(node.dataDir, identity);
+  if (identity.isIdAssigned === true || identity.nodeId === node.id) return identity;
+  // Two processes with one identity would vote twice.
+  throw new ForeignDataError(
+    `${node.dataDir} belongs to node ${identity.nodeId}, this is node ${node.id} (node.id)`,
+  );
+}
+
+/** @throws ConfigError */
+function checkPeersSetting(
+  config: Config,
+  identity: Identity,
+  { current }: MembersView,
+  logger: Logger,
+): void {
+  // Whoever adds a node to the setting believes that the cluster has it.
+  const fits =
+    clusterVersionOf(current) === 1
+      ? areTheNodesOf(config, current.voters)
+      : nodesOf(config).every((id) => id <= highestId(current));
+  if (!fits) {
+    const founders = identity.voters.map(({ nodeId }) => nodeId).join(', ');
+    throw new ConfigError([
+      `${config.node.dataDir} was formatted for the nodes ${founders}, but cluster.peers names ${nodesOf(config).join(', ')}; leave this setting as it was, and change the members by /v1/members`,
+    ]);
+  }
+  for (const { nodeId, address } of membersOf(current)) {
+    const named = config.cluster.peers.find(({ id }) => id === nodeId);
+    if (named === undefined || address === undefined || addressText(named) === address) continue;
+    logger.warn(
+      { peer: nodeId, address },
+      'cluster.peers has another address for a member than the cluster, so both are tried; the cluster is told of a new one by POST /v1/members/ID/address',
+    );
+  }
+}
+
+const SECOND_RESPONSE =
+  'a service sent a response that nobody asked for, so its connections are not reused for an hour; check the result of this transaction with the service';
+
+function participantCaller(
+  { config, egress, etcd, certificates, metrics, logger }: ReplicaPorts,
+  clusterId: () => string,
+): ParticipantCaller {
+  const ports = {
+    clock: systemClock,
+    random: systemRandom,
+    egress,
+    ...egress.services,
+    directories: egress.services.directories.concat(etcd ?? []),
+    noticed: metrics.discoveryNoticed.bind(metrics),
+    answeredTwice: (target: string, gid: string | undefined) => {
+      metrics.secondResponse();
+      logger.error({ target, gid }, SECOND_RESPONSE);
+    },
+  };
+  const settings = { ...participantsConfig(config, certificates), clusterId };
+  const http = new HttpCaller(ports, settings);
+  const grpc = new GrpcCaller(ports, settings);
+  certificates.participants?.onReplaced(({ pem }) => grpc.replaceTls(pem));
+  return new ProtocolCaller({
+    http,
+    grpc,
+    'json-rpc': new JsonRpcCaller(http, systemRandom),
+  });
+}
+
+function observer(metrics: Metrics): RaftObserver {
+  return {
+    persisted: ({ durationMs }) => metrics.logWritten(durationMs),
+    gathered: (commands) => metrics.gathered(commands),
+    committed: (durationMs) => metrics.committed(durationMs),
+    applied: (_entries, durationMs) => metrics.applied(durationMs),
+    timerLate: (latenessMs) => metrics.timerLate(latenessMs),
+  };
+}
+
+function peerObserver(metrics: Metrics): PeerObserver {
+  return {
+    connected: () => undefined,
+    disconnected: () => undefined,
+    handshakeRefused: (code) => metrics.handshakeRefused(code),
+    dropped: (_peer, lane) => metrics.peerMessageDropped(lane),
+    protocolError: (code) => metrics.peerProtocolError(code),
+  };
+}
+
+async function within(timeoutMs: number, work: Promise<unknown>): Promise<void> {
+  await new Promise<void>((resolve, reject) => {
+    const cancel = systemClock.after(timeoutMs, resolve);
+    work.then(() => resolve(), reject).finally(cancel);
+  });
+}
+
+export const localReplicas: ReplicaFactory = {
+  create: (ports) => new ProcessReplica(ports),
+};

@@ -1,0 +1,95 @@
+// The process of a node: its parts put together, signals, and errors that nobody caught. The only composition root.
+
+import { setFlagsFromString } from 'node:v8';
+import { asError } from '../../base/errors.ts';
+import { exitProcess } from '../../base/hung-calls.ts';
+import type { Fatal, Logger } from '../../base/ports.ts';
+import { exposureWarnings, type LoadedConfig } from '../config/index.ts';
+import { keepSessionsForTheirStreams } from '../listener/http2-sessions.ts';
+import { openFilesWarning, processLimits } from '../listener/open-files.ts';
+import { nodeLog } from '../logging/logger.ts';
+import { VERSION } from './command-line.ts';
+import { EXIT, exitCodeOf } from './exit.ts';
+import { Node } from './node.ts';
+import { localReplicas } from './replica.ts';
+
+/**
+ * How far the heap may grow above what lives in it before it is collected. V8 bases its own choice on
+ * the memory of the machine, and lets a node with 50 MiB of live objects take several times that. With half of
+ * this, a busy leader needs 20 MiB less and a tenth more of the processor.
+ */
+const HEAP_GROWING_PERCENT = 120;
+
+/**
+ * How many bytes of a function's code V8 runs before it optimizes the function. With its own choice, which is more than three times
+ * this, code that runs once for each entry stays slow for the first hundred thousand sagas.
+ */
+const INTERRUPT_BUDGET = 20_000;
+
+function tuneV8(): void {
+  setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
+  // Later versions do not have the flag.
+  if (process.versions.node.startsWith('20.')) {
+    setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`);
+  }
+}
+
+function createFatal(logger: Logger): Fatal {
+  return (error, context) => {
+    const code = exitCodeOf(error);
+    logger.error({ ...context, err: error, code }, 'the node cannot go on');
+    exitProcess(code);
+  };
+}
+
+/** The node handles signals from the moment of this call. */
+export async function runNode(loaded: LoadedConfig): Promise<Node> {
+  tuneV8();
+  keepSessionsForTheirStreams();
+  const { config } = loaded;
+  let nodeId = (): number => config.node.id;
+  const logger = nodeLog(config, () => nodeId());
+  const fewFiles = openFilesWarning(config, processLimits());
+  for (const warning of [
+    ...loaded.warnings,
+    ...exposureWarnings(config),
+    ...(fewFiles === undefined ? [] : [fewFiles]),
+  ]) {
+    logger.warn({ warning }, 'configuration');
+  }
+  const fatal = createFatal(logger);
+  process.on('uncaughtException', (error) => fatal(error, {}));
+  process.on('unhandledRejection', (reason) => fatal(asError(reason), {}));
+  const stop = (then: () => void): void => {
+    node.stop().then(then, (error: unknown) => {
+      fatal(asError(error), {});
+    });
+  };
+  const removed = (): void =>
+    stop(() => {
+      logger.error({ code: EXIT.dataRefused }, 'this node was removed from the cluster');
+      exitProcess(EXIT.dataRefused);
+    });
+  const node = new Node({
+    config,
+    logger,
+    fatal,
+    removed,
+    origins: loaded.origins,
+    replicas: localReplicas,
+    version: VERSION,
+  });
+  nodeId = () => node.nodeId;
+  for (const signal of ['SIGTERM', 'SIGINT'] as const) {
+    process.on(signal, () => {
+      logger.info({ signal }, 'asked to stop');
+      stop(() => exitProcess(EXIT.ok));
+    });
+  }
+  process.on('SIGHUP', (signal) => {
+    logger.info({ signal }, 'asked to read the files for TLS again');
+    node.certificates.reload();
+  });
+  await node.start();
+  return node;
+}

@@ -1,0 +1,41 @@
+// Reports the outcome of a call once, and never inside `call`. If whoever hears it throws an error, no
+// library may swallow it.
+
+import type { Clock } from '../../base/ports.ts';
+import type { CallOutcome } from '../../engine/targets/index.ts';
+
+export type Done = (outcome: CallOutcome) => void;
+
+export class Answering {
+  readonly #clock: Clock;
+  /** True while `call` runs: an outcome that is already known waits for the next turn. */
+  #calling = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  duringCall(run: () => void): void {
+    this.#calling = true;
+    try {
+      run();
+    } finally {
+      this.#calling = false;
+    }
+  }
+
+  answer(done: Done, outcome: CallOutcome): void {
+    if (this.#calling) {
+      this.#clock.defer(() => done(outcome));
+      return;
+    }
+    try {
+      done(outcome);
+    } catch (error) {
+      // A library may swallow the errors of its handlers, but a broken invariant must reach the process.
+      this.#clock.defer(() => {
+        throw error;
+      });
+    }
+  }
+}

@@ -1,0 +1,36 @@
+// Chooses the transport of each call (docs/protocol.md §4.1) and hands it over.
+
+import type {
+  BranchCall,
+  CallOutcome,
+  ParticipantCaller,
+  TargetAddresses,
+  TargetStatus,
+} from '../../engine/targets/index.ts';
+import { type Protocol, transportOf } from '../../engine/transaction/index.ts';
+
+export type Transports = Readonly<Record<Protocol, ParticipantCaller>>;
+
+export class ProtocolCaller implements ParticipantCaller {
+  readonly #transports: Transports;
+
+  constructor(transports: Transports) {
+    this.#transports = transports;
+  }
+
+  call(call: BranchCall, mayWrite: () => boolean, done: (outcome: CallOutcome) => void): void {
+    this.#transports[transportOf(call.protocol, call.url)].call(call, mayWrite, done);
+  }
+
+  addresses(target: string): TargetAddresses | undefined {
+    return this.#transports[transportOf('grpc', target)].addresses?.(target);
+  }
+
+  targets(): readonly TargetStatus[] {
+    return Object.values(this.#transports).flatMap((transport) => transport.targets());
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(Object.values(this.#transports).map((transport) => transport.close()));
+  }
+}

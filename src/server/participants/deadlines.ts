@@ -1,0 +1,177 @@
+// The deadlines of all calls, with a single timer. Each deadline is kept in a slot for its time (a timer
+// wheel).
+//
+// A timer or an AbortSignal for each call would double the processor time of a call, and nearly all deadlines
+// are removed before they pass. A deadline is never early, and at most one slot late.
+
+import type { Cancel, Clock } from '../../base/ports.ts';
+
+const SLOT_MS = 10;
+const SLOT_COUNT = 1024;
+/**
+ * Ending a call breaks its connection off, which takes time. If thousands of deadlines pass together, the
+ * others get a turn after this long.
+ */
+const TURN_MS_MAX = 5;
+
+export interface Deadline {
+  readonly atMs: number;
+  readonly slot: number;
+  /** Its position in the slot; -1 when it has left the slot. */
+  position: number;
+  /**
+   * Undefined once it is over, because the object may stay in memory for a while, with everything that it
+   * refers to.
+   */
+  run: (() => void) | undefined;
+}
+
+export class Deadlines {
+  readonly #clock: Clock;
+  readonly #slots = Array.from({ length: SLOT_COUNT }, (): Deadline[] => []);
+  #size = 0;
+  /** Slots before this tick have been looked at. */
+  #tick: number;
+  #armedForTick = Infinity;
+  #cancelTimer: Cancel | undefined;
+  /** Passed and not run yet, in order. */
+  // eslint-disable-next-line no-restricted-syntax -- Few calls reach their deadline.
+  readonly #passed = new Set<Deadline>();
+  #cancelRest: Cancel | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#tick = tickOf(clock.monotonicMs());
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  add(delayMs: number, run: () => void): Deadline {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#size === 0) {
+      this.#tick = tickOf(nowMs);
+    }
+    const atMs = nowMs + Math.max(0, delayMs);
+    // Rounded up, because a slot is looked at when its time begins, and no deadline may be early.
+    const tick = Math.max(this.#tick, tickOf(atMs) + 1);
+    const slot = this.#slotAt(tick);
+    const deadline: Deadline = { atMs, slot: tick % SLOT_COUNT, position: slot.length, run };
+    slot.push(deadline);
+    this.#size += 1;
+    // A deadline that is more than one turn of the wheel away is passed over until its time comes.
+    this.#arm(Math.min(tick, this.#tick + SLOT_COUNT));
+    return deadline;
+  }
+
+  remove(deadline: Deadline): void {
+    deadline.run = undefined;
+    if (deadline.position === -1) {
+      this.#passed.delete(deadline);
+      return;
+    }
+    this.#leaveSlot(deadline);
+    if (this.#size === 0) {
+      this.#disarm();
+    }
+  }
+
+  /** The last one of the slot takes its position. */
+  #leaveSlot(deadline: Deadline): void {
+    const slot = this.#slotAt(deadline.slot);
+    const last = slot.pop();
+    if (last !== undefined && last !== deadline) {
+      last.position = deadline.position;
+      slot[last.position] = last;
+    }
+    deadline.position = -1;
+    this.#size -= 1;
+  }
+
+  close(): void {
+    this.#disarm();
+    this.#cancelRest?.();
+    this.#passed.clear();
+    for (const slot of this.#slots) {
+      for (const deadline of slot.splice(0)) deadline.position = -1;
+    }
+    this.#size = 0;
+  }
+
+  #slotAt(tick: number): Deadline[] {
+    const slot = this.#slots[tick % SLOT_COUNT];
+    if (slot === undefined) {
+      throw new Error(`deadline wheel has no slot for tick ${tick}`);
+    }
+    return slot;
+  }
+
+  #arm(tick: number): void {
+    if (tick >= this.#armedForTick) {
+      return;
+    }
+    this.#cancelTimer?.();
+    this.#armedForTick = tick;
+    const delayMs = Math.max(0, tick * SLOT_MS - this.#clock.monotonicMs());
+    this.#cancelTimer = this.#clock.after(delayMs, () => {
+      this.#cancelTimer = undefined;
+      this.#armedForTick = Infinity;
+      this.#turn();
+    });
+  }
+
+  #disarm(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    this.#armedForTick = Infinity;
+  }
+
+  #turn(): void {
+    const nowMs = this.#clock.monotonicMs();
+    const last = tickOf(nowMs);
+    const first = Math.max(this.#tick, last - SLOT_COUNT + 1);
+    for (let tick = first; tick <= last; tick += 1) {
+      for (const deadline of this.#slotAt(tick).filter(({ atMs }) => atMs <= nowMs)) {
+        this.#leaveSlot(deadline);
+        this.#passed.add(deadline);
+      }
+    }
+    this.#tick = last + 1;
+    this.#armNext();
+    // If this process was held up, answers may have arrived in time that nobody has read yet. They come first.
+    if (this.#passed.size > 0) this.#clock.defer(() => this.#runPassed());
+  }
+
+  #runPassed(): void {
+    const startedMs = this.#clock.monotonicMs();
+    for (const deadline of this.#passed) {
+      this.#passed.delete(deadline);
+      const { run } = deadline;
+      deadline.run = undefined;
+      run?.();
+      if (this.#clock.monotonicMs() - startedMs >= TURN_MS_MAX) break;
+    }
+    if (this.#passed.size === 0) return;
+    this.#cancelRest ??= this.#clock.after(0, () => {
+      this.#cancelRest = undefined;
+      this.#runPassed();
+    });
+  }
+
+  #armNext(): void {
+    if (this.#size === 0) {
+      return;
+    }
+    for (let tick = this.#tick; tick < this.#tick + SLOT_COUNT; tick += 1) {
+      if (this.#slotAt(tick).length > 0) {
+        this.#arm(tick);
+        return;
+      }
+    }
+  }
+}
+
+function tickOf(atMs: number): number {
+  return Math.floor(atMs / SLOT_MS);
+}

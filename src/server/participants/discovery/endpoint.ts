@@ -1,0 +1,121 @@
+// One address of a target with its health, and which of several gets the next call. Pure: the time is passed in.
+//
+// Invariant: an address that is left out only comes behind all others. So a target never runs out of addresses by this.
+
+import type { AddressStatus } from '../../../engine/targets/index.ts';
+
+/** What a call or a connection has shown of an address. `failed`: it was reached, and gave no answer or a server's error. */
+export type Verdict = 'worked' | 'failed' | 'unreachable';
+
+/** An address is looked for elsewhere if nothing has come of a connection or of a look-up for so long. */
+export const PATIENCE_MS = 500;
+
+const FAILURES_MAX = 5;
+const DOUBLINGS_MAX = 3;
+/** Above all that priorities add to a rank. */
+const LEFT_OUT_RANK = 2 ** 40;
+
+export interface Place {
+  /** As the directory or the URL names it. */
+  readonly host: string;
+  readonly address: string;
+  readonly port: number;
+  /** For the header Host, the certificate and the egress policy. */
+  readonly name: string;
+  readonly weight: number;
+  readonly priority: number;
+}
+
+export function hostAndPort(host: string, port: number): string {
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+export class Endpoint {
+  /** Its weight and its priority may change. */
+  place: Place;
+  /** Its scheme, name and port. */
+  readonly url: URL;
+  health: AddressStatus['health'] = 'healthy';
+  /** How many answers in a row have not named it. */
+  missedCount = 0;
+  /** Grows by its weight while others are chosen. */
+  credit = 0;
+  triedAtMs = -Infinity;
+  #failureCount = 0;
+  #probeCount = 0;
+  #probeAtMs = 0;
+  readonly #pauseMs: number;
+
+  /** `pauseMs`: for how long it is left out at first. */
+  constructor(place: Place, protocol: string, pauseMs: number) {
+    this.place = place;
+    this.url = new URL(`${protocol}//${hostAndPort(place.name, place.port)}`);
+    this.#pauseMs = pauseMs;
+  }
+
+  isLeftOut(nowMs: number): boolean {
+    return this.health !== 'healthy' && nowMs < this.#probeAtMs;
+  }
+
+  /** The lowest is called. */
+  rank(nowMs: number): number {
+    const listed = 2 * this.place.priority + (this.place.weight > 0 ? 0 : 1);
+    if (!this.isLeftOut(nowMs)) return listed;
+    return listed + LEFT_OUT_RANK * (this.health === 'failing' ? 1 : 2);
+  }
+
+  /** If this is a probe, the next pause begins now, so that there is only one, whatever becomes of it. */
+  tried(nowMs: number): void {
+    this.triedAtMs = nowMs;
+    if (this.health === 'healthy' || this.isLeftOut(nowMs)) return;
+    this.#probeCount += 1;
+    this.#probeAtMs = nowMs + this.#pauseMs * 2 ** Math.min(this.#probeCount, DOUBLINGS_MAX);
+  }
+
+  worked(): void {
+    this.health = 'healthy';
+    this.#failureCount = 0;
+    this.#probeCount = 0;
+  }
+
+  /** True: it keeps failing. */
+  failed(): boolean {
+    this.#failureCount += 1;
+    return this.#failureCount >= FAILURES_MAX;
+  }
+
+  leaveOut(health: 'failing' | 'unreachable', nowMs: number): void {
+    if (this.health === 'healthy') this.#probeAtMs = nowMs + this.#pauseMs;
+    this.health = health;
+  }
+
+  status(): AddressStatus {
+    const { address, port, weight, priority } = this.place;
+    return { address: hostAndPort(address, port), health: this.health, weight, priority };
+  }
+}
+
+/**
+ * Those of the best rank take turns by their weights, evenly mixed. Undefined: none of them `isFree`, or there are no candidates.
+ */
+export function choose(
+  candidates: readonly Endpoint[],
+  nowMs: number,
+  isFree: (endpoint: Endpoint) => boolean = () => true,
+): Endpoint | undefined {
+  let bestRank = Infinity;
+  for (const one of candidates) bestRank = Math.min(bestRank, one.rank(nowMs));
+  let chosen: Endpoint | undefined;
+  let total = 0;
+  for (const one of candidates) {
+    if (one.rank(nowMs) !== bestRank || !isFree(one)) continue;
+    const weight = one.place.weight > 0 ? one.place.weight : 1;
+    one.credit += weight;
+    total += weight;
+    if (chosen === undefined || one.credit > chosen.credit) chosen = one;
+  }
+  if (chosen === undefined) return undefined;
+  chosen.credit -= total;
+  chosen.tried(nowMs);
+  return chosen;
+}

@@ -1,0 +1,208 @@
+// The addresses of one target as they are known now (docs/operations/discovery.md).
+//
+// Owns: when they are looked up, and which are left out. Does not own: connections, and the calls that wait for them
+// (http/spread.ts, grpc/channel.ts).
+// Invariants: only calls cause look-ups, one at a time. If the egress policy forbids one of the addresses, none is used.
+
+import { isIP } from 'node:net';
+import type { Cancel, Clock } from '../../../base/ports.ts';
+import type {
+  DiscoveryEvent,
+  EgressPolicy,
+  TargetAddresses,
+} from '../../../engine/targets/index.ts';
+import { Endpoint, PATIENCE_MS, type Place, type Verdict } from './endpoint.ts';
+import {
+  directoryOf,
+  type Found,
+  findPlaces,
+  instanceOf,
+  type NamePorts,
+  protocolOf,
+} from './places.ts';
+
+export interface EndpointPorts extends NamePorts {
+  readonly clock: Clock;
+  readonly egress: EgressPolicy;
+  readonly noticed?: (event: DiscoveryEvent) => void;
+}
+
+interface EndpointsOwner {
+  readonly addressRefreshMs: number;
+  readonly countMax: number;
+  /** A look-up has ended, or is not waited for any longer. */
+  readonly settled: () => void;
+  /** Its connections are no longer needed. */
+  readonly dropped: (endpoint: Endpoint) => void;
+}
+
+/** An answer that is overdue by less is still used while the next is fetched, so that a busy target never waits. */
+const OVERDUE_MS_MAX = 1_000;
+/** Some name servers name other addresses each time. One that is missing gets no calls, but keeps its connections so often. */
+const MISSED_MAX = 2;
+
+export class Endpoints {
+  /** Those that may be called. */
+  list: readonly Endpoint[] = [];
+  /** A directory gives the names and ports, so they are not those of the URL. */
+  readonly isFromDirectory: boolean;
+  /** The URL names an address. */
+  readonly #isFixed: boolean = false;
+  readonly #target: string;
+  readonly #ports: EndpointPorts;
+  readonly #owner: EndpointsOwner;
+  readonly #refreshMs: number;
+  readonly #known = new Map<string, Endpoint>();
+  #dueAtMs = -Infinity;
+  #isAsking = false;
+  #error: Error | undefined;
+  #cancelPatience: Cancel | undefined;
+
+  constructor(target: string, ports: EndpointPorts, owner: EndpointsOwner) {
+    this.#target = target;
+    this.#ports = ports;
+    this.#owner = owner;
+    const directory = directoryOf(ports, target);
+    this.isFromDirectory = directory !== undefined;
+    this.#refreshMs = directory?.refreshMs ?? owner.addressRefreshMs;
+    const instance = directory === undefined ? instanceOf(target) : undefined;
+    if (instance === undefined || isIP(instance.host) === 0) return;
+    this.#isFixed = true;
+    this.list = [this.#endpointAt({ ...instance, address: instance.host })];
+  }
+
+  /** Calls must wait for `settled`. */
+  get isAwaited(): boolean {
+    return this.#isAsking && (this.list.length === 0 || this.#cancelPatience !== undefined);
+  }
+
+  /** Why the list is empty. */
+  get error(): Error {
+    const why = this.isFromDirectory ? ': no instance is listed, or their hosts are unknown' : '';
+    return this.#error ?? new Error(`ENOTFOUND ${this.#target} has no address${why}`);
+  }
+
+  /** A call is about to be made. */
+  refreshIfDue(): void {
+    if (this.#isFixed || this.#isAsking) return;
+    const { clock } = this.#ports;
+    const overdueMs = clock.monotonicMs() - this.#dueAtMs;
+    if (overdueMs < 0 && this.list.length > 0) return;
+    this.#isAsking = true;
+    if (overdueMs > OVERDUE_MS_MAX && this.list.length > 0) {
+      this.#cancelPatience = clock.after(PATIENCE_MS, () => this.#settle());
+    }
+    const known = this.list.map(({ place }) => place);
+    void findPlaces(this.#ports, this.#target, known).then((found) => this.#take(found));
+  }
+
+  /** The service may have moved, so the next call asks first. */
+  doubt(): void {
+    this.#dueAtMs = -Infinity;
+  }
+
+  /** To be asked right before it is dialled, because the policy may have changed since it was found. */
+  refusal({ url, place }: Endpoint): string | undefined {
+    const refusal = this.#ports.egress.refusalToDial(url, place.address);
+    if (refusal !== undefined) this.doubt();
+    return refusal;
+  }
+
+  report(endpoint: Endpoint, verdict: Verdict): void {
+    if (verdict === 'worked') {
+      endpoint.worked();
+    } else if (verdict === 'unreachable') {
+      this.#leaveOut(endpoint, verdict);
+      if (this.list.every(({ health }) => health === 'unreachable')) this.doubt();
+    } else if (endpoint.failed() || endpoint.health === 'unreachable') {
+      // If most of them fail, the cause is hardly theirs, and the rest could not carry all calls.
+      const failing = this.list.filter((one) => one !== endpoint && one.health === 'failing');
+      if (failing.length < this.list.length / 2) this.#leaveOut(endpoint, 'failing');
+      else endpoint.worked();
+    }
+  }
+
+  status(): TargetAddresses {
+    const addresses = this.list
+      .map((one) => one.status())
+      .sort((a, b) => a.priority - b.priority || a.address.localeCompare(b.address));
+    return { addresses, lookupError: this.#error?.message ?? null };
+  }
+
+  stopWaiting(): void {
+    this.#cancelPatience?.();
+    this.#cancelPatience = undefined;
+  }
+
+  #leaveOut(endpoint: Endpoint, health: 'failing' | 'unreachable'): void {
+    if (endpoint.health === 'healthy' && this.list.length > 1) this.#ports.noticed?.(health);
+    endpoint.leaveOut(health, this.#ports.clock.monotonicMs());
+  }
+
+  #take({ places, error }: Found): void {
+    this.#isAsking = false;
+    this.#dueAtMs = this.#ports.clock.monotonicMs() + this.#refreshMs;
+    this.#error = error;
+    this.#adopt(places);
+    for (const endpoint of this.list) {
+      const refusal = this.refusal(endpoint);
+      if (refusal === undefined) continue;
+      this.#error = new Error(refusal);
+      this.list = [];
+      break;
+    }
+    if (this.list.length === 0) this.#error = this.error;
+    else if (error !== undefined) this.#ports.noticed?.('stale');
+    this.#settle();
+  }
+
+  #adopt(places: readonly Place[]): void {
+    const wanted = [...new Map(places.toReversed().map((one) => [keyOf(one), one]))].reverse();
+    const { countMax } = this.#owner;
+    if (wanted.length > countMax) {
+      // Those that work stay, and those that do not make room for others.
+      const isBad = (key: string) => (this.#known.get(key)?.health ?? 'healthy') !== 'healthy';
+      const isNew = (key: string) => this.#known.get(key)?.missedCount !== 0;
+      wanted.sort(
+        ([a, one], [b, other]) =>
+          Number(isBad(a)) - Number(isBad(b)) ||
+          one.priority - other.priority ||
+          Number(isNew(a)) - Number(isNew(b)),
+      );
+    }
+    for (const endpoint of this.#known.values()) endpoint.missedCount += 1;
+    const before = totalWeightOf(this.list);
+    this.list = wanted.slice(0, countMax).map(([key, place]) => {
+      const endpoint = this.#known.get(key) ?? this.#endpointAt(place);
+      this.#known.set(key, endpoint);
+      endpoint.place = place;
+      endpoint.missedCount = 0;
+      return endpoint;
+    });
+    // What was earned under large weights would take very long to spend under small ones.
+    const isReweighted = totalWeightOf(this.list) !== before;
+    for (const [key, endpoint] of this.#known) {
+      if (isReweighted) endpoint.credit = 0;
+      if (endpoint.missedCount <= MISSED_MAX) continue;
+      this.#known.delete(key);
+      this.#owner.dropped(endpoint);
+    }
+  }
+
+  #endpointAt(place: Place): Endpoint {
+    return new Endpoint(place, protocolOf(this.#target), this.#owner.addressRefreshMs);
+  }
+
+  #settle(): void {
+    this.stopWaiting();
+    this.#owner.settled();
+  }
+}
+
+function keyOf({ name, address, port }: Place): string {
+  return `${name} ${address} ${port}`;
+}
+
+function totalWeightOf(endpoints: readonly Endpoint[]): number {
+  return endpoints.reduce((sum, { place }) => sum + place.weight, 0);
+}

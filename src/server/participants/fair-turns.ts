@@ -1,0 +1,144 @@
+// Decides who may go on now, when there is more to do than one turn of the event loop should take.
+//
+// In each turn, everybody may go on for a few milliseconds. Then they wait, and everything else in this
+// process gets its time. Targets take turns, so that one with much to do does not delay the others.
+
+import type { Socket } from 'node:net';
+import type { Clock } from '../../base/ports.ts';
+
+const TURN_MS_MAX = 2;
+
+/** One who has work to do, piece by piece. */
+export interface Worker {
+  readonly target: string;
+  /** Runs when its turn comes; it may then do one piece, and more if nobody else waits. */
+  readonly goOn: () => void;
+  isWaiting: boolean;
+}
+
+export class FairTurns {
+  readonly #clock: Clock;
+  /** When the first one went on in this turn. */
+  #startedAtMs: number | undefined;
+  #chosen: Worker | undefined;
+  /** By target; both in the order in which they go on. */
+  readonly #waiting = new Map<string, Worker[]>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** To be asked before each piece. Whoever may not go on yet is told when its turn comes. */
+  mayGoOn(worker: Worker): boolean {
+    if (this.#chosen === worker) {
+      this.#chosen = undefined;
+      return true;
+    }
+    if (this.#waiting.size === 0 && !this.#isOver()) {
+      return true;
+    }
+    if (!worker.isWaiting) {
+      this.#wait(worker);
+    }
+    return false;
+  }
+
+  #wait(worker: Worker): void {
+    worker.isWaiting = true;
+    const others = this.#waiting.get(worker.target);
+    if (others === undefined) {
+      this.#waiting.set(worker.target, [worker]);
+    } else {
+      others.push(worker);
+    }
+  }
+
+  #isOver(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#startedAtMs === undefined) {
+      this.#startedAtMs = nowMs;
+      this.#clock.defer(() => this.#nextTurn());
+    }
+    return nowMs - this.#startedAtMs >= TURN_MS_MAX;
+  }
+
+  #nextTurn(): void {
+    this.#startedAtMs = undefined;
+    while (this.#waiting.size > 0 && !this.#isOver()) {
+      const worker = this.#takeFirst();
+      if (worker === undefined) {
+        return;
+      }
+      worker.isWaiting = false;
+      this.#chosen = worker;
+      worker.goOn();
+      this.#chosen = undefined;
+    }
+  }
+
+  #takeFirst(): Worker | undefined {
+    for (const [target, workers] of this.#waiting) {
+      const first = workers.shift();
+      this.#waiting.delete(target);
+      if (workers.length > 0) {
+        this.#waiting.set(target, workers);
+      }
+      return first;
+    }
+    return undefined;
+  }
+}
+
+// ------------------------------------------------------------------------------------------------
+// Reads long answers of HTTP services in small pieces. After the first piece, long answers take turns with
+// each other and with everything else. So this process goes on, however much is sent at the same time.
+//
+// Why an answer begins with small pieces: undici notices while it reads a piece that headers are too
+// long, and then makes an error for every further header in the piece. With the 64 KiB that a socket
+// may hand out at once, that takes tens of milliseconds for one call.
+
+const FIRST_PIECES_BYTES = 1024;
+/** Headers that are as long as undici allows have ended by then, however short each of them is. */
+const HEADERS_BYTES_MAX = 64 * 1024;
+const PIECE_BYTES = 16 * 1024;
+
+export class PacedReading {
+  readonly #turns: FairTurns;
+
+  constructor(clock: Clock) {
+    this.#turns = new FairTurns(clock);
+  }
+
+  /** From now on, whoever reads the socket without naming a size gets no more than its turn allows. */
+  pace(socket: Socket, target: string): void {
+    const read = socket.read.bind(socket);
+    const reader: Worker = {
+      target,
+      goOn: () => {
+        // The reader was told before that there was nothing to read.
+        if (!socket.destroyed) socket.emit('readable');
+      },
+      isWaiting: false,
+    };
+    /** How many bytes were read since there was last nothing to read. */
+    let bytes = 0;
+    socket.read = (size?: number): unknown => {
+      const { readableLength } = socket;
+      if (size !== undefined || readableLength === 0) {
+        bytes = 0;
+        return read(size);
+      }
+      if (socket.destroyed) {
+        return null;
+      }
+      // Nearly all answers fit into the first piece, and wait for nobody.
+      if (bytes > 0 && !this.#turns.mayGoOn(reader)) {
+        return null;
+      }
+      const pieceBytes = bytes < HEADERS_BYTES_MAX ? FIRST_PIECES_BYTES : PIECE_BYTES;
+      const length = Math.min(pieceBytes, readableLength);
+      bytes += length;
+      return read(length);
+    };
+  }
+}

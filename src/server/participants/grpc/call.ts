@@ -1,0 +1,321 @@
+// One gRPC call, from its start to its outcome.
+//
+// Does not own: queues and limits. Invariants: `done` runs once. After each `dispatch`, `slotFreed` is called
+// exactly once. The outcome is `notSent` only if nothing was written.
+//
+// The dispatch lease is checked when the call leaves its queue. If it has to wait for a connection then, it is checked again when one
+// is there. Nothing lies between the check and the write.
+
+import { status as Status } from '@grpc/grpc-js';
+import {
+  type CallOutcome,
+  EGRESS_REFUSAL,
+  type EgressPolicy,
+  NOT_SENT,
+} from '../../../engine/targets/index.ts';
+import type { Done } from '../answering.ts';
+import { brokenOff, noAnswerWithin, requestName, unknownOutcome } from '../call-error.ts';
+import type { Deadline, Deadlines } from '../deadlines.ts';
+import type { Endpoint, Verdict } from '../discovery/endpoint.ts';
+import type { AnswerKind } from '../http/form.ts';
+import { EXTENSION_MS, EXTENSIONS_MAX } from '../http/tls-threads.ts';
+import type { QueuedCall, Target } from '../target.ts';
+import type { NotSent, Reach } from '../target-table.ts';
+import type { ChannelCall, GrpcChannel } from './channel.ts';
+import type { GrpcConnection } from './connection.ts';
+import type { GrpcAnswer, GrpcExchange } from './exchange.ts';
+import type { GrpcRequest } from './request.ts';
+
+export type GrpcTarget = Target<GrpcChannel, GrpcCall>;
+
+export interface GrpcCallOwner {
+  readonly egress: EgressPolicy;
+  readonly detailBytesMax: number;
+  /** Without a connection for this long, a call is given up. */
+  readonly connectTimeoutMs: number;
+  readonly deadlines: Deadlines;
+  nowMs(): number;
+  dispatched(call: GrpcCall): void;
+  /** The connection stands, and the request is written to it. */
+  connected(call: GrpcCall): void;
+  slotFreed(call: GrpcCall, reach: Reach): void;
+  settled(call: GrpcCall, outcome: CallOutcome): void;
+}
+
+/** A service that closes a connection says which calls it has not looked at. They are sent again, so often at most. */
+const REFUSALS_MAX = 3;
+
+export class GrpcCall implements QueuedCall, ChannelCall {
+  readonly mayWrite: () => boolean;
+  readonly done: Done;
+  readonly target: GrpcTarget;
+  readonly #owner: GrpcCallOwner;
+  readonly #request: GrpcRequest;
+  probe = false;
+  /** Its number among the calls that its caller has dispatched. */
+  dispatchNumber = 0;
+  isSettled = false;
+  #startedAtMs = 0;
+  /** The lease was checked in this turn. */
+  #isAllowed = false;
+  #refusalCount = 0;
+  #extensionCount = 0;
+  #deadline: Deadline | undefined;
+  #connection: GrpcConnection | undefined;
+  #endpoint: Endpoint | undefined;
+  #exchange: GrpcExchange | undefined;
+  /** How many answers its connection had heard when it was written. */
+  #answersBefore = 0;
+
+  constructor(
+    callbacks: { readonly mayWrite: () => boolean; readonly done: Done },
+    owner: GrpcCallOwner,
+    target: GrpcTarget,
+    request: GrpcRequest,
+  ) {
+    this.mayWrite = callbacks.mayWrite;
+    this.done = callbacks.done;
+    this.target = target;
+    this.#owner = owner;
+    this.#request = request;
+  }
+
+  dispatch(): void {
+    this.#startedAtMs = this.#owner.nowMs();
+    this.#owner.dispatched(this);
+    this.#isAllowed = true;
+    this.#findConnection();
+    this.#isAllowed = false;
+  }
+
+  write(connection: GrpcConnection, endpoint: Endpoint): void {
+    if (!this.#isAllowed && !this.mayWrite()) {
+      this.#neverWritten('lease');
+      return;
+    }
+    const refusal = this.#owner.egress.refusal(endpoint.url, endpoint.place.address);
+    if (refusal !== undefined) {
+      // The name may have an address by now that is allowed.
+      connection.retire(refusal);
+      this.notConnected(refusal);
+      return;
+    }
+    this.#owner.connected(this);
+    const { headers, message, timeoutMs } = this.#request;
+    // However long it waited for its turn: that was not the service's fault.
+    this.#endAfter(timeoutMs);
+    this.#connection = connection;
+    this.#endpoint = endpoint;
+    this.#answersBefore = connection.answerCount;
+    try {
+      this.#exchange = connection.send(headers, message, (answer) => this.#answered(answer));
+    } catch (error) {
+      // Node refuses some headers, and a transaction must not end the process.
+      const text = error instanceof Error ? error.message : String(error);
+      this.#end('nothing', this.#unknown('cannot be sent', text));
+    }
+  }
+
+  notConnected(why: string): void {
+    // A refusal says nothing of the service, and an open circuit would hide its reason.
+    if (why.startsWith(EGRESS_REFUSAL))
+      this.#end('nothing', unknownOutcome(why, '', this.#durationMs()));
+    else if (why.startsWith(NOT_SENT)) this.#neverWritten('queueFull');
+    else this.#end('notConnected', this.#unknown(brokenOff(why), why));
+  }
+
+  refuseWrite(): void {
+    this.#settle({ kind: 'notSent', reason: 'lease' });
+  }
+
+  refuse(outcome: NotSent): void {
+    this.#settle(outcome);
+  }
+
+  /** Breaks a running call off. */
+  cancel(why = ''): void {
+    this.#exchange?.cancel();
+    this.#end('nothing', this.#unknown(brokenOff(why)));
+  }
+
+  #findConnection(): void {
+    this.#exchange = undefined;
+    if (this.target.connections.take(this)) return;
+    this.#endAfter(this.#waitMsMax);
+  }
+
+  /** How long it waits for a connection. */
+  get #waitMsMax(): number {
+    return Math.min(this.#owner.connectTimeoutMs, this.#request.timeoutMs);
+  }
+
+  #endAfter(delayMs: number): void {
+    const { deadlines } = this.#owner;
+    if (this.#deadline !== undefined) deadlines.remove(this.#deadline);
+    this.#deadline = deadlines.add(delayMs, () => this.#timedOut());
+  }
+
+  #timedOut(): void {
+    const { connections } = this.target;
+    // When this has ended, the next call may be written at once, and should find a better connection.
+    if (this.#exchange === undefined) {
+      connections.withdraw(this);
+      if (connections.isConnected || connections.isHeldUp) {
+        // The service takes only a few calls at once, or this node is busy.
+        this.#neverWritten('queueFull');
+        return;
+      }
+      connections.giveUpConnecting();
+      this.#end('notConnected', this.#unknown(noAnswerWithin(this.#waitMsMax, false)));
+    } else if (connections.isHeldUp && this.#extensionCount < EXTENSIONS_MAX) {
+      this.#extensionCount += 1;
+      this.#endAfter(EXTENSION_MS);
+    } else {
+      this.#exchange.cancel();
+      this.#report('failed');
+      if (this.#connection?.answerCount === this.#answersBefore) this.#connection.retire();
+      this.#end('silent', this.#unknown(noAnswerWithin(this.#request.timeoutMs, true)));
+    }
+  }
+
+  /** Unless it was refused before, when something had been written. */
+  #neverWritten(reason: NotSent['reason']): void {
+    const outcome: CallOutcome =
+      this.#refusalCount === 0
+        ? { kind: 'notSent', reason }
+        : this.#unknown('was refused unread, and could not be sent again');
+    this.#end('nothing', outcome);
+  }
+
+  #report(verdict: Verdict | undefined): void {
+    if (this.#endpoint === undefined || verdict === undefined) return;
+    this.target.connections.endpoints.report(this.#endpoint, verdict);
+  }
+
+  #answered(answer: GrpcAnswer): void {
+    this.#report(verdictOf(answer, this.#connection?.hasEnded === true));
+    switch (answer.kind) {
+      case 'status':
+        this.#end('answered', this.#outcomeOf(answer.code, answer.message));
+        return;
+      case 'unusable':
+        this.#end('answered', this.#unknown(answer.how));
+        return;
+      case 'unsent':
+        this.#neverWritten('queueFull');
+        return;
+      case 'brokenOff':
+        // The service may just be restarting.
+        this.#end('nothing', this.#unknown(brokenOff(answer.why), answer.why));
+        return;
+      case 'refused':
+        this.#refusalCount += 1;
+        if (this.#refusalCount <= REFUSALS_MAX) {
+          this.#findConnection();
+        } else {
+          // After a malformed frame, Node refuses calls itself, and says nothing of the end of the connection.
+          this.#connection?.retire();
+          this.#end('answered', this.#unknown('was refused unread again and again'));
+        }
+    }
+  }
+
+  #outcomeOf(code: number, message: string): CallOutcome {
+    const durationMs = this.#durationMs();
+    const kind = readGrpcStatus(code, message);
+    if (kind === 'success') return { kind, detail: '', durationMs };
+    if (kind !== 'unknown') return { kind, detail: this.#cut(message), durationMs };
+    // Services end calls themselves at the deadline that they were told.
+    const { timeoutMs } = this.#request;
+    return code === DEADLINE_EXCEEDED && durationMs >= timeoutMs - 1
+      ? this.#unknown(noAnswerWithin(timeoutMs, true))
+      : this.#unknown(`answered ${nameOf(code)}; only OK means done`, message);
+  }
+
+  /** Of a call that was dispatched. Later ends are of no interest. */
+  #end(reach: Reach, outcome: CallOutcome): void {
+    if (this.isSettled) return;
+    if (this.#deadline !== undefined) this.#owner.deadlines.remove(this.#deadline);
+    this.isSettled = true;
+    this.#owner.slotFreed(this, reach);
+    this.#owner.settled(this, outcome);
+  }
+
+  /** Of a call that was not. */
+  #settle(outcome: NotSent): void {
+    if (this.isSettled) return;
+    this.isSettled = true;
+    this.#owner.settled(this, outcome);
+  }
+
+  /** `what` went wrong. The text continues the sentence that begins with the name of the method. */
+  #unknown(what: string, said = ''): CallOutcome {
+    const reason = `${requestName('', this.#request.method.slice(1))} ${what}`;
+    return unknownOutcome(reason, this.#cut(said), this.#durationMs());
+  }
+
+  #cut(text: string): string {
+    const { detailBytesMax } = this.#owner;
+    return text.length * 3 <= detailBytesMax
+      ? text
+      : Buffer.from(text, 'utf8').toString('utf8', 0, detailBytesMax);
+  }
+
+  #durationMs(): number {
+    return this.#owner.nowMs() - this.#startedAtMs;
+  }
+}
+
+/** Those that stand for a 5xx of HTTP. */
+const SERVER_ERRORS: ReadonlySet<number> = new Set([
+  Status.UNKNOWN,
+  Status.DEADLINE_EXCEEDED,
+  Status.UNIMPLEMENTED,
+  Status.INTERNAL,
+  Status.UNAVAILABLE,
+  Status.DATA_LOSS,
+]);
+
+function verdictOf(answer: GrpcAnswer, hasConnectionEnded: boolean): Verdict | undefined {
+  if (answer.kind === 'unsent') return undefined;
+  if (answer.kind === 'status') return SERVER_ERRORS.has(answer.code) ? 'failed' : 'worked';
+  if (!hasConnectionEnded || answer.kind === 'unusable') return 'failed';
+  // Healthy services renew their connections, and refuse the calls that cross their goodbye.
+  return answer.kind === 'refused' ? undefined : 'unreachable';
+}
+
+/** Services of other makers send numbers that are no status. */
+function nameOf(code: number): string {
+  const name: unknown = Status[code];
+  return typeof name === 'string' ? name : `status ${code}`;
+}
+
+// ------------------------------------------------------------------------------------------------
+// What the status of a gRPC call means. Pure.
+//
+// ABORTED is a failure and FAILED_PRECONDITION says ongoing, but ABORTED with the message ONGOING, as older
+// services send it, is ongoing (docs/protocol.md §4.4, §11.25). PHP services put the HTTP statuses 409 and
+// 425 into grpc-status; dtm retries them for ever (docs/protocol.md §12.31).
+
+const OK = 0;
+const DEADLINE_EXCEEDED = 4;
+const FAILED_PRECONDITION = 9;
+const ABORTED = 10;
+const HTTP_CONFLICT = 409;
+const HTTP_TOO_EARLY = 425;
+
+function readGrpcStatus(code: number, message: string): AnswerKind {
+  switch (code) {
+    case OK:
+      return 'success';
+    case ABORTED:
+      return message === 'ONGOING' ? 'ongoing' : 'failure';
+    case HTTP_CONFLICT:
+      return 'failure';
+    case FAILED_PRECONDITION:
+    case HTTP_TOO_EARLY:
+      return 'ongoing';
+    default:
+      return 'unknown';
+  }
+}

@@ -1,0 +1,219 @@
+// Calls branches over gRPC: the stored bytes go out as they are, and only the status comes back.
+//
+// Owns: what every gRPC call shares (URLs, metadata, TLS), and closing idle channels. Does
+// not own: limits and queues (target-table.ts), the moment of writing (call.ts).
+//
+// The gRPC library would take more than twice the processor time for a call, and decides by itself when a request is written, and
+// whether it is sent again.
+// Invariant: `done` runs once per call and never inside `call`.
+//
+// Source: docs/protocol.md §3.4, §3.5, §4.4, §12.31, §12.33.
+
+import type { Cancel, Clock, Random } from '../../../base/ports.ts';
+import { SlotMap } from '../../../base/slot-map.ts';
+import type {
+  BranchCall,
+  EgressPolicy,
+  ParticipantCaller,
+  TargetAddresses,
+  TargetStatus,
+} from '../../../engine/targets/index.ts';
+import { Answering, type Done } from '../answering.ts';
+import { unknownOutcome } from '../call-error.ts';
+import type { ParticipantsConfig } from '../config.ts';
+import { Deadlines } from '../deadlines.ts';
+import type { EndpointPorts } from '../discovery/endpoints.ts';
+import { TlsConnections } from '../http/tls-connections.ts';
+import type { Credentials } from '../http/tls-thread.ts';
+import { QUEUE_FULL, TargetTable } from '../target-table.ts';
+import { GrpcCall, type GrpcCallOwner } from './call.ts';
+import { GrpcChannel } from './channel.ts';
+import { STREAMS_MAX } from './connection.ts';
+import { FrameBudget } from './frame-budget.ts';
+import {
+  CallMetadata,
+  encodeWorkflowData,
+  type GrpcRequest,
+  type GrpcUrl,
+  GrpcUrlCache,
+} from './request.ts';
+
+export interface GrpcCallerPorts extends EndpointPorts {
+  readonly random: Random;
+  /** Instead of the program that the build has made. */
+  readonly tlsThreadFile?: URL;
+}
+
+export class GrpcCaller implements ParticipantCaller {
+  readonly #clock: Clock;
+  readonly #idleMs: number;
+  readonly #egress: EgressPolicy;
+  readonly #answering: Answering;
+  readonly #urls: GrpcUrlCache;
+  readonly #metadata: CallMetadata;
+  readonly #targets: TargetTable<GrpcChannel, GrpcCall>;
+  readonly #owner: GrpcCallOwner;
+  /** By the order in which they were dispatched. */
+  readonly #inflight = new SlotMap<number, GrpcCall>();
+  #lastDispatch = 0;
+  readonly #deadlines: Deadlines;
+  readonly #secure: TlsConnections;
+  #tls: Credentials | undefined;
+  #closed = false;
+  #cancelIdleCheck: Cancel | undefined;
+
+  constructor(ports: GrpcCallerPorts, config: ParticipantsConfig) {
+    const { clock } = ports;
+    this.#clock = clock;
+    this.#idleMs = config.grpcIdleMs;
+    this.#deadlines = new Deadlines(clock);
+    this.#egress = ports.egress;
+    this.#answering = new Answering(clock);
+    this.#urls = new GrpcUrlCache(config.parsedUrlsMax, config.dockerHost);
+    this.#metadata = new CallMetadata(config.userAgent, config.clusterId);
+    this.#tls = tlsOf(config.grpcTls);
+    this.#secure = new TlsConnections({
+      clock,
+      connectTimeoutMs: config.connectTimeoutMs,
+      sendDelayMsMax: config.sendDelayMsMax,
+      ...(ports.tlsThreadFile === undefined ? {} : { threadFile: ports.tlsThreadFile }),
+    });
+    const channelParts = {
+      ...ports,
+      secure: this.#secure,
+      budget: new FrameBudget(clock),
+      addressRefreshMs: config.addressRefreshMs,
+      tls: () => this.#tls,
+      answerBytesMax: config.answerBytesMax,
+      connectTimeoutMs: config.connectTimeoutMs,
+      breakOff: (channel: GrpcChannel, why: string) => {
+        for (const call of [...this.#inflight.values()]) {
+          if (call.target.connections === channel) call.cancel(why);
+        }
+      },
+    };
+    this.#targets = new TargetTable({
+      clock,
+      random: ports.random,
+      config,
+      inflightPerTargetMax: Math.min(config.connectionsPerTargetMax, STREAMS_MAX),
+      connect: (target) => new GrpcChannel(target, channelParts),
+    });
+    this.#owner = {
+      egress: ports.egress,
+      detailBytesMax: config.detailBytesMax,
+      connectTimeoutMs: config.connectTimeoutMs,
+      deadlines: this.#deadlines,
+      nowMs: () => clock.monotonicMs(),
+      dispatched: (call) => {
+        this.#lastDispatch += 1;
+        call.dispatchNumber = this.#lastDispatch;
+        this.#inflight.set(call.dispatchNumber, call);
+      },
+      connected: (call) => this.#targets.connected(call.target, call),
+      slotFreed: (call, reach) => {
+        this.#inflight.delete(call.dispatchNumber);
+        call.target.connections.usedAtMs = clock.monotonicMs();
+        this.#checkIdleLater();
+        this.#targets.slotFreed(call.target, call, reach);
+      },
+      settled: (call, outcome) => this.#answering.answer(call.done, outcome),
+    };
+  }
+
+  call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
+    this.#answering.duringCall(() => this.#start(call, mayWrite, done));
+  }
+
+  addresses(target: string): TargetAddresses | undefined {
+    return this.#targets.named(target)?.endpoints.status();
+  }
+
+  targets(): readonly TargetStatus[] {
+    return this.#targets.statuses();
+  }
+
+  /** Calls that run end on the connections that they have. Later ones get new connections. */
+  replaceTls(grpcTls: ParticipantsConfig['grpcTls']): void {
+    this.#tls = tlsOf(grpcTls);
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#cancelIdleCheck?.();
+    await this.#targets.close();
+    for (const call of [...this.#inflight.values()]) {
+      call.cancel();
+    }
+    await this.#secure.close();
+    this.#deadlines.close();
+  }
+
+  /** One timer for all channels. So a channel may stay open for up to twice the time. */
+  #checkIdleLater(): void {
+    if (this.#closed) return;
+    this.#cancelIdleCheck ??= this.#clock.after(this.#idleMs, () => {
+      this.#cancelIdleCheck = undefined;
+      this.#closeIdle();
+    });
+  }
+
+  #closeIdle(): void {
+    const usedBeforeMs = this.#clock.monotonicMs() - this.#idleMs;
+    let open = false;
+    for (const channel of this.#targets.idleConnections()) {
+      // Nothing is in flight there, so nobody waits for this. A channel that is used is looked at when its
+      // call ends.
+      if (channel.usedAtMs <= usedBeforeMs) void channel.close();
+      else if (channel.isOpen) open = true;
+    }
+    if (open) this.#checkIdleLater();
+  }
+
+  #start(call: BranchCall, mayWrite: () => boolean, done: Done): void {
+    if (this.#closed) {
+      this.#answering.answer(done, { kind: 'notSent', reason: 'stopped' });
+      return;
+    }
+    const url = this.#urls.get(call.url);
+    const request = typeof url === 'string' ? url : this.#requestOf(call, url);
+    if (typeof url === 'string' || typeof request === 'string') {
+      const detail = typeof request === 'string' ? request : '';
+      this.#answering.answer(done, unknownOutcome(detail, '', 0));
+      return;
+    }
+    const target = this.#targets.find(url.target);
+    const refusal = target === undefined ? QUEUE_FULL : this.#targets.refusal(target);
+    if (target === undefined || refusal !== undefined) {
+      this.#answering.answer(done, refusal ?? QUEUE_FULL);
+      return;
+    }
+    const made = new GrpcCall({ mayWrite, done }, this.#owner, target, request);
+    this.#targets.enqueue(target, made);
+  }
+
+  /** A string says why nothing can be sent. */
+  #requestOf(call: BranchCall, url: GrpcUrl): GrpcRequest | string {
+    const refused = this.#egress.refusal(url.url);
+    if (refused !== undefined) {
+      return refused;
+    }
+    const headers = this.#metadata.of(call, url);
+    if (typeof headers === 'string') {
+      return headers;
+    }
+    const message = call.type === 'workflow' ? encodeWorkflowData(call.payload) : call.payload;
+    return { method: url.method, message, headers, timeoutMs: call.timeoutMs };
+  }
+}
+
+function tlsOf(grpcTls: ParticipantsConfig['grpcTls']): Credentials | undefined {
+  if (grpcTls === undefined) return undefined;
+  const { authorities, certificates, privateKey } = grpcTls;
+  const text = (pem: Uint8Array): string => Buffer.from(pem).toString();
+  return {
+    ...(authorities === undefined ? {} : { ca: text(authorities) }),
+    ...(certificates === undefined ? {} : { cert: text(certificates) }),
+    ...(privateKey === undefined ? {} : { key: text(privateKey) }),
+  };
+}

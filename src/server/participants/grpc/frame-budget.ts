@@ -1,0 +1,53 @@
+// Closes connections on which a gRPC service sends much that belongs to no call.
+//
+// HTTP/2 has frames without content, of 9 bytes each. Node takes them apart without telling anybody, and does nothing else
+// meanwhile. The only trace is the number of bytes that it has read.
+
+import type { Cancel, Clock } from '../../../base/ports.ts';
+
+const LOOK_MS = 100;
+/** For pings, settings and window updates. */
+const EMPTY_BYTES_PER_LOOK = 32 * 1024;
+/** How much may come beyond that. */
+const EMPTY_BYTES_MAX = 256 * 1024;
+
+export interface Budgeted {
+  /** All that was read, less what calls explain. It may shrink. */
+  readonly unexplainedBytes: number;
+  flooded(): void;
+}
+
+export class FrameBudget {
+  readonly #clock: Clock;
+  readonly #all = new Map<Budgeted, { seenBytes: number; excessBytes: number }>();
+  #cancelLook: Cancel | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  watch(connection: Budgeted): void {
+    this.#all.set(connection, { seenBytes: 0, excessBytes: 0 });
+    this.#cancelLook ??= this.#clock.after(LOOK_MS, () => this.#look());
+  }
+
+  forget(connection: Budgeted): void {
+    this.#all.delete(connection);
+    if (this.#all.size > 0) return;
+    this.#cancelLook?.();
+    this.#cancelLook = undefined;
+  }
+
+  #look(): void {
+    this.#cancelLook = this.#clock.after(LOOK_MS, () => this.#look());
+    for (const [connection, account] of this.#all) {
+      const bytes = connection.unexplainedBytes;
+      const newBytes = bytes - account.seenBytes;
+      account.seenBytes = bytes;
+      account.excessBytes = Math.max(0, account.excessBytes + newBytes - EMPTY_BYTES_PER_LOOK);
+      if (account.excessBytes <= EMPTY_BYTES_MAX) continue;
+      this.forget(connection);
+      connection.flooded();
+    }
+  }
+}

@@ -1,0 +1,225 @@
+// The parsed form of a gRPC branch URL, `host:port/package.Service/Method` (docs/protocol.md §3.4): what is
+// before the first slash is dialled, the rest is the method.
+//
+// The target is always a name or an address, and never a scheme of the gRPC library (`unix:`, `xds:`). The
+// URL comes from a client, which must not reach what only this machine can reach.
+
+import type { OutgoingHttpHeaders } from 'node:http2';
+import type { BranchCall } from '../../../engine/targets/index.ts';
+import {
+  isMetadataText,
+  parseEtcdUrl,
+  withoutDnsScheme,
+} from '../../../engine/transaction/index.ts';
+import { srvServiceOf } from '../discovery/dns.ts';
+import { CLUSTER_ID_KEY } from '../http/call-headers.ts';
+import { outsideContainer, ParseCache } from '../http/call-url.ts';
+
+export interface GrpcUrl {
+  /** Whom to connect to. Limits, circuit breaker and channel belong to it. */
+  readonly target: string;
+  /** The name that the service is told. Undefined: that of the instance, as its connection has it. */
+  readonly authority: string | undefined;
+  /** With its leading slash. */
+  readonly method: string;
+  /** For the egress policy. */
+  readonly url: URL;
+}
+
+const AUTHORITY = /^(?:[A-Za-z0-9](?:[A-Za-z0-9._-]*)|\[[0-9A-Fa-f:.]+\])(?::\d{1,5})?$/;
+const METHOD = /^\/[!-~]+$/;
+
+/** A string instead of a URL says why there is none. */
+export function parseGrpcUrl(given: string, dockerHost: boolean): GrpcUrl | string {
+  const listed = parseEtcdUrl(given);
+  if (listed !== undefined && listed.method !== '') {
+    const { target, method } = listed;
+    // With the name of the service as authority, a client could choose any host behind a proxy that the egress policy allows.
+    return { target, authority: undefined, method, url: new URL(`etcd:${method}`) };
+  }
+  const text = withoutDnsScheme(given);
+  if (text.includes('://')) {
+    return 'invalid gRPC url: this kind of service discovery is not served';
+  }
+  const slashAt = text.indexOf('/');
+  if (slashAt === -1) {
+    return 'invalid gRPC url: host:port/package.Service/Method is expected';
+  }
+  const authority = text.slice(0, slashAt);
+  const target = dockerHost ? outsideContainer(authority) : authority;
+  const method = text.slice(slashAt);
+  const service = srvServiceOf(target) ?? target;
+  if (!AUTHORITY.test(service) || !METHOD.test(method) || !URL.canParse(`grpc://${target}`)) {
+    return 'invalid gRPC url: host:port/package.Service/Method is expected';
+  }
+  return {
+    target,
+    authority: service,
+    method,
+    url: new URL(`grpc://${target}${method}`),
+  };
+}
+
+/** Remembers up to `sizeMax` parsed URLs. */
+export class GrpcUrlCache extends ParseCache<GrpcUrl | string> {
+  constructor(sizeMax: number, dockerHost: boolean) {
+    super(sizeMax, (text) => parseGrpcUrl(text, dockerHost));
+  }
+}
+
+// ------------------------------------------------------------------------------------------------
+// The metadata of a gRPC call: what dtm's clients read (`dtm-gid` and so on, with underscores, and an empty
+// `dtm-dtm`), then the transaction's branch headers (docs/protocol.md §3.4, §11.24).
+//
+// Only printable ASCII can be sent as metadata, and dtm repeats calls with other values for ever
+// (docs/protocol.md §12.33). We refuse such values in the request of a gRPC transaction.
+//
+// Branch headers can still have them, if the transaction mixes protocols. Then the value is sent in the form of
+// RFC 8187, UTF-8''%C3%BC for ü. Ids are never written in another way. A service that is asked whether it has
+// committed would look for another transaction, find nothing, and the message would be dropped.
+
+const LEGAL_KEY = /^[0-9a-z_.-]+$/;
+/** They belong to the connection, or to gRPC itself. */
+const RESERVED: ReadonlySet<string> = new Set([
+  'connection',
+  'content-length',
+  'content-type',
+  'expect',
+  'host',
+  'http2-settings',
+  'keep-alive',
+  'proxy-connection',
+  'te',
+  'trailer',
+  'transfer-encoding',
+  'upgrade',
+  'user-agent',
+]);
+const OURS: ReadonlySet<string> = new Set([
+  'dtm-gid',
+  'dtm-trans_type',
+  'dtm-branch_id',
+  'dtm-op',
+  'dtm-dtm',
+]);
+const LONE_SURROGATE = /\p{Cs}/gu;
+
+/** The text as it is, if it can be sent. Otherwise in the form of RFC 8187. */
+export function metadataText(value: string): string {
+  if (isMetadataText(value)) {
+    return value;
+  }
+  const encoded = encodeURIComponent(value.replace(LONE_SURROGATE, '\ufffd')).replace(
+    /['()*]/g,
+    (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+  return `UTF-8''${encoded}`;
+}
+
+/** One call as it is sent. */
+export interface GrpcRequest {
+  readonly method: string;
+  readonly message: Uint8Array;
+  readonly headers: OutgoingHttpHeaders;
+  readonly timeoutMs: number;
+}
+
+type BranchHeaders = readonly (readonly [name: string, value: string])[];
+
+export class CallMetadata {
+  readonly #userAgent: string;
+  readonly #clusterId: (() => string) | undefined;
+  // All calls of a transaction have the same object of options, so they can share what is prepared here.
+  readonly #prepared = new WeakMap<Readonly<Record<string, string>>, BranchHeaders | string>();
+
+  constructor(userAgent: string, clusterId?: () => string) {
+    this.#userAgent = userAgent;
+    this.#clusterId = clusterId;
+  }
+
+  /** All headers of the call. A string says why there are none. */
+  of(call: BranchCall, { authority, method }: GrpcUrl): OutgoingHttpHeaders | string {
+    let more = this.#prepared.get(call.headers);
+    if (more === undefined) {
+      more = branchHeaders(call.headers);
+      this.#prepared.set(call.headers, more);
+    }
+    if (typeof more === 'string') {
+      return more;
+    }
+    const { gid, branchId, op } = call;
+    const odd = [gid, branchId, op].find((id) => !isMetadataText(id));
+    if (odd !== undefined) {
+      return `${JSON.stringify(odd)} cannot be sent as gRPC metadata`;
+    }
+    const headers: OutgoingHttpHeaders = {
+      ':method': 'POST',
+      ':authority': authority,
+      ':path': method,
+      te: 'trailers',
+      'content-type': 'application/grpc',
+      'user-agent': this.#userAgent,
+      'grpc-timeout': timeoutText(call.timeoutMs),
+      'dtm-gid': gid,
+      'dtm-trans_type': call.type,
+      'dtm-branch_id': branchId,
+      'dtm-op': op,
+      'dtm-dtm': '',
+    };
+    for (const [name, value] of more) headers[name] = value;
+    if (this.#clusterId) headers[CLUSTER_ID_KEY] = this.#clusterId();
+    return headers;
+  }
+}
+
+function branchHeaders(headers: Readonly<Record<string, string>>): BranchHeaders | string {
+  const sent: [string, string][] = [];
+  for (const [name, value] of Object.entries(headers)) {
+    const key = name.toLowerCase();
+    if (!LEGAL_KEY.test(key)) {
+      return `branch header "${name}" cannot be a key of gRPC metadata`;
+    }
+    if (RESERVED.has(key) || OURS.has(key) || key.startsWith('grpc-')) {
+      continue;
+    }
+    const isBinary = key.endsWith('-bin');
+    sent.push([
+      key,
+      isBinary ? Buffer.from(value, 'utf8').toString('base64') : metadataText(value),
+    ]);
+  }
+  return sent;
+}
+
+const TIMEOUT_DIGITS_MAX = 8;
+
+/** As the protocol has it: at most eight digits and a unit. */
+function timeoutText(timeoutMs: number): string {
+  const inMs = String(Math.ceil(timeoutMs));
+  return inMs.length <= TIMEOUT_DIGITS_MAX ? `${inMs}m` : `${Math.ceil(timeoutMs / 1000)}S`;
+}
+
+// ------------------------------------------------------------------------------------------------
+// The request that asks a gRPC client to go on with a workflow: `WorkflowData{1 Data bytes}` of
+// proto/workflow.proto (docs/protocol.md §3.5). It is written by hand, because one field is not worth a
+// library.
+
+const DATA_TAG = (1 << 3) | 2;
+
+export function encodeWorkflowData(data: Uint8Array): Uint8Array {
+  if (data.length === 0) {
+    // proto3 leaves a default value out.
+    return data;
+  }
+  const head = [DATA_TAG];
+  let rest = data.length;
+  while (rest >= 0x80) {
+    head.push((rest % 0x80) + 0x80);
+    rest = Math.floor(rest / 0x80);
+  }
+  head.push(rest);
+  const message = new Uint8Array(head.length + data.length);
+  message.set(head);
+  message.set(data, head.length);
+  return message;
+}

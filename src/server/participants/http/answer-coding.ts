@@ -1,0 +1,115 @@
+// Undoes the codings of an answer (Content-Encoding, Transfer-Encoding). Nobody asks for one, but some services compress all
+// the same, and many put something else than a compression there, such as a character set.
+//
+// Invariant: bytes that may hide a refusal are never returned as they are.
+
+import { isUtf8 } from 'node:buffer';
+import { promisify } from 'node:util';
+import * as zlib from 'node:zlib';
+import { ResponseReader } from './plain-response.ts';
+
+interface Compression {
+  /** Up to this length a few milliseconds are enough, whatever is in it. */
+  readonly quickBytesMax: number;
+  readonly now: (bytes: Buffer, limit: { maxOutputLength: number }) => Buffer;
+  readonly inPool: (bytes: Buffer, limit: { maxOutputLength: number }) => Promise<Buffer>;
+}
+
+const KIB = 1024;
+const compression = (quickKib: number, now: Compression['now'], inPool: Compression['inPool']) => ({
+  quickBytesMax: quickKib * KIB,
+  now,
+  inPool,
+});
+const GZIP = compression(64, zlib.gunzipSync, promisify(zlib.gunzip));
+const ZLIB = compression(64, zlib.inflateSync, promisify(zlib.inflate));
+const RAW_DEFLATE = compression(64, zlib.inflateRawSync, promisify(zlib.inflateRaw));
+const BROTLI = compression(16, zlib.brotliDecompressSync, promisify(zlib.brotliDecompress));
+
+const CODINGS_MAX = 4;
+/** Compressions and ciphers that Node cannot undo. */
+const FOREIGN = /zstd|compress|lz|snappy|xz|zip|zlib|brotli|sdch|^dc[bz]$|^aes|^exi$|^transfer-/;
+// biome-ignore lint/suspicious/noControlCharactersInRegex: they tell binary data from text.
+const CONTROL = /[\0-\x08\x0e-\x1f]/;
+const CHUNKED_HEAD = Buffer.from('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n');
+
+export class AnswerDecoder {
+  readonly #bytesMax: number;
+  /** Long answers are unpacked one at a time, because the log is written by the same pool of threads. */
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Undefined: it is damaged, too large, or in an unknown compression. Never rejects. */
+  async decode(
+    coded: Buffer,
+    codings: string,
+    isWanted: () => boolean,
+  ): Promise<Buffer | undefined> {
+    const labels = codings.toLowerCase().split(',');
+    if (labels.length > CODINGS_MAX) return undefined;
+    let bytes: Buffer | undefined = coded;
+    let previous = '';
+    for (const each of labels.reverse()) {
+      if (bytes === undefined || bytes.length === 0) break;
+      const label = each.trim();
+      // A proxy may repeat the header without compressing again.
+      if (label !== previous || isGzip(bytes)) bytes = await this.#undo(bytes, label, isWanted);
+      previous = label;
+    }
+    return bytes;
+  }
+
+  async #undo(bytes: Buffer, label: string, isWanted: () => boolean): Promise<Buffer | undefined> {
+    const unpack = (form: Compression) => this.#unpack(bytes, form, isWanted);
+    if (label === 'gzip' || label === 'x-gzip' || isGzip(bytes)) return await unpack(GZIP);
+    switch (label) {
+      case 'deflate':
+        return (await unpack(ZLIB)) ?? ifText(bytes) ?? (await unpack(RAW_DEFLATE));
+      case 'br':
+        return ifText(bytes) ?? (await unpack(BROTLI));
+      case 'chunked':
+        return dechunked(bytes) ?? bytes;
+      default:
+        return FOREIGN.test(label) ? ifText(bytes) : bytes;
+    }
+  }
+
+  async #unpack(
+    bytes: Buffer,
+    form: Compression,
+    isWanted: () => boolean,
+  ): Promise<Buffer | undefined> {
+    const limit = { maxOutputLength: this.#bytesMax };
+    try {
+      if (bytes.length <= form.quickBytesMax) return form.now(bytes, limit);
+      const unpacked = this.#last.then(() => (isWanted() ? form.inPool(bytes, limit) : undefined));
+      this.#last = Promise.allSettled([unpacked]).then(() => undefined);
+      return await unpacked;
+    } catch {
+      return undefined;
+    }
+  }
+}
+
+function isGzip(bytes: Buffer): boolean {
+  return bytes[0] === 0x1f && bytes[1] === 0x8b;
+}
+
+/** The label is wrong if the body is plain text. */
+function ifText(bytes: Buffer): Buffer | undefined {
+  return isUtf8(bytes) && !CONTROL.test(bytes.toString('latin1')) ? bytes : undefined;
+}
+
+function dechunked(bytes: Buffer): Buffer | undefined {
+  const reader = new ResponseReader();
+  const response = Buffer.concat([CHUNKED_HEAD, bytes]);
+  try {
+    const body = reader.read(response, response.length);
+    return reader.isComplete ? (body ?? Buffer.alloc(0)) : undefined;
+  } catch {
+    return undefined;
+  }
+}

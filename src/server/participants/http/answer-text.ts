@@ -1,0 +1,128 @@
+// The body of an answer while it arrives: what it says, in as little memory as possible.
+//
+// Whoever answers with a megabyte says no more than with a word. So of a long answer only the beginning is kept,
+// for people to read, and the rest is only searched for dtm's reserved words. Where the whole text is needed, it
+// is kept, and what goes beyond the beginning counts against what all answers may take together (P8). So a service
+// with long answers never takes the room for the short ones of others.
+
+import { Buffer } from 'node:buffer';
+import { addPiece } from '../../../base/pieces.ts';
+
+/** dtm's reserved words (docs/protocol.md §4.4). */
+const WORDS = ['ONGOING', 'FAILURE'] as const;
+type ReservedWord = (typeof WORDS)[number];
+
+/** What an answer says. A string will do. */
+export interface Said {
+  includes(word: ReservedWord): boolean;
+  /** With surrounding white space removed; of a long answer the beginning, unless it is needed whole. */
+  toString(): string;
+}
+
+/** A word may begin in one piece and end in the next one. */
+const SEAM_BYTES = 'ONGOING'.length - 1;
+
+/** The memory that the long answers of all calls share. */
+export class AnswerMemory {
+  readonly #bytesMax: number;
+  #bytes = 0;
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  take(bytes: number): boolean {
+    if (this.#bytes + bytes > this.#bytesMax) return false;
+    this.#bytes += bytes;
+    return true;
+  }
+
+  giveBack(bytes: number): void {
+    this.#bytes -= bytes;
+  }
+}
+
+export class AnswerText implements Said {
+  readonly #memory: AnswerMemory;
+  readonly #beginningBytesMax: number;
+  readonly #isNeededWhole: boolean;
+  #pieces: Buffer[] = [];
+  #keptBytes = 0;
+  #text: string | undefined;
+  /** Words found in an answer that is longer than what is kept of it. */
+  #found: Set<ReservedWord> | undefined;
+  /** The last bytes that were searched. */
+  #seam = '';
+
+  constructor(memory: AnswerMemory, beginningBytesMax: number, isNeededWhole: boolean) {
+    this.#memory = memory;
+    this.#beginningBytesMax = beginningBytesMax;
+    this.#isNeededWhole = isNeededWhole;
+  }
+
+  /** Copies what it keeps of `bytes`. False: there is no memory for it. */
+  add(bytes: Buffer): boolean {
+    if (this.#found !== undefined) {
+      this.#search(bytes, this.#found);
+      return true;
+    }
+    const keptBytes = this.#keptBytes + bytes.length;
+    if (!this.#memory.take(this.#countedOf(keptBytes) - this.#counted)) return false;
+    this.#keptBytes = keptBytes;
+    addPiece(this.#pieces, Buffer.from(bytes));
+    if (!this.#isNeededWhole && this.#keptBytes > this.#beginningBytesMax) this.#keepBeginning();
+    return true;
+  }
+
+  /** What was kept. */
+  bytes(): Buffer {
+    const [only] = this.#pieces;
+    return this.#pieces.length === 1 && only !== undefined ? only : Buffer.concat(this.#pieces);
+  }
+
+  includes(word: ReservedWord): boolean {
+    return this.#found?.has(word) ?? this.toString().includes(word);
+  }
+
+  toString(): string {
+    this.#text ??= this.bytes().toString('utf8').trim();
+    return this.#text;
+  }
+
+  /** Nothing of it is needed any more. */
+  drop(): void {
+    this.#memory.giveBack(this.#counted);
+    this.#keptBytes = 0;
+    this.#pieces = [];
+  }
+
+  get #counted(): number {
+    return this.#countedOf(this.#keptBytes);
+  }
+
+  #countedOf(bytes: number): number {
+    return Math.max(0, bytes - this.#beginningBytesMax);
+  }
+
+  #keepBeginning(): void {
+    const bytes = this.bytes();
+    this.#found = new Set();
+    this.#search(bytes, this.#found);
+    const beginning = Buffer.from(bytes.subarray(0, this.#beginningBytesMax));
+    this.#memory.giveBack(this.#counted);
+    this.#keptBytes = beginning.length;
+    this.#pieces = [beginning];
+  }
+
+  #search(bytes: Buffer, found: Set<ReservedWord>): void {
+    const { length } = bytes;
+    const joined = this.#seam + bytes.toString('latin1', 0, SEAM_BYTES);
+    for (const word of WORDS) {
+      if (!found.has(word) && (joined.includes(word) || bytes.includes(word))) found.add(word);
+    }
+    this.#seam =
+      length < SEAM_BYTES
+        ? joined.slice(-SEAM_BYTES)
+        : bytes.toString('latin1', length - SEAM_BYTES);
+  }
+}

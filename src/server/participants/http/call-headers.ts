@@ -1,0 +1,124 @@
+// The headers of an HTTP call (docs/protocol.md §4.2): JSON in both directions unless the branch headers of
+// the transaction say otherwise, and our own User-Agent. Accept-Encoding is always identity, so that answers are
+// not compressed: unpacking them costs the leader time.
+
+import { DEFAULT_PARTICIPANTS_CONFIG } from '../config.ts';
+
+const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
+  'connection',
+  'content-length',
+  'expect',
+  'host',
+  'keep-alive',
+  'proxy-connection',
+  'te',
+  'trailer',
+  'transfer-encoding',
+  'upgrade',
+]);
+
+const AUTHORIZATION: ReadonlySet<string> = new Set(['authorization']);
+const SECRET_HEADERS: ReadonlySet<string> = new Set(['authorization', 'cookie', 'cookie2']);
+
+/** By it a service can refuse the calls of a cluster that was replaced. No branch header overrides it. */
+export const CLUSTER_ID_KEY = 'assent-cluster-id';
+
+const CALL_MARK = 'Assent-Call';
+const RECEIVED_MARK = CALL_MARK.toLowerCase();
+
+/** Whether a node has sent this request as the call of a service. No option of a transaction can hide that. */
+export function isCallOfNode(headers: Readonly<Record<string, unknown>>): boolean {
+  return (
+    headers['user-agent'] === DEFAULT_PARTICIPANTS_CONFIG.userAgent ||
+    headers[RECEIVED_MARK] !== undefined
+  );
+}
+
+/** Names and values, alternating. */
+export class CallHeaders {
+  readonly #userAgent: string;
+  readonly #clusterId: (() => string) | undefined;
+  /** For the many transactions that have no headers of their own. */
+  #common: string[] | undefined;
+  // All calls of a transaction have the same object of options, so they can share one array.
+  readonly #prepared = new WeakMap<Readonly<Record<string, string>>, string[]>();
+
+  constructor(userAgent: string, clusterId?: () => string) {
+    this.#userAgent = userAgent;
+    this.#clusterId = clusterId;
+  }
+
+  /** The array is shared: it must not be changed. */
+  of(branchHeaders: Readonly<Record<string, string>>): string[] {
+    if (Object.keys(branchHeaders).length === 0) {
+      this.#common ??= this.#prepare({});
+      return this.#common;
+    }
+    const known = this.#prepared.get(branchHeaders);
+    if (known !== undefined) {
+      return known;
+    }
+    const prepared = this.#prepare(branchHeaders);
+    this.#prepared.set(branchHeaders, prepared);
+    return prepared;
+  }
+
+  #prepare(branchHeaders: Readonly<Record<string, string>>): string[] {
+    const headers = new Map<string, readonly [string, string]>([
+      ['content-type', ['Content-Type', 'application/json']],
+      ['accept', ['Accept', 'application/json']],
+      ['accept-encoding', ['Accept-Encoding', 'identity']],
+      ['user-agent', ['User-Agent', this.#userAgent]],
+    ]);
+    for (const [name, value] of Object.entries(branchHeaders)) {
+      const key = name.toLowerCase();
+      if (!isConnectionHeader(name) && key !== 'accept-encoding') {
+        headers.set(key, [name, headerBytes(value)]);
+      }
+    }
+    if (this.#clusterId) headers.set(CLUSTER_ID_KEY, ['Assent-Cluster-Id', this.#clusterId()]);
+    const isDisguised = headers.get('user-agent')?.[1] !== this.#userAgent;
+    // The mark is the first, because servers ignore the last headers when there are too many.
+    return [...(isDisguised ? [CALL_MARK, '1'] : []), ...[...headers.values()].flat()];
+  }
+}
+
+/** Whether the header is about the connection and not about the call. Whoever writes the request sets it. */
+export function isConnectionHeader(name: string): boolean {
+  return CONNECTION_HEADERS.has(name.toLowerCase());
+}
+
+/** What may follow a redirect to another host: everything but credentials. */
+export function withoutSecrets(headers: readonly string[]): string[] {
+  return without(headers, SECRET_HEADERS);
+}
+
+/** Adds an Authorization if there is none, such as that of the branch headers. `replaces`: or if there is one. */
+export function withAuthorization(
+  headers: string[],
+  value: string | undefined,
+  replaces = false,
+): string[] {
+  if (value === undefined) return headers;
+  const others = without(headers, AUTHORIZATION);
+  const hasOne = others.length < headers.length;
+  return hasOne && !replaces ? headers : [...others, 'Authorization', value];
+}
+
+function without(headers: readonly string[], names: ReadonlySet<string>): string[] {
+  const kept: string[] = [];
+  for (let i = 0; i + 1 < headers.length; i += 2) {
+    const name = headers[i] ?? '';
+    if (!names.has(name.toLowerCase())) {
+      kept.push(name, headers[i + 1] ?? '');
+    }
+  }
+  return kept;
+}
+
+/** Header values travel as latin1; other text travels as its UTF-8 bytes, as dtm sends it. */
+function headerBytes(value: string): string {
+  return Buffer.byteLength(value) === value.length
+    ? value
+    : Buffer.from(value, 'utf8').toString('latin1');
+}

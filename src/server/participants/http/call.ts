@@ -1,0 +1,432 @@
+// One HTTP call, from its start to its outcome, over all redirects.
+//
+// Does not own: queues, limits and deadlines. Invariants: only the first `settle` has an effect. After each
+// `dispatch`, `slotFreed` is called exactly once. The outcome is `notSent` only if no byte was written, not
+// even before a redirect.
+
+import { errors } from 'undici';
+import {
+  type BranchCall,
+  type CallOutcome,
+  EGRESS_REFUSAL,
+  type EgressPolicy,
+  NOT_SENT,
+} from '../../../engine/targets/index.ts';
+import { truncateText } from '../../../engine/transaction/index.ts';
+import {
+  brokenOff,
+  noAnswerWithin,
+  requestName,
+  unknownOutcome,
+  unreadableAnswer,
+  unusableAnswer,
+} from '../call-error.ts';
+import type { Deadline } from '../deadlines.ts';
+import type { Endpoint, Verdict } from '../discovery/endpoint.ts';
+import type { Endpoints } from '../discovery/endpoints.ts';
+import type { Connections, QueuedCall, Target } from '../target.ts';
+import { type NotSent, QUEUE_FULL, type Reach } from '../target-table.ts';
+import type { AnswerDecoder } from './answer-coding.ts';
+import { type AnswerMemory, AnswerText, type Said } from './answer-text.ts';
+import type { HttpBody, HttpForm, HttpRequest } from './form.ts';
+import { isAnswerToCall, type Redirection } from './gateway-pages.ts';
+import type { RequestController, ResponseHandler } from './plain-connection.ts';
+
+/**
+ * There are as many connections as calls in flight. So a request is written at once, or as soon as its own
+ * connection stands, and never waits behind another.
+ */
+export interface HttpConnections extends Connections {
+  /** From now on the connection reports to the call. */
+  dispatch(call: DispatchedCall): void;
+}
+
+export interface DispatchedCall extends ResponseHandler {
+  /** For reports. */
+  readonly gid: string | undefined;
+  readonly path: string;
+  readonly method: 'GET' | 'POST';
+  /** Names and values, alternating. */
+  readonly headers: string[];
+  readonly body: HttpBody;
+}
+
+/** The connections to one address. Each `dispatch` is followed by one `ended`. */
+export interface Route {
+  readonly endpoint: Endpoint;
+  dispatch(call: DispatchedCall): void;
+  ended(verdict: Verdict | undefined): void;
+}
+
+export interface RoutedCall extends DispatchedCall {
+  readonly isSettled: boolean;
+  /** It is set before `onRequestStart`. From then on it is the call that tells the route of its end. */
+  route: Route | undefined;
+}
+
+/** The connections to all addresses of a target. */
+export interface Routes extends Connections {
+  readonly endpoints: Endpoints;
+  dispatch(call: RoutedCall): void;
+  /** Nothing was written to `tried`. If there is no other address, the call hears `error` again. */
+  tryElsewhere(call: RoutedCall, tried: Route, error: Error): void;
+}
+
+export type HttpTarget = Target<Routes, HttpCall>;
+
+export interface HttpCallOwner {
+  readonly egress: EgressPolicy;
+  readonly answerBytesMax: number;
+  readonly detailBytesMax: number;
+  readonly answerMemory: AnswerMemory;
+  readonly decoder: AnswerDecoder;
+  readonly trustsAnyPage: boolean;
+  nowMs(): number;
+  /** The call's time begins to run. */
+  started(call: HttpCall): void;
+  /** The connection stands, and the current request is written to it. */
+  connected(call: HttpCall): void;
+  /** The call's current request has left its connection. */
+  slotFreed(call: HttpCall, reach: Reach): void;
+  /** The answer asks for another address. */
+  redirected(call: HttpCall, status: number, location: string): void;
+  settled(call: HttpCall, outcome: CallOutcome): void;
+}
+
+export const GIVEN_UP = new Error('given up');
+const PLAIN_ENCODING = /^(?:identity|none|utf-?8)?$/;
+
+export class HttpCall implements RoutedCall, QueuedCall {
+  readonly call: BranchCall;
+  readonly mayWrite: () => boolean;
+  readonly done: (outcome: CallOutcome) => void;
+  readonly #owner: HttpCallOwner;
+  readonly #form: HttpForm;
+
+  /** Where the current hop goes. */
+  target: HttpTarget;
+  url: URL;
+  path: string;
+  method: 'GET' | 'POST';
+  headers: string[];
+  body: HttpBody;
+  route: Route | undefined;
+  redirectCount = 0;
+
+  probe = false;
+  deadline: Deadline | undefined;
+  isSettled = false;
+
+  #startedAtMs: number | undefined;
+  #controller: RequestController | undefined;
+  /** Something of this call may have reached a service, perhaps before a redirect. */
+  #anythingWritten = false;
+  #hopWritten = false;
+  #leaseEnded = false;
+  #status = 0;
+  #location: string | undefined;
+  #encoding = '';
+  #answer: AnswerText | undefined;
+  #answerBytes = 0;
+  #redirection: Redirection | undefined;
+
+  constructor(
+    callbacks: {
+      readonly call: BranchCall;
+      readonly mayWrite: () => boolean;
+      readonly done: (outcome: CallOutcome) => void;
+      readonly form: HttpForm;
+    },
+    owner: HttpCallOwner,
+    at: HttpRequest & {
+      readonly target: HttpTarget;
+      readonly url: URL;
+      readonly headers: string[];
+    },
+  ) {
+    this.call = callbacks.call;
+    this.mayWrite = callbacks.mayWrite;
+    this.done = callbacks.done;
+    this.#form = callbacks.form;
+    this.#owner = owner;
+    this.target = at.target;
+    this.url = at.url;
+    this.path = at.path;
+    this.method = at.method;
+    this.body = at.body;
+    this.headers = at.headers;
+  }
+
+  get gid(): string {
+    return this.call.gid;
+  }
+
+  /** Hands the current hop to a connection; from now on it reports to this call. */
+  dispatch(): void {
+    if (this.#startedAtMs === undefined) {
+      this.#startedAtMs = this.#owner.nowMs();
+      this.#owner.started(this);
+    }
+    this.target.connections.dispatch(this);
+  }
+
+  /** Prepares the next hop; the owner queues it on its target. */
+  follow(hop: {
+    readonly target: HttpTarget;
+    readonly url: URL;
+    readonly headers: string[];
+    readonly keepBody: boolean;
+  }): void {
+    const before = this.#redirection;
+    this.#redirection = {
+      from: before?.from ?? new URL(this.url.origin + this.path),
+      to: hop.url,
+      lostBody: before?.lostBody === true || (!hop.keepBody && this.method === 'POST'),
+      isRepeated: before?.isRepeated !== false && hop.keepBody,
+    };
+    this.target = hop.target;
+    this.url = hop.url;
+    this.path = hop.url.pathname + hop.url.search;
+    this.headers = hop.headers;
+    if (!hop.keepBody) {
+      this.method = 'GET';
+      this.body = null;
+    }
+    this.redirectCount += 1;
+    this.#hopWritten = false;
+    this.#controller = undefined;
+    this.#status = 0;
+    this.#location = undefined;
+    this.#encoding = '';
+    this.#dropAnswer();
+    this.#answerBytes = 0;
+  }
+
+  /**
+   * The lease has ended, or the call is not wanted any more. Possible only before something of the current
+   * request is sent.
+   */
+  refuseWrite(): void {
+    this.settle(
+      this.#anythingWritten
+        ? this.unknown('was redirected, and calling ended before the redirect was followed')
+        : { kind: 'notSent', reason: 'lease' },
+    );
+  }
+
+  refuse(outcome: NotSent): void {
+    if (this.redirectCount === 0) {
+      this.settle(outcome);
+      return;
+    }
+    const why = outcome.reason === 'circuitOpen' ? 'nobody answers there' : 'this node is busy';
+    this.settle(this.unknown(`is where a redirect leads, and was not called: ${why}`));
+  }
+
+  /** `what` went wrong. The text continues the sentence that begins with the name of the request. */
+  unknown(what: string, said = ''): CallOutcome {
+    const reason = `${requestName(this.method, this.path)} ${what}`;
+    return unknownOutcome(reason, said, this.#durationMs());
+  }
+
+  /** A part of its answer has arrived in time, and is read soon. */
+  get hasUnread(): boolean {
+    return this.#controller?.hasUnread === true;
+  }
+
+  /** The time for the whole call is over. The request is broken off, and its connection is free. `isHeldUp`: by this node. */
+  timedOut(isHeldUp: boolean): void {
+    const { timeoutMs } = this.call;
+    if (isHeldUp && !this.#anythingWritten) this.refuse(QUEUE_FULL);
+    else this.settle(this.unknown(noAnswerWithin(timeoutMs, this.#anythingWritten)));
+    this.#controller?.abort(GIVEN_UP);
+  }
+
+  settle(outcome: CallOutcome): void {
+    if (!this.isSettled) {
+      this.isSettled = true;
+      this.#dropAnswer();
+      this.#owner.settled(this, outcome);
+    }
+  }
+
+  // Runs right before the request is written to its connection.
+  onRequestStart(controller: RequestController): void {
+    const refusal = this.#refusal();
+    if (refusal !== undefined) this.settle(unknownOutcome(refusal, '', this.#durationMs()));
+    if (this.isSettled) {
+      controller.abort(GIVEN_UP);
+      return;
+    }
+    if (!this.mayWrite()) {
+      this.#leaseEnded = true;
+      controller.abort(GIVEN_UP);
+      return;
+    }
+    this.#controller = controller;
+    this.#anythingWritten = true;
+    this.#hopWritten = true;
+    this.#owner.connected(this);
+  }
+
+  onResponseStart(
+    _controller: RequestController,
+    status: number,
+    headers: Readonly<Record<string, string | string[] | undefined>>,
+  ): void {
+    this.#status = status;
+    const location = headers['location'];
+    this.#location = Array.isArray(location) ? location[0] : location;
+    this.#encoding = String(headers['content-encoding'] ?? '');
+  }
+
+  /** Whoever reads the connection may write to `chunk` afterwards. */
+  onResponseData(controller: RequestController, chunk: Buffer): void {
+    const { answerBytesMax, answerMemory, detailBytesMax } = this.#owner;
+    this.#answerBytes += chunk.length;
+    if (this.#answerBytes > answerBytesMax) {
+      this.settle(this.#byStatus(`sent an answer too large to read: over ${answerBytesMax} bytes`));
+      controller.abort(GIVEN_UP);
+      return;
+    }
+    this.#answer ??= new AnswerText(
+      answerMemory,
+      detailBytesMax,
+      this.#form.readsWholeAnswers || !PLAIN_ENCODING.test(this.#encoding),
+    );
+    if (this.#answer.add(chunk)) return;
+    this.settle(this.#byStatus('sent an answer for which this node has no room at the moment'));
+    controller.abort(GIVEN_UP);
+  }
+
+  onResponseEnd(): void {
+    this.#controller = undefined;
+    this.#leaveRoute(this.#status >= 500 ? 'failed' : 'worked');
+    this.#owner.slotFreed(this, 'answered');
+    if (this.isSettled) {
+      return;
+    }
+    const location = this.#location;
+    if (location !== undefined && location !== '' && isRedirect(this.#status)) {
+      this.#owner.redirected(this, this.#status, location);
+    } else if (this.#answer === undefined || PLAIN_ENCODING.test(this.#encoding)) {
+      this.settle(this.#outcomeOf(this.#answer ?? ''));
+    } else {
+      void this.#readCoded(this.#answer.bytes());
+    }
+  }
+
+  onResponseError(_controller: RequestController | undefined, error: Error): void {
+    this.#controller = undefined;
+    const { route } = this;
+    const reach = this.#reachAfter(error);
+    if (reach === 'notConnected' && route !== undefined) {
+      this.#leaveRoute('unreachable');
+      this.target.connections.tryElsewhere(this, route, error);
+      return;
+    }
+    const isUnsent = error.message.startsWith(NOT_SENT);
+    this.#leaveRoute(this.#hopWritten && !isUnsent ? 'failed' : undefined);
+    this.#owner.slotFreed(this, reach);
+    if (this.#leaseEnded) {
+      this.refuseWrite();
+    } else if (isUnsent) {
+      this.refuse(QUEUE_FULL);
+    } else if (isMalformed(error)) {
+      this.settle(this.unknown(unreadableAnswer(this.#status), error.message));
+    } else if (error.message.startsWith(EGRESS_REFUSAL)) {
+      this.settle(unknownOutcome(error.message, '', this.#durationMs()));
+    } else {
+      const text = errorText(error);
+      this.settle(this.unknown(brokenOff(text, this.#status), text));
+    }
+  }
+
+  #leaveRoute(verdict: Verdict | undefined): void {
+    this.route?.ended(verdict);
+    this.route = undefined;
+  }
+
+  #refusal(): string | undefined {
+    if (this.route === undefined) throw new Error('a request is written without a route');
+    const { url, place } = this.route.endpoint;
+    const { isFromDirectory } = this.target.connections.endpoints;
+    return this.#owner.egress.refusal(isFromDirectory ? url : this.url, place.address);
+  }
+
+  async #readCoded(coded: Buffer): Promise<void> {
+    const bytes = await this.#owner.decoder.decode(coded, this.#encoding, () => !this.isSettled);
+    this.settle(
+      bytes === undefined
+        ? this.#byStatus(unreadableAnswer(this.#status), `Content-Encoding: ${this.#encoding}`)
+        : this.#outcomeOf(bytes.toString('utf8').trim()),
+    );
+  }
+
+  /** The body cannot be read whole. There may be a refusal in it, so a 200 is no success. */
+  #byStatus(what: string, said = ''): CallOutcome {
+    if (this.#status !== 409 && this.#status !== 425) return this.unknown(what, said);
+    return this.#outcomeOf(PLAIN_ENCODING.test(this.#encoding) ? (this.#answer ?? '') : '');
+  }
+
+  #outcomeOf(said: Said): CallOutcome {
+    const { detailBytesMax, trustsAnyPage } = this.#owner;
+    const kind = this.#form.read(this.#status, said, trustsAnyPage);
+    const detail = truncateText(said.toString(), detailBytesMax);
+    if (kind === 'unknown') return this.unknown(unusableAnswer(this.#status), detail);
+    const way = this.#redirection;
+    if (way !== undefined && !trustsAnyPage && !isAnswerToCall(way, said.toString())) {
+      const what = `answered ${this.#status} after a redirect and without a dtm_result, like a login page`;
+      return this.unknown(what, detail);
+    }
+    return { kind, detail, durationMs: this.#durationMs() };
+  }
+
+  #dropAnswer(): void {
+    this.#answer?.drop();
+    this.#answer = undefined;
+  }
+
+  #reachAfter(error: Error): Reach {
+    if (this.#status !== 0) {
+      return 'answered';
+    }
+    if (error === GIVEN_UP && this.#hopWritten) {
+      return 'silent';
+    }
+    // If a connection breaks while it is used, this says nothing about the target: the service may just be
+    // restarting.
+    return this.#hopWritten || isOurs(error) ? 'nothing' : 'notConnected';
+  }
+
+  #durationMs(): number {
+    return this.#startedAtMs === undefined ? 0 : this.#owner.nowMs() - this.#startedAtMs;
+  }
+}
+
+/** This node has ended the request, so the error says nothing of the address. */
+export function isOurs(error: Error): boolean {
+  return (
+    error === GIVEN_UP ||
+    error.message.startsWith(NOT_SENT) ||
+    error.message.startsWith(EGRESS_REFUSAL) ||
+    codeOf(error) === 'UND_ERR_INVALID_ARG'
+  );
+}
+
+function isMalformed(error: Error): boolean {
+  return error instanceof errors.HTTPParserError || error instanceof errors.HeadersOverflowError;
+}
+
+function isRedirect(status: number): boolean {
+  return status === 301 || status === 302 || status === 303 || status === 307 || status === 308;
+}
+
+function codeOf(error: Error): string {
+  return 'code' in error && typeof error.code === 'string' ? error.code : '';
+}
+
+function errorText(error: Error): string {
+  const text = error.message !== '' ? error.message : codeOf(error);
+  return text !== '' ? text : error.name;
+}

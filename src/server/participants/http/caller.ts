@@ -1,0 +1,230 @@
+// Calls branches over HTTP: finds the target, and follows redirects.
+//
+// Owns: what every HTTP call shares (URLs, headers, deadlines). Does not own: limits and queues
+// (target-table.ts), what is sent and what an answer means (form.ts).
+// Invariant: `done` runs once per call and never inside `call`.
+
+import type { LookupFunction } from 'node:net';
+import type { Clock, Random } from '../../../base/ports.ts';
+import type {
+  BranchCall,
+  CallOutcome,
+  EgressPolicy,
+  ParticipantCaller,
+  TargetAddresses,
+  TargetStatus,
+} from '../../../engine/targets/index.ts';
+import { Answering, type Done } from '../answering.ts';
+import { unknownOutcome } from '../call-error.ts';
+import type { ParticipantsConfig } from '../config.ts';
+import { Deadlines } from '../deadlines.ts';
+import type { EndpointPorts } from '../discovery/endpoints.ts';
+import { FairTurns } from '../fair-turns.ts';
+import { markedForRedirect } from '../own-calls.ts';
+import { QUEUE_FULL, TargetTable } from '../target-table.ts';
+import { AnswerDecoder } from './answer-coding.ts';
+import { AnswerMemory } from './answer-text.ts';
+import { HttpCall, type HttpCallOwner, type HttpTarget, type Routes } from './call.ts';
+import { CallHeaders, withAuthorization, withoutSecrets } from './call-headers.ts';
+import { authorizationOf, type CallUrl, CallUrlCache } from './call-url.ts';
+import { branchForm, type HttpForm } from './form.ts';
+import { PlainHttpPool } from './plain-pool.ts';
+import { ReusePolicy } from './reuse-policy.ts';
+import { HttpSpread } from './spread.ts';
+import { TlsConnections } from './tls-connections.ts';
+import { EXTENSION_MS, EXTENSIONS_MAX } from './tls-threads.ts';
+
+export interface HttpCallerPorts extends EndpointPorts {
+  readonly random: Random;
+  /** A target has sent a response that nobody asked for, after the call of this transaction. */
+  readonly answeredTwice?: (target: string, gid: string | undefined) => void;
+  /** Instead of the program that the build has made. */
+  readonly tlsThreadFile?: URL;
+}
+
+export class HttpCaller implements ParticipantCaller {
+  readonly #config: ParticipantsConfig;
+  readonly #clock: Clock;
+  readonly #egress: EgressPolicy;
+  readonly #answering: Answering;
+  readonly #deadlines: Deadlines;
+  readonly #urls: CallUrlCache;
+  readonly #headers: CallHeaders;
+  readonly #targets: TargetTable<Routes, HttpCall>;
+  readonly #owner: HttpCallOwner;
+  readonly #secure: TlsConnections;
+  #closed = false;
+
+  constructor(ports: HttpCallerPorts, config: ParticipantsConfig) {
+    this.#config = config;
+    this.#clock = ports.clock;
+    this.#egress = ports.egress;
+    this.#answering = new Answering(ports.clock);
+    this.#deadlines = new Deadlines(ports.clock);
+    this.#urls = new CallUrlCache(config.parsedUrlsMax, config.dockerHost);
+    this.#headers = new CallHeaders(config.userAgent, config.clusterId);
+    const { connectTimeoutMs, sendDelayMsMax } = config;
+    this.#secure = new TlsConnections({
+      clock: ports.clock,
+      connectTimeoutMs,
+      sendDelayMsMax,
+      ...(ports.tlsThreadFile === undefined ? {} : { threadFile: ports.tlsThreadFile }),
+    });
+    const turns = new FairTurns(ports.clock);
+    const connect = (target: string): Routes => {
+      const reuse = new ReusePolicy(config.watchMs, (gid) => ports.answeredTwice?.(target, gid));
+      const shared = { clock: ports.clock, turns, reuse, tls: this.#secure };
+      const pool = (origin: string, lookup: LookupFunction) =>
+        new PlainHttpPool(origin, { ...shared, lookup }, config);
+      return new HttpSpread(target, { ports, config, deadlines: this.#deadlines, pool });
+    };
+    this.#targets = new TargetTable({
+      clock: ports.clock,
+      random: ports.random,
+      config,
+      inflightPerTargetMax: config.connectionsPerTargetMax,
+      connect,
+    });
+    this.#owner = {
+      egress: ports.egress,
+      answerBytesMax: config.answerBytesMax,
+      detailBytesMax: config.detailBytesMax,
+      answerMemory: new AnswerMemory(config.answersBytesMax),
+      decoder: new AnswerDecoder(config.answerBytesMax),
+      trustsAnyPage: config.trustsAnyPage,
+      nowMs: () => this.#clock.monotonicMs(),
+      started: (call) => {
+        call.deadline = this.#deadlines.add(call.call.timeoutMs, () => this.#timedOut(call));
+      },
+      connected: (call) => this.#targets.connected(call.target, call),
+      slotFreed: (call, reach) => this.#targets.slotFreed(call.target, call, reach),
+      redirected: (call, status, location) => this.#redirected(call, status, location),
+      settled: (call, outcome) => this.#settled(call, outcome),
+    };
+  }
+
+  call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
+    this.callAs(branchForm, call, mayWrite, done);
+  }
+
+  /** As `call`, but with another form of request and answer, and with the same targets. */
+  callAs(form: HttpForm, call: BranchCall, mayWrite: () => boolean, done: Done): void {
+    this.#answering.duringCall(() => this.#start(form, call, mayWrite, done));
+  }
+
+  addresses(target: string): TargetAddresses | undefined {
+    return this.#targets.named(target)?.endpoints.status();
+  }
+
+  targets(): readonly TargetStatus[] {
+    return this.#targets.statuses();
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    await this.#targets.close();
+    await this.#secure.close();
+    this.#deadlines.close();
+  }
+
+  #start(form: HttpForm, call: BranchCall, mayWrite: () => boolean, done: Done): void {
+    if (this.#closed) {
+      this.#answering.answer(done, { kind: 'notSent', reason: 'stopped' });
+      return;
+    }
+    const url = this.#urls.get(call.url);
+    const refused = typeof url === 'string' ? url : this.#egress.refusal(url.url);
+    if (typeof url === 'string' || refused !== undefined) {
+      this.#refuse(done, refused ?? '');
+      return;
+    }
+    const request = form.request(call, url);
+    if (typeof request === 'string') {
+      this.#refuse(done, request);
+      return;
+    }
+    const target = this.#targets.find(url.origin);
+    const refusal = target === undefined ? QUEUE_FULL : this.#targets.refusal(target);
+    if (target === undefined || refusal !== undefined) {
+      this.#answering.answer(done, refusal ?? QUEUE_FULL);
+      return;
+    }
+    const { method, path, body } = request;
+    const at = { target, url: url.url, method, path, body, headers: this.#headersFor(call, url) };
+    const made = new HttpCall({ call, mayWrite, done, form }, this.#owner, at);
+    this.#targets.enqueue(target, made);
+  }
+
+  #refuse(done: Done, detail: string): void {
+    this.#answering.answer(done, unknownOutcome(detail, '', 0));
+  }
+
+  #headersFor(call: BranchCall, url: CallUrl): string[] {
+    return withAuthorization(this.#headers.of(call.headers), url.authorization);
+  }
+
+  #redirected(call: HttpCall, status: number, location: string): void {
+    if (call.redirectCount >= this.#config.redirectsMax) {
+      const { redirectsMax } = this.#config;
+      call.settle(call.unknown(`answered ${status} after ${redirectsMax} redirects already`));
+      return;
+    }
+    const url = redirectUrl(location, call.url);
+    const refused = typeof url === 'string' ? url : this.#egress.refusal(url);
+    if (typeof url === 'string' || refused !== undefined) {
+      call.settle(call.unknown(notFollowed(status), refused));
+      return;
+    }
+    const target = this.#targets.find(url.origin);
+    if (target === undefined || this.#targets.refusal(target) !== undefined) {
+      call.settle(call.unknown(notFollowed(status), `${url.origin} cannot be called now`));
+      return;
+    }
+    this.#follow(call, target, url, status === 307 || status === 308);
+  }
+
+  #follow(call: HttpCall, target: HttpTarget, url: URL, keepBody: boolean): void {
+    const kept = url.hostname === call.url.hostname ? call.headers : withoutSecrets(call.headers);
+    const authorization = authorizationOf(url);
+    // A relative address has the user information of the one before, which says nothing new.
+    const isNew = authorization !== authorizationOf(call.url);
+    const headers = markedForRedirect(withAuthorization(kept, authorization, isNew), url);
+    call.follow({ target, url, headers, keepBody });
+    this.#targets.enqueue(target, call);
+  }
+
+  /** If this process was held up, many answers wait to be read. Those that came in time count. */
+  #timedOut(call: HttpCall, extensionCount = 0): void {
+    const isHeldUp = this.#secure.isHeldUp(call.target.name);
+    if (call.hasUnread) call.deadline = this.#deadlines.add(0, () => this.#timedOut(call));
+    else if (isHeldUp && extensionCount < EXTENSIONS_MAX) {
+      call.deadline = this.#deadlines.add(EXTENSION_MS, () =>
+        this.#timedOut(call, extensionCount + 1),
+      );
+    } else call.timedOut(isHeldUp);
+  }
+
+  #settled(call: HttpCall, outcome: CallOutcome): void {
+    if (call.deadline !== undefined) {
+      this.#deadlines.remove(call.deadline);
+    }
+    this.#answering.answer(call.done, outcome);
+  }
+}
+
+function notFollowed(status: number): string {
+  return `answered ${status}, a redirect that was not followed`;
+}
+
+function redirectUrl(location: string, from: URL): URL | string {
+  let url: URL;
+  try {
+    // Header values are read as latin1, and a path that is not ASCII is in UTF-8.
+    url = new URL(Buffer.from(location, 'latin1').toString(), from);
+  } catch {
+    return 'invalid url';
+  }
+  return url.protocol === 'http:' || url.protocol === 'https:'
+    ? url
+    : `unsupported protocol scheme "${url.protocol.slice(0, -1)}"`;
+}

@@ -1,0 +1,72 @@
+// How a branch is called over HTTP: what is sent, and what the answer means. JSON-RPC has another form
+// (json-rpc-caller.ts). Pure.
+//
+// Source: docs/protocol.md §4.2, §4.4.
+
+import type { BranchCall } from '../../../engine/targets/index.ts';
+import type { Said } from './answer-text.ts';
+import { branchQuery, type CallUrl } from './call-url.ts';
+import { wordInError } from './gateway-pages.ts';
+
+export interface HttpRequest {
+  readonly path: string;
+  readonly method: 'GET' | 'POST';
+  readonly body: HttpBody;
+}
+
+/** In parts if several calls share some of the bytes. Null: no body. */
+export type HttpBody = Uint8Array | readonly Uint8Array[] | null;
+
+export function lengthOf(body: HttpBody): number {
+  if (body === null) return 0;
+  return body instanceof Uint8Array
+    ? body.length
+    : body.reduce((sum, part) => sum + part.length, 0);
+}
+
+export interface HttpForm {
+  /** A string says why nothing can be sent. */
+  request(call: BranchCall, url: CallUrl): HttpRequest | string;
+  readonly read: (status: number, answer: Said, trustsAnyPage: boolean) => AnswerKind;
+  /** Its answers are more than the words that they contain. */
+  readonly readsWholeAnswers: boolean;
+}
+
+export const branchForm: HttpForm = {
+  request(call, url) {
+    // A workflow is always called back by POST, because its documented handler accepts nothing else
+    // (docs/protocol.md §12.8).
+    const post = call.payload.length > 0 || call.type === 'xa' || call.type === 'workflow';
+    return {
+      path: url.prefix + branchQuery(call),
+      method: post ? 'POST' : 'GET',
+      body: call.payload.length > 0 ? call.payload : null,
+    };
+  },
+  read: readHttpAnswer,
+  readsWholeAnswers: false,
+};
+
+// ------------------------------------------------------------------------------------------------
+// What an HTTP answer means. Pure.
+//
+// The order matters (docs/protocol.md §4.4). First the reserved words are looked for in the body, ONGOING
+// before FAILURE, and only then the status counts. Only 200 is a success: 201, 202 and 204 are not.
+// An error status may be that of a gateway, so there the words count only in the forms that services use.
+
+export type AnswerKind = 'success' | 'failure' | 'ongoing' | 'unknown';
+
+export function readHttpAnswer(status: number, answer: Said, trustsAnyPage = false): AnswerKind {
+  if (status >= 300 && status !== 409 && status !== 425 && !trustsAnyPage) {
+    const word = wordInError(status, answer.toString());
+    if (word === 'ONGOING') return 'ongoing';
+    if (word !== 'FAILURE') return 'unknown';
+  }
+  if (status === 425 || answer.includes('ONGOING')) {
+    return 'ongoing';
+  }
+  if (status === 409 || answer.includes('FAILURE')) {
+    return 'failure';
+  }
+  return status === 200 ? 'success' : 'unknown';
+}

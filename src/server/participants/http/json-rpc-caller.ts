@@ -1,0 +1,122 @@
+// Calls branches by JSON-RPC. It uses the connections and the limits of HTTP, because a target is the same
+// service, whatever is spoken there.
+
+import type { Random } from '../../../base/ports.ts';
+import type { BranchCall, ParticipantCaller, TargetStatus } from '../../../engine/targets/index.ts';
+import type { Done } from '../answering.ts';
+import type { Said } from './answer-text.ts';
+import type { HttpCaller } from './caller.ts';
+import { type AnswerKind, type HttpForm, readHttpAnswer } from './form.ts';
+import { jsonRpcParams } from './json-rpc-params.ts';
+
+// Like those of dtm: 22 digits and letters that are not easily confused.
+const ID_ALPHABET = '23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
+const ID_LENGTH = 22;
+
+export class JsonRpcCaller implements ParticipantCaller {
+  readonly #http: HttpCaller;
+  readonly #form: HttpForm;
+
+  constructor(http: HttpCaller, random: Random) {
+    this.#http = http;
+    this.#form = jsonRpcForm(() => newId(random));
+  }
+
+  call(call: BranchCall, mayWrite: () => boolean, done: Done): void {
+    this.#http.callAs(this.#form, call, mayWrite, done);
+  }
+
+  /** The HTTP caller has them. */
+  targets(): readonly TargetStatus[] {
+    return [];
+  }
+
+  /** The connections are closed by the HTTP caller. */
+  async close(): Promise<void> {
+    await Promise.resolve();
+  }
+}
+
+function newId(random: Random): string {
+  let id = '';
+  for (let digit = 0; digit < ID_LENGTH; digit += 1) {
+    id += ID_ALPHABET.charAt(Math.floor(random.next() * ID_ALPHABET.length));
+  }
+  return id;
+}
+
+// ------------------------------------------------------------------------------------------------
+// A JSON-RPC call is an HTTP POST to the URL as it is. The parameter `method` of the URL names the method.
+// The params are the members of the payload and the four ids. Pure.
+//
+// Source: docs/protocol.md §4.3, §4.4. Unlike in dtm, the codes of failure and ongoing are recognised
+// (§12.3), and a branch can be called whose payload is no object (§12.4, json-rpc-params.ts).
+
+const FAILURE_CODE = -32901;
+const ONGOING_CODE = -32902;
+const NOT_JSON = 'the payload of a JSON-RPC call is not JSON';
+/** A longer body is sent in parts, so that calls with the same payload share its bytes. */
+const WHOLE_BYTES_MAX = 16 * 1024;
+
+/** `newId` makes the id of each request. */
+export function jsonRpcForm(newId: () => string): HttpForm {
+  return {
+    request(call, { url }) {
+      const params = jsonRpcParams(call);
+      if (params === undefined) {
+        return NOT_JSON;
+      }
+      const method = JSON.stringify(url.searchParams.get('method') ?? '');
+      const id = JSON.stringify(newId());
+      const [payload, ids] = params;
+      const parts = [
+        Buffer.from(`{"id":${id},"jsonrpc":"2.0","method":${method},"params":`),
+        payload,
+        Buffer.from(`${ids}}`),
+      ];
+      return {
+        path: url.pathname + url.search,
+        method: 'POST',
+        body: payload.length <= WHOLE_BYTES_MAX ? Buffer.concat(parts) : parts,
+      };
+    },
+    read: readJsonRpcAnswer,
+    readsWholeAnswers: true,
+  };
+}
+
+/** First read like any HTTP answer. If that is a success, the body may still contain an error. */
+export function readJsonRpcAnswer(status: number, said: Said, trustsAnyPage = false): AnswerKind {
+  const kind = readHttpAnswer(status, said, trustsAnyPage);
+  if (kind !== 'success') {
+    return kind;
+  }
+  const answer = parsed(said.toString());
+  if (!isObject(answer)) {
+    return 'unknown';
+  }
+  const error = answer['error'];
+  if (error === undefined || error === null) {
+    return 'success';
+  }
+  switch (isObject(error) ? error['code'] : undefined) {
+    case FAILURE_CODE:
+      return 'failure';
+    case ONGOING_CODE:
+      return 'ongoing';
+    default:
+      return 'unknown';
+  }
+}
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text) as unknown;
+  } catch {
+    return undefined;
+  }
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}

@@ -1,0 +1,65 @@
+// The params of a JSON-RPC call: the members of the payload, and then our four ids, which replace members
+// with the same names (docs/protocol.md §4.3).
+//
+// The text of the payload is sent as it came, and never written anew: parsed numbers may lose digits, and a
+// deeply nested value would overflow the stack. It is looked at only once, and all calls that send it share
+// its bytes.
+
+import { topLevelMembers } from '../../../base/json-scan.ts';
+import type { BranchCall } from '../../../engine/targets/index.ts';
+
+const OUR_KEYS: ReadonlySet<string> = new Set(['gid', 'trans_type', 'branch_id', 'op']);
+const OPENING_BRACE = 0x7b;
+const CLOSING_BRACE = 0x7d;
+const encoder = new TextEncoder();
+
+/** The object of the params without its closing brace; undefined: the payload is not JSON. */
+type Opening = Uint8Array | undefined;
+
+const openings = new WeakMap<Uint8Array, { readonly opening: Opening }>();
+
+/** The text of the params in parts; undefined: the payload is not JSON. */
+export function jsonRpcParams(call: BranchCall): readonly [Uint8Array, string] | undefined {
+  const { gid, type, branchId, op, payload } = call;
+  const opening = openingOf(payload);
+  if (opening === undefined) return undefined;
+  const ids = JSON.stringify({ gid, trans_type: type, branch_id: branchId, op }).slice(1);
+  return [opening, opening.length > 1 ? `,${ids}` : ids];
+}
+
+function openingOf(payload: Uint8Array): Opening {
+  const known = openings.get(payload);
+  if (known !== undefined) return known.opening;
+  const opening = readOpening(payload);
+  openings.set(payload, { opening });
+  return opening;
+}
+
+/** An empty or null payload, or one that is no object, has no members (docs/protocol.md §12.4). */
+function readOpening(payload: Uint8Array): Opening {
+  const text = new TextDecoder().decode(payload).trim();
+  const value = text === '' ? null : parsed(text);
+  if (value === undefined) return undefined;
+  const keys = isObject(value) ? Object.keys(value) : [];
+  const own = keys.filter((key) => !OUR_KEYS.has(key));
+  if (own.length === 0) return Uint8Array.of(OPENING_BRACE);
+  if (own.length === keys.length) {
+    // In UTF-8 these bytes are never part of another character.
+    return payload.subarray(payload.indexOf(OPENING_BRACE), payload.lastIndexOf(CLOSING_BRACE));
+  }
+  const members = topLevelMembers(text).filter(({ key }) => !OUR_KEYS.has(key));
+  const texts = members.map(({ key, value: written }) => `${JSON.stringify(key)}:${written}`);
+  return encoder.encode(`{${texts.join(',')}`);
+}
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text) as unknown;
+  } catch {
+    return undefined;
+  }
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}

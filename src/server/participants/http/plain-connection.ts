@@ -1,0 +1,429 @@
+// One connection to a service over HTTP/1.1, with TLS or without. It writes a request, reads the response, and can then be used
+// again.
+//
+// Does not own: which call uses it when (plain-pool.ts). Invariants: it has one call at a time, and
+// reports to it. `onRequestStart` comes when the connection stands, right before the
+// request is written. Then exactly one of `onResponseEnd` and `onResponseError` follows. Before that, the
+// connection is back in the pool, or closed. No request is written twice.
+
+import { connect, type LookupFunction, type Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { errors } from 'undici';
+import { isToItself } from '../../../base/ip.ts';
+import type { Cancel, Clock } from '../../../base/ports.ts';
+import type { FairTurns, Worker } from '../fair-turns.ts';
+import { isConnectionHeader } from './call-headers.ts';
+import type { HttpBody } from './form.ts';
+import { type LastHead, ResponseReader } from './plain-response.ts';
+import type { TlsConnections } from './tls-connections.ts';
+
+/** Breaks the current request off. May be used from `onRequestStart` until the request has ended. */
+export interface RequestController {
+  abort(reason: Error): void;
+  /** A part of the answer has arrived and waits for its turn to be read. */
+  readonly hasUnread?: boolean;
+}
+
+/** What a connection reports. */
+export interface ResponseHandler {
+  onRequestStart(controller: RequestController): void;
+  onResponseStart(
+    controller: RequestController,
+    status: number,
+    headers: Readonly<Record<string, string>>,
+  ): void;
+  onResponseData(controller: RequestController, chunk: Buffer): void;
+  onResponseEnd(): void;
+  onResponseError(controller: RequestController | undefined, error: Error): void;
+}
+
+export interface WrittenRequest {
+  readonly handler: ResponseHandler;
+  readonly path: string;
+  readonly gid: string | undefined;
+  /** In latin1. */
+  readonly head: string;
+  readonly body: HttpBody;
+  readonly bodyBytes: number;
+}
+
+export interface ConnectionParts {
+  readonly clock: Clock;
+  readonly turns: FairTurns;
+  readonly lookup: LookupFunction;
+  /** Undefined: plain text. */
+  readonly tls: TlsConnections | undefined;
+  /** For `turns`. */
+  readonly target: string;
+  readonly hostname: string;
+  readonly port: number;
+  readonly connectTimeoutMs: number;
+  readonly lastHead: LastHead;
+  /** The connection stands, and has no call any more. */
+  readonly freed: (connection: PlainHttpConnection) => void;
+  /** A response has come that nobody asked for, after the call of this transaction. */
+  readonly answeredTwice: (gid: string | undefined) => void;
+  /** The connection is closed. */
+  readonly closed: (connection: PlainHttpConnection) => void;
+}
+
+const READ_BYTES = 16 * 1024;
+/** Shared by all connections: what was read is taken before the next one reads. */
+const READ_BUFFER = Buffer.allocUnsafeSlow(READ_BYTES);
+/** Smaller requests are copied together, which costs less than to write them in parts. */
+const COPIED_BYTES_MAX = 16 * 1024;
+const TCP_KEEP_ALIVE_MS = 60_000;
+/** Some servers say 408 when they close an idle connection. */
+const UNASKED_RESPONSE = /HTTP\/\d\.\d +(?!408)\d{3}/;
+const UNASKED_BYTES_MAX = 1024;
+const NO_HEADERS: Readonly<Record<string, string>> = {};
+
+export class PlainHttpConnection implements RequestController {
+  /** After this time it must not be used any more. */
+  idleUntilMs = Infinity;
+  /** Of the last request that was answered. Undefined: there was none. */
+  lastPath: string | undefined;
+
+  readonly #parts: ConnectionParts;
+  readonly #socket: Duplex;
+  readonly #reader: ResponseReader;
+  readonly #worker: Worker;
+  /** Bytes that were read before it was this connection's turn. Until then nothing more is read. */
+  #held: Buffer | undefined;
+  /** Why it broke, if its call has not been told yet, because it was not its turn. */
+  #broken: Error | undefined;
+  #cancelConnectTimeout: Cancel | undefined;
+  #request: WrittenRequest | undefined;
+  #isWritten = false;
+  #isAnswered = false;
+  #lastGid: string | undefined;
+  /** The service has ended the connection behind the bytes that are held. */
+  #hasEnded = false;
+
+  /** Connects in order to write this request. */
+  constructor(parts: ConnectionParts, first: WrittenRequest) {
+    this.#parts = parts;
+    this.#reader = new ResponseReader(parts.lastHead);
+    this.#request = first;
+    this.#worker = { target: parts.target, goOn: () => this.#goOn(), isWaiting: false };
+    this.#socket = parts.tls === undefined ? this.#dial() : this.#dialTls(parts.tls);
+    this.#socket.on('end', () => this.#ended());
+    this.#socket.on('error', (error) => this.#breakOff(error));
+    this.#socket.on('close', () => {
+      this.#breakOff(new errors.SocketError('closed'));
+      // Until its call has been told, the pool must know it.
+      if (this.#broken === undefined) parts.closed(this);
+    });
+  }
+
+  #dial(): Socket {
+    const { hostname, port, lookup, clock, connectTimeoutMs } = this.#parts;
+    const socket = connect({
+      host: hostname,
+      port,
+      lookup,
+      noDelay: true,
+      keepAlive: true,
+      keepAliveInitialDelay: TCP_KEEP_ALIVE_MS,
+      onread: { buffer: READ_BUFFER, callback: (length, buffer) => this.#read(length, buffer) },
+    });
+    socket.on('connect', () => {
+      if (isToItself(socket)) {
+        socket.resetAndDestroy();
+        this.close(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }));
+      } else this.#connected();
+    });
+    this.#cancelConnectTimeout = clock.after(connectTimeoutMs, () => {
+      // If this process was held up, the connection may stand already, and the socket says so first.
+      clock.defer(() => this.#connectTimedOut());
+    });
+    return socket;
+  }
+
+  #dialTls(tls: TlsConnections): Duplex {
+    const { hostname, port, lookup, target } = this.#parts;
+    const stream = tls.connect({ hostname, port: String(port), target }, lookup, (...[error]) => {
+      if (error === null) this.#connected();
+    });
+    stream.on('data', (bytes: Buffer) => {
+      if (!this.#read(bytes.length, bytes)) stream.pause();
+    });
+    stream.on('unasked', (bytes: Buffer) => this.#noteUnasked(bytes));
+    return stream;
+  }
+
+  /** Of the last response. */
+  get status(): number {
+    return this.#reader.status;
+  }
+
+  /** Its request was written behind an earlier one, whose second response could be taken for the answer. */
+  get isReused(): boolean {
+    return this.#isWritten && this.lastPath !== undefined;
+  }
+
+  /** How long it may wait for its next request. */
+  get keepAliveMs(): number {
+    return this.#reader.keepAliveMs;
+  }
+
+  get isClosed(): boolean {
+    return this.#socket.destroyed;
+  }
+
+  /** When something is reported to a call, it may end its request at once. */
+  get #isBusy(): boolean {
+    return this.#request !== undefined;
+  }
+
+  /** Only for a connection that stands and has no call. */
+  send(request: WrittenRequest): void {
+    this.#request = request;
+    this.#isWritten = false;
+    this.#isAnswered = false;
+    request.handler.onRequestStart(this);
+    if (!this.#isBusy) return;
+    this.#isWritten = true;
+    this.#reader.reset();
+    this.#write(request);
+  }
+
+  abort(reason: Error): void {
+    const request = this.#request;
+    if (this.#isWritten) {
+      this.close(reason);
+    } else if (request !== undefined) {
+      this.#request = undefined;
+      this.#parts.freed(this);
+      request.handler.onResponseError(this, reason);
+    }
+  }
+
+  /** Its call, if it has one, ends with this error. */
+  close(error: Error): void {
+    this.#cancelConnectTimeout?.();
+    this.#cancelConnectTimeout = undefined;
+    this.#socket.destroy();
+    const request = this.#request;
+    this.#request = undefined;
+    request?.handler.onResponseError(this, error);
+  }
+
+  #connected(): void {
+    this.#cancelConnectTimeout?.();
+    this.#cancelConnectTimeout = undefined;
+    if (this.#request !== undefined) this.send(this.#request);
+  }
+
+  get hasUnread(): boolean {
+    return this.#held !== undefined;
+  }
+
+  #connectTimedOut(): void {
+    // It stands, or is closed.
+    if (this.#cancelConnectTimeout === undefined) return;
+    const { hostname, port, connectTimeoutMs } = this.#parts;
+    const attempted = `attempted address: ${hostname}:${port}, timeout: ${connectTimeoutMs}ms`;
+    this.close(new errors.ConnectTimeoutError(`Connect Timeout Error (${attempted})`));
+  }
+
+  #write({ head, body, bodyBytes }: WrittenRequest): void {
+    const socket = this.#socket;
+    if (body === null || bodyBytes === 0) {
+      socket.write(head, 'latin1');
+      return;
+    }
+    const parts = body instanceof Uint8Array ? [body] : body;
+    // The thread for TLS sends or refuses a request as a whole.
+    if (head.length + bodyBytes > COPIED_BYTES_MAX && this.#parts.tls === undefined) {
+      socket.cork();
+      socket.write(head, 'latin1');
+      for (const part of parts) socket.write(part);
+      socket.uncork();
+      return;
+    }
+    const bytes = Buffer.allocUnsafe(head.length + bodyBytes);
+    let at = bytes.write(head, 'latin1');
+    for (const part of parts) {
+      bytes.set(part, at);
+      at += part.length;
+    }
+    socket.write(bytes);
+  }
+
+  /** False: nothing more is to be read for now. */
+  #read(length: number, buffer: Uint8Array): boolean {
+    // They must not wait for their turn: by then there may be a request, and they would be its answer.
+    if (!this.#isWritten) {
+      this.close(new errors.SocketError('bytes that nobody asked for'));
+      this.#noteUnasked(Buffer.from(buffer.buffer, buffer.byteOffset, length));
+      return false;
+    }
+    if (this.#parts.turns.mayGoOn(this.#worker)) {
+      this.#take(buffer as Buffer, length);
+      return true;
+    }
+    this.#held = Buffer.from(buffer.subarray(0, length));
+    return false;
+  }
+
+  #noteUnasked(bytes: Buffer): void {
+    if (isResponse(bytes) && this.lastPath !== undefined) this.#parts.answeredTwice(this.#lastGid);
+  }
+
+  /** If a service dies, a thousand calls may end at the same moment. They take turns like all others. */
+  #breakOff(error: Error): void {
+    if (this.#broken !== undefined) return;
+    if (!this.#isBusy || this.#parts.turns.mayGoOn(this.#worker)) this.close(error);
+    else this.#broken = error;
+  }
+
+  #goOn(): void {
+    const held = this.#held;
+    this.#held = undefined;
+    const broken = this.#broken;
+    // What arrived before it broke may be a complete answer.
+    if (held !== undefined && (broken !== undefined || !this.isClosed)) {
+      this.#take(held, held.length);
+      if (this.#hasEnded) this.#ended();
+      else this.#socket.resume();
+    }
+    if (broken === undefined) return;
+    this.close(broken);
+    this.#broken = undefined;
+    if (this.#socket.closed) this.#parts.closed(this);
+  }
+
+  #take(bytes: Buffer, length: number): void {
+    const handler = this.#isWritten ? this.#request?.handler : undefined;
+    if (handler === undefined) {
+      this.close(new errors.SocketError('bytes that nobody asked for'));
+      return;
+    }
+    let data: Buffer | undefined;
+    try {
+      data = this.#reader.read(bytes, length);
+    } catch (error) {
+      const isRefused =
+        error instanceof errors.HTTPParserError || error instanceof errors.HeadersOverflowError;
+      if (!isRefused) throw error;
+      this.close(error);
+      return;
+    }
+    const { surplus } = this.#reader;
+    if (surplus !== undefined && this.isReused && isResponse(surplus)) {
+      // The first of the two may be the second answer to the call before.
+      const gid = this.#request?.gid;
+      this.close(new errors.SocketError('two responses to one request'));
+      this.#parts.answeredTwice(gid);
+      return;
+    }
+    this.#report(handler, data);
+  }
+
+  #report(handler: ResponseHandler, data: Buffer | undefined): void {
+    const { status, isComplete } = this.#reader;
+    if (status !== 0 && !this.#isAnswered) {
+      this.#isAnswered = true;
+      handler.onResponseStart(this, status, this.#headers());
+    }
+    if (data !== undefined && this.#isBusy) handler.onResponseData(this, data);
+    if (isComplete && this.#isBusy) this.#complete(handler);
+  }
+
+  /** Those that callers look at. */
+  #headers(): Readonly<Record<string, string>> {
+    const { location, contentEncoding } = this.#reader;
+    if (location === undefined && contentEncoding === undefined) return NO_HEADERS;
+    return {
+      ...(location === undefined ? {} : { location }),
+      ...(contentEncoding === undefined ? {} : { 'content-encoding': contentEncoding }),
+    };
+  }
+
+  #complete(handler: ResponseHandler): void {
+    this.lastPath = this.#request?.path;
+    this.#lastGid = this.#request?.gid;
+    this.#request = undefined;
+    this.#isWritten = false;
+    // If a service answers before it has read the whole request, it may never read the rest.
+    this.idleUntilMs = Infinity;
+    const { keepsAlive, surplus } = this.#reader;
+    if (keepsAlive && this.#socket.writableLength === 0) this.#parts.freed(this);
+    else this.#socket.destroy();
+    if (surplus !== undefined) this.#noteUnasked(surplus);
+    handler.onResponseEnd();
+  }
+
+  #ended(): void {
+    if (this.#held !== undefined) {
+      this.#hasEnded = true;
+    } else if (this.#request !== undefined && this.#isWritten && this.#reader.endsWithConnection) {
+      this.#complete(this.#request.handler);
+    } else {
+      this.#breakOff(new errors.SocketError('other side closed'));
+    }
+  }
+}
+
+function isResponse(bytes: Buffer): boolean {
+  return UNASKED_RESPONSE.test(bytes.toString('latin1', 0, UNASKED_BYTES_MAX));
+}
+
+// ------------------------------------------------------------------------------------------------
+// The head of a request of HTTP/1.1, up to its empty line.
+//
+// Invariant: no part of a call can end a line or add one. If something contains a character that is not
+// allowed in a line, the call ends with an `InvalidArgumentError`, as with undici.
+
+const INVALID_IN_PATH = /[^\x21-\x7e\x80-\xff]/;
+const HEADER_NAME = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
+const INVALID_IN_VALUE = /[^\t\x20-\x7e\x80-\xff]/;
+
+export class RequestHeads {
+  /** Of the URL, with the port unless it is 80. */
+  readonly #host: string;
+  /** Most calls have the same headers, so the lines of the last ones are kept. */
+  #lastHeaders: readonly string[] | undefined;
+  #lastLines = '';
+
+  constructor(host: string) {
+    this.#host = host;
+  }
+
+  /** Every character stands for one byte. `headers`: names and values, alternating. */
+  make(
+    method: 'GET' | 'POST',
+    path: string,
+    headers: readonly string[],
+    bodyBytes: number,
+  ): string | Error {
+    if (!path.startsWith('/') || INVALID_IN_PATH.test(path)) {
+      return new errors.InvalidArgumentError('invalid request path');
+    }
+    if (headers !== this.#lastHeaders) {
+      const lines = this.#linesOf(headers);
+      if (lines instanceof Error) return lines;
+      this.#lastLines = lines;
+      this.#lastHeaders = headers;
+    }
+    const length = method === 'GET' && bodyBytes === 0 ? '' : `Content-Length: ${bodyBytes}\r\n`;
+    return `${method} ${path} HTTP/1.1\r\n${this.#lastLines}${length}\r\n`;
+  }
+
+  #linesOf(headers: readonly string[]): string | Error {
+    let lines = `Host: ${this.#host}\r\nConnection: keep-alive\r\n`;
+    for (let i = 0; i + 1 < headers.length; i += 2) {
+      const name = headers[i] ?? '';
+      const value = headers[i + 1] ?? '';
+      if (!HEADER_NAME.test(name) || isConnectionHeader(name)) {
+        return new errors.InvalidArgumentError('invalid header key');
+      }
+      if (INVALID_IN_VALUE.test(value)) {
+        return new errors.InvalidArgumentError(`invalid ${name} header`);
+      }
+      lines += `${name}: ${value}\r\n`;
+    }
+    return lines;
+  }
+}

@@ -1,0 +1,218 @@
+// The connections to one address of a service: which call uses which, and how long idle ones are kept.
+//
+// undici takes about twice the processor time, and refuses answers that dtm reads. Does not own: how many calls there are at
+// once. Its owner limits them, and every call has a connection of its own.
+//
+// Invariant: before a request is written to a connection that was used before, the event loop has looked at
+// this connection. So we notice if the service has closed it, or has sent something that nobody asked for. If
+// the service closes it later, the request is not sent again, because it may have taken effect.
+
+import { errors } from 'undici';
+import type { Cancel, Clock } from '../../../base/ports.ts';
+import type { ParticipantsConfig } from '../config.ts';
+import type { DispatchedCall, HttpConnections } from './call.ts';
+import { lengthOf } from './form.ts';
+import {
+  type ConnectionParts,
+  PlainHttpConnection,
+  RequestHeads,
+  type WrittenRequest,
+} from './plain-connection.ts';
+import type { ReusePolicy } from './reuse-policy.ts';
+import type { TlsConnections } from './tls-connections.ts';
+
+/**
+ * A connection is given up this long before the service would close it, so that no request comes too late.
+ */
+const BEFORE_CLOSE_MS = 2000;
+
+interface PoolPorts extends Pick<ConnectionParts, 'clock' | 'turns' | 'lookup'> {
+  /** Shared by all addresses of the target. */
+  readonly reuse: ReusePolicy;
+  /** For a target with https. */
+  readonly tls?: TlsConnections;
+}
+
+export class PlainHttpPool implements HttpConnections {
+  readonly #clock: Clock;
+  readonly #keepAliveMs: number;
+  readonly #reuse: ReusePolicy;
+  /** They wait for a response that nobody asked for, and are closed then. */
+  readonly #watched = new Map<PlainHttpConnection, Cancel>();
+  readonly #heads: RequestHeads;
+  readonly #parts: ConnectionParts;
+  readonly #all = new Set<PlainHttpConnection>();
+  /** In the order of their last use, the latest at the end. */
+  #idle: PlainHttpConnection[] = [];
+  /** Their responses ended since the last turn. */
+  #justFreed: PlainHttpConnection[] = [];
+  #waiting: DispatchedCall[] = [];
+  /** They wait for a connection that was just freed. Each does so once, so that later calls cannot pass it. */
+  #postponed: DispatchedCall[] = [];
+  #isTurnAwaited = false;
+  #cancelIdleTimer: Cancel | undefined;
+  #isClosed = false;
+  #allClosed: (() => void) | undefined;
+
+  constructor(origin: string, ports: PoolPorts, config: ParticipantsConfig) {
+    const { host, hostname, port, protocol } = new URL(origin);
+    const isSecure = protocol === 'https:';
+    if (isSecure && ports.tls === undefined) throw new Error(`${origin} needs TLS`);
+    const usualPort = isSecure ? 443 : 80;
+    this.#reuse = ports.reuse;
+    this.#clock = ports.clock;
+    this.#keepAliveMs = config.keepAliveMs;
+    this.#heads = new RequestHeads(host);
+    this.#parts = {
+      ...ports,
+      tls: isSecure ? ports.tls : undefined,
+      target: origin,
+      hostname: hostname.replace(/^\[(.*)\]$/, '$1'),
+      port: port === '' ? usualPort : Number(port),
+      connectTimeoutMs: config.connectTimeoutMs,
+      lastHead: { known: undefined },
+      freed: (connection) => this.#freed(connection),
+      answeredTwice: (gid) => this.#answeredTwice(gid),
+      closed: (connection) => this.#forget(connection),
+    };
+  }
+
+  dispatch(call: DispatchedCall): void {
+    this.#waiting.push(call);
+    this.#awaitTurn();
+  }
+
+  async close(why?: string): Promise<void> {
+    this.#isClosed = true;
+    this.#cancelIdleTimer?.();
+    for (const call of [...this.#postponed.splice(0), ...this.#waiting.splice(0)])
+      call.onResponseError(undefined, destroyed(why));
+    const done = new Promise<void>((resolve) => {
+      this.#allClosed = resolve;
+    });
+    for (const connection of this.#all) connection.close(destroyed(why));
+    if (this.#all.size > 0) await done;
+  }
+
+  #awaitTurn(): void {
+    if (this.#isTurnAwaited) return;
+    this.#isTurnAwaited = true;
+    this.#clock.defer(() => this.#turn());
+  }
+
+  #turn(): void {
+    this.#isTurnAwaited = false;
+    const nowMs = this.#clock.monotonicMs();
+    const calls = this.#waiting;
+    const justFreed = this.#justFreed;
+    this.#waiting = [];
+    this.#justFreed = [];
+    const postponed = this.#postponed;
+    this.#postponed = [];
+    for (const call of postponed) this.#send(call, this.#takeIdle(nowMs));
+    let soonIdleCount = justFreed.length;
+    for (const call of calls) {
+      const connection = this.#takeIdle(nowMs);
+      if (connection === undefined && soonIdleCount > 0) {
+        soonIdleCount -= 1;
+        this.#postponed.push(call);
+        this.#awaitTurn();
+      } else {
+        this.#send(call, connection);
+      }
+    }
+    for (const connection of justFreed) this.#keep(connection, nowMs);
+  }
+
+  #send(call: DispatchedCall, idle: PlainHttpConnection | undefined): void {
+    const request = this.#isClosed ? destroyed() : this.#requestOf(call);
+    if (request instanceof Error) {
+      if (idle !== undefined) this.#idle.push(idle);
+      call.onResponseError(undefined, request);
+    } else if (idle === undefined) {
+      this.#all.add(new PlainHttpConnection(this.#parts, request));
+    } else {
+      idle.send(request);
+    }
+  }
+
+  #requestOf(call: DispatchedCall): WrittenRequest | Error {
+    const { method, path, headers, body } = call;
+    const bodyBytes = lengthOf(body);
+    const head = this.#heads.make(method, path, headers, bodyBytes);
+    return head instanceof Error
+      ? head
+      : { handler: call, path, gid: call.gid, head, body, bodyBytes };
+  }
+
+  #takeIdle(nowMs: number): PlainHttpConnection | undefined {
+    for (;;) {
+      const connection = this.#idle.pop();
+      if (connection === undefined) return undefined;
+      if (connection.isClosed) continue;
+      if (connection.idleUntilMs > nowMs && !this.#reuse.isDistrusted(nowMs)) return connection;
+      connection.close(idleTooLong());
+    }
+  }
+
+  #freed(connection: PlainHttpConnection): void {
+    this.#justFreed.push(connection);
+    this.#awaitTurn();
+  }
+
+  #answeredTwice(gid: string | undefined): void {
+    this.#reuse.answeredTwice(gid, this.#clock.monotonicMs());
+    const error = new errors.SocketError('the service has answered another call twice');
+    for (const connection of [...this.#all]) if (connection.isReused) connection.close(error);
+  }
+
+  #keep(connection: PlainHttpConnection, nowMs: number): void {
+    const idleMs = Math.min(this.#keepAliveMs, connection.keepAliveMs - BEFORE_CLOSE_MS);
+    if (idleMs <= 0 || this.#reuse.isDistrusted(nowMs)) connection.close(idleTooLong());
+    if (connection.isClosed) return;
+    const { lastPath, status } = connection;
+    const watchMs = lastPath === undefined ? 0 : this.#reuse.watchMsAfter(lastPath, status, nowMs);
+    if (watchMs > 0) {
+      const cancel = this.#clock.after(watchMs, () => connection.close(idleTooLong()));
+      this.#watched.set(connection, cancel);
+    } else {
+      // Where no request was written to it, the service counts from the one before.
+      connection.idleUntilMs = Math.min(connection.idleUntilMs, nowMs + idleMs);
+      this.#idle.push(connection);
+      this.#awaitIdleEnd(nowMs);
+    }
+  }
+
+  /** One timer for all: it runs when the first of them may have been idle for too long. */
+  #awaitIdleEnd(nowMs: number): void {
+    if (this.#cancelIdleTimer !== undefined || this.#idle.length === 0) return;
+    const firstMs = this.#idle.reduce((first, one) => Math.min(first, one.idleUntilMs), Infinity);
+    this.#cancelIdleTimer = this.#clock.after(firstMs - nowMs, () => {
+      this.#cancelIdleTimer = undefined;
+      const endMs = this.#clock.monotonicMs();
+      const kept = this.#idle.filter((one) => !one.isClosed && one.idleUntilMs > endMs);
+      for (const one of this.#idle) {
+        if (one.idleUntilMs <= endMs) one.close(idleTooLong());
+      }
+      this.#idle = kept;
+      this.#awaitIdleEnd(endMs);
+    });
+  }
+
+  #forget(connection: PlainHttpConnection): void {
+    this.#all.delete(connection);
+    this.#watched.get(connection)?.();
+    this.#watched.delete(connection);
+    const at = this.#idle.indexOf(connection);
+    if (at !== -1) this.#idle.splice(at, 1);
+    if (this.#all.size === 0) this.#allClosed?.();
+  }
+}
+
+function destroyed(why = 'The client is destroyed'): Error {
+  return new errors.ClientDestroyedError(why);
+}
+
+function idleTooLong(): Error {
+  return new errors.InformationalError('idle for too long');
+}

@@ -1,0 +1,173 @@
+// One HTTP request on its way to a connection, where there is a choice of addresses or they are not known yet.
+//
+// If an address refuses, the next is tried at once. If it is silent, the next is tried beside it.
+//
+// Invariant: the request is written at most once. Every connection asks right before it writes, and only the first that asks may.
+// From then on the call hears all that becomes of that one, and no other address is tried.
+
+import { errors } from 'undici';
+import type { Clock } from '../../../base/ports.ts';
+import type { Deadline, Deadlines } from '../deadlines.ts';
+import { choose, type Endpoint, PATIENCE_MS } from '../discovery/endpoint.ts';
+import type { Endpoints } from '../discovery/endpoints.ts';
+import { type DispatchedCall, GIVEN_UP, isOurs, type Route, type RoutedCall } from './call.ts';
+
+export interface SearchOwner {
+  readonly clock: Clock;
+  readonly endpoints: Endpoints;
+  readonly deadlines: Deadlines;
+  readonly connectTimeoutMs: number;
+  readonly routeTo: (endpoint: Endpoint) => Route;
+  /** They are told to go on when the look-up has settled. */
+  readonly waiting: Set<HttpSearch>;
+  closedWith: Error | undefined;
+}
+
+/** Connections that are being made for one request (P8). */
+const AT_ONCE_MAX = 3;
+/** Of addresses that were unreachable before. A service that is down must not cost a connection to each for every call. */
+const HOPELESS_MAX = 3;
+
+export class HttpSearch {
+  readonly #call: RoutedCall;
+  readonly #owner: SearchOwner;
+  readonly #tried: Endpoint[] = [];
+  #runningCount = 0;
+  #hopelessCount = 0;
+  #hasLookedUp = false;
+  #isOver = false;
+  #error: Error | undefined;
+  #deadline: Deadline | undefined;
+
+  constructor(call: RoutedCall, owner: SearchOwner) {
+    this.#call = call;
+    this.#owner = owner;
+  }
+
+  begin(): void {
+    const { endpoints, waiting, deadlines, connectTimeoutMs, closedWith } = this.#owner;
+    if (!endpoints.isAwaited || closedWith !== undefined) {
+      this.goOn();
+      return;
+    }
+    this.#hasLookedUp = true;
+    waiting.add(this);
+    this.#deadline = deadlines.add(connectTimeoutMs, () => {
+      const text = `Connect Timeout Error (no address was found within ${connectTimeoutMs}ms)`;
+      this.#fail(this.#error ?? new errors.ConnectTimeoutError(text));
+    });
+  }
+
+  beginAfter(unreachable: Endpoint, error: Error): void {
+    this.#tried.push(unreachable);
+    this.#error = error;
+    this.goOn();
+  }
+
+  goOn(): void {
+    const { endpoints, closedWith } = this.#owner;
+    this.#stopWaiting();
+    const isWanted = closedWith === undefined && !this.#call.isSettled;
+    if ((isWanted && this.#tryNext()) || this.#runningCount > 0) return;
+    if (isWanted && !this.#hasLookedUp) {
+      // The service may have moved.
+      this.#hasLookedUp = true;
+      endpoints.refreshIfDue();
+      this.begin();
+    } else {
+      const otherwise = endpoints.list.length === 0 ? endpoints.error : GIVEN_UP;
+      this.#fail(closedWith ?? this.#error ?? otherwise);
+    }
+  }
+
+  #tryNext(): boolean {
+    const { clock, endpoints, deadlines, routeTo } = this.#owner;
+    if (this.#runningCount >= AT_ONCE_MAX) return false;
+    const hasHope = this.#hopelessCount < HOPELESS_MAX;
+    const untried = endpoints.list.filter(
+      (one) => !this.#tried.includes(one) && (hasHope || one.health !== 'unreachable'),
+    );
+    const endpoint = choose(
+      this.#hopelessCount === 0 ? untried : afterProbe(untried),
+      clock.monotonicMs(),
+    );
+    if (endpoint === undefined) return false;
+    if (endpoint.health === 'unreachable') this.#hopelessCount += 1;
+    this.#tried.push(endpoint);
+    this.#runningCount += 1;
+    if (untried.length > 1) this.#deadline = deadlines.add(PATIENCE_MS, () => this.goOn());
+    const route = routeTo(endpoint);
+    route.dispatch(this.#attemptAt(route));
+    return true;
+  }
+
+  #attemptAt(route: Route): DispatchedCall {
+    const call = this.#call;
+    let isChosen = false;
+    return {
+      gid: call.gid,
+      path: call.path,
+      method: call.method,
+      headers: call.headers,
+      body: call.body,
+      onRequestStart: (controller) => {
+        if (this.#isOver) {
+          controller.abort(GIVEN_UP);
+          return;
+        }
+        isChosen = true;
+        this.#isOver = true;
+        this.#stopWaiting();
+        call.route = route;
+        call.onRequestStart(controller);
+      },
+      onResponseStart: (controller, status, headers) =>
+        call.onResponseStart(controller, status, headers),
+      onResponseData: (controller, chunk) => call.onResponseData(controller, chunk),
+      onResponseEnd: () => call.onResponseEnd(),
+      onResponseError: (controller, error) => {
+        if (isChosen) call.onResponseError(controller, error);
+        else this.#notWritten(route, error);
+      },
+    };
+  }
+
+  #notWritten(route: Route, error: Error): void {
+    this.#runningCount -= 1;
+    route.ended(isOurs(error) ? undefined : 'unreachable');
+    if (this.#isOver) return;
+    if (this.#error === undefined || progressOf(error) >= progressOf(this.#error))
+      this.#error = error;
+    if (isOurs(error)) this.#fail(error);
+    else this.goOn();
+  }
+
+  #fail(error: Error): void {
+    this.#isOver = true;
+    this.#stopWaiting();
+    this.#call.onResponseError(undefined, error);
+  }
+
+  #stopWaiting(): void {
+    if (this.#hasLookedUp) this.#owner.waiting.delete(this);
+    if (this.#deadline !== undefined) this.#owner.deadlines.remove(this.#deadline);
+    this.#deadline = undefined;
+  }
+}
+
+/**
+ * Those for a call that has tried an unreachable address already. If it went by rank, rare calls would use up their tries on the same
+ * few of the first priority, and never come to one that works.
+ */
+function afterProbe(untried: readonly Endpoint[]): readonly Endpoint[] {
+  const hopeful = untried.filter(({ health }) => health !== 'unreachable');
+  if (hopeful.length > 0) return hopeful;
+  const oldestMs = Math.min(...untried.map(({ triedAtMs }) => triedAtMs));
+  return untried.filter(({ triedAtMs }) => triedAtMs === oldestMs);
+}
+
+/** How far a connection came. That nobody listens on IPv6 must not hide a bad certificate on IPv4. */
+function progressOf({ message }: Error): number {
+  if (/ENETUNREACH|EADDRNOTAVAIL|EAFNOSUPPORT/.test(message)) return 0;
+  return /ECONNREFUSED|EHOSTUNREACH/.test(message) ? 1 : 2;
+}

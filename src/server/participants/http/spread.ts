@@ -1,0 +1,140 @@
+// The connections of one HTTP target: a pool for each of its addresses, and calls are spread over them.
+//
+// Does not own: which addresses there are (endpoints.ts), and the way of one call to the next address (search.ts).
+// Invariant: a pool is made for the name, so Host and the certificate are those of the name. Only its look-up is pinned.
+
+import { isIP, type LookupFunction } from 'node:net';
+import { errors } from 'undici';
+import type { ParticipantsConfig } from '../config.ts';
+import type { Deadlines } from '../deadlines.ts';
+import type { Endpoint, Verdict } from '../discovery/endpoint.ts';
+import { type EndpointPorts, Endpoints } from '../discovery/endpoints.ts';
+import { PLACES_MAX } from '../discovery/places.ts';
+import type { DispatchedCall, HttpConnections, Route, RoutedCall, Routes } from './call.ts';
+import { HttpSearch, type SearchOwner } from './search.ts';
+
+interface SpreadParts {
+  readonly ports: EndpointPorts;
+  readonly config: ParticipantsConfig;
+  readonly deadlines: Deadlines;
+  readonly pool: (origin: string, lookup: LookupFunction) => HttpConnections;
+}
+
+export class HttpSpread implements Routes {
+  readonly endpoints: Endpoints;
+  readonly #parts: SpreadParts;
+  readonly #routes = new Map<Endpoint, PooledRoute>();
+  readonly #searches: SearchOwner;
+
+  constructor(origin: string, parts: SpreadParts) {
+    const { ports, config, deadlines } = parts;
+    this.#parts = parts;
+    this.endpoints = new Endpoints(origin, ports, {
+      addressRefreshMs: config.addressRefreshMs,
+      countMax: PLACES_MAX,
+      settled: () => this.#wake(),
+      dropped: (endpoint) => this.#routes.get(endpoint)?.drop(),
+    });
+    this.#searches = {
+      clock: ports.clock,
+      endpoints: this.endpoints,
+      deadlines,
+      connectTimeoutMs: config.connectTimeoutMs,
+      routeTo: (endpoint) => this.#routeTo(endpoint),
+      waiting: new Set(),
+      closedWith: undefined,
+    };
+  }
+
+  dispatch(call: RoutedCall): void {
+    const { endpoints } = this;
+    endpoints.refreshIfDue();
+    const only = endpoints.list.length === 1 ? endpoints.list[0] : undefined;
+    if (only === undefined || endpoints.isAwaited || this.#searches.closedWith !== undefined) {
+      new HttpSearch(call, this.#searches).begin();
+      return;
+    }
+    const route = this.#routeTo(only);
+    call.route = route;
+    route.dispatch(call);
+  }
+
+  tryElsewhere(call: RoutedCall, { endpoint }: Route, error: Error): void {
+    new HttpSearch(call, this.#searches).beginAfter(endpoint, error);
+  }
+
+  async close(why?: string): Promise<void> {
+    this.#searches.closedWith = new errors.ClientDestroyedError(why);
+    this.endpoints.stopWaiting();
+    this.#wake();
+    await Promise.all([...this.#routes.values()].map(({ pool }) => pool.close(why)));
+  }
+
+  #wake(): void {
+    for (const search of [...this.#searches.waiting]) search.goOn();
+  }
+
+  #routeTo(endpoint: Endpoint): PooledRoute {
+    return this.#routes.get(endpoint) ?? this.#open(endpoint);
+  }
+
+  #open(endpoint: Endpoint): PooledRoute {
+    const { clock } = this.#parts.ports;
+    const { address } = endpoint.place;
+    const family = isIP(address);
+    const pool = this.#parts.pool(endpoint.url.origin, (_name, options, done) => {
+      // A socket does not expect the answer at once.
+      clock.defer(() => {
+        const refusal = this.endpoints.refusal(endpoint);
+        if (refusal !== undefined) done(new Error(refusal), '');
+        else if (options.all === true) done(null, [{ address, family }]);
+        else done(null, address, family);
+      });
+    });
+    const route = new PooledRoute(endpoint, this.endpoints, pool, () => {
+      this.#routes.delete(endpoint);
+      // Not from inside one of its own reports.
+      clock.defer(() => void pool.close());
+    });
+    this.#routes.set(endpoint, route);
+    return route;
+  }
+}
+
+class PooledRoute implements Route {
+  readonly endpoint: Endpoint;
+  readonly pool: HttpConnections;
+  readonly #endpoints: Endpoints;
+  readonly #drained: () => void;
+  #callCount = 0;
+  #isDropped = false;
+
+  constructor(
+    endpoint: Endpoint,
+    endpoints: Endpoints,
+    pool: HttpConnections,
+    drained: () => void,
+  ) {
+    this.endpoint = endpoint;
+    this.#endpoints = endpoints;
+    this.pool = pool;
+    this.#drained = drained;
+  }
+
+  dispatch(call: DispatchedCall): void {
+    this.#callCount += 1;
+    this.pool.dispatch(call);
+  }
+
+  ended(verdict: Verdict | undefined): void {
+    this.#callCount -= 1;
+    if (verdict !== undefined) this.#endpoints.report(this.endpoint, verdict);
+    if (this.#isDropped) this.drop();
+  }
+
+  /** Calls that run go on. */
+  drop(): void {
+    this.#isDropped = true;
+    if (this.#callCount === 0) this.#drained();
+  }
+}

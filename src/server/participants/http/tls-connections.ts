@@ -1,0 +1,337 @@
+// Connections to services with TLS. Their encryption is done in other threads (tls-thread.ts says why), and here each of them
+// is a stream of plain bytes.
+//
+// Does not own: which thread serves which target (tls-threads.ts). Invariant: `connect` reports once, and a connection that it
+// has handed over ends with an error if its thread does.
+
+import { isIP, type LookupFunction, type Socket } from 'node:net';
+import { Duplex } from 'node:stream';
+import { type buildConnector, errors } from 'undici';
+import { asError } from '../../../base/errors.ts';
+import type { Cancel } from '../../../base/ports.ts';
+import { NOT_SENT } from '../../../engine/targets/index.ts';
+import type { Address, Credentials, ErrorText, FromThread, ToThread } from './tls-thread.ts';
+import {
+  LONG_WRITE_BYTES,
+  type ThreadParts,
+  TlsThreads,
+  UNTAKEN_BYTES_MAX,
+} from './tls-threads.ts';
+
+export interface TlsConnectionsParts extends ThreadParts {
+  readonly connectTimeoutMs: number;
+}
+
+interface TlsDestination {
+  readonly hostname: string;
+  readonly port: string;
+  /** Default: the host, unless it is an address. */
+  readonly servername?: string | null | undefined;
+  /** Whom slow handshakes are attributed to. Default: host and port. */
+  readonly target?: string;
+  /** Present: for HTTP/2, with these certificates. Then `connectTimeoutMs` is left to the caller. */
+  readonly http2?: Credentials;
+}
+
+const HTTPS_PORT = 443;
+
+export class TlsConnections {
+  readonly #parts: TlsConnectionsParts;
+  readonly #threads: TlsThreads;
+  #lastId = 0;
+
+  constructor(parts: TlsConnectionsParts) {
+    this.#parts = parts;
+    this.#threads = new TlsThreads(parts);
+  }
+
+  /** The thread dials the addresses that `lookup` gives, and never looks a name up itself. */
+  connect(
+    to: TlsDestination,
+    lookup: LookupFunction,
+    callback: buildConnector.Callback,
+  ): ThreadStream {
+    const { hostname, http2 } = to;
+    const port = to.port === '' ? HTTPS_PORT : Number(to.port);
+    const target = to.target ?? `${hostname}:${port}`;
+    this.#lastId += 1;
+    const id = this.#lastId;
+    const attempt = new Attempt(callback);
+    const thread = this.#threads.choose(target);
+    const stream = new ThreadStream(
+      id,
+      (message) => thread.tell(message),
+      attempt,
+      http2 !== undefined,
+    );
+    thread.add(id, target, stream);
+    const { clock, connectTimeoutMs } = this.#parts;
+    const timedOut = (): void => {
+      if (attempt.isOver) return;
+      const attempted = `attempted address: ${hostname}:${port}, timeout: ${connectTimeoutMs}ms`;
+      stream.destroy(
+        this.isHeldUp(target)
+          ? unsent('its handshake waited for those of other services')
+          : new errors.ConnectTimeoutError(`Connect Timeout Error (${attempted})`),
+      );
+    };
+    // If this process was held up, the connection may stand already, and the thread's message says so first.
+    if (http2 === undefined)
+      attempt.cancelTimeout = clock.after(connectTimeoutMs, () => clock.defer(timedOut));
+    addressesOf(hostname, lookup, (error, addresses) => {
+      if (error !== null) stream.destroy(error);
+      if (stream.destroyed) return;
+      const servername = to.servername ?? (isIP(hostname) === 0 ? hostname : undefined);
+      try {
+        thread.tell({
+          kind: 'open',
+          id,
+          target,
+          hostname,
+          port,
+          servername,
+          addresses,
+          ...(http2 && { http2 }),
+        });
+      } catch (cause) {
+        // The system may allow no further thread.
+        stream.destroy(asError(cause));
+      }
+    });
+    return stream;
+  }
+
+  /** A connection of the target waits, or has just waited, for the handshake of another target. */
+  isHeldUp(target: string): boolean {
+    return this.#threads.isHeldUp(target);
+  }
+
+  async close(): Promise<void> {
+    await this.#threads.close();
+  }
+}
+
+function addressesOf(
+  hostname: string,
+  lookup: LookupFunction,
+  done: (error: Error | null, addresses: readonly Address[]) => void,
+): void {
+  if (isIP(hostname) !== 0) {
+    done(null, []);
+    return;
+  }
+  lookup(hostname, { all: true }, (error, found) => {
+    done(error, Array.isArray(found) ? found : []);
+  });
+}
+
+function unsent(why: string): Error {
+  return new Error(`${NOT_SENT}: ${why}`);
+}
+
+/** Tells once whether a connection stands. */
+class Attempt {
+  cancelTimeout: Cancel | undefined;
+  #callback: buildConnector.Callback | undefined;
+
+  constructor(callback: buildConnector.Callback) {
+    this.#callback = callback;
+  }
+
+  get isOver(): boolean {
+    return this.#callback === undefined;
+  }
+
+  succeeded(stream: ThreadStream): void {
+    // Its users only need what every stream has, and the few functions of a socket below.
+    this.#end()?.(null, stream as unknown as Socket);
+  }
+
+  failed(error: Error): void {
+    this.#end()?.(error, null);
+  }
+
+  #end(): buildConnector.Callback | undefined {
+    const callback = this.#callback;
+    this.#callback = undefined;
+    this.cancelTimeout?.();
+    return callback;
+  }
+}
+
+/** Emits `unasked` with bytes that came before the request that was written. */
+export class ThreadStream extends Duplex {
+  readonly #isMultiplexed: boolean;
+  /** How many requests the thread had sent when the connection ended. */
+  #requestsSent = Infinity;
+  /** Of HTTP/2: when the first request was made that the next write contains, in nanoseconds. */
+  #requestedAt: bigint | undefined;
+  readonly #id: number;
+  readonly #tell: (message: ToThread) => void;
+  readonly #attempt: Attempt;
+  #hasEnded = false;
+  #isClosedThere = false;
+  #untakenBytes = 0;
+  #receivedBytes = 0;
+  /** Nothing was written since the last bytes arrived. So the next ones that are may begin a request. */
+  #isBetweenRequests = true;
+  #requestsWritten = 0;
+  /** Of a long write that is not confirmed yet. */
+  #unconfirmedBytes = 0;
+  /**
+   * When something was heard while a long write was not confirmed, in nanoseconds. The service may answer without reading
+   * the whole request, and the next one then waits here.
+   */
+  #answeredEarlyAt: bigint | undefined;
+  #written: (() => void) | undefined;
+
+  constructor(
+    id: number,
+    tell: (message: ToThread) => void,
+    attempt: Attempt,
+    isMultiplexed: boolean,
+  ) {
+    super({ allowHalfOpen: false, highWaterMark: LONG_WRITE_BYTES });
+    this.#id = id;
+    this.#isMultiplexed = isMultiplexed;
+    this.#tell = tell;
+    this.#attempt = attempt;
+    // Whoever has the connection listens as well. Before, it is the attempt that fails.
+    this.on('error', (error) => attempt.failed(error));
+  }
+
+  get bytesRead(): number {
+    return this.#receivedBytes;
+  }
+
+  /** Of HTTP/2: the next write contains a request. What is returned tells whether it is certain that it was never sent. */
+  beginRequest(): () => boolean {
+    this.#requestedAt ??= process.hrtime.bigint();
+    const number = this.#requestsWritten + 1;
+    return () => this.#requestsSent < number;
+  }
+
+  hear(message: FromThread): void {
+    if (this.destroyed) return;
+    switch (message.kind) {
+      case 'checked':
+        return;
+      case 'opened':
+        this.#attempt.succeeded(this);
+        return;
+      case 'read':
+        // The thread is about to find out, and will not send the request. This would be taken for its answer.
+        if (
+          !this.#isMultiplexed &&
+          (message.requestsSent !== this.#requestsWritten || this.#isRequestQueued())
+        ) {
+          const { buffer, byteOffset, length } = message.bytes;
+          this.destroy(this.#endError('bytes that nobody asked for', message.requestsSent));
+          this.emit('unasked', Buffer.from(buffer, byteOffset, length));
+          return;
+        }
+        this.#untakenBytes += message.bytes.length;
+        this.#receivedBytes += message.bytes.length;
+        this.#isBetweenRequests = true;
+        if (this.#unconfirmedBytes > 0) this.#answeredEarlyAt ??= process.hrtime.bigint();
+        this.push(message.bytes);
+        return;
+      case 'written':
+        this.#confirm();
+        return;
+      case 'ended':
+        this.#hasEnded = true;
+        if (this.#isOvertaken(message.requestsSent)) this.destroy(unsent('other side closed'));
+        else this.push(null);
+        return;
+      case 'closed':
+        this.#isClosedThere = true;
+        if (message.error?.code === 'HELD_UP') this.#requestsSent = message.requestsSent;
+        this.#confirm();
+        // What arrived before a proper end is still to be read.
+        if (message.error !== undefined)
+          this.destroy(this.#errorOf(message.error, message.requestsSent));
+        else if (!this.#hasEnded) this.destroy(new errors.SocketError('closed'));
+    }
+  }
+
+  override _read(): void {
+    if (this.#untakenBytes < UNTAKEN_BYTES_MAX / 2) return;
+    this.#tell({ kind: 'taken', id: this.#id, byteCount: this.#untakenBytes });
+    this.#untakenBytes = 0;
+  }
+
+  override _write(bytes: Uint8Array, _encoding: string, done: (error?: Error) => void): void {
+    if (!this.#isMultiplexed && this.#isBetweenRequests && this.readableLength > 0) {
+      done(new errors.SocketError('bytes that nobody asked for'));
+      return;
+    }
+    // A copy of its own, which the thread then gets: whoever wrote it may write it again to another connection.
+    const write = { kind: 'write', id: this.#id, bytes: new Uint8Array(bytes) } as const;
+    if (this.#isMultiplexed ? this.#requestedAt !== undefined : this.#isBetweenRequests) {
+      // It may have waited since then, and another node may lead by now. The thread does not send it if that was long.
+      const at = this.#requestedAt ?? this.#answeredEarlyAt ?? process.hrtime.bigint();
+      this.#requestedAt = undefined;
+      this.#answeredEarlyAt = undefined;
+      const begins = { at, receivedBytes: this.#receivedBytes };
+      this.#tell({ ...write, begins });
+      this.#requestsWritten += 1;
+    } else {
+      this.#tell(write);
+    }
+    this.#isBetweenRequests = false;
+    if (bytes.length < LONG_WRITE_BYTES) done();
+    else {
+      this.#written = done;
+      this.#unconfirmedBytes = bytes.length;
+    }
+  }
+
+  /** All that HTTP/2 writes at once is sent or refused together. */
+  override _writev(parts: { chunk: Uint8Array }[], done: (error?: Error) => void): void {
+    this._write(Buffer.concat(parts.map(({ chunk }) => chunk)), 'buffer', done);
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    if (!this.#isClosedThere) this.#tell({ kind: 'close', id: this.#id });
+    done(error);
+  }
+
+  ref(): this {
+    return this;
+  }
+
+  unref(): this {
+    return this;
+  }
+
+  /** Behind a long write: what arrives now cannot be its answer. */
+  #isRequestQueued(): boolean {
+    return this.#answeredEarlyAt !== undefined && this.writableLength > this.#unconfirmedBytes;
+  }
+
+  /** The connection had worked, and ended before the thread sent the last request. A service that never takes one is at fault. */
+  #isOvertaken(requestsSent: number): boolean {
+    return !this.#isMultiplexed && requestsSent > 0 && requestsSent < this.#requestsWritten;
+  }
+
+  #endError(why: string, requestsSent: number): Error {
+    return this.#isOvertaken(requestsSent) ? unsent(why) : new errors.SocketError(why);
+  }
+
+  #errorOf({ message, code }: ErrorText, requestsSent: number): Error {
+    // Of HTTP/2, other requests may be under way.
+    if (code === 'HELD_UP' && !(this.#isMultiplexed && this.#requestsWritten > 0))
+      return unsent(message);
+    if (this.#attempt.isOver) return this.#endError(message, requestsSent);
+    return Object.assign(new Error(message), code === undefined ? {} : { code });
+  }
+
+  #confirm(): void {
+    if (!this.#isRequestQueued()) this.#answeredEarlyAt = undefined;
+    const written = this.#written;
+    this.#written = undefined;
+    this.#unconfirmedBytes = 0;
+    written?.();
+  }
+}

@@ -1,0 +1,356 @@
+// The targets of one transport. This decides which call may be written to which target now, and which ones
+// wait.
+//
+// Owns: the limits of each target and of all together, queues, circuit breakers, and which idle target is
+// forgotten. Does not own: how a call is written, and what its answer means.
+//
+// Invariants: a call is only handed over when the target has a free connection for it. So it is written as
+// soon as the connection stands, and the dispatch lease can be checked at that moment (docs/architecture.md
+// §Consensus). When a circuit opens, the queue of its target is emptied at once. A target that is slow or
+// down delays no other target.
+//
+// Services that never answer must not use up the connections of this node. So each target may have a few calls in
+// flight at any time. More are allowed, in turn, while all targets together have fewer than `inflightTotalMax`. If there
+// is no room for a further target, or if one waits for long that has only these few, a silent target is given up: its
+// calls end without a result, and are repeated later like all such calls.
+
+import type { Cancel, Clock, Random } from '../../base/ports.ts';
+import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
+import { targetNameOf } from '../../engine/transaction/index.ts';
+import type { ParticipantsConfig } from './config.ts';
+import { FairTurns } from './fair-turns.ts';
+import { type Connections, type QueuedCall, Target } from './target.ts';
+
+/** What a request says about its target. `silent`: it is there, and did not answer in time. */
+export type Reach = 'answered' | 'silent' | 'notConnected' | 'nothing';
+
+export type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
+
+/** In flight to one target, however many there are to others. */
+const INFLIGHT_PER_TARGET_MIN = 2;
+/** A target that is silent for so long may be given up. It is dtm's usual time for a call. */
+const SILENT_MS = 3_000;
+/** Looking for one takes time, and so does it to break its calls off, because they are all made again. */
+const GIVE_UP_INTERVAL_MS = 20;
+/** Where calls wait for less, places become free quickly enough by themselves. */
+const WAIT_MS_MAX = 500;
+const GIVEN_UP = 'silent for too long';
+
+export interface TargetTableParts<T extends Connections> {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly config: ParticipantsConfig;
+  /** Calls that one target's connections take at once. */
+  readonly inflightPerTargetMax: number;
+  readonly connect: (name: string) => T;
+}
+
+export class TargetTable<T extends Connections, C extends QueuedCall> {
+  readonly #parts: TargetTableParts<T>;
+  readonly #turns: FairTurns;
+  readonly #targets = new Map<string, Target<T, C>>();
+  #queuedCount = 0;
+  #inflightCount = 0;
+  #useCount = 0;
+  /** In the order in which they get the next free places. */
+  #waitingForRoom: Target<T, C>[] = [];
+  #cancelGivingUp: Cancel | undefined;
+  #nextGivingUpMs = 0;
+  /** Nothing could be forgotten or given up for a further target; it is not tried again before. */
+  #fullUntilMs = 0;
+
+  constructor(parts: TargetTableParts<T>) {
+    this.#parts = parts;
+    this.#turns = new FairTurns(parts.clock);
+  }
+
+  /** Undefined: as many targets as are allowed are busy. */
+  find(name: string): Target<T, C> | undefined {
+    let target = this.#targets.get(name);
+    if (target === undefined) {
+      const { config, connect } = this.#parts;
+      if (this.#targets.size >= config.targetsMax && !this.#makeRoom()) {
+        return undefined;
+      }
+      const made: Target<T, C> = new Target(name, config, connect(name), () => this.#pump(made));
+      target = made;
+      this.#targets.set(name, target);
+    }
+    this.#useCount += 1;
+    target.lastUse = this.#useCount;
+    return target;
+  }
+
+  /** Why a call would be refused at once. */
+  refusal(target: Target<T, C>): NotSent | undefined {
+    const waitMs = target.circuit.waitMs(this.#parts.clock.monotonicMs());
+    if (waitMs > 0) {
+      return { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: waitMs };
+    }
+    const { config, inflightPerTargetMax } = this.#parts;
+    const full =
+      (target.inflightCount >= inflightPerTargetMax || !this.#hasRoomFor(target)) &&
+      (target.queuedCount >= config.queuePerTargetMax || this.#queuedCount >= config.queueTotalMax);
+    return full ? QUEUE_FULL : undefined;
+  }
+
+  enqueue(target: Target<T, C>, call: C): void {
+    if (target.queuedCount === 0 && target.waitsSinceMs !== undefined) {
+      target.waitsSinceMs = this.#parts.clock.monotonicMs();
+    }
+    target.enqueue(call);
+    this.#queuedCount += 1;
+    this.#pump(target);
+  }
+
+  /** The connection of a call stands. This proves that the target is there, even if its answer takes long. */
+  connected(target: Target<T, C>, call: C): void {
+    target.circuit.reached();
+    call.probe = false;
+  }
+
+  /** A call has left its connection. */
+  slotFreed(target: Target<T, C>, call: C, reach: Reach): void {
+    target.inflightCount -= 1;
+    this.#inflightCount -= 1;
+    target.isBreaking = reach !== 'answered' && reach !== 'silent';
+    const nowMs = this.#parts.clock.monotonicMs();
+    switch (reach) {
+      case 'answered':
+        target.heardAtMs = nowMs;
+        target.hasAnswered = true;
+        target.circuit.reached();
+        break;
+      case 'silent':
+        target.circuit.reached();
+        break;
+      case 'notConnected':
+        target.circuit.failedToConnect(nowMs, call.probe, this.#parts.random.next());
+        break;
+      case 'nothing':
+        if (call.probe) {
+          target.circuit.probeGivenUp(nowMs);
+        }
+        break;
+    }
+    call.probe = false;
+    if (this.#waitingForRoom.length > 0) {
+      this.#pumpWaiting();
+    }
+    if (target.queuedCount > 0) {
+      this.#pump(target);
+    }
+  }
+
+  /** Those of the target that operators know by this name. Of several spellings, the one that was used last. */
+  named(name: string): T | undefined {
+    return [...this.#targets.values()]
+      .sort((one, other) => other.lastUse - one.lastUse)
+      .find((target) => targetNameOf(target.name) === name)?.connections;
+  }
+
+  /** Those of targets that have nothing to do. */
+  idleConnections(): readonly T[] {
+    return [...this.#targets.values()]
+      .filter((target) => target.isIdle)
+      .map((target) => target.connections);
+  }
+
+  /** Those that are busy or broken. */
+  statuses(): readonly TargetStatus[] {
+    const busy: TargetStatus[] = [];
+    for (const target of this.#targets.values()) {
+      if (!target.isIdle || target.circuit.kind !== 'closed') {
+        busy.push(target.status());
+      }
+    }
+    return busy;
+  }
+
+  async close(): Promise<void> {
+    const targets = [...this.#targets.values()];
+    this.#targets.clear();
+    this.#waitingForRoom = [];
+    this.#cancelGivingUp?.();
+    for (const target of targets) {
+      this.#emptyQueue(target, { kind: 'notSent', reason: 'stopped' });
+    }
+    await Promise.all(targets.map((target) => target.connections.close()));
+  }
+
+  /**
+   * Forgets the idle target that was not used for the longest time. If most targets are busy and have never answered,
+   * one of these has to go instead: otherwise they would push out the services that work.
+   */
+  #makeRoom(): boolean {
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (nowMs < this.#fullUntilMs) {
+      return false;
+    }
+    let idle: Target<T, C> | undefined;
+    let unheardCount = 0;
+    for (const target of this.#targets.values()) {
+      if (!target.isIdle) {
+        if (!target.hasAnswered) unheardCount += 1;
+      } else if (idle === undefined || isForgottenBefore(target, idle)) {
+        idle = target;
+      }
+    }
+    const mayForget = idle?.hasAnswered === false || unheardCount <= this.#targets.size / 2;
+    if (idle === undefined || !mayForget) {
+      const hasRoom = this.#giveUpSilent(1);
+      if (!hasRoom) this.#fullUntilMs = nowMs + GIVE_UP_INTERVAL_MS;
+      return hasRoom;
+    }
+    this.#targets.delete(idle.name);
+    // Nothing is in flight there, so nobody waits for it.
+    void idle.connections.close();
+    return true;
+  }
+
+  /** Gives up one target with so many calls in flight that has been silent for long. False: there is none. */
+  #giveUpSilent(inflightMin: number): boolean {
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (nowMs < this.#nextGivingUpMs) {
+      return false;
+    }
+    this.#nextGivingUpMs = nowMs + GIVE_UP_INTERVAL_MS;
+    const untilMs = nowMs - SILENT_MS;
+    let silent: Target<T, C> | undefined;
+    for (const target of this.#targets.values()) {
+      const isSilent = target.inflightCount >= inflightMin && target.heardAtMs <= untilMs;
+      if (isSilent && (silent === undefined || isGivenUpBefore(target, silent))) {
+        silent = target;
+      }
+    }
+    if (silent === undefined) {
+      return false;
+    }
+    const givenUp = silent;
+    this.#targets.delete(givenUp.name);
+    // Whoever hears that a call has ended may make the next one, and that must not happen in here.
+    this.#parts.clock.defer(() => {
+      this.#emptyQueue(givenUp, QUEUE_FULL);
+      void givenUp.connections.close(GIVEN_UP);
+    });
+    return true;
+  }
+
+  #hasRoomFor(target: Target<T, C>): boolean {
+    return (
+      target.inflightCount < INFLIGHT_PER_TARGET_MIN ||
+      this.#inflightCount < this.#parts.config.inflightTotalMax
+    );
+  }
+
+  #waitForRoom(target: Target<T, C>): void {
+    if (target.waitsSinceMs === undefined) {
+      target.waitsSinceMs = this.#parts.clock.monotonicMs();
+      this.#waitingForRoom.push(target);
+    }
+    this.#giveUpWhileFull();
+  }
+
+  #giveUpWhileFull(): void {
+    const { clock } = this.#parts;
+    this.#cancelGivingUp ??= clock.after(GIVE_UP_INTERVAL_MS, () => {
+      // If the process was held up, answers may have arrived meanwhile. They are read before this runs.
+      clock.defer(() => {
+        this.#cancelGivingUp = undefined;
+        this.#pumpWaiting();
+        if (this.#waitingForRoom.length === 0) return;
+        if (this.#isAnyStarved()) this.#giveUpSilent(INFLIGHT_PER_TARGET_MIN + 1);
+        this.#giveUpWhileFull();
+      });
+    });
+  }
+
+  /** Whether a target waits for long that has no more calls in flight than each may have. */
+  #isAnyStarved(): boolean {
+    const sinceMs = this.#parts.clock.monotonicMs() - WAIT_MS_MAX;
+    return this.#waitingForRoom.some(
+      ({ waitsSinceMs, inflightCount, queuedCount }) =>
+        queuedCount > 0 &&
+        waitsSinceMs !== undefined &&
+        waitsSinceMs <= sinceMs &&
+        inflightCount <= INFLIGHT_PER_TARGET_MIN,
+    );
+  }
+
+  /** Each has its turn: one that still has calls goes to the end. */
+  #pumpWaiting(): void {
+    const { inflightTotalMax } = this.#parts.config;
+    for (;;) {
+      const [target] = this.#waitingForRoom;
+      const isWaiting = target !== undefined && target.queuedCount > 0;
+      if (target === undefined || (isWaiting && this.#inflightCount >= inflightTotalMax)) {
+        return;
+      }
+      this.#waitingForRoom.shift();
+      target.waitsSinceMs = undefined;
+      this.#pump(target);
+    }
+  }
+
+  #pump(target: Target<T, C>): void {
+    while (target.queuedCount > 0 && target.inflightCount < this.#parts.inflightPerTargetMax) {
+      const waitMs = target.circuit.waitMs(this.#parts.clock.monotonicMs());
+      if (waitMs > 0) {
+        this.#emptyQueue(target, { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: waitMs });
+        return;
+      }
+      if (!this.#hasRoomFor(target)) {
+        this.#waitForRoom(target);
+        return;
+      }
+      // To break off a connection costs many times as much as to read an answer.
+      if (target.isBreaking && !this.#turns.mayGoOn(target.sender)) {
+        return;
+      }
+      const call = target.dequeue();
+      if (call === undefined) {
+        return;
+      }
+      this.#queuedCount -= 1;
+      if (call.isSettled) {
+        continue;
+      }
+      if (call.mayWrite()) {
+        call.probe = target.circuit.sending();
+        if (target.inflightCount === 0) {
+          target.heardAtMs = this.#parts.clock.monotonicMs();
+        }
+        target.inflightCount += 1;
+        this.#inflightCount += 1;
+        call.dispatch();
+      } else {
+        call.refuseWrite();
+      }
+    }
+  }
+
+  #emptyQueue(target: Target<T, C>, outcome: NotSent): void {
+    for (let call = target.dequeue(); call !== undefined; call = target.dequeue()) {
+      this.#queuedCount -= 1;
+      call.refuse(outcome);
+    }
+  }
+}
+
+/** Of two idle targets: one that never answered goes first, then the one that was used less recently. */
+function isForgottenBefore(
+  one: Target<Connections, QueuedCall>,
+  other: Target<Connections, QueuedCall>,
+): boolean {
+  return one.hasAnswered === other.hasAnswered ? one.lastUse < other.lastUse : !one.hasAnswered;
+}
+
+/** Of two silent targets: one that never answered goes first, then the one that has been silent for longer. */
+function isGivenUpBefore(
+  one: Target<Connections, QueuedCall>,
+  other: Target<Connections, QueuedCall>,
+): boolean {
+  return one.hasAnswered === other.hasAnswered ? one.heardAtMs < other.heardAtMs : !one.hasAnswered;
+}
+
+export const QUEUE_FULL: NotSent = { kind: 'notSent', reason: 'queueFull' };

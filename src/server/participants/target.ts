@@ -1,0 +1,186 @@
+// One target: its queue, its circuit breaker and its connections. A target is a scheme, host and port, or an
+// address of gRPC.
+//
+// Does not own: what is sent over the connections, and when a call is taken from the queue (target-table.ts).
+// Targets share nothing except for the limit of all queues together.
+
+import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
+import type { ParticipantsConfig } from './config.ts';
+import type { Worker } from './fair-turns.ts';
+
+/** A call as its target sees it. */
+export interface QueuedCall {
+  readonly isSettled: boolean;
+  /** True for the one call that a half-open circuit lets through. */
+  probe: boolean;
+  mayWrite(): boolean;
+  /** The call gets a connection. Later, exactly one `slotFreed` follows. */
+  dispatch(): void;
+  /** `mayWrite` has returned false. */
+  refuseWrite(): void;
+  /** The call left the queue without being dispatched. */
+  refuse(outcome: Extract<CallOutcome, { kind: 'notSent' }>): void;
+}
+
+export interface Connections {
+  /** Closes idle connections at once and breaks busy ones, whose calls are told `why`. */
+  close(why?: string): Promise<void>;
+}
+
+export class Target<T extends Connections, C extends QueuedCall> {
+  readonly name: string;
+  readonly circuit: Circuit;
+  readonly connections: T;
+  /** Takes calls from the queue when its turn comes. */
+  readonly sender: Worker;
+  inflightCount = 0;
+  /** The last call ended without an answer. So its calls are started only a few at a time. */
+  isBreaking = false;
+  /** Grows with every call over all targets: the smallest is the least recently used. */
+  lastUse = 0;
+  /** When it last answered, or when its first call after a pause was sent. */
+  heardAtMs = 0;
+  hasAnswered = false;
+  /** Its next call waits until another one ends anywhere. */
+  waitsSinceMs: number | undefined;
+  #queue: C[] = [];
+  #head = 0;
+
+  constructor(name: string, limits: CircuitLimits, connections: T, send: () => void) {
+    this.name = name;
+    this.circuit = new Circuit(limits);
+    this.connections = connections;
+    this.sender = { target: name, goOn: send, isWaiting: false };
+  }
+
+  get queuedCount(): number {
+    return this.#queue.length - this.#head;
+  }
+
+  get isIdle(): boolean {
+    return this.inflightCount === 0 && this.queuedCount === 0;
+  }
+
+  enqueue(call: C): void {
+    this.#queue.push(call);
+  }
+
+  dequeue(): C | undefined {
+    const call = this.#queue[this.#head];
+    if (call === undefined) {
+      return undefined;
+    }
+    this.#head += 1;
+    if (this.#head === this.#queue.length || this.#head === 1024) {
+      this.#queue = this.#queue.slice(this.#head);
+      this.#head = 0;
+    }
+    return call;
+  }
+
+  status(): TargetStatus {
+    return {
+      target: this.name,
+      inflight: this.inflightCount,
+      queued: this.queuedCount,
+      circuit: this.circuit.kind,
+      retryAtMs: this.circuit.retryAtMs,
+    };
+  }
+}
+
+// ------------------------------------------------------------------------------------------------
+// The circuit breaker of one target. After several failures to connect in a row, nothing is sent for a while.
+// Then one call tries. The pause doubles up to a limit and has a random part, so that not everybody calls at
+// once when the service is back.
+//
+// Only failures to connect count. If a service answers, it can be reached, and its bad answers have pauses of
+// their own. Pure: time and randomness are passed in.
+
+type CircuitLimits = Pick<
+  ParticipantsConfig,
+  'circuitFailuresMax' | 'circuitDelayMsMin' | 'circuitDelayMsMax'
+>;
+
+type State =
+  | { readonly kind: 'closed'; readonly failureCount: number }
+  | { readonly kind: 'open'; readonly openCount: number; readonly retryAtMs: number }
+  | { readonly kind: 'halfOpen'; readonly openCount: number };
+
+export class Circuit {
+  readonly #limits: CircuitLimits;
+  #state: State = { kind: 'closed', failureCount: 0 };
+
+  constructor(limits: CircuitLimits) {
+    this.#limits = limits;
+  }
+
+  get kind(): 'closed' | 'open' | 'halfOpen' {
+    return this.#state.kind;
+  }
+
+  get retryAtMs(): number | undefined {
+    return this.#state.kind === 'open' ? this.#state.retryAtMs : undefined;
+  }
+
+  /** 0: a call may be sent now; otherwise how long to wait. Changes nothing. */
+  waitMs(nowMs: number): number {
+    switch (this.#state.kind) {
+      case 'closed':
+        return 0;
+      case 'open':
+        return Math.max(0, this.#state.retryAtMs - nowMs);
+      case 'halfOpen':
+        return this.#limits.circuitDelayMsMin;
+    }
+  }
+
+  /** A call is being sent. True: it is the probe. */
+  sending(): boolean {
+    if (this.#state.kind !== 'open') {
+      return false;
+    }
+    this.#state = { kind: 'halfOpen', openCount: this.#state.openCount };
+    return true;
+  }
+
+  /** The probe was given up before anything was learnt from it. */
+  probeGivenUp(nowMs: number): void {
+    if (this.#state.kind === 'halfOpen') {
+      this.#state = { kind: 'open', openCount: this.#state.openCount, retryAtMs: nowMs };
+    }
+  }
+
+  reached(): void {
+    if (this.#state.kind !== 'closed' || this.#state.failureCount > 0) {
+      this.#state = { kind: 'closed', failureCount: 0 };
+    }
+  }
+
+  /** True: this failure opened the circuit. `random` is uniform in [0, 1). */
+  failedToConnect(nowMs: number, probe: boolean, random: number): boolean {
+    const state = this.#state;
+    if (state.kind === 'closed') {
+      const failureCount = state.failureCount + 1;
+      if (failureCount < this.#limits.circuitFailuresMax) {
+        this.#state = { kind: 'closed', failureCount };
+        return false;
+      }
+      this.#open(1, nowMs, random);
+      return true;
+    }
+    if (state.kind === 'halfOpen' && probe) {
+      this.#open(state.openCount + 1, nowMs, random);
+      return true;
+    }
+    // The call was made before the circuit opened, so this says nothing new.
+    return false;
+  }
+
+  #open(openCount: number, nowMs: number, random: number): void {
+    const { circuitDelayMsMin, circuitDelayMsMax } = this.#limits;
+    const doubled = circuitDelayMsMin * 2 ** Math.min(openCount - 1, 30);
+    const delayMs = Math.min(circuitDelayMsMax, doubled) * (0.5 + random / 2);
+    this.#state = { kind: 'open', openCount, retryAtMs: nowMs + delayMs };
+  }
+}

@@ -1,0 +1,23 @@
+// Debug lines for the connections between nodes.
+
+import type { Logger } from '../../base/ports.ts';
+import type { PeerObserver } from './peer.ts';
+
+export function toldPeers(inner: PeerObserver, logger: Required<Logger>): PeerObserver {
+  return {
+    ...inner,
+    connected: (peer, lane) => {
+      inner.connected(peer, lane);
+      logger.debug({ peer, lane }, 'a connection to another node is open');
+    },
+    disconnected: (peer, lane) => {
+      inner.disconnected(peer, lane);
+      logger.debug({ peer, lane }, 'a connection to another node has ended');
+    },
+    dropped: (peer, lane) => {
+      inner.dropped(peer, lane);
+      if (logger.isDebugging())
+        logger.debug({ peer, lane }, 'a message found no connection or a full queue');
+    },
+  };
+}

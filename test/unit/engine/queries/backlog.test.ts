@@ -1,0 +1,104 @@
+import { describe, expect, it } from 'vitest';
+import {
+  type BacklogGroup,
+  type BacklogSource,
+  countUnfinished,
+  findTrouble,
+} from '../../../../src/engine/queries/backlog.ts';
+import { bareInput, DEFAULTS, Replica, result, sagaInput } from '../machine/fixtures.ts';
+
+/** One in each millisecond. */
+function withSagas(count: number): Replica {
+  const replica = new Replica();
+  for (let at = 0; at < count; at += 1) {
+    replica.submit(sagaInput(`ä${at}`, 1));
+    replica.nowMs += 1;
+  }
+  return replica;
+}
+
+function sourceOf({ state, nowMs }: Replica, isHeld = false): BacklogSource {
+  return {
+    reader: () => ({
+      get: async (key) => state.get(key),
+      range: async (range) =>
+        state
+          .keys(range)
+          .slice(0, range.limit)
+          .map((key) => [key, state.get(key)!]),
+    }),
+    clock: { monotonicMs: () => 0, after: () => expect.unreachable() },
+    circumstances: () => ({
+      nowMs,
+      isQuarantined: false,
+      holdOf: () => undefined,
+      isHeld: () => isHeld,
+    }),
+  };
+}
+
+const shown = (groups: readonly BacklogGroup[]) =>
+  groups
+    .filter(({ count }) => count > 0)
+    .map(({ labels, count, oldestAgeMs }) => [...Object.values(labels), count, oldestAgeMs]);
+
+describe('the backlog', () => {
+  it('has every unfinished transaction once, over several pages', async () => {
+    const replica = withSagas(1_010);
+    replica.advance('ä0', 'submitted', [result(1, 'success')], { to: 'succeed' });
+    expect(shown(await countUnfinished(sourceOf(replica)))).toEqual([
+      ['saga', 'submitted', 1_009, 1_009],
+    ]);
+    expect(shown((await findTrouble(sourceOf(replica, true))).stuck)).toEqual([
+      ['submitted', 'not_called', 1_009, 1_009],
+    ]);
+  });
+
+  it('tells a service that fails from one that is still at work', async () => {
+    const replica = withSagas(3);
+    replica.advance('ä0', 'submitted', [result(1, 'unknown')]);
+    replica.advance('ä1', 'submitted', [result(1, 'ongoing')]);
+    const { stuck, overdueCount } = await findTrouble(sourceOf(replica));
+    expect(shown(stuck)).toEqual([
+      ['submitted', 'failing', 1, 3],
+      ['submitted', 'ongoing', 1, 2],
+    ]);
+    expect(overdueCount).toBe(0);
+  });
+
+  it.each([
+    ['http://ap/resume', 1],
+    ['', 0],
+  ])(
+    'of a forgotten workflow with the callback "%s" has %i overdue until it would expire',
+    async (queryPrepared, count) => {
+      const replica = new Replica();
+      const transaction = bareInput('w', {
+        type: 'workflow',
+        queryPrepared,
+        customData: '{"name":"buy"}',
+      });
+      replica.operate({ kind: 'prepareWorkflow', transaction, defaults: DEFAULTS });
+      replica.nowMs += DEFAULTS.preparedExpiryMs - 1;
+      expect(shown(await countUnfinished(sourceOf(replica)))).toHaveLength(1);
+      expect((await findTrouble(sourceOf(replica))).overdueCount).toBe(count);
+      // By now the leader should have called it back, or recorded its expiry.
+      replica.nowMs += DEFAULTS.preparedExpiryMs;
+      expect((await findTrouble(sourceOf(replica))).overdueCount).toBe(1);
+    },
+  );
+
+  it('calls a transaction overdue when its call should have ended, unless it is held back', async () => {
+    const replica = withSagas(1);
+    // It is due after one interval of 10 s. Its call may take 3 s, and recording it another one.
+    replica.nowMs += 60_000;
+    expect(await findTrouble(sourceOf(replica))).toMatchObject({
+      overdueCount: 1,
+      overdueMsMax: 46_001,
+    });
+    expect(await findTrouble(sourceOf(replica, true))).toMatchObject({
+      overdueCount: 0,
+      overdueMsMax: 0,
+    });
+  });
+});

@@ -1,0 +1,171 @@
+import { describe, expect, it } from 'vitest';
+import type { TransactionFilter } from '../../../../src/engine/machine/index.ts';
+import { Flow } from '../../../../src/engine/queries/flow.ts';
+import { searchTransactions } from '../../../../src/engine/queries/index.ts';
+import { Survey } from '../../../../src/engine/queries/survey.ts';
+import type { StateReader } from '../../../../src/engine/state/index.ts';
+import { Replica, result, START_MS, sagaInput } from '../machine/fixtures.ts';
+
+const DOWN = { detail: 'POST /do answered 503; only 200 means done' };
+
+class Stored extends Replica {
+  readCount = 0;
+  held = '';
+  readonly reader: StateReader = {
+    get: async (key) => this.state.get(key),
+    range: async (range) => this.state.keys(range).map((key) => [key, this.state.get(key)!]),
+  };
+
+  /** One in each millisecond. */
+  add(...gids: string[]): this {
+    for (const gid of gids) {
+      this.submit(sagaInput(gid, 2));
+      this.nowMs += 1;
+    }
+    return this;
+  }
+
+  end(gid: string): void {
+    this.advance(gid, 'submitted', [result(1, 'success'), result(3, 'success')], { to: 'succeed' });
+  }
+
+  page(filter: TransactionFilter, cursor = '') {
+    return searchTransactions(() => this.reader, { filter, cursor, limit: 1, nowMs: this.nowMs });
+  }
+
+  async search(filter: TransactionFilter, between?: (gid: string) => void): Promise<string> {
+    const gids: string[] = [];
+    for (let cursor: string | undefined = ''; cursor !== undefined; ) {
+      const page = await this.page(filter, cursor);
+      for (const { state } of page!.transactions) {
+        gids.push(state.gid);
+        between?.(state.gid);
+      }
+      cursor = page!.cursor;
+    }
+    return gids.join(' ');
+  }
+
+  survey(weightMax?: number): Survey {
+    const get = (key: string) => {
+      this.readCount += 1;
+      return this.state.get(key);
+    };
+    return new Survey(
+      {
+        store: { apply: { get }, reader: this.reader, appliedIndex: 0 },
+        clock: { monotonicMs: () => 0, after: () => expect.unreachable() },
+        circumstances: () => ({
+          nowMs: this.nowMs,
+          isQuarantined: false,
+          holdOf: () => undefined,
+          isHeld: (target) => target === this.held,
+        }),
+      },
+      weightMax,
+    );
+  }
+}
+
+function mixed(): Stored {
+  const stored = new Stored().add('ä1', 'ä2', 'b1', 'b2');
+  stored.end('ä1');
+  stored.advance('ä2', 'submitted', [result(1, 'success'), result(3, 'unknown', DOWN)]);
+  stored.advance('b1', 'submitted', [result(1, 'ongoing')]);
+  stored.advance('b1', 'submitted', [result(1, 'ongoing', { attempt: 2 })]);
+  return stored;
+}
+
+const many = () => new Stored().add(...Array.from({ length: 1_010 }, (_, at) => `g${at}`));
+
+describe('a search', () => {
+  it.each<[TransactionFilter, string]>([
+    [{}, 'b2 b1 ä2 ä1'],
+    [{ statuses: ['succeed', 'succeed'] }, 'ä1'],
+    [{ type: 'tcc' }, ''],
+    [{ gidPrefix: 'ä' }, 'ä1 ä2'],
+    [{ gidPrefix: 'b', statuses: ['submitted'] }, 'b2 b1'],
+    [{ stuck: true }, 'b1 ä2'],
+    [{ stuck: false }, 'b2 ä1'],
+    [{ target: 'http://s0:80' }, 'b2 b1 ä1'],
+    [{ target: 'http://s1:80', errorKind: 'http_503' }, 'ä2'],
+    [{ target: 'http://s0:80', errorKind: 'http_503' }, ''],
+    [{ attemptsMin: 2 }, 'b1'],
+    [{ createdFromMs: START_MS + 1, createdToMs: START_MS + 2 }, 'b1 ä2'],
+    [{ gidPrefix: 'b', createdToMs: START_MS + 2 }, 'b1'],
+  ])('for %j finds "%s"', async (filter, gids) => {
+    expect(await mixed().search(filter)).toBe(gids);
+  });
+
+  it('meets each transaction once while their statuses change', async () => {
+    const stored = new Stored().add('a', 'b', 'c');
+    expect(await stored.search({}, (gid) => stored.end(gid))).toBe('c b a');
+  });
+
+  it('ends a page after a bounded amount of work, and goes on from there', async () => {
+    const stored = many();
+    stored.advance('g9', 'submitted', [result(1, 'ongoing')]);
+    const first = await stored.page({ stuck: true });
+    expect(first).toMatchObject({ transactions: [], scanned: 500 });
+    const second = await stored.page({ stuck: true }, first?.cursor);
+    expect(await stored.page({ stuck: true }, second?.cursor)).toMatchObject({
+      transactions: [{ state: { gid: 'g9' } }],
+      scanned: 1,
+    });
+    expect(await stored.page({ gidPrefix: 'g' }, first?.cursor)).toBeUndefined();
+  });
+});
+
+describe('a survey', () => {
+  it('reads each transaction once, and then only those that have changed', async () => {
+    const stored = many();
+    const survey = stored.survey();
+    const [one, other] = await Promise.all([survey.count(), survey.count()]);
+    expect(one).toBe(other);
+    expect(one).toMatchObject({ byStatus: { submitted: 1_010 }, stuckCount: 0, isComplete: true });
+    stored.readCount = 0;
+    stored.advance('g7', 'submitted', [result(1, 'unknown', DOWN)]);
+    survey.changed('g7');
+    expect((await survey.count()).groups).toMatchObject([{ errorKind: 'http_503', count: 1 }]);
+    expect(stored.readCount).toBe(2);
+  });
+
+  it('finds what was never called: at once if its target is held back, and otherwise when it is overdue', async () => {
+    const stored = new Stored().add('g', 'f', 'e', 'd', 'c', 'b');
+    const survey = stored.survey();
+    const samples = ['g', 'f', 'e', 'd', 'c'].map((gid) => ({ gid }));
+    const groups = [{ target: 'http://s0:80', errorKind: 'not_called', count: 6, samples }];
+    stored.held = 'http://s0:80';
+    expect(await survey.count()).toMatchObject({ groups, oldestStuckMs: START_MS });
+    stored.held = '';
+    expect((await survey.count()).groups).toEqual([]);
+    stored.nowMs += 4_000;
+    expect(await survey.count()).toMatchObject({ groups });
+  });
+
+  it('says that it is incomplete while there are too many, and becomes exact again', async () => {
+    const stored = new Stored().add('a', 'b', 'c', 'd');
+    const survey = stored.survey(3);
+    expect(await survey.count()).toMatchObject({ byStatus: { submitted: 3 }, isComplete: false });
+    for (const gid of ['a', 'b']) {
+      stored.end(gid);
+      survey.ended(gid);
+    }
+    expect(await survey.count()).toMatchObject({ byStatus: { submitted: 2 }, isComplete: true });
+  });
+});
+
+it('the flow shows only the whole seconds that its node has seen', () => {
+  const flow = new Flow(1_500);
+  flow.count(undefined, 'submitted', 1_600);
+  flow.count(undefined, 'prepared', 2_000);
+  flow.count('submitted', 'succeed', 2_999);
+  flow.count('succeed', 'succeed', 2_999);
+  flow.count('succeed', undefined, 2_999);
+  flow.count('prepared', 'failed', 4_000);
+  expect(flow.history(4_500)).toEqual([
+    { timeMs: 2_000, begun: 1, succeeded: 1, failed: 0 },
+    { timeMs: 3_000, begun: 0, succeeded: 0, failed: 0 },
+  ]);
+  expect(flow.history(1e9)).toHaveLength(120);
+});

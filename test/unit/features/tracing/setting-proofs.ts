@@ -1,0 +1,65 @@
+// The proofs that the settings of tracing reach their places. One node shows them all.
+
+import { expect } from 'vitest';
+import { OtlpReceiver } from '../../../helpers/otlp-receiver.ts';
+import { startCluster, until } from '../../server/real-nodes.ts';
+
+let trial: Promise<OtlpReceiver> | undefined;
+
+async function run(): Promise<OtlpReceiver> {
+  const receiver = new OtlpReceiver();
+  const cluster = await startCluster([1], {
+    'tracing.endpoint': await receiver.start(),
+    'tracing.protocol': 'http/json',
+    'tracing.headers': 'x-key=a%20b',
+    'tracing.resourceAttributes': 'service.name=payments',
+  });
+  try {
+    const { node, config } = await cluster.leader();
+    const prepare = async (gid: string, values: Record<string, unknown>, headers = {}) => {
+      node.settings.adopt(values);
+      const url = `http://127.0.0.1:${config.listen.httpPort}/api/dtmsvr/prepare`;
+      const answer = await fetch(url, {
+        method: 'POST',
+        headers,
+        body: JSON.stringify({ gid, trans_type: 'tcc' }),
+      });
+      expect(await answer.text()).toContain('SUCCESS');
+    };
+    const unsampled = { traceparent: `00-${'a'.repeat(32)}-${'b'.repeat(16)}-00` };
+    await prepare('never', { 'tracing.sampleRatio': 0 });
+    await prepare('followed', {}, unsampled);
+    await prepare('overruled', { 'tracing.followClients': false }, unsampled);
+    await prepare('last', {});
+    await until(async () => receiver.spansOf('last').length > 0);
+    return receiver;
+  } finally {
+    await cluster.close();
+    await receiver.stop();
+  }
+}
+
+function seen(look: (receiver: OtlpReceiver) => void) {
+  return {
+    shows: async () => {
+      trial ??= run();
+      look(await trial);
+    },
+  };
+}
+
+export const TRACING_PROOFS = {
+  'tracing.endpoint': seen(({ requests }) => expect(requests).not.toEqual([])),
+  'tracing.protocol': seen(({ requests }) =>
+    expect(requests[0]?.headers['content-type']).toBe('application/json'),
+  ),
+  'tracing.headers': seen(({ requests }) => expect(requests[0]?.headers['x-key']).toBe('a b')),
+  'tracing.resourceAttributes': seen(({ requests }) =>
+    expect(requests[0]?.body).toContain('payments'),
+  ),
+  'tracing.sampleRatio': seen((receiver) => expect(receiver.spansOf('never')).toEqual([])),
+  'tracing.followClients': seen((receiver) => {
+    expect(receiver.spansOf('followed')).toEqual([]);
+    expect(receiver.spansOf('overruled')).not.toEqual([]);
+  }),
+};

@@ -1,0 +1,177 @@
+// The parts of tracing that need no node: contexts, sampling, the queue, and the variables of OpenTelemetry.
+
+import { describe, expect, it } from 'vitest';
+import { readContext, traceFor } from '../../../../src/features/tracing/context.ts';
+import type { Span } from '../../../../src/features/tracing/span.ts';
+import { type Delivery, SpanQueue } from '../../../../src/features/tracing/span-queue.ts';
+import { loadConfig } from '../../../../src/server/config/index.ts';
+import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { RecordingLog } from '../../server/fakes.ts';
+
+const [traceId, spanId] = ['a'.repeat(32), 'b'.repeat(16)];
+const SAMPLED = `00-${traceId}-${spanId}-01`;
+
+describe('the context of a client', () => {
+  it.each([
+    '',
+    SAMPLED.toUpperCase(),
+    `${SAMPLED}-more`,
+    `${SAMPLED}, ${SAMPLED}`,
+    SAMPLED.replace('00', 'ff'),
+    SAMPLED.replaceAll('a', '0'),
+    SAMPLED.replaceAll('b', '0'),
+  ])('is ignored if it is "%s"', (text) => expect(readContext(text)).toBeUndefined());
+
+  it('is read in a later version, without the flags that are unknown', () => {
+    expect(readContext(`01-${traceId}-${spanId}-f1-more`)).toEqual({
+      traceId,
+      spanId,
+      flags: 1,
+      state: '',
+    });
+  });
+
+  it('keeps only the members of its state that are well-formed and fit', () => {
+    const long = 'x'.repeat(256);
+    expect(readContext(SAMPLED, `a=${long} ,b=${long},c=é,d=1\r\n2,junk, e@f=1`)?.state).toBe(
+      `a=${long},e@f=1`,
+    );
+  });
+
+  it('does not decide the sampling if clients are not followed', () => {
+    const decide = (text: string, lot: number) =>
+      traceFor(readContext(text), { followClients: false, sampleRatio: 0.01 }, { lot, startMs: 0 });
+    expect(decide('', 0.01)).toBeUndefined();
+    expect(decide(SAMPLED, 0.01)).toEqual({ context: readContext(SAMPLED) });
+    expect(decide(SAMPLED, 0.009)).toMatchObject({
+      context: { traceId },
+      anchor: { parentId: spanId },
+    });
+    expect(decide(SAMPLED.replace(/1$/, '0'), 0.009)).toMatchObject({
+      anchor: { parentId: undefined },
+    });
+  });
+});
+
+/** After these deliveries, the collector never answers again. */
+function queueOf(spanCount: number, ...deliveries: Delivery[]) {
+  const clock = new ManualClock();
+  const counts = { exported: 0, dropped: 0, rejected: 0 };
+  const send = async () => deliveries.shift() ?? new Promise<Delivery>(() => undefined);
+  const queue = new SpanQueue(
+    { send, close: () => Promise.resolve() },
+    {
+      clock,
+      logger: new RecordingLog(),
+      count: (outcome, count) => {
+        counts[outcome] += count;
+      },
+    },
+  );
+  const span: Span = {
+    name: '',
+    kind: 'INTERNAL',
+    traceId,
+    spanId,
+    parentId: undefined,
+    startMs: 0,
+    durationMs: 0,
+    attributes: {},
+  };
+  for (let at = 0; at < spanCount; at += 1) queue.add(span);
+  return { queue, clock, counts };
+}
+
+describe('the queue of spans', () => {
+  const TAKEN = { kind: 'taken', rejectedCount: 0 } as const;
+
+  it('sends everything at a stop', async () => {
+    const { queue, counts } = queueOf(600, TAKEN, { kind: 'taken', rejectedCount: 2 });
+    await queue.stop();
+    expect(counts).toEqual({ exported: 598, dropped: 0, rejected: 2 });
+  });
+
+  it('repeats a batch for a collector that was away, but not one that was refused', async () => {
+    const { clock, counts } = queueOf(
+      600,
+      { kind: 'unavailable', reason: '' },
+      TAKEN,
+      { kind: 'refused', reason: '' },
+      TAKEN,
+    );
+    await clock.until(() => counts.rejected > 0);
+    expect(counts).toEqual({ exported: 512, dropped: 0, rejected: 88 });
+  });
+
+  it('stays bounded before a silent collector, and stops without waiting for it', async () => {
+    const { queue, clock, counts } = queueOf(9_000);
+    await clock.advance(1_200);
+    await queue.stop();
+    expect(counts).toEqual({ exported: 0, dropped: 808, rejected: 0 });
+  });
+
+  it('waits for a second if the collector falls silent at the stop', async () => {
+    const { queue, clock } = queueOf(1);
+    const stopped = queue.stop();
+    await clock.advance(1_000);
+    await expect(stopped).resolves.toBeUndefined();
+  });
+});
+
+describe('the variables of OpenTelemetry', () => {
+  const load = (more: Record<string, string>, text = '') =>
+    loadConfig({
+      file: { name: 'file', text },
+      flags: new Map(),
+      environment: { OTEL_EXPORTER_OTLP_ENDPOINT: 'http://c:4318/', ...more },
+    });
+
+  it('stand for settings that are not given', () => {
+    const variables = {
+      OTEL_SERVICE_NAME: 'a,b',
+      OTEL_RESOURCE_ATTRIBUTES: 'x=1',
+      OTEL_TRACES_SAMPLER: 'traceidratio',
+      OTEL_TRACES_SAMPLER_ARG: '0.25',
+    };
+    expect(load(variables).config.tracing).toMatchObject({
+      endpoint: 'http://c:4318/v1/traces',
+      resourceAttributes: 'x=1,service.name=a%2Cb',
+      followClients: false,
+      sampleRatio: 0.25,
+    });
+    expect(load(variables, 'tracing: { sampleRatio: 0.5 }').config.tracing.sampleRatio).toBe(0.5);
+    expect(load({ OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: 'http://t/x' }).config.tracing.endpoint).toBe(
+      'http://t/x',
+    );
+    expect(load({ OTEL_SDK_DISABLED: 'true' }).config.tracing.endpoint).toBe('');
+  });
+
+  it('give their headers to no other collector than the one that they name', () => {
+    const headersFor = (endpoint: string, more = {}) =>
+      load({ OTEL_EXPORTER_OTLP_HEADERS: 'key=1', ...more }, `tracing: { endpoint: "${endpoint}" }`)
+        .config.tracing.headers;
+    expect(headersFor('http://other:4318/x')).toBe('');
+    expect(headersFor('http://c:4318/x')).toBe('key=1');
+    expect(headersFor('http://other:4318/x', { OTEL_EXPORTER_OTLP_ENDPOINT: '' })).toBe('key=1');
+  });
+
+  it('still give the sampler if the setting replaces their collector, which speaks gRPC', () => {
+    const { config, warnings } = load(
+      { OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc', OTEL_TRACES_SAMPLER: 'always_off' },
+      'tracing: { endpoint: "http://other/x" }',
+    );
+    expect([config.tracing.sampleRatio, warnings]).toEqual([0, []]);
+  });
+
+  it.each(['PROTOCOL', 'HEADERS', 'ENDPOINT'])('leave tracing off if %s cannot be used', (end) => {
+    const { config, warnings } = load({ [`OTEL_EXPORTER_OTLP_${end}`]: 'grpc' });
+    expect([config.tracing.endpoint, warnings]).toEqual(['', [expect.stringContaining(end)]]);
+  });
+
+  it.each(['sampleRatio: 1.5', 'sampleRatio: -0.1', 'endpoint: "http://a:b@c"', 'headers: "a=%"'])(
+    'do not excuse the setting %s',
+    (text) => {
+      expect(() => load({}, `tracing: { ${text} }`)).toThrow(/tracing\.\w+ must be/);
+    },
+  );
+});

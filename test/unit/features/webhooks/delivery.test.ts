@@ -1,0 +1,242 @@
+// Outboxes and their delivery, on the real machine and a clock that the test moves.
+
+import { describe, expect, it } from 'vitest';
+import {
+  CLUSTER_ACTOR,
+  type DirectiveInput,
+  type DirectiveName,
+  Machine,
+} from '../../../../src/engine/machine/index.ts';
+import { shownWebhook } from '../../../../src/features/webhooks/commands.ts';
+import { WebhookDispatcher } from '../../../../src/features/webhooks/index.ts';
+import {
+  DEAD_QUEUE,
+  Outbox,
+  type StatusEvent,
+  type Webhook,
+} from '../../../../src/features/webhooks/outbox.ts';
+import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { SILENT } from '../../../helpers/raft-memory.ts';
+import { WEBHOOK } from '../../../helpers/webhook.ts';
+import { Replica, START_MS, sagaInput } from '../../engine/machine/fixtures.ts';
+
+const NAMED = { id: WEBHOOK.id, name: WEBHOOK.name };
+
+class Leader extends Replica {
+  readonly clock = new ManualClock();
+  readonly sent: (StatusEvent & { readonly atMs: number })[] = [];
+  answer: (event: StatusEvent, hook: Webhook) => 'takes' | 'fails' | 'hangs' = () => 'takes';
+  isQuarantined = false;
+  readonly warnings: object[] = [];
+  readonly #watchers: (() => void)[] = [];
+  readonly dispatcher = new WebhookDispatcher({
+    clock: this.clock,
+    nowMs: () => START_MS + this.clock.monotonicMs(),
+    logger: { ...SILENT, warn: (fields) => void this.warnings.push(fields) },
+    fatal: (error) => expect.fail(error.stack),
+    isQuarantined: () => this.isQuarantined,
+    directives: {
+      state: this.state,
+      areKnown: true,
+      watch: (_catalog, listener) => void this.#watchers.push(() => listener(this.state)),
+      give: async (name, input) => ({
+        kind: 'done',
+        index: 0,
+        answer: this.direct(name, input) as never,
+      }),
+    },
+    receiverOf: () => ({
+      close: () => undefined,
+      send: (hook, event, done) => {
+        this.sent.push({ ...event, atMs: this.clock.monotonicMs() });
+        const answer = this.answer(event, hook);
+        if (answer !== 'hangs')
+          this.clock.after(1, () => done(answer === 'fails' ? 'status 500' : undefined));
+      },
+    }),
+  });
+
+  constructor(hook: Partial<Webhook> = {}) {
+    super();
+    this.direct('addWebhook', { ...WEBHOOK, ...hook });
+    this.dispatcher.lead();
+  }
+
+  direct<N extends DirectiveName>(name: N, input: DirectiveInput<N>): unknown {
+    this.nowMs = START_MS + this.clock.monotonicMs();
+    const result = this.operate({
+      kind: 'directive',
+      name,
+      input: JSON.stringify(input),
+      actor: CLUSTER_ACTOR,
+      reason: '',
+    });
+    if (result.kind !== 'success') throw new Error(result.message);
+    for (const watcher of this.#watchers) watcher();
+    this.dispatcher.look();
+    return (JSON.parse(result.answer!) as { answer: unknown }).answer;
+  }
+
+  sagas(prefix: string, count: number): void {
+    for (let at = 0; at < count; at += 1) this.submit(sagaInput(`${prefix}${at}`, 1));
+    this.dispatcher.look();
+  }
+
+  async after(durationMs: number) {
+    await this.clock.advance(durationMs);
+    return shownWebhook(this.state, WEBHOOK);
+  }
+}
+
+describe('an outbox', () => {
+  it.each<[Partial<Webhook>, string]>([
+    [{}, 'a0 null submitted false,b0 null submitted false,a0 submitted failed true'],
+    [{ statuses: ['failed'], types: ['saga'] }, 'a0 submitted failed true'],
+    [{ gidPrefix: 'b' }, 'b0 null submitted false'],
+    [{ types: ['tcc'] }, ''],
+  ])('gets each change once that matches %j', async (filter, expected) => {
+    const leader = new Leader(filter);
+    for (const prefix of ['a', 'b', 'a']) leader.sagas(prefix, 1);
+    leader.operate({ kind: 'resetNextCronTime', gids: ['a0'], mustExist: true });
+    leader.operate({ kind: 'forceStop', gid: 'a0', by: 'ann', reason: '' });
+    await leader.after(100);
+    expect(
+      leader.sent
+        .map((one) => `${one.gid} ${String(one.previousStatus)} ${one.status} ${one.forced}`)
+        .join(),
+    ).toBe(expected);
+  });
+
+  it('is known to a node that leads again after another has added its hook', () => {
+    const leader = new Leader();
+    leader.sagas('a', 1);
+    const [former, other] = [leader.machine, { ...WEBHOOK, id: 'other', name: 'other' }];
+    former.forget();
+    leader.machine = new Machine();
+    leader.direct('addWebhook', other);
+    leader.machine = former;
+    leader.sagas('b', 1);
+    expect(shownWebhook(leader.state, other).waiting).toBe(1);
+  });
+
+  it('counts what it has no room for, and refuses no transaction', async () => {
+    const leader = new Leader({ eventsMax: 2, attemptsMax: 1 });
+    leader.answer = () => 'fails';
+    leader.sagas('a', 3);
+    expect(leader.get('a2').state.status).toBe('submitted');
+    expect(await leader.after(100)).toMatchObject({ waiting: 0, deadLetters: 2, dropped: 1 });
+    leader.sagas('b', 2);
+    expect(() => leader.direct('settleDeadLetters', { ...NAMED, action: 'redeliver' })).toThrow(
+      'room for only 0',
+    );
+    expect(await leader.after(100)).toMatchObject({ waiting: 0, deadLetters: 2, dropped: 3 });
+  });
+
+  it('begins its dead letters behind those that were settled by their numbers', async () => {
+    const leader = new Leader({ attemptsMax: 1 });
+    leader.answer = () => 'fails';
+    leader.sagas('a', 6);
+    await leader.after(100);
+    const firsts = [[2], [1, 4], [3]].map((numbers) => {
+      leader.direct('settleDeadLetters', { ...NAMED, action: 'discard', numbers });
+      return new Outbox(leader.state, WEBHOOK.id).bounds(DEAD_QUEUE).first;
+    });
+    expect(firsts).toEqual([1, 3, 5]);
+  });
+
+  it('gives up its dead letters in pieces, and leaves no key when its hook is removed', async () => {
+    const leader = new Leader({ attemptsMax: 1 });
+    leader.sagas('a', 1_003);
+    const results = Array.from({ length: 1_003 }, (_, at) => [1, at + 1, 'no'] as const);
+    leader.direct('recordDeliveries', { ...NAMED, results, firsts: [], isFailing: false });
+    const choice = { ...NAMED, action: 'redeliver', through: 1_002 } as const;
+    expect(leader.direct('settleDeadLetters', { ...choice, numbers: [5, 5] })).toMatchObject({
+      count: 1,
+    });
+    expect(leader.direct('settleDeadLetters', choice)).toMatchObject({ count: 999, more: true });
+    expect(leader.direct('settleDeadLetters', choice)).toMatchObject({
+      count: 2,
+      left: 1,
+      more: false,
+    });
+    leader.direct('removeWebhook', NAMED);
+    leader.sagas('b', 1);
+    await leader.after(1_000);
+    expect(leader.state.keys({ gte: '\x10', lt: '\x11' })).toEqual([]);
+    expect(leader.sent).toEqual([]);
+  });
+});
+
+describe('the delivery', () => {
+  it('repeats a poisoned event ever more slowly, also under a new leader, while the others pass it', async () => {
+    const leader = new Leader({ inflightMax: 1 });
+    leader.answer = ({ gid }) => (gid === 'a0' ? 'fails' : 'takes');
+    leader.sagas('a', 20);
+    expect(await leader.after(200)).toMatchObject({
+      delivered: 19,
+      waiting: 1,
+      oldestMs: START_MS,
+    });
+    leader.dispatcher.stopLeading();
+    leader.dispatcher.lead();
+    expect(await leader.after(60_000)).toMatchObject({ waiting: 0, deadLetters: 1 });
+    expect(
+      leader.sent.filter(({ gid }) => gid === 'a0').map(({ atMs }) => Math.round(atMs / 1_000)),
+    ).toEqual([0, 1, 6]);
+  });
+
+  it('only probes a dead receiver, and sends everything when it is back', async () => {
+    const leader = new Leader();
+    leader.answer = () => 'fails';
+    leader.sagas('a', 100);
+    expect(await leader.after(120_000)).toMatchObject({ failing: true, waiting: 100 });
+    expect(leader.sent.length).toBeLessThan(32);
+    leader.answer = () => 'takes';
+    expect(await leader.after(12_000)).toMatchObject({
+      failing: false,
+      waiting: 0,
+      delivered: 100,
+    });
+  });
+
+  it('gets to a new event behind many poisoned ones', async () => {
+    const leader = new Leader();
+    leader.answer = ({ gid }) => (gid === 'good0' ? 'takes' : 'fails');
+    leader.sagas('a', 50);
+    leader.sagas('good', 1);
+    expect(await leader.after(1_000)).toMatchObject({ delivered: 1 });
+  });
+
+  it('gives a receiver that hangs no more than its places, and goes on with the other hooks', async () => {
+    const leader = new Leader();
+    leader.direct('addWebhook', { ...WEBHOOK, id: 'slow', name: 'slow' });
+    leader.answer = (_event, { name }) => (name === 'slow' ? 'hangs' : 'takes');
+    leader.sagas('a', 20);
+    expect(await leader.after(200)).toMatchObject({ delivered: 20 });
+    expect(leader.sent).toHaveLength(20 + WEBHOOK.inflightMax);
+  });
+
+  it('logs the last losses of a burst, although nothing happens after them', async () => {
+    const leader = new Leader({ eventsMax: 1 });
+    leader.sagas('a', 2);
+    await leader.after(100);
+    leader.sagas('b', 6);
+    await leader.after(100);
+    expect(leader.warnings).toMatchObject([{ count: 1 }]);
+    await leader.after(60_000);
+    expect(leader.warnings).toMatchObject([{ count: 1 }, { count: 5 }]);
+  });
+
+  it('waits for the end of a quarantine', async () => {
+    const leader = new Leader();
+    leader.dispatcher.stopLeading();
+    leader.isQuarantined = true;
+    leader.dispatcher.lead();
+    leader.sagas('a', 1);
+    await leader.after(60_000);
+    expect(leader.sent).toEqual([]);
+    leader.isQuarantined = false;
+    leader.dispatcher.look();
+    expect(await leader.after(100)).toMatchObject({ delivered: 1 });
+  });
+});
