@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Asking the nodes how they are, and waiting for it. Sourced by lib.sh, never run.
+# Querying node status, and waiting for it. Sourced by lib.sh, never run.
 
 # Names nodes, by default all, as nodes.mjs reads them. Only the process that we started is believed:
 # another cluster may answer on the port of a node that does not run.
@@ -24,7 +24,7 @@ leader_id() { ask leader; }
 node_live() { ask livez "$1"; }
 node_ready() { ask readyz "$1"; }
 
-# Whether so many voters have lost their data that the rest cannot agree to replace them.
+# Whether so many voters have lost their data that the rest have no quorum to replace them.
 majority_is_lost() {
   local id kept=0 voters=0
   for id in $(ask voters); do

@@ -26,7 +26,7 @@ build_release() {
   fi
   echo "building $build from the commit $commit…"
   mkdir --parents .releases
-  # A build that is interrupted must not be taken for a whole one.
+  # An interrupted build must not be mistaken for a complete one.
   work="$(mktemp --directory .releases/unfinished-XXXXXX)"
   trap 'rm --recursive --force "$work"' EXIT
   git archive "$commit" src proto package.json tsconfig.json tsconfig.build.json | tar --extract --directory "$work"

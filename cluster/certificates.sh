@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes an authority, and certificates that it signs (docs/operations/certificates.md). It needs only openssl.
+# Creates a CA, and certificates signed by it (docs/operations/certificates.md). Needs only openssl.
 set -euo pipefail
 umask 077
 
@@ -42,11 +42,11 @@ esac
 
 if [[ $kind == authority ]]; then
   mkdir -p "$folder"
-  # Two authorities are trusted while one replaces the other, and are told apart by their names.
+  # Two CAs are trusted during a rotation, so they need distinct names.
   options=(-subj "/CN=Assent authority $(openssl rand -hex 4)"
     -addext 'basicConstraints=critical,CA:TRUE,pathlen:0' -addext 'keyUsage=critical,keyCertSign')
 else
-  [[ -e $folder/authority-key.pem ]] || die "$folder has no authority; make one with: cluster/certificates.sh authority $folder"
+  [[ -e $folder/authority-key.pem ]] || die "$folder has no CA; create one with: cluster/certificates.sh authority $folder"
   options=(-subj "/CN=$name" -CA "$folder/authority.pem" -CAkey "$folder/authority-key.pem"
     -addext 'basicConstraints=critical,CA:FALSE' -addext 'keyUsage=critical,digitalSignature'
     -addext "extendedKeyUsage=$purposes" -addext "subjectAltName=$names")

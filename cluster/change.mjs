@@ -1,7 +1,7 @@
 // Asks a cluster for a change, and shows how it goes (nodes.mjs says how a node is named). Arguments:
 //   check ID '' NODE…        fails unless members can be changed, and ID, if it is not empty, is one of them
 //   METHOD PATH BODY NODE…   sends this request, and sends it again while the answer is "try again"
-// Ends with 2 if the change was refused, and with 1 if it is not known what became of it.
+// Exits with 2 if the change was rejected, and with 1 if its outcome is unknown.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { ask, look, nodeOf } from './nodes.mjs';
@@ -93,7 +93,7 @@ async function change() {
     const [before, after] = [tolerance.before, tolerance.after].map((count) =>
       count < 0 ? 'none (no majority)' : count,
     );
-    console.log(`voters that may fail: ${before} before, ${after} after`);
+    console.log(`failure tolerance: ${before} before, ${after} after`);
   }
   if (status >= 500) fail(EXIT.unknown, `not finished: ${said.message}`);
   if (status !== 200) {

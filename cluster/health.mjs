@@ -1,4 +1,4 @@
-// The gate of a rolling restart. Arguments: EXCEPT NODE… (nodes.mjs says how a node is named).
+// The health check of a rolling restart. Arguments: EXCEPT NODE… (see nodes.mjs for the format).
 // Succeeds if every node but the one with the id EXCEPT is ready, and has applied what the leader had committed
 // when it was asked. Prints the id of the leader then, and otherwise what is wrong.
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Kills a node at once (SIGKILL), as a power cut would. Start it again with cluster/start.sh N.
+# Kills a node with SIGKILL, like a crash. Start it again with cluster/start.sh N.
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

@@ -1,5 +1,4 @@
-// Why a node ended, from what it wrote: reads a log from standard input and prints the message of the
-// error, without the stack.
+// Why a node exited: reads its log from stdin, and prints the error message without the stack.
 
 import { text } from 'node:stream/consumers';
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Shows the end of the log of node N, or of all nodes. With -f it goes on and shows new records.
+# Shows the end of the log of node N, or of all nodes. With -f it follows new records.
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

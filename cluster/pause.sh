@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Freezes a node (SIGSTOP), as if its machine hung. Let it go on with cluster/resume.sh N.
+# Freezes a node with SIGSTOP, as if its machine hung. Resume it with cluster/resume.sh N.
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -7,4 +7,4 @@ usage 1 "cluster/pause.sh N|leader" "$@"
 id="$(resolve_node "${1:-}")"
 pid="$(node_pid "$id")" || die "node $id does not run"
 kill -STOP "$pid"
-echo "node $id paused (pid $pid); wake it with cluster/resume.sh $id"
+echo "node $id paused (pid $pid); resume it with cluster/resume.sh $id"

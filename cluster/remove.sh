@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Removes a node from the cluster for good, whether it runs or not. A leader hands over first.
-# If the cluster would no longer survive a failure, this is refused without --accept-no-tolerance.
+# Removes a node permanently, whether it is running or not. A leader transfers leadership first.
+# A removal that leaves no failure tolerance needs --accept-no-tolerance.
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

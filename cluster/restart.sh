@@ -12,7 +12,7 @@ warn_if_few_voters
 mapfile -t left < <(member_ids)
 while [ ${#left[@]} -gt 0 ]; do
   take_next
-  gate "$id" || die "node $id was not stopped, because the cluster needs it"
+  wait_until_healthy "$id" || die "node $id was not stopped, because the cluster needs it"
   restart_on "$id" "$(node_build "$id")" || die "no further node is restarted; see cluster/logs.sh $id"
 done
 echo "every node was restarted"

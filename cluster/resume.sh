@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Lets a paused node go on (SIGCONT). With "leader" it lets every paused node go on, because a paused
-# leader is soon no leader any more.
+# Resumes a paused node with SIGCONT. With "leader" it resumes every paused node, because a paused
+# leader soon loses its leadership.
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

@@ -12,7 +12,7 @@ refuse_if_removed() {
 }
 refuse_if_removed
 if pid="$(node_pid "$id")"; then
-  if is_paused "$id"; then die "node $id is paused (pid $pid); wake it with cluster/resume.sh $id"; fi
+  if is_paused "$id"; then die "node $id is paused (pid $pid); resume it with cluster/resume.sh $id"; fi
   echo "node $id already runs (pid $pid)"
   exit 0
 fi

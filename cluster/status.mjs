@@ -60,9 +60,9 @@ function majorityProblem(seen, voters) {
   const needed = Math.floor(size / 2) + 1;
   if (working >= needed) return undefined;
   if (seen.some(({ state }) => state === 'needs ASSENT_TOKEN'))
-    return 'Put the token of an admin into ASSENT_TOKEN to see how the nodes are.';
+    return 'Put the token of an admin into ASSENT_TOKEN to see the status of the nodes.';
   const remedy = seen.some(({ state }) => state === 'paused')
-    ? 'cluster/resume.sh leader wakes the paused ones, and cluster/up.sh starts those that are down'
+    ? 'cluster/resume.sh leader resumes the paused ones, and cluster/up.sh starts those that are down'
     : 'cluster/up.sh starts those that are down';
   return `There is no majority: ${working} of ${size} nodes work, and ${needed} are needed. Until then no request is carried out.
 ${remedy}.

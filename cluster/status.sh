@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
-# Shows every node: whether it leads, how far it is, and its process id. --json prints the same as one
-# JSON document.
+# Shows the role, log position and process id of every node. --json prints the same as JSON.
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Stops a node gracefully (SIGTERM): it hands its leadership to another node and finishes what it is
-# doing. Start it again with cluster/start.sh N.
+# Stops a node gracefully with SIGTERM: it transfers leadership and drains its requests. Start it
+# again with cluster/start.sh N.
 set -euo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

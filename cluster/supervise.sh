@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the node of the folder node-P in the foreground and starts it again, with back-off, when it asks
-# for it (exit 75: out of space, or a replica to be rebuilt). Any other end is final. Used by start.sh.
+# Runs the node of the folder node-P in the foreground, and restarts it with backoff on exit code 75
+# (out of space, or a replica to rebuild). Any other exit is final. Used by start.sh.
 set -uo pipefail
 # shellcheck source=cluster/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

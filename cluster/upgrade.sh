@@ -33,10 +33,10 @@ fi
 moved=() # the latest first
 roll_back() {
   local node
-  echo "the cluster is not well with node $id on $build; rolling back"
+  echo "the cluster is unhealthy with node $id on $build; rolling back"
   for node in "${moved[@]}"; do
     # One that does not serve is not missed, and the others may need it back to become ready.
-    { ! node_ready "$node" || gate "$node"; } && restart_on "$node" "${before[node]}" ||
+    { ! node_ready "$node" || wait_until_healthy "$node"; } && restart_on "$node" "${before[node]}" ||
       die "the rollback has stopped at node $node; see cluster/status.sh, and go on with cluster/upgrade.sh ${before[node]}"
   done
   die "the upgrade was rolled back: every node runs what it ran before; see cluster/logs.sh $id"
@@ -45,7 +45,7 @@ roll_back() {
 warn_if_few_voters
 while [ ${#left[@]} -gt 0 ]; do
   take_next
-  gate "$id" || die "node $id was not stopped, because the cluster needs it; run this again when the others are well"
+  wait_until_healthy "$id" || die "node $id was not stopped, because the cluster needs it; run this again when the others are healthy"
   moved=("$id" "${moved[@]}")
   restart_on "$id" "$build" || roll_back
 done

@@ -154,7 +154,7 @@ clearInterval(ticker);
 const wrong = await auditAtEachEndpoint();
 const problems = [...commandProblems, ...wrong];
 log(`in all: ${textOf(total)}`);
-if (wrong.length === 0) log('no transfer is lost or doubled, and every account is right');
+if (wrong.length === 0) log('no transfer is lost or doubled, and every account is correct');
 for (const problem of problems.slice(0, PROBLEMS_SHOWN_MAX)) log(`WRONG: ${problem}`);
 process.exitCode = problems.length === 0 && total.failed === 0 ? 0 : 1;
 server.close();

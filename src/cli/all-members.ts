@@ -1,4 +1,4 @@
-// Gets an answer of every member, for requests that one node passes on to the others.
+// Collects a response from every member, for requests that one node fans out to the others.
 
 import type { Cluster } from './cluster.ts';
 import { Failure } from './failure.ts';
@@ -8,7 +8,7 @@ export interface OfMember {
   readonly problem: string | null;
 }
 
-/** A member that the first node cannot reach is asked at its own endpoint, if that was named. @throws Failure */
+/** A member that the first node cannot reach is queried directly, if it is an endpoint. @throws Failure */
 export async function fromAllMembers<T extends OfMember>(
   cluster: Cluster,
   nodeIds: number[] | undefined,

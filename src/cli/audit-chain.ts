@@ -1,4 +1,4 @@
-// Checks one copy of the audit log. It shares no code with the nodes that write the log, because it must not trust them.
+// Verifies one copy of the audit log. It shares no code with the nodes, which it must not trust.
 
 import { createHash } from 'node:crypto';
 
@@ -11,11 +11,11 @@ export interface Bounds {
 export interface Anchor {
   readonly seq: number;
   readonly hash: string;
-  /** Who knows of it, such as "--head". */
-  readonly witness: string;
+  /** Where the record is known from, such as "--head". */
+  readonly knownFrom: string;
 }
 
-/** A cluster drops its oldest record only when it has so many. */
+/** A cluster drops its oldest record only once it has this many. */
 export const RECORDS_KEPT = 250_000;
 
 export class Chain {
@@ -23,7 +23,7 @@ export class Chain {
   readonly bounds: Bounds;
   readonly #anchors: readonly Anchor[];
   #seq: number;
-  /** Undefined before the first record of a log whose beginning is not kept any more. */
+  /** Undefined before the first record of a log whose beginning was trimmed. */
   #hash: string | undefined;
   #problem: string | undefined;
 
@@ -34,7 +34,7 @@ export class Chain {
     this.#hash = first === 1 ? '' : undefined;
   }
 
-  /** Only the first problem counts, because nothing behind it can be trusted. */
+  /** Only the first problem is reported, because nothing after it can be trusted. */
   add(record: unknown): void {
     this.#problem ??= this.#check(record);
   }
@@ -53,13 +53,13 @@ export class Chain {
     if (typeof record !== 'object' || record === null) return `record ${seq} cannot be read`;
     const { hash, ...fields } = record as Record<string, unknown>;
     const own = createHash('sha256').update(canonicalJson(fields)).digest('hex');
-    if (own !== hash) return `record ${seq} was changed: it does not have its hash`;
+    if (own !== hash) return `record ${seq} was modified: its hash does not match`;
     if (fields['seq'] !== seq) return `record ${seq} is missing`;
     if (this.#hash !== undefined && fields['previousHash'] !== this.#hash)
-      return `record ${seq} does not follow from the one before it: one of them was replaced`;
+      return `record ${seq} does not chain to the previous record: one of them was replaced`;
     const other = this.#anchors.find((anchor) => anchor.seq === seq && anchor.hash !== own);
     if (other !== undefined)
-      return `the records up to ${seq} are not those that ${other.witness} knows`;
+      return `the records up to ${seq} are not those that ${other.knownFrom} knows`;
     this.#seq = seq;
     this.#hash = own;
     return undefined;
@@ -67,15 +67,15 @@ export class Chain {
 
   #checkEnd(): string | undefined {
     const { first, last } = this.bounds;
-    if (this.#seq < last) return `the end is cut off: it stops at record ${this.#seq} of ${last}`;
-    if (this.#seq > last) return `it goes on behind record ${last}, which should be its last`;
+    if (this.#seq < last) return `the end is truncated: it stops at record ${this.#seq} of ${last}`;
+    if (this.#seq > last) return `it continues past record ${last}, which should be its last`;
     if (first > Math.max(1, last - RECORDS_KEPT + 1))
-      return `the beginning is cut off: the records before ${first} should still be kept`;
+      return `the beginning is truncated: the records before ${first} should still be kept`;
     const outside = this.#anchors.find(({ seq }) => seq < first || seq > last);
     if (outside === undefined) return undefined;
-    const known = `${outside.witness} knows record ${outside.seq}`;
+    const known = `${outside.knownFrom} knows record ${outside.seq}`;
     return outside.seq > last
-      ? `the end is cut off: it stops at record ${last}, but ${known}`
+      ? `the end is truncated: it stops at record ${last}, but ${known}`
       : `${known}, which cannot be compared, because the copy begins at record ${first}`;
   }
 }

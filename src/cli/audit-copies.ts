@@ -1,6 +1,6 @@
-// Reads whole copies of the audit log, from nodes and from files, and writes such files.
+// Reads complete copies of the audit log from nodes and files, and exports them.
 //
-// A file has one JSON object on each line. The first says which records follow, so that a cut end shows.
+// A file is JSON Lines. The first line declares the range of records, so truncation is detected.
 
 import { open } from 'node:fs/promises';
 import type { OutputOf } from '../contract/command.ts';
@@ -25,7 +25,7 @@ function headline({ first, last }: Bounds): string {
   return jsonLine({ format: 'assent-audit-1', first, last });
 }
 
-/** The records that there are now, page by page. */
+/** The current records, page by page. */
 async function readLog(cluster: Cluster, progress: Progress) {
   let page = await cluster.call('GET /v1/audit', PAGE);
   const { first, last } = page;
@@ -67,17 +67,17 @@ export async function exportLog(cluster: Cluster, path: string, progress: Progre
 }
 
 /**
- * The log may grow meanwhile, so the heads need not be equal. But a node answers with all that was committed before it was
- * asked. So each copy must hold the heads that all nodes have named before.
+ * The log may grow meanwhile, so the heads can differ. But reads are linearizable, so each copy
+ * must contain the heads that all nodes reported earlier.
  */
 export async function checkNodes(
   cluster: Cluster,
   noted: readonly Anchor[],
   progress: Progress,
 ): Promise<Copy[]> {
-  const heads = await cluster.each(async (node, witness) => {
+  const heads = await cluster.each(async (node, knownFrom) => {
     const { records } = await node.call('GET /v1/audit', { limit: 1 });
-    return records.map(({ seq, hash }) => ({ seq, hash, witness }));
+    return records.map(({ seq, hash }) => ({ seq, hash, knownFrom }));
   });
   const anchors = [...noted, ...heads.flatMap(({ answer }) => answer ?? [])];
   const copies = await cluster.each(async (node, endpoint) => {
@@ -105,7 +105,7 @@ export async function checkFile(
     signal.throwIfAborted();
     const value = parsedOrUndefined(line);
     if (chain !== undefined) {
-      // A key that stands twice would show a reader something else than what the hash covers.
+      // A duplicate key could show a reader something other than what the hash covers.
       chain.add(value !== undefined && jsonLine(value) === line ? value : undefined);
       continue;
     }
@@ -119,7 +119,7 @@ export async function checkFile(
     source: path,
     state: 'broken',
     ...UNKNOWN,
-    problem: 'its first line is not that of an exported audit log',
+    problem: 'its first line is not the header of an audit log export',
   };
 }
 

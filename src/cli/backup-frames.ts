@@ -1,6 +1,6 @@
-// Checks a backup on its way to a file, by the chain of hashes that src/engine/backup/backup-file.ts describes.
+// Verifies a backup while it streams, by the hash chain in src/engine/backup/backup-file.ts.
 //
-// HTTP alone does not always show that an answer was cut: a proxy may end it as if it were whole.
+// HTTP does not always reveal a truncated response: a proxy may end it cleanly.
 
 import { createHash } from 'node:crypto';
 import { Failure } from './failure.ts';
@@ -16,29 +16,29 @@ function damaged(what: string): Failure {
     'failed',
     'BROKEN_OFF',
     `the backup ${what}, so nothing was saved`,
-    'Ask another node.',
+    'Try another node.',
   );
 }
 
 /** Yields how many bytes it needs next, and is given them. */
 function* reading(): Generator<number, undefined, Buffer> {
   let hash = yield START.length;
-  if (!hash.equals(START)) throw damaged('has a format that this command does not know');
+  if (!hash.equals(START)) throw damaged('has an unsupported format');
   for (;;) {
     const head = yield LENGTH_BYTES;
     const length = head.readUInt32BE();
-    if (length > FRAME_BYTES_MAX) throw damaged('is damaged');
+    if (length > FRAME_BYTES_MAX) throw damaged('is corrupt');
     hash = createHash('sha256')
       .update(hash)
       .update(head)
       .update(yield length)
       .digest();
-    if (!hash.equals(yield HASH_BYTES)) throw damaged('is damaged');
+    if (!hash.equals(yield HASH_BYTES)) throw damaged('is corrupt');
     if (length === 0) return;
   }
 }
 
-/** Passes the pieces on. @throws Failure unless they are a whole backup */
+/** Passes the chunks through. @throws Failure unless they form a complete backup */
 export async function* checkedBackup(pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const reader = reading();
   let needed = reader.next().value;
@@ -53,8 +53,8 @@ export async function* checkedBackup(pieces: AsyncIterable<Buffer>): AsyncGenera
       heldBytes -= needed;
       needed = reader.next(bytes.subarray(0, needed)).value;
     }
-    if (needed === undefined && heldBytes > 0) throw damaged('goes on behind its end');
+    if (needed === undefined && heldBytes > 0) throw damaged('has trailing data');
     yield piece;
   }
-  if (needed !== undefined) throw damaged('is cut off');
+  if (needed !== undefined) throw damaged('is truncated');
 }

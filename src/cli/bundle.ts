@@ -1,6 +1,6 @@
-// Collects a debug bundle, and packs it as a .tar.gz. What cannot be had is named in its manifest.
+// Collects a debug bundle as a .tar.gz. Its manifest lists the parts that were unavailable.
 //
-// Invariant: it uses only endpoints that show no payloads, whoever asks.
+// Invariant: it uses only endpoints that return no payloads, whatever the caller's role.
 
 import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
@@ -49,7 +49,7 @@ export async function bundleOf(cluster: Cluster, reports: Reports) {
 
 function addNodes({ files, missing }: Contents, { nodes }: Reports): void {
   for (const { nodeId, answer, problem } of nodes) {
-    // Whatever a node answers, it does not choose where a file is unpacked.
+    // Prevents path traversal: a node's response never chooses where a file is unpacked.
     const folder = `node-${Number.parseInt(String(nodeId), 10)}`;
     if (answer === null) {
       missing.push({ part: folder, problem: problem ?? '' });
@@ -86,7 +86,7 @@ async function addCluster({ files, missing }: Contents, cluster: Cluster): Promi
   }
 }
 
-/** Some receivers have their secret in the path, and a bundle is handed to others. */
+/** Some receivers have a secret in the path, and bundles get shared. */
 function withoutPaths({ webhooks }: AnswerOf<'GET /v1/webhooks'>) {
   return { webhooks: webhooks.map((hook) => ({ ...hook, url: hook.url.split('/', 3).join('/') })) };
 }
@@ -95,7 +95,7 @@ function json(value: unknown): string {
   return `${JSON.stringify(value, null, 2)}\n`;
 }
 
-/** A plain file in POSIX's format ustar. Our names are short and in ASCII, so they need none of its extensions. */
+/** A regular file in ustar format. Our names are short ASCII, so they need no extensions. */
 function tarEntry(name: string, content: Buffer, time: Date): Buffer[] {
   const octal = (value: number, digits: number) => `${value.toString(8).padStart(digits, '0')}\0`;
   const header = Buffer.alloc(BLOCK_BYTES);

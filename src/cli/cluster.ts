@@ -1,7 +1,7 @@
-// Calls endpoints of /v1 at whichever node answers.
+// Calls /v1 endpoints, failing over between nodes.
 //
-// Invariant: a change is sent again only if it is certain that nothing was done, or if its caller says that a second one
-// does no harm. Once its outcome is unknown, no later refusal is reported as if nothing had been done.
+// Invariant: a change is resent only if it certainly had no effect, or is idempotent. Once its
+// outcome is unknown, no later rejection is reported as if nothing had happened.
 
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -17,14 +17,14 @@ interface Link {
   readonly signal: AbortSignal;
 }
 
-export interface Manner {
-  /** `repeatable`: making it twice is the same as making it once. Without this, the method and `dryRun` decide. */
+export interface CallOptions {
+  /** `repeatable`: idempotent. If unset, the method and `dryRun` decide. */
   readonly effect?: 'none' | 'repeatable' | 'once';
-  /** For how long the node may work, beyond the usual timeout. */
+  /** Extra time for the node to work, beyond the usual timeout. */
   readonly workMs?: number;
 }
 
-/** What one node has answered, or why it has not. */
+/** One node's response, or why there is none. */
 export type FromNode<T> = { readonly endpoint: string } & (
   | { readonly answer: T; readonly failure?: undefined }
   | { readonly answer?: undefined; readonly failure: Failure }
@@ -35,7 +35,7 @@ const PAUSE_MS = 250;
 export class Cluster {
   readonly endpoints: readonly string[];
   readonly #link: Link;
-  /** The one that has answered last is the first. */
+  /** The endpoint that responded last comes first. */
   #order: readonly string[];
 
   constructor(endpoints: readonly string[], link: Link) {
@@ -55,7 +55,7 @@ export class Cluster {
   call<N extends EndpointName>(
     name: N,
     input: InputOf<N>,
-    { effect, workMs = 0 }: Manner = {},
+    { effect, workMs = 0 }: CallOptions = {},
   ): Promise<AnswerOf<N>> {
     const request = requestOf(name, input, this.#link.timeoutMs + workMs);
     const onlyReads = request.method === 'GET' || ('dryRun' in input && input.dryRun === true);
@@ -65,12 +65,12 @@ export class Cluster {
       async (endpoint, response) => {
         const answer = parsedOrUndefined(await bodyOf(endpoint, response));
         if (typeof answer === 'object' && answer !== null) return answer as AnswerOf<N>;
-        throw new NoAnswer(endpoint, 'its answer is not one of Assent', true);
+        throw new NoAnswer(endpoint, 'its response is not from Assent', true);
       },
     );
   }
 
-  /** For an answer that does not fit into memory, or has no end. @throws Failure */
+  /** For a response that is too large for memory, or endless. @throws Failure */
   open(path: string, input: object, workMs: number) {
     const request = requestOf(`GET ${path}`, input, this.#link.timeoutMs + workMs);
     return this.#ask(request, 'none', async (endpoint, response) => ({
@@ -80,7 +80,7 @@ export class Cluster {
     }));
   }
 
-  /** Asks every node by itself. @throws Failure if none gives an answer */
+  /** Queries every endpoint separately. @throws Failure if none responds */
   async each<T>(ask: (node: Cluster, endpoint: string) => Promise<T>): Promise<FromNode<T>[]> {
     const all = await Promise.all(
       this.endpoints.map(async (endpoint): Promise<FromNode<T>> => {
@@ -104,12 +104,12 @@ export class Cluster {
 
   async #ask<T>(
     request: WireRequest,
-    effect: Manner['effect'],
+    effect: CallOptions['effect'],
     read: (endpoint: string, response: IncomingMessage) => Promise<T>,
   ): Promise<T> {
     const { credentials, signal, timeoutMs } = this.#link;
     const untilMs = performance.now() + timeoutMs;
-    let doubt: Failure | undefined;
+    let unknownOutcome: Failure | undefined;
     for (;;) {
       const failures: Failure[] = [];
       for (const endpoint of this.#order) {
@@ -121,17 +121,18 @@ export class Cluster {
           return answer;
         } catch (error) {
           if (!(error instanceof Failure)) throw error;
-          if (effect !== 'none') doubt = doubtAfter(error) ?? doubt;
+          if (effect !== 'none') unknownOutcome = unknownOutcomeOf(error) ?? unknownOutcome;
           if (signal.aborted)
-            throw interruption(doubt && 'The change was sent, and may still be made.');
-          const mayPass = error.isPassing || error.code === 'OUTCOME_UNKNOWN';
-          if (!mayPass || (doubt !== undefined && effect === 'once')) throw doubt ?? error;
+            throw interruption(unknownOutcome && 'The change was sent, and may still take effect.');
+          const isTransient = error.isPassing || error.code === 'OUTCOME_UNKNOWN';
+          if (!isTransient || (unknownOutcome !== undefined && effect === 'once'))
+            throw unknownOutcome ?? error;
           failures.push(error);
         }
       }
       const failure = summaryOf(failures);
       if (failure.exit === 'unreachable' || performance.now() + PAUSE_MS > untilMs)
-        throw doubt ?? failure;
+        throw unknownOutcome ?? failure;
       await this.pause(PAUSE_MS);
     }
   }
@@ -181,41 +182,41 @@ async function failureIn(
   >;
   if (typeof code === 'string' && typeof message === 'string')
     return refusalOf(statusCode, code, message, token !== undefined);
-  // A proxy also answers 503 if the node has died over the request.
+  // A proxy also returns 503 if the node died during the request.
   return new NoAnswer(
     endpoint,
-    `its answer ${statusCode} is not one of Assent`,
+    `its ${statusCode} response is not from Assent`,
     statusCode < 300 || statusCode >= 500,
   );
 }
 
 /** Undefined: it is certain that this attempt has changed nothing. */
-function doubtAfter(failure: Failure): Failure | undefined {
+function unknownOutcomeOf(failure: Failure): Failure | undefined {
   if (failure.exit === 'outcomeUnknown') return failure;
   const isOpen = failure instanceof NoAnswer ? failure.mayHaveArrived : failure.code === 'INTERNAL';
   if (!isOpen) return undefined;
   return refusalOf(
     504,
     'OUTCOME_UNKNOWN',
-    `it is not known whether the change was made; ${failure.message}`,
+    `the outcome of the change is unknown; ${failure.message}`,
   );
 }
 
-const SILENCE = 'no node answers; ';
-const DISTRUST = 'a certificate is not accepted; ';
-const LEAD = new RegExp(`^(${SILENCE}|${DISTRUST})`);
+const UNREACHABLE = 'no node is reachable; ';
+const UNTRUSTED = 'a certificate was rejected; ';
+const LEAD = new RegExp(`^(${UNREACHABLE}|${UNTRUSTED})`);
 
-/** The word of a node says more than the silence of the others. */
+/** An error from one node says more than timeouts from the others. */
 function summaryOf(failures: readonly Failure[]): Failure {
   const causes = failures.map(({ message }) => message.replace(LEAD, '')).join('; ');
   const [lead, hint] = causes.includes(' certificate')
     ? [
-        DISTRUST,
-        'Name the authority of the nodes in --ca or ASSENT_CA, and call them by a name that their certificates have. Yours goes into --cert and --key.',
+        UNTRUSTED,
+        'Pass the CA of the nodes in --ca or ASSENT_CA, and use a host name from their certificates. Pass a client certificate in --cert and --key.',
       ]
     : [
-        SILENCE,
-        'Do the nodes run? Name them in --endpoints or ASSENT_ENDPOINTS, with https:// if they use TLS. Mutual TLS also needs --cert and --key.',
+        UNREACHABLE,
+        'Are the nodes running? List them in --endpoints or ASSENT_ENDPOINTS, with https:// if they use TLS. Mutual TLS also needs --cert and --key.',
       ];
   return (
     failures.find(({ exit }) => exit !== 'unreachable') ??

@@ -1,5 +1,5 @@
-// Scripts by which shells complete commands, options and their fixed values. They never start the command, so a cluster that
-// is down cannot make a shell hang.
+// Shell completion scripts. They are static and never run the CLI, so a cluster that is down cannot
+// hang the shell.
 
 import { type Definition, optionName } from './definition.ts';
 import { GLOBAL_OPTIONS } from './parameters.ts';

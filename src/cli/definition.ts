@@ -1,4 +1,4 @@
-// What a command is. The parser, the help, the completion and docs/cli.md are all made from these definitions.
+// A command's definition, from which the parser, help, completion and docs/cli.md are generated.
 
 import type { OutputName, OutputOf } from '../contract/command.ts';
 import type { Exit } from './failure.ts';
@@ -11,19 +11,19 @@ export interface Definition<Input = object, Result = unknown> {
   readonly name: string;
   readonly summary: string;
   readonly details?: string;
-  /** What follows the name in a typical call. */
+  /** The arguments of a typical call. */
   readonly example?: string;
   readonly args?: Parameters;
   readonly options?: Parameters;
-  /** The schemas of which one fits what `--json` prints. */
+  /** The possible schemas of the `--json` output. */
   readonly prints: readonly OutputName[];
-  /** For a change whose endpoint has no dry run: says what it would do. */
+  /** Describes the change, for an endpoint that has no dry run. */
   plan?(input: Input, session: Session): string | Promise<string>;
   /** Whether the plan must be confirmed. */
   readonly asks?: boolean;
-  /** A command that goes on gives one result after the other. */
+  /** A streaming command yields several results. */
   run(input: Input, session: Session): Promise<Result> | AsyncIterable<Result>;
-  /** All texts of `result` have been made harmless. */
+  /** All strings in `result` are already sanitized. */
   show(result: Result, view: View, input: Input): Lines;
   exit?(result: Result): Exit;
 }

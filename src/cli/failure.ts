@@ -1,4 +1,4 @@
-// How the command fails: with a stable code, a sentence, a hint at what to do, and an exit code.
+// CLI errors: a stable code, a message, a hint and an exit code.
 
 export const EXIT = {
   ok: 0,
@@ -21,7 +21,7 @@ export type Exit = keyof typeof EXIT;
 export class Failure extends Error {
   override readonly name = 'Failure';
   readonly exit: Exit;
-  /** One of docs/errors.md if a node has answered, and otherwise one of docs/cli.md. */
+  /** From docs/errors.md if a node responded, and otherwise from docs/cli.md. */
   readonly code: string;
   readonly hint: string | null;
 
@@ -32,7 +32,7 @@ export class Failure extends Error {
     this.hint = hint;
   }
 
-  /** Whether it may be gone when a node is back, or a leader is elected. */
+  /** Whether it is transient: it may pass when a node is back or a leader is elected. */
   get isPassing(): boolean {
     return this.exit === 'unreachable' || this.exit === 'unavailable';
   }
@@ -58,14 +58,14 @@ export function messageOf(error: unknown): string {
 const BY_STATUS: Readonly<Record<number, readonly [exit: Exit, hint?: string]>> = {
   400: ['usage'],
   401: ['forbidden', 'Put a token into ASSENT_TOKEN, or use --token-file, or --cert and --key.'],
-  403: ['forbidden', '"assent whoami" shows who you are to the cluster.'],
+  403: ['forbidden', '"assent whoami" shows your identity and permissions.'],
   404: ['notFound'],
   413: ['usage'],
   421: ['forbidden'],
   422: ['notPossible'],
   429: ['unavailable'],
-  503: ['unavailable', '"assent member list" shows which nodes work, also without a leader.'],
-  504: ['outcomeUnknown', 'Look before you repeat it: "assent audit list" shows what was done.'],
+  503: ['unavailable', '"assent member list" shows which nodes are up, even without a leader.'],
+  504: ['outcomeUnknown', 'Check before you retry: "assent audit list" shows what was done.'],
 };
 
 const OPTIONS_BY_FIELD = new Map([
@@ -82,16 +82,16 @@ const OPTIONS_BY_FIELD = new Map([
 ]);
 
 const WRONG_TOKEN =
-  'The token of --token-file or ASSENT_TOKEN was not accepted. Is it whole, of this cluster, and neither expired nor revoked?';
+  'The token from --token-file or ASSENT_TOKEN was not accepted. Check that it is complete, belongs to this cluster, and is neither expired nor revoked.';
 
-/** What it means if a node answers with this error. */
+/** Maps a node's error response to a CLI error. */
 export function refusalOf(
   status: number,
   code: string,
   message: string,
   hasToken = false,
 ): Failure {
-  // The command has options in the place of these fields.
+  // The CLI has flags instead of these fields.
   const said = message
     .replace(/^\w+(?= (must|of a job must) )/, (field) => OPTIONS_BY_FIELD.get(field) ?? field)
     .replace('repeat this with force', 'repeat this with --force')
@@ -100,12 +100,12 @@ export function refusalOf(
     .replace(/acceptNoTolerance(=true)?/, '--accept-no-tolerance')
     .replace(/acceptUnreachable(=true)?/, '--accept-unreachable');
   if (code === 'NOT_FOUND')
-    return new Failure('failed', code, said, 'The node may be of an older release.');
+    return new Failure('failed', code, said, 'The node may be running an older version.');
   if (code === 'QUARANTINED')
     return new Failure('notPossible', code, said, 'See "assent quarantine status".');
   if (code === 'CHANGE_UNSAFE') return new Failure('notConfirmed', code, said);
   if (code === 'CHANGE_UNFINISHED')
-    return new Failure('outcomeUnknown', code, said, 'Run the same command again to go on.');
+    return new Failure('outcomeUnknown', code, said, 'Run the same command again to continue.');
   if (status === 401 && hasToken && !message.startsWith('this client is rejected'))
     return new Failure('forbidden', code, said, WRONG_TOKEN);
   const [exit, hint] = BY_STATUS[status] ?? ['failed'];

@@ -1,4 +1,4 @@
-// The command `assent` (docs/cli.md): from the words of a command line to an exit code.
+// The `assent` CLI (docs/cli.md): from command line to exit code.
 
 import { Command, CommanderError, Option } from 'commander';
 import type { OutputOf } from '../contract/command.ts';
@@ -7,7 +7,7 @@ import { argumentUsage, type Definition, helpOf, optionName, optionUsage } from 
 import { EXIT, Failure, interruption, messageOf, usageFailure } from './failure.ts';
 import { GLOBAL_OPTIONS, type Parameters, type Values } from './parameters.ts';
 import { columnsOf, type Terminal } from './terminal.ts';
-import { harmless, jsonLine } from './text.ts';
+import { jsonLine, sanitize } from './text.ts';
 
 export async function runCommand(
   words: readonly string[],
@@ -23,7 +23,7 @@ export async function runCommand(
         optionWords(program, key) ?? [terminal.environment[variable] ?? ''].filter(Boolean),
       ]);
       const input = inputOf(definition, parser);
-      // Help and mistakes need neither the network nor tables.
+      // Loaded lazily: help and usage errors need neither the network nor tables.
       const { Session } = await import('./session.ts');
       code = EXIT[await new Session(terminal, globals, input).perform(definition)];
     });
@@ -40,10 +40,10 @@ export async function runCommand(
 
 function programOf({ stdout, stderr }: Terminal, version: string): Command {
   const program = new Command('assent')
-    .description('Shows what is wrong in a cluster of Assent, and puts it right.')
-    .version(version, '--version', 'Prints the version of this command.')
-    .helpOption('-h, --help', 'Shows this help.')
-    .helpCommand('help [command]', 'Shows the help of a command.')
+    .description('Inspect, repair and administer an Assent cluster.')
+    .version(version, '--version', 'Print the CLI version.')
+    .helpOption('-h, --help', 'Show this help.')
+    .helpCommand('help [command]', 'Show help for a command.')
     .configureHelp({ showGlobalOptions: true, subcommandTerm: (one) => one.name() })
     .configureOutput({
       writeOut: (text) => stdout.write(text),
@@ -52,7 +52,7 @@ function programOf({ stdout, stderr }: Terminal, version: string): Command {
       getOutHelpWidth: () => columnsOf(stdout),
       getErrHelpWidth: () => columnsOf(stderr),
     })
-    .addHelpText('after', '\nIf something is wrong, begin with "assent check" and "assent stuck".');
+    .addHelpText('after', '\nTo troubleshoot, start with "assent check" and "assent stuck".');
   addOptions(program, GLOBAL_OPTIONS);
   return failingByThrow(program);
 }
@@ -84,7 +84,8 @@ function addOptions(parser: Command, options: Parameters): void {
     option.negate = false;
     if (option.required)
       option.argParser((word, before: string[] | undefined) => {
-        // If a script has `--reason $EMPTY --dry-run`, the change must not be made for the reason "--dry-run".
+        // With `--reason $EMPTY --dry-run`, "--dry-run" must not become the reason of a real
+        // change.
         const [name = ''] = word.split('=');
         if (!names.includes(name)) return [...(before ?? []), word];
         throw usageFailure(
@@ -110,10 +111,10 @@ function failingByThrow(parser: Command): Command {
   });
 }
 
-/** For what people try first. The parser only suggests words that are spelled alike. */
+/** Hints for common guesses. The parser only suggests similar spellings. */
 function adviceOn(message: string, parser: Command): string | undefined {
   if (message.startsWith("unknown option '--token'"))
-    return 'Put the token into ASSENT_TOKEN, or use --token-file, because others can see a command line.';
+    return 'Put the token into ASSENT_TOKEN, or use --token-file, because other users can see command lines.';
   const [, word] = /^unknown command '([^']*)'/.exec(message) ?? [];
   if (word === 'restore' && (parser.parent === null || parser.name() === 'backup'))
     return 'A backup is restored into a new cluster: run "assent-node data restore FILE" on the machine of its first node.';
@@ -173,7 +174,7 @@ function failureOf(error: unknown, { signal }: Terminal): Failure {
     'failed',
     'UNEXPECTED',
     messageOf(error),
-    'Are the command and the nodes of the same release?',
+    'Check that the CLI and the nodes run the same version.',
   );
 }
 
@@ -185,8 +186,8 @@ function report(
   const exitCode = EXIT[exit];
   const json: OutputOf<'error'> = { error: { code, message, hint, exitCode } };
   const lines = [`error: ${message} (${code})`, ...(hint === null ? [] : [`hint: ${hint}`])];
-  // Whoever has pressed Ctrl-C knows that, and is only told what goes on.
+  // After Ctrl-C, print only what continues in the cluster.
   if (isJson || exit !== 'interrupted' || hint !== null)
-    stderr.write(`${isJson ? jsonLine(json) : harmless(lines).join('\n')}\n`);
+    stderr.write(`${isJson ? jsonLine(json) : sanitize(lines).join('\n')}\n`);
   return exitCode;
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The program `assent`: gives the command the streams and the signals of this process.
+// The entry point of `assent`: connects the CLI to the process's streams and signals.
 
 import { EXIT } from './failure.ts';
 import { runCommand } from './index.ts';
@@ -9,14 +9,14 @@ const manifest = process
   .readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
 const { version } = JSON.parse(manifest) as { version: string };
 
-// The first signal lets the command clean up and say what goes on without it. The second one ends it at once.
+// The first signal lets the command clean up and report what continues. The second exits at once.
 const interrupted = new AbortController();
 for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => interrupted.abort());
 
-// The command hears of a failed write by its callback. Nobody is left to tell if the standard error is closed.
+// Write errors reach the command through its callback. A closed stderr cannot be reported.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);
 
-// If the process should run out of work before the command has ended, that must not look like success.
+// If the event loop drains before the command has finished, that must not look like success.
 process.exitCode = EXIT.failed;
 process.exitCode = await runCommand(
   process.argv.slice(2),

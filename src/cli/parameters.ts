@@ -7,11 +7,11 @@ export interface Parameter<T> {
   readonly isOptional?: boolean;
   readonly isMany?: boolean;
   readonly short?: string;
-  /** The variable of the environment that counts if the option is not given. */
+  /** The environment variable to fall back on. */
   readonly variable?: string;
   readonly fallback?: string;
   readonly choices?: readonly string[];
-  /** Takes the words that were given for it. @throws RangeError whose message begins with "must" */
+  /** Parses the given values. @throws RangeError whose message begins with "must" */
   readonly read: (words: readonly string[]) => T;
 }
 
@@ -36,15 +36,15 @@ export function parsed<T>(
   return { placeholder, help, read };
 }
 
-/** An empty word is mostly a variable of a script that was not set, and as a filter it would choose everything. */
+/** An empty value is usually an unset shell variable, and as a filter would match everything. */
 export function text(placeholder: string, help: string): Parameter<string> {
-  return parsed(placeholder, help, 'a text that is not empty', (word) =>
+  return parsed(placeholder, help, 'a non-empty string', (word) =>
     word === '' ? undefined : word,
   );
 }
 
 export function integer(help: string, min = 1, max = Number.MAX_SAFE_INTEGER): Parameter<number> {
-  const allowed = `a whole number from ${min}${max === Number.MAX_SAFE_INTEGER ? '' : ` to ${max}`}`;
+  const allowed = `an integer from ${min}${max === Number.MAX_SAFE_INTEGER ? '' : ` to ${max}`}`;
   return parsed('n', help, allowed, (word) =>
     /^\d+$/.test(word) && Number(word) >= min && Number(word) <= max ? Number(word) : undefined,
   );
@@ -60,12 +60,12 @@ const UNITS_MS: Readonly<Record<string, number>> = {
 
 /** In milliseconds. */
 export function duration(help: string): Parameter<number> {
-  return parsed('time', help, 'a time such as 500ms, 90s, 5m, 2h or 7d', millisecondsOf);
+  return parsed('duration', help, 'a duration such as 500ms, 90s, 5m, 2h or 7d', millisecondsOf);
 }
 
 /** A duration for a timer of this process. */
 export function period(help: string): Parameter<number> {
-  return parsed('time', help, 'a time from 1ms to 24h, such as 10s', (word) => {
+  return parsed('duration', help, 'a duration from 1ms to 24h, such as 10s', (word) => {
     const ms = millisecondsOf(word) ?? 0;
     return ms >= 1 && ms <= 86_400_000 ? ms : undefined;
   });
@@ -73,7 +73,7 @@ export function period(help: string): Parameter<number> {
 
 /** In UTC, so that a line means the same on every machine. */
 export function moment(help: string): Parameter<number> {
-  return parsed('moment', help, 'a moment in UTC such as 2026-12-17T09:30:00Z', (word) => {
+  return parsed('timestamp', help, 'a UTC timestamp such as 2026-12-17T09:30:00Z', (word) => {
     const ms = Date.parse(word);
     const whole = word.replace(/(:\d\d)Z$/, '$1.000Z');
     return ms >= 0 && new Date(ms).toISOString() === whole ? ms : undefined;
@@ -135,7 +135,7 @@ export function list<T>(one: Parameter<T>): Parameter<T[]> {
 
 const endpoint = parsed(
   'url',
-  'The nodes to ask, in this order.',
+  'Nodes to try, in order.',
   'an address such as https://10.0.0.1:36789, without a path',
   (word) => {
     // The usual complaint would show the password.
@@ -153,21 +153,21 @@ function file(variable: string, help: string): Parameter<string | undefined> {
 
 export const GLOBAL_OPTIONS = {
   endpoints: { ...orElse('http://127.0.0.1:36789', list(endpoint)), variable: 'ASSENT_ENDPOINTS' },
-  tokenFile: optional(text('file', 'Reads the token from here, and not from ASSENT_TOKEN.')),
-  ca: file('ASSENT_CA', 'The authority that signs the certificates of the nodes.'),
-  cert: file('ASSENT_CERT', 'Your certificate, for mutual TLS.'),
-  key: file('ASSENT_KEY', 'The key of your certificate.'),
+  tokenFile: optional(text('file', 'Read the token from this file instead of ASSENT_TOKEN.')),
+  ca: file('ASSENT_CA', 'CA certificate for verifying the nodes.'),
+  cert: file('ASSENT_CERT', 'Client certificate, for mutual TLS.'),
+  key: file('ASSENT_KEY', 'Private key of the client certificate.'),
   timeout: orElse('15s', period('How long to wait for a node, and for a leader.')),
-  json: flag('Prints JSON with a stable schema, for scripts.'),
-  wide: flag('Breaks no lines to fit the terminal.'),
+  json: flag('Print JSON with a stable schema.'),
+  wide: flag('Do not wrap lines.'),
 };
 
 export type Globals = Values<typeof GLOBAL_OPTIONS>;
 
-export const REASON = text('text', 'Why you do this. It goes into the audit log.');
+export const REASON = text('text', 'Reason, for the audit log.');
 
 export const CHANGE_OPTIONS = {
   reason: optional(REASON),
-  dryRun: flag('Only shows what would be done.'),
-  yes: { ...flag('Does not ask.'), short: 'y' },
+  dryRun: flag('Preview the change without making it.'),
+  yes: { ...flag('Skip the confirmation prompt.'), short: 'y' },
 };

@@ -1,8 +1,8 @@
-// Shows how far long work is: as a bar on a terminal, and elsewhere as a line now and then, which suits a log.
+// Progress output: a bar on a terminal, and occasional lines elsewhere.
 
 import cliProgress from 'cli-progress';
 import type { Terminal } from './terminal.ts';
-import { harmless } from './text.ts';
+import { sanitize } from './text.ts';
 
 const LINE_EVERY_MS = 5_000;
 
@@ -27,10 +27,10 @@ export class Progress {
       this.#note(`  ${text}`);
       return;
     }
-    const payload = { text: harmless(text) };
+    const payload = { text: sanitize(text) };
     if (this.#bar === undefined) {
       const format = share === undefined ? '{text}' : '{bar} {percentage}%  {text}';
-      // With `linewrap` the library cuts the line itself, and changes no mode of the terminal that a kill would leave behind.
+      // With `linewrap` the library truncates lines itself, so a kill leaves no terminal mode set.
       const options = {
         stream: stderr,
         format,

@@ -1,12 +1,12 @@
-// The second screen of a terminal, on which each picture takes the place of the one before.
+// The terminal's alternate screen, on which each frame replaces the previous one.
 
 import type { Output, Terminal } from './terminal.ts';
 
-/** Also hides the cursor, and has long lines cut, so that a line is a row. */
+/** Also hides the cursor and disables wrapping, so that one line is one row. */
 export const ENTER_SCREEN = '\x1b[?1049h\x1b[?25l\x1b[?7l';
 export const LEAVE_SCREEN = '\x1b[?7h\x1b[?25h\x1b[?1049l';
 
-/** It writes over the old picture, because clearing this first would flicker. */
+/** Overwrites the previous frame, because clearing it first would flicker. */
 export function asPicture(text: string, { rows = 0 }: Output): string {
   const lines = text.split('\n', rows > 0 ? rows : undefined);
   return `\x1b[H${lines.map((line) => `\x1b[K${line}`).join('\n')}\x1b[J`;

@@ -1,6 +1,6 @@
-// One run of one command: its cluster, what it prints, and what it asks.
+// One invocation of a command: its cluster connection, output and prompts.
 //
-// Invariant: whatever comes from the cluster is made harmless here before a view gets it, so no command can forget that.
+// Invariant: all data from the cluster is sanitized here before a view gets it.
 
 import { Cluster } from './cluster.ts';
 import type { Definition } from './definition.ts';
@@ -9,7 +9,7 @@ import type { Globals } from './parameters.ts';
 import type { Progress } from './progress.ts';
 import { asPicture, ENTER_SCREEN, LEAVE_SCREEN, watchKeys } from './screen.ts';
 import type { Output, Terminal } from './terminal.ts';
-import { harmless, jsonLine } from './text.ts';
+import { jsonLine, sanitize } from './text.ts';
 import { type Lines, textOf, View } from './view.ts';
 import { credentialsOf } from './wire.ts';
 
@@ -42,7 +42,7 @@ export class Session {
       /^http:\/\/(?!(127[\d.]+|localhost|\[::1\])(:|$))/.test(one),
     );
     if (credentials.token !== undefined && open !== undefined)
-      this.note(`Warning: ${open} has no TLS, so others can read your token on its way.`);
+      this.note(`Warning: ${open} has no TLS, so your token is sent in plaintext.`);
   }
 
   /** @throws Failure */
@@ -72,7 +72,7 @@ export class Session {
     return exit;
   }
 
-  /** Shows what would be done, and returns if the user agrees. @throws Failure */
+  /** Shows the preview, and returns if the user confirms. @throws Failure */
   async confirm<T>(preview: T, show: Show<T>): Promise<void> {
     const { stdin, stderr } = this.terminal;
     const isAgreed = this.#input.yes === true;
@@ -83,11 +83,11 @@ export class Session {
       throw new Failure(
         'notConfirmed',
         'NOT_CONFIRMED',
-        'nothing was changed, because there is no terminal to ask you on',
-        'Add --yes to go on without the question.',
+        'nothing was changed, because there is no terminal for the confirmation prompt',
+        'Add --yes to skip the prompt.',
       );
     }
-    stderr.write('Go on? [y/N] ');
+    stderr.write('Continue? [y/N] ');
     if (!/^y(es)?$/i.test(await this.#answer()))
       throw new Failure('notConfirmed', 'NOT_CONFIRMED', 'nothing was changed');
   }
@@ -101,7 +101,7 @@ export class Session {
     return send(false);
   }
 
-  /** On a terminal, each further result takes the place of the one before. The signal says when the user has seen enough. */
+  /** On a terminal, each result replaces the previous one. The signal fires when the user quits. */
   takeScreen(): AbortSignal {
     const { stdin, stdout, environment, signal } = this.terminal;
     this.#hasScreen = stdout.isTTY === true && environment['TERM'] !== 'dumb' && !this.globals.json;
@@ -110,12 +110,12 @@ export class Session {
     return this.#keys?.ended ?? signal;
   }
 
-  /** Tells a person something that is no result. */
+  /** Prints a message to stderr, outside the result. */
   note(sentence: string): void {
-    if (!this.globals.json) this.terminal.stderr.write(`${harmless(sentence)}\n`);
+    if (!this.globals.json) this.terminal.stderr.write(`${sanitize(sentence)}\n`);
   }
 
-  /** Shows how far `work` is, for as long as it runs. */
+  /** Shows progress while `work` runs. */
   async withProgress<T>(work: (progress: Progress) => Promise<T>): Promise<T> {
     const { Progress } = await import('./progress.ts');
     const progress = new Progress(this.terminal, (sentence) => this.note(sentence));
@@ -134,7 +134,7 @@ export class Session {
     return line.trim();
   }
 
-  /** Waits for a slow reader, so that a stream does not pile up here. False: the reader has left, as `head` does. */
+  /** Applies backpressure from a slow reader. False: the reader has closed the pipe, as `head` does. */
   async #print<T>(result: T, show: Show<T>): Promise<boolean> {
     const { stdout } = this.terminal;
     const footer = textOf(this.#input.dryRun === true && ['', NOTHING_CHANGED]);
@@ -149,6 +149,6 @@ export class Session {
   }
 
   #text<T>(output: Output, value: T, show: Show<T>): string {
-    return textOf(show(harmless(value), new View(this.terminal, output, this.globals.wide)));
+    return textOf(show(sanitize(value), new View(this.terminal, output, this.globals.wide)));
   }
 }

@@ -1,4 +1,4 @@
-// The port through which the command meets its user. main.ts gives it those of the process, and tests their own.
+// The CLI's port for terminal I/O. main.ts passes the process's streams, and tests pass fakes.
 
 export type Output = NodeJS.WritableStream & {
   readonly isTTY?: boolean;

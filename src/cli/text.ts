@@ -1,8 +1,8 @@
-// Values as text for people, and for the programs that people paste it into.
+// Formats and escapes values for terminals, shells and spreadsheets.
 //
-// Clients choose gids and services word errors, so such a text may be made to attack a terminal, a shell or a spreadsheet.
+// Gids and error texts are untrusted, and may contain escape sequences or injections.
 
-/** Control characters, and those that are invisible or turn the direction of writing. */
+/** Control, invisible and bidirectional formatting characters. */
 const UNSAFE = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu;
 
 function escaped(character: string): string {
@@ -12,15 +12,15 @@ function escaped(character: string): string {
   );
 }
 
-/** A copy of a JSON value in which no text can do more on a terminal than be read. */
-export function harmless<T>(value: T): T {
+/** A copy of a JSON value with all strings escaped for a terminal. */
+export function sanitize<T>(value: T): T {
   if (typeof value === 'string') return value.replaceAll('\n', '\\n').replace(UNSAFE, escaped) as T;
   if (typeof value !== 'object' || value === null) return value;
-  if (Array.isArray(value)) return value.map(harmless) as T;
-  return Object.fromEntries(Object.entries(value).map(harmless)) as T;
+  if (Array.isArray(value)) return value.map(sanitize) as T;
+  return Object.fromEntries(Object.entries(value).map(sanitize)) as T;
 }
 
-/** One line that is harmless on a terminal, and in which a parser finds exactly `value`. */
+/** One line of JSON that is safe on a terminal, and parses to exactly `value`. */
 export function jsonLine(value: unknown): string {
   return JSON.stringify(value).replace(UNSAFE, escaped);
 }
@@ -44,12 +44,12 @@ export function operand(text: string): string {
   return `${text.startsWith('-') ? '-- ' : ''}${shellWord(text)}`;
 }
 
-/** By RFC 4180. A spreadsheet would run a text that begins like a formula, so this gets an apostrophe. */
+/** RFC 4180. Text that starts like a formula gets an apostrophe, against CSV injection. */
 export function csvLine(cells: readonly (string | number | null | undefined)[]): string {
   return cells
     .map((cell) => {
       if (typeof cell !== 'string') return String(cell ?? '');
-      // In many countries, spreadsheets also begin a cell behind a semicolon.
+      // In many locales, spreadsheets also start a cell after a semicolon.
       const text = cell.replace(/(^|;)(?=[\s"]*[=+\-@＝＋－＠])/g, "$1'");
       return /[",;\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
     })
@@ -78,8 +78,19 @@ export function durationText(ms: number): string {
   return hours < 24 ? `${hours}h ${minutes % 60}m` : `${Math.floor(hours / 24)}d ${hours % 24}h`;
 }
 
-/** In UTC, as the logs of the nodes have it. A client can name times that no calendar has. */
+/** In UTC, like the nodes' logs. Clients can supply times outside the range of Date. */
 export function timeText(ms: number): string {
   const date = new Date(ms);
   return Number.isNaN(date.getTime()) ? `${ms} ms` : date.toISOString().replace(/\.\d+/, '');
+}
+
+const STATE_LABELS = new Map([
+  ['well', 'healthy'],
+  ['whole', 'intact'],
+  ['ended', 'resolved'],
+]);
+
+/** The label of an enum value of the API. JSON output keeps the value itself. */
+export function stateText(state: string): string {
+  return STATE_LABELS.get(state) ?? state;
 }

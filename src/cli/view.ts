@@ -1,17 +1,17 @@
-// Tables, colours and hints, as they fit one output.
+// Tables, colours and hints, fitted to one output stream.
 
 import Table from 'cli-table3';
 import picocolors from 'picocolors';
 import { columnsOf, type Output, type Terminal } from './terminal.ts';
-import { durationText, numberText } from './text.ts';
+import { durationText, numberText, stateText } from './text.ts';
 
-/** False is left out, so that a line can stand behind a condition. */
+/** False is skipped, so that a line can be conditional. */
 export type Lines = string | false | readonly Lines[];
 type Cell = string | number | null | undefined;
 
 const GAP = '  ';
 const LAST_COLUMN_MIN = 24;
-/** The library takes a time that grows with the square of the rows. */
+/** The library takes quadratic time in the number of rows. */
 const ROWS_AT_ONCE = 25;
 const BORDERS =
   'top top-mid top-left top-right bottom bottom-mid bottom-left bottom-right left left-mid mid mid-mid right right-mid';
@@ -20,9 +20,9 @@ const PLAIN = {
   style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0 },
 };
 
-const GOOD = /^(ok|well|healthy|succeed|done|finished|leader|allowed|valid|whole|ended)$/;
+const GOOD = /^(ok|healthy|succeed|done|finished|leader|allowed|valid|intact|resolved)$/;
 const BAD = /^(problem|unavailable|failed|failing|down|denied|unreachable|open|expired|broken)$/;
-const DOUBTFUL =
+const WARNING =
   /^(warning|degraded|paused|aborting|behind|recovering|releasing|stopped|parked|older|unread)$/;
 
 export function textOf(lines: Lines): string {
@@ -42,7 +42,7 @@ function widthsOf(rows: readonly (readonly string[])[]): number[] {
   );
 }
 
-/** A word that is too long stays whole, because people copy gids and URLs. */
+/** Long words are never split, because people copy gids and URLs. */
 function broken(text: string, width: number): string[] {
   const lines: string[] = [];
   let used = 0;
@@ -74,7 +74,7 @@ export class View {
     this.#columns = isWide ? Number.POSITIVE_INFINITY : columnsOf(output);
   }
 
-  /** Nothing is cut. The last column is broken into lines, so sentences belong there. */
+  /** Nothing is truncated. Only the last column wraps, so sentences belong there. */
   table<T>(items: readonly T[], columns: Readonly<Record<string, (item: T) => Cell>>): string[] {
     if (items.length === 0) return [];
     const heads = Object.keys(columns).map((head) => this.colors.dim(head.toUpperCase()));
@@ -118,7 +118,7 @@ export class View {
     );
   }
 
-  /** Breaks lines between words. Further lines begin below the end of `label`. */
+  /** Wraps between words, with a hanging indent of the width of `label`. */
   wrapped(text: string, label = ''): string[] {
     const indent = widthOf(label);
     return broken(text, this.#columns - indent).map(
@@ -126,7 +126,7 @@ export class View {
     );
   }
 
-  /** The commands that may come next, by what they are for. */
+  /** Suggested next commands, by purpose. */
   next(commands: Readonly<Record<string, string | false | undefined>>): Lines {
     const known = Object.entries(commands).filter(([, words]) => typeof words === 'string');
     const width = Math.max(...known.map(([purpose]) => purpose.length)) + 2;
@@ -141,10 +141,11 @@ export class View {
     );
   }
 
-  state(word: string): string {
+  state(state: string): string {
+    const word = stateText(state);
     if (GOOD.test(word)) return this.colors.green(word);
     if (BAD.test(word)) return this.colors.red(word);
-    return DOUBTFUL.test(word) ? this.colors.yellow(word) : word;
+    return WARNING.test(word) ? this.colors.yellow(word) : word;
   }
 
   /** Such as "5m 3s ago" or "in 8s". */

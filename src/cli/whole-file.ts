@@ -1,11 +1,11 @@
-// Writes a file that only its owner can read, that appears only when it is whole and on disk, and that replaces no other.
+// Writes a file atomically and durably, readable only by its owner, and never overwrites one.
 
 import { randomBytes } from 'node:crypto';
 import { link, lstat, open, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { Failure, fileFailure } from './failure.ts';
 
-/** `content` is not begun unless the file can be written. @throws Failure */
+/** `content` is not consumed unless the file can be written. @throws Failure */
 export async function writeWholeFile(
   path: string,
   content: AsyncIterable<string | Uint8Array>,
@@ -30,5 +30,9 @@ export async function writeWholeFile(
 
 async function refuseToReplace(path: string): Promise<void> {
   if ((await lstat(path).catch(() => undefined)) === undefined) return;
-  throw new Failure('notPossible', 'FILE_EXISTS', `${path} exists already, and is not replaced`);
+  throw new Failure(
+    'notPossible',
+    'FILE_EXISTS',
+    `${path} already exists, and will not be overwritten`,
+  );
 }

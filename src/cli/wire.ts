@@ -1,7 +1,7 @@
 // One request to one node.
 //
-// Each request has a connection of its own. So it is certain that a request was not sent if its connection was not made,
-// which one cannot know of a connection that was kept open.
+// Each request has its own connection, so a failed connect proves that the request was not sent. A
+// reused connection could not prove that.
 
 import type { IncomingMessage } from 'node:http';
 import { Failure, fileFailure, messageOf, usageFailure } from './failure.ts';
@@ -17,7 +17,7 @@ export interface WireRequest {
   readonly method: string;
   readonly path: string;
   readonly body?: string;
-  /** For how long the node may send nothing. */
+  /** The idle timeout. */
   readonly silenceMs: number;
 }
 
@@ -25,11 +25,14 @@ const CONNECT_MS_MAX = 5_000;
 const ANSWER_BYTES_MAX = 128 * 1_024 * 1_024;
 
 const CAUSES: readonly (readonly [RegExp, string])[] = [
-  [/ECONNREFUSED/, 'nothing listens there'],
-  [/ENOTFOUND|EAI_AGAIN/, 'its name is not known'],
-  [/ALERT.*(CERTIFICATE|UNKNOWN.CA)/i, 'it wants a certificate that it trusts (--cert and --key)'],
+  [/ECONNREFUSED/, 'connection refused'],
+  [/ENOTFOUND|EAI_AGAIN/, 'host not found'],
+  [
+    /ALERT.*(CERTIFICATE|UNKNOWN.CA)/i,
+    'it requires a trusted client certificate (--cert and --key)',
+  ],
   [/SELF_SIGNED|UNABLE_TO_(GET|VERIFY)/, 'its certificate is not trusted (--ca)'],
-  [/WRONG.VERSION.NUMBER|PACKET.LENGTH.TOO.LONG/i, 'it does not speak TLS (use http://)'],
+  [/WRONG.VERSION.NUMBER|PACKET.LENGTH.TOO.LONG/i, 'it does not use TLS (use http://)'],
   [/ECONNRESET|EPIPE/, 'it closed the connection'],
 ];
 
@@ -76,7 +79,7 @@ export function credentialsOf(
   return { token, tls };
 }
 
-/** Resolves when the head of the answer is there. @throws NoAnswer */
+/** Resolves when the response headers arrive. @throws NoAnswer */
 export function send(
   endpoint: string,
   { method, path, body, silenceMs }: WireRequest,
@@ -112,7 +115,7 @@ export function send(
         socket.setTimeout(silenceMs);
       }),
     );
-    sent.on('timeout', () => (response ?? sent).destroy(new Error('it did not answer in time')));
+    sent.on('timeout', () => (response ?? sent).destroy(new Error('it did not respond in time')));
     sent.on('error', (error) => reject(new NoAnswer(endpoint, error, isConnected)));
     sent.once('response', (head) => {
       response = head;
@@ -122,7 +125,7 @@ export function send(
   });
 }
 
-/** @throws NoAnswer if the answer is broken off */
+/** @throws NoAnswer if the response is truncated */
 export async function* piecesOf(
   endpoint: string,
   response: IncomingMessage,
@@ -141,7 +144,7 @@ export async function bodyOf(endpoint: string, response: IncomingMessage): Promi
   for await (const piece of piecesOf(endpoint, response)) {
     pieces.push(piece);
     bytes += piece.length;
-    if (bytes > ANSWER_BYTES_MAX) throw new NoAnswer(endpoint, 'its answer has no end', true);
+    if (bytes > ANSWER_BYTES_MAX) throw new NoAnswer(endpoint, 'its response is too large', true);
   }
   return Buffer.concat(pieces).toString();
 }

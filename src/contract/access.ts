@@ -31,12 +31,12 @@ const token = z.object({
   previousExpiresAtMs: z
     .int()
     .nullable()
-    .describe('When the secret ends that it had before its last rotation.'),
+    .describe('When the previous secret expires, after a rotation.'),
 });
 
 const issued = z.object({
   token,
-  secret: z.string().nullable().describe('It is shown only this once. A dry run has none.'),
+  secret: z.string().nullable().describe('Returned only once. Null for a dry run.'),
   index: raftIndex.nullable(),
 });
 
@@ -44,8 +44,8 @@ const login = z.object({
   id: z.string(),
   method: z.string().describe('`token`, or `jwt` for a JWT and for OIDC.'),
   name: z.string(),
-  roles: z.array(role).describe('By the present settings of the node that is asked.'),
-  address: z.string().describe('From where it was made.'),
+  roles: z.array(role).describe('According to the current settings of the responding node.'),
+  address: z.string().describe('The client address at login.'),
   expiresAtMs: z.int(),
 });
 
@@ -63,37 +63,37 @@ const identity = z.object({
     .string()
     .nullable()
     .describe(
-      'Whoever is logged in by a cookie sends this with every change, in the header Assent-Csrf.',
+      'CSRF token. Cookie-authenticated clients send it with every change, in the Assent-Csrf header.',
     ),
 });
 
 export const ACCESS_ENDPOINTS = {
   'GET /v1/whoami': {
-    summary: 'Says who the client is, and what it may do. It needs no majority.',
+    summary: 'Get the identity and permissions of the caller. Works without a quorum.',
     input: NOTHING,
     answer: identity,
   },
   'GET /v1/tokens': {
-    summary: 'Lists the tokens, also those that have expired.',
+    summary: 'List tokens, including expired ones.',
     input: NOTHING,
     answer: z.object({ tokens: z.array(token) }),
   },
   'POST /v1/tokens': {
-    summary: 'Creates a token.',
+    summary: 'Create a token.',
     input: z.strictObject({
       name,
       role,
       gidPrefix: text(64)
         .min(1)
         .optional()
-        .describe('Confines a service to the gids that begin so.'),
-      expiresInMs: expiresInMs.describe('Without it, the token does not expire.'),
+        .describe('Restricts a service to gids with this prefix.'),
+      expiresInMs: expiresInMs.describe('If omitted, the token does not expire.'),
       ...changing,
     }),
     answer: issued,
   },
   'POST /v1/tokens/{name}/rotate': {
-    summary: 'Gives a token a new secret.',
+    summary: 'Rotate the secret of a token.',
     input: z.strictObject({
       name,
       graceMs: z
@@ -101,58 +101,55 @@ export const ACCESS_ENDPOINTS = {
         .min(0)
         .max(90 * DAY_MS)
         .default(HOUR_MS)
-        .describe('How long the present secret stays valid.'),
-      expiresInMs: expiresInMs.describe(
-        'Without it, the new secret gets the lifetime that the present one got.',
-      ),
+        .describe('How long the current secret stays valid.'),
+      expiresInMs: expiresInMs.describe('Defaults to the lifetime of the current secret.'),
       ...changing,
     }),
     answer: issued,
   },
   'POST /v1/tokens/{name}/revoke': {
-    summary: 'Deletes a token. Its secrets and its logins end at once.',
+    summary: 'Revoke a token and its logins immediately.',
     input: z.strictObject({ name, ...changing }),
     answer: z.object({ token, index: raftIndex.nullable() }),
   },
   'GET /v1/login': {
-    summary: 'Says in which ways this client can log in. It needs no credentials.',
+    summary: 'List the login methods available to this client. Needs no credentials.',
     input: NOTHING,
     answer: z.object({
       profile: z.enum(['open', 'strict']),
       ways: z
         .array(z.enum(['local', 'token', 'oidc']))
-        .describe('`local` means that it is an admin without a login.'),
+        .describe('`local` means that the client is a local admin, and needs no login.'),
     }),
   },
   'POST /v1/login': {
     summary:
-      'Exchanges the credentials in the header Authorization for a cookie that is valid on every node.',
+      'Exchange the credentials in the Authorization header for a cookie that is valid on every node.',
     input: NOTHING,
     answer: identity,
   },
   'POST /v1/login/oidc': {
-    summary: 'Begins a login at the identity provider. The page then sends the browser to `url`.',
+    summary: 'Start an OIDC login. The page then redirects the browser to `url`.',
     input: NOTHING,
     answer: z.object({ url: z.string() }),
   },
   'POST /v1/login/oidc/finish': {
-    summary:
-      'Exchanges what the provider has given to the page at security.oidcRedirectUrl for a cookie.',
+    summary: 'Exchange the authorization code sent to security.oidcRedirectUrl for a cookie.',
     input: z.strictObject({ code: text(4_096).min(1), state: text(256).min(1) }),
     answer: identity,
   },
   'POST /v1/logout': {
-    summary: 'Ends the login of the cookie, on every node.',
+    summary: 'End the login of this cookie on every node.',
     input: NOTHING,
     answer: z.object({ index: raftIndex.nullable() }),
   },
   'GET /v1/logins': {
-    summary: 'Lists the logins of browsers.',
+    summary: 'List browser logins.',
     input: NOTHING,
     answer: z.object({ logins: z.array(login) }),
   },
   'POST /v1/logins/{id}/revoke': {
-    summary: 'Ends a login and its streams of events, on every node.',
+    summary: 'Revoke a login and its event streams on every node.',
     input: z.strictObject({
       id: z.string().regex(/^[0-9a-f]{16}$/, 'must be 16 hex digits'),
       ...changing,

@@ -4,10 +4,10 @@ import { z } from 'zod';
 import { type Endpoints, limit, text } from './endpoint.ts';
 
 const record = z.object({
-  seq: z.int().describe('Counts from 1, without gaps.'),
+  seq: z.int().describe('Sequence number, from 1 and without gaps.'),
   timeMs: z.int(),
-  index: z.int().describe('Of the entry in the Raft log.'),
-  nodeId: z.int().describe('The node at which the request arrived.'),
+  index: z.int().describe('Raft index of the entry.'),
+  nodeId: z.int().describe('The node that received the request.'),
   actor: z.object({
     method: z.string(),
     name: z.string(),
@@ -20,19 +20,19 @@ const record = z.object({
   outcome: z.enum(['done', 'denied', 'begun', 'failed']),
   before: z.unknown(),
   after: z.unknown(),
-  previousHash: z.string().describe('The hash of the record before. It is empty in record 1.'),
+  previousHash: z.string().describe('Hash of the previous record. Empty in record 1.'),
   hash: z.string().describe('SHA-256, in hex, of all other fields as canonical JSON (RFC 8785).'),
 });
 
 export const AUDIT_ENDPOINTS = {
   'GET /v1/audit': {
-    summary: 'Lists records from the copy of the audit log that this node has.',
+    summary: "List records from this node's copy of the audit log.",
     input: z.strictObject({
-      order: z.enum(['newest', 'oldest']).default('newest').describe('Which come first.'),
-      from: z.int().min(1).optional().describe('The seq with which the page begins.'),
-      actor: text(1_024).optional().describe('Only those of the actor with this name.'),
-      action: text(100).optional().describe('Only those whose action begins so.'),
-      subject: text(1_024).optional().describe('Only those about this gid, target or the like.'),
+      order: z.enum(['newest', 'oldest']).default('newest').describe('Sort order.'),
+      from: z.int().min(1).optional().describe('The seq at which the page starts.'),
+      actor: text(1_024).optional().describe('Filter by actor name.'),
+      action: text(100).optional().describe('Filter by action prefix.'),
+      subject: text(1_024).optional().describe('Filter by subject, such as a gid or a target.'),
       limit,
     }),
     answer: z.object({
@@ -41,7 +41,7 @@ export const AUDIT_ENDPOINTS = {
         .int()
         .nullable()
         .describe('The `from` of the next page. A page can be empty although more follow.'),
-      first: z.int().describe('The seq of the oldest record that is kept.'),
+      first: z.int().describe('The seq of the oldest retained record.'),
       last: z.int().describe('The seq of the newest record, or 0.'),
     }),
   },

@@ -1,18 +1,18 @@
 // The endpoints for one node, the members, the leader and the cluster version (docs/api.md).
 //
-// Nodes of 0.5 answer them too. So they keep the form that they had then, in which a missing value is left out.
+// Unlike the rest of /v1, their responses omit missing values instead of using null.
 
 import { z } from 'zod';
 import { type Endpoints, NOTHING, reason, text } from './endpoint.ts';
 
-const id = z.int().min(1).describe('The id of a node.');
+const id = z.int().min(1).describe('Node id.');
 const ids = z.array(z.int());
-const address = text(1_024).describe('The host:port at which the others reach its peer port.');
+const address = text(1_024).describe('The host:port at which other nodes reach its peer port.');
 const flag = (meaning: string) => z.boolean().default(false).describe(meaning);
-const acceptNoTolerance = flag('Agrees that no voter may fail afterwards.');
+const acceptNoTolerance = flag('Allow a change that leaves no failure tolerance.');
 
 const TIMEOUT_MS = 30_000;
-/** A new node may need a copy of the whole state. */
+/** A new node may need a snapshot. */
 const CATCH_UP_TIMEOUT_MS = 300_000;
 
 const changed = z.object({
@@ -22,7 +22,7 @@ const changed = z.object({
   tolerance: z
     .object({ before: z.int(), after: z.int() })
     .optional()
-    .describe('How many voters may fail. It is absent if no role had to change.'),
+    .describe('Failure tolerance, in voters. Absent if no role had to change.'),
   leaderId: id,
   clusterVersion: z.int(),
 });
@@ -41,15 +41,15 @@ export const memberState = z.enum(['well', 'behind', 'recovering', 'unreachable'
 
 export const CLUSTER_ENDPOINTS = {
   'GET /v1/node': {
-    summary: 'Shows what this node knows of itself, also while it starts or is overloaded.',
+    summary: "Get this node's status, even while it is starting or overloaded.",
     isProbe: true,
     input: NOTHING,
     answer: z.object({
-      nodeId: z.int().describe('It is 0 while the node waits for one.'),
+      nodeId: z.int().describe('0 until the node has an id.'),
       version: z.string(),
       phase: z.enum(['opening', 'waiting', 'auditingLog', 'openingState', 'joining', 'running']),
-      done: z.number().describe('How far the phase is, from 0 to 1.'),
-      reason: z.string().optional().describe('Why it waits.'),
+      done: z.number().describe('Progress of the phase, from 0 to 1.'),
+      reason: z.string().optional().describe('Why the node is waiting.'),
       role: z.enum(['follower', 'preCandidate', 'candidate', 'leader']).optional(),
       term: z.int().optional(),
       leaderId: id.optional(),
@@ -81,17 +81,17 @@ export const CLUSTER_ENDPOINTS = {
             retryAtMs: z.number().optional().describe("By the node's own monotonic clock."),
           }),
         )
-        .describe('Those whose circuit is not closed.'),
+        .describe('Targets whose circuit breaker is not closed.'),
     }),
   },
   'GET /v1/members': {
-    summary: 'Lists the members, and says how they are. It needs no majority.',
+    summary: 'List members and their health. Works without a quorum.',
     input: NOTHING,
     answer: z.object({
       clusterId: z.string(),
       clusterVersion: z.int(),
       leaderId: id.optional(),
-      tolerance: z.int().describe('How many more voters may fail. Below 0, there is no majority.'),
+      tolerance: z.int().describe('How many more voters can fail. Negative if there is no quorum.'),
       members: z.array(
         z.object({
           id,
@@ -100,41 +100,54 @@ export const CLUSTER_ENDPOINTS = {
           state: memberState,
           clusterVersionMax: z.int().optional(),
           appliedIndex: z.int().optional(),
-          version: z.string().optional().describe('Its release. Nodes up to 0.6 do not tell it.'),
+          version: z.string().optional().describe("The node's release, if it reports one."),
           disk: z
             .object({
               freeBytes: z.number(),
-              logBytes: z.number().describe('What the entries of its Raft log take.'),
+              logBytes: z.number().describe('Size of its Raft log.'),
               isLow: z.boolean().describe('Less than log.freeSpaceFloorBytes is free.'),
             })
             .optional()
-            .describe('Nodes up to 0.6 do not tell it.'),
+            .describe('Absent if the node does not report it.'),
         }),
       ),
     }),
   },
   'POST /v1/members': change(
-    'Adds an empty node.',
-    { address, learner: flag('It gets no vote.') },
+    'Add an empty node.',
+    { address, learner: flag('Add it as a non-voting learner.') },
     CATCH_UP_TIMEOUT_MS,
   ),
   'POST /v1/members/{id}/replace': change(
-    'Puts an empty node in the place of a member.',
+    'Replace a member with an empty node.',
     { id, address: address.optional() },
     CATCH_UP_TIMEOUT_MS,
   ),
-  'POST /v1/members/{id}/promote': change('Gives a learner a vote.', { id }, CATCH_UP_TIMEOUT_MS),
-  'POST /v1/members/{id}/demote': change('Makes a voter a learner.', { id, acceptNoTolerance }),
-  'DELETE /v1/members/{id}': change('Removes a node, which then stops.', { id, acceptNoTolerance }),
-  'POST /v1/members/{id}/address': change('Records where a member is from now on.', {
+  'POST /v1/members/{id}/promote': change(
+    'Promote a learner to voter.',
+    { id },
+    CATCH_UP_TIMEOUT_MS,
+  ),
+  'POST /v1/members/{id}/demote': change('Demote a voter to learner.', { id, acceptNoTolerance }),
+  'DELETE /v1/members/{id}': change('Remove a member. Its process exits.', {
+    id,
+    acceptNoTolerance,
+  }),
+  'POST /v1/members/{id}/address': change('Change the peer address of a member.', {
     id,
     address,
-    acceptUnreachable: flag('Agrees that it runs elsewhere at the moment.'),
+    acceptUnreachable: flag('Proceed although the node is still running elsewhere.'),
   }),
-  'POST /v1/raft/transfer-leader': change('Lets this voter lead, or else any other one.', {
-    to: id.optional(),
-  }),
-  'POST /v1/upgrade/finalize': change('Raises the cluster version. No node can go back then.', {
-    acceptUnreachable: flag('Agrees that a minority is down.'),
-  }),
+  'POST /v1/raft/transfer-leader': change(
+    'Transfer leadership to the given voter, or to any other.',
+    {
+      to: id.optional(),
+    },
+  ),
+  'POST /v1/upgrade/finalize': change(
+    'Raise the cluster version. Nodes cannot be downgraded afterwards.',
+    {
+      acceptUnreachable: flag('Proceed although a minority is down.'),
+    },
+  ),
 } as const satisfies Endpoints;

@@ -1,4 +1,4 @@
-// What the command `assent` prints with --json, where that is not simply the answer of an endpoint (docs/cli.md).
+// The CLI's --json output, where it is not an endpoint's response (docs/cli.md).
 
 import { z } from 'zod';
 import { type AnswerOf, ENDPOINTS, type EndpointName, type Unchangeable } from './index.ts';

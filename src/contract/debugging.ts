@@ -29,41 +29,41 @@ const nodeIds = z
   .min(1)
   .max(64)
   .optional()
-  .describe('Only these members. Otherwise all are asked.');
+  .describe('Limit to these members. Defaults to all.');
 
 function ofEachMember<Answer extends z.ZodType>(answer: Answer) {
-  const problem = z.string().nullable().describe('Why there is no answer.');
+  const problem = z.string().nullable().describe('Why the member did not respond.');
   return z.object({
     nodes: z.array(z.object({ nodeId: z.int(), answer: answer.nullable(), problem })),
   });
 }
 
-const leftMs = z.int().describe('After this time it ends by itself.');
+const leftMs = z.int().describe('Time until the override expires.');
 const levels = ofEachMember(
   z.object({
-    level: level.describe('The setting logging.level. It holds where there is no exception.'),
+    level: level.describe('The setting logging.level, which applies where there is no override.'),
     modules: z.array(z.object({ module: z.string(), level, leftMs })),
     gids: z.array(z.object({ gid: z.string(), leftMs })),
   }),
 );
 
-const lines = z.array(z.string()).describe('JSON, as it was written. The oldest is the first.');
+const lines = z.array(z.string()).describe('Raw JSON lines, oldest first.');
 const facts = z.record(z.string(), z.unknown()).describe('Its fields can change with any release.');
 
 export const DEBUGGING_ENDPOINTS = {
   'GET /v1/log/levels': {
-    summary: 'Shows the log level of each member, and its exceptions. It needs no majority.',
+    summary: "Get each member's log level and overrides. Works without a quorum.",
     input: z.strictObject({ nodeIds }),
     answer: levels,
   },
   'POST /v1/log/levels': {
-    summary: 'Makes exceptions from logging.level for a while. It needs no majority.',
+    summary: 'Override logging.level temporarily. Works without a quorum.',
     input: z.strictObject({
       modules: z
         .array(z.strictObject({ module: z.enum(['all', ...logModule.options]), level }))
         .max(32)
         .default([]),
-      gid: gid.optional().describe('All lines about this transaction are written.'),
+      gid: gid.optional().describe('Log everything about this transaction.'),
       forMs: z.int().min(1).max(86_400_000).default(600_000),
       nodeIds,
       reason: reason.optional(),
@@ -71,14 +71,14 @@ export const DEBUGGING_ENDPOINTS = {
     answer: levels,
   },
   'POST /v1/log/levels/reset': {
-    summary: 'Ends all exceptions from logging.level. It needs no majority.',
+    summary: 'Remove all overrides of logging.level. Works without a quorum.',
     input: z.strictObject({ nodeIds, reason: reason.optional() }),
     answer: levels,
   },
   'GET /v1/log/lines': {
-    summary: 'Shows the last lines that each member has logged. It needs no majority.',
+    summary: "Get each member's recent log lines. Works without a quorum.",
     input: z.strictObject({
-      level: level.optional().describe('The least severe that is shown.'),
+      level: level.optional().describe('Minimum severity.'),
       module: logModule.optional(),
       gid: gid.optional(),
       limit,
@@ -87,14 +87,14 @@ export const DEBUGGING_ENDPOINTS = {
     answer: ofEachMember(z.object({ lines })),
   },
   'POST /v1/debug/reports': {
-    summary: 'Collects what each member knows of itself, without secrets. It needs no majority.',
+    summary: 'Collect diagnostics from each member, without secrets. Works without a quorum.',
     input: z.strictObject({
       profileMs: z
         .int()
         .min(1)
         .max(5_000)
         .optional()
-        .describe('Also takes a CPU profile of this length.'),
+        .describe('Include a CPU profile of this duration.'),
       nodeIds,
       reason: reason.optional(),
     }),

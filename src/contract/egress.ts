@@ -1,4 +1,4 @@
-// The endpoint that says where nodes may call (docs/operations/egress.md).
+// The endpoint that checks a URL against the egress policy (docs/operations/egress.md).
 
 import { z } from 'zod';
 import { type Endpoints, text } from './endpoint.ts';
@@ -14,15 +14,15 @@ const step = z.object({
 
 export const EGRESS_ENDPOINTS = {
   'GET /v1/egress': {
-    summary: 'Explains whether this node may call a URL. It looks the name up, and calls nothing.',
+    summary: 'Check a URL against the egress policy. Resolves the host, but does not call the URL.',
     input: z.strictObject({
       url: text(4_096).min(1).describe('An HTTP URL, or host:port/package.Service/Method.'),
     }),
     answer: z.object({
       allowed: z.boolean(),
-      reason: z.string().nullable().describe('Why it is not allowed.'),
-      addresses: z.array(z.string()).describe('What the name stands for at the moment.'),
-      steps: z.array(step).describe('In the order in which they are taken.'),
+      reason: z.string().nullable().describe('Why it is denied.'),
+      addresses: z.array(z.string()).describe('The addresses that the host currently resolves to.'),
+      steps: z.array(step).describe('The checks, in order.'),
     }),
   },
 } as const satisfies Endpoints;

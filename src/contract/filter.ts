@@ -1,4 +1,4 @@
-// The fields by which transactions are chosen, for lists and for changes of many.
+// Transaction filter fields, for lists and bulk repairs.
 
 import { z } from 'zod';
 import { text } from './endpoint.ts';
@@ -32,9 +32,9 @@ export const errorKind = z
     new RegExp(`^(http_\\d{3}|grpc_[a-z_]{2,20}|${PLAIN_ERROR_KINDS.join('|')})$`),
     `must be ${ERROR_KINDS}`,
   )
-  .describe(`What is in its way. It is ${ERROR_KINDS}.`);
+  .describe(`The error that blocks the transaction, ${ERROR_KINDS}.`);
 
-/** All that is given must hold. */
+/** All given fields must match. */
 export const filterFields = {
   statuses: z.array(transactionStatus).min(1).max(5).optional(),
   type: transactionType.optional(),
@@ -42,13 +42,15 @@ export const filterFields = {
   target: text(1_024)
     .min(1)
     .optional()
-    .describe('An unfinished transaction waits for a call to it. A finished one has called it.'),
+    .describe(
+      'Matches unfinished transactions that wait for this target, and finished ones that called it.',
+    ),
   errorKind: errorKind.optional(),
   stuck: z
     .boolean()
     .optional()
-    .describe('A call that it needs has failed or is not made, or it is parked.'),
-  attemptsMin: z.int().min(1).optional().describe('One of its rows was called at least so often.'),
+    .describe('A required call has failed or is being held, or the transaction is parked.'),
+  attemptsMin: z.int().min(1).optional().describe('At least one row has this many attempts.'),
   createdFromMs: z.int().min(0).optional().describe('Created at this time or later.'),
   createdToMs: z.int().min(0).optional().describe('Created at this time or earlier.'),
 };

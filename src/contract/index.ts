@@ -1,6 +1,6 @@
-// The contract of the operator's API: every endpoint of /v1, with the schemas of its input and its answer.
+// The contract of the admin API: every /v1 endpoint, with its request and response schemas.
 //
-// The server checks requests by these schemas, and makes its OpenAPI file of them. The command imports only their types.
+// The server validates requests and generates OpenAPI from them. The CLI imports only their types.
 
 import type { z } from 'zod';
 import { ACCESS_ENDPOINTS } from './access.ts';
@@ -44,9 +44,9 @@ export type EndpointName = keyof typeof ENDPOINTS;
 export type StreamName = {
   [N in EndpointName]: (typeof ENDPOINTS)[N] extends { stream: string } ? N : never;
 }[EndpointName];
-/** As a client gives it. */
+/** As sent by a client. */
 export type InputOf<N extends EndpointName> = z.input<(typeof ENDPOINTS)[N]['input']>;
-/** Checked, and with its defaults. */
+/** Validated, with defaults applied. */
 export type CheckedInputOf<N extends EndpointName> = z.output<(typeof ENDPOINTS)[N]['input']>;
 export type AnswerOf<N extends EndpointName> = Unchangeable<
   z.output<(typeof ENDPOINTS)[N]['answer']>

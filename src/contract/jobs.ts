@@ -20,52 +20,54 @@ const job = z.object({
   startedMs: z.number(),
   endedMs: z.number().nullable(),
   stopped: z.object({ by: z.string(), reason: z.string() }).nullable(),
-  total: z
+  total: z.int().describe('Matches at the start, or transactions processed if that is more.'),
+  done: z.int().describe('Transactions changed.'),
+  skipped: z
     .int()
-    .describe('How many matched at the start, or how many it has met if those are more.'),
-  done: z.int().describe('How many it has changed.'),
-  skipped: z.int().describe('They had ended, no longer matched, or needed no change.'),
-  failed: z.int().describe('The action was refused for them.'),
+    .describe('Transactions that had finished, no longer matched, or needed no change.'),
+  failed: z.int().describe('Transactions for which the action was rejected.'),
 });
 
 export const JOB_ENDPOINTS = {
   'POST /v1/jobs': {
-    summary: 'Starts a job for all unfinished transactions that match.',
+    summary: 'Start a job for all matching unfinished transactions.',
     input: z.strictObject({
       action,
       ...filterFields,
       all: z.boolean().default(false).describe('Must be true if no filter is given.'),
-      id: id.optional().describe('With an id, a repeated request starts no second job.'),
+      id: id
+        .optional()
+        .describe('Idempotency key: a repeated request with this id starts no second job.'),
       ratePerSecond: z.int().min(1).max(10_000).default(500),
       countMax: z
         .int()
         .min(0)
         .optional()
         .describe(
-          'The count of a dry run. The job is refused if more match, and never changes more.',
+          'The count from a dry run. The job is rejected if more match, and never changes more.',
         ),
       notUndoneMax: z
         .int()
         .min(0)
         .optional()
         .describe(
-          'The `notUndoneCount` of a dry run, or else that of the start. No more of those are aborted.',
+          'The `notUndoneCount` from a dry run; defaults to the count at the start. No more such transactions are aborted.',
         ),
       planHash: z
         .string()
         .max(64)
         .optional()
         .describe(
-          'That of a dry run. An abort or a forced stop changes only the transactions that it has counted.',
+          'From a dry run. An abort or force-stop changes only the transactions that it counted.',
         ),
       reason: reason.optional(),
       dryRun,
     }),
     answer: z.object({
-      count: z.int().describe('How many match.'),
+      count: z.int().describe('Number of matches.'),
       notUndoneCount: z
         .int()
-        .describe('In so many, something may have run that will not be undone.'),
+        .describe('Matches in which work may have run that will not be compensated.'),
       planHash: z.string().optional().describe('Binds the real request to this dry run.'),
       summary: z.string(),
       samples: z
@@ -83,21 +85,21 @@ export const JOB_ENDPOINTS = {
     }),
   },
   'GET /v1/jobs': {
-    summary: 'Lists the running jobs and the last hundred others, the newest first.',
+    summary: 'List running jobs and the last 100 finished ones, newest first.',
     input: NOTHING,
     answer: z.object({ jobs: z.array(job) }),
   },
   'GET /v1/jobs/{id}': {
-    summary: 'Shows how far a job has come.',
+    summary: 'Get a job and its progress.',
     input: z.strictObject({ id }),
     answer: job,
   },
   'GET /v1/jobs/{id}/failures': {
     summary:
-      'Lists the transactions that a job could not change. The last 100,000 of all jobs are kept.',
+      'List the transactions that a job could not change. The last 100,000 across all jobs are kept.',
     input: z.strictObject({
       id,
-      from: z.int().min(1).optional().describe('The `next` of the page before.'),
+      from: z.int().min(1).optional().describe('The `next` of the previous page.'),
       limit,
     }),
     answer: z.object({
@@ -106,7 +108,7 @@ export const JOB_ENDPOINTS = {
     }),
   },
   'POST /v1/jobs/{id}/stop': {
-    summary: 'Stops a job. What it has done stays done.',
+    summary: 'Stop a job. Completed changes are not undone.',
     input: z.strictObject({ id, reason: reason.optional(), dryRun }),
     answer: z.object({ job, index: raftIndex.nullable() }),
   },

@@ -1,4 +1,4 @@
-// The endpoints that show the whole cluster at a glance, and tell when it changes (docs/api.md).
+// The endpoints for the cluster overview and the event stream (docs/api.md).
 
 import { z } from 'zod';
 import { memberState } from './cluster.ts';
@@ -6,10 +6,10 @@ import { type Endpoints, limit, NOTHING } from './endpoint.ts';
 import { transactionStatus } from './filter.ts';
 import { hold } from './transactions.ts';
 
-const ageMs = z.number().describe('The time since the oldest of them was created.');
+const ageMs = z.number().describe('Age of the oldest.');
 const complete = z
   .boolean()
-  .describe('False means that there were too many to look at all, so the counts may be too low.');
+  .describe('False if there were too many to scan completely, so the counts may be too low.');
 
 const group = z.object({
   target: z.string().nullable(),
@@ -18,41 +18,41 @@ const group = z.object({
   count: z.int(),
   oldestAgeMs: ageMs,
   attemptsMax: z.int(),
-  nextTryMs: z.number().nullable().describe('The earliest that is planned.'),
+  nextTryMs: z.number().nullable().describe('The earliest scheduled retry.'),
   sampleGids: z.array(z.string()).describe('The five oldest.'),
 });
 
 const stuck = z.object({
-  count: z.int().describe('A transaction counts once here, also if it is in several groups.'),
+  count: z.int().describe('Each transaction counts once, even if it is in several groups.'),
   oldestAgeMs: ageMs.nullable(),
   groupCount: z.int(),
   groups: z.array(group).describe('The largest first.'),
 });
 
 const flow = z.object({ begun: z.number(), succeeded: z.number(), failed: z.number() });
-const index = z.int().describe('Of the Raft log. It is also the id of the event.');
+const index = z.int().describe('Raft index, which is also the event id.');
 
 export const OVERVIEW_ENDPOINTS = {
   'GET /v1/stuck': {
-    summary: 'Groups the transactions that are stuck by target and kind of error.',
+    summary: 'Group stuck transactions by target and error kind.',
     input: z.strictObject({ limit }),
     answer: stuck.extend({ complete, nowMs: z.number(), index: z.int() }),
   },
   'GET /v1/overview': {
-    summary: 'Shows how the cluster is, and what it works on. It needs no majority.',
+    summary: "Get the cluster's health and activity. Works without a quorum.",
     input: NOTHING,
     answer: z.object({
       nodeId: z.int(),
       nowMs: z.number(),
       index: z.int(),
-      stale: z.boolean().describe('True means that no majority has confirmed these figures.'),
+      stale: z.boolean().describe('True if no quorum has confirmed this data.'),
       cluster: z.object({
         health: z.enum(['well', 'degraded', 'unavailable']),
         problems: z.array(z.string()),
         leaderId: z.int().nullable(),
         term: z.int(),
         clusterVersion: z.int(),
-        tolerance: z.int().describe('How many more voters may fail.'),
+        tolerance: z.int().describe('How many more voters can fail.'),
         quarantined: z.boolean(),
         members: z.array(
           z.object({
@@ -71,29 +71,30 @@ export const OVERVIEW_ENDPOINTS = {
         aborting: z.int(),
         oldestAgeMs: ageMs.nullable(),
       }),
-      stuck: stuck.describe('It has the ten largest groups.'),
+      stuck: stuck.describe('With the ten largest groups.'),
       perSecond: flow.describe('The mean of the last five seconds of the history.'),
       history: z
         .array(flow.extend({ timeMs: z.int() }))
-        .describe(
-          'Each whole second of the last two minutes that this node knows, the oldest first.',
-        ),
+        .describe('One sample per second for up to two minutes, oldest first.'),
     }),
   },
   'GET /v1/openapi.json': {
-    summary: 'Describes all endpoints in OpenAPI 3.1.',
+    summary: 'Get the OpenAPI 3.1 description.',
     input: NOTHING,
     answer: z.record(z.string(), z.unknown()),
   },
   'GET /v1/events': {
-    summary: 'Sends server-sent events. The name of each is its kind, and its data is this JSON.',
+    summary:
+      'Stream server-sent events. Each event is named by its kind, and has this JSON as its data.',
     stream: 'text/event-stream',
     input: z.strictObject({
       after: z
         .int()
         .min(0)
         .optional()
-        .describe('Begins behind this index, and not now. The header Last-Event-ID overrides it.'),
+        .describe(
+          'Start after this index, instead of now. The Last-Event-ID header takes precedence.',
+        ),
     }),
     answer: z.discriminatedUnion('kind', [
       z.object({
@@ -117,10 +118,10 @@ export const OVERVIEW_ENDPOINTS = {
           voters: z.array(z.int()),
           learners: z.array(z.int()),
         })
-        .describe('What this node knows now. It comes first, and whenever it changes.'),
+        .describe("This node's current view. Sent first, and on every change."),
       z
         .object({ kind: z.literal('resync'), index })
-        .describe('Changes were missed. Read again what you show.'),
+        .describe('Changes were missed: refetch your data.'),
       z.object({ kind: z.literal('heartbeat'), index }),
     ]),
   },

@@ -1,4 +1,4 @@
-// The endpoints that put one transaction right (docs/operations/repair.md).
+// The endpoints that repair one transaction (docs/operations/repair.md).
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, raftIndex, reason, text } from './endpoint.ts';
@@ -19,7 +19,7 @@ const action = z.enum([
 
 const planHash = text(64)
   .optional()
-  .describe('That of a dry run. The request is refused if it would now do something else.');
+  .describe('From a dry run. The request is rejected if its effect would now differ.');
 
 const branch = {
   branchId: text(1_024).describe('Such as 01. The check-back of a message is 00.'),
@@ -34,20 +34,20 @@ const branches = z.object({
 const repaired = z.object({
   gid: z.string(),
   action,
-  changed: z.boolean().describe('False if it is already as it was asked for.'),
+  changed: z.boolean().describe('False if the transaction was already in the requested state.'),
   statusBefore: transactionStatus,
   statusAfter: transactionStatus,
-  summary: z.string().describe('What happens, in sentences.'),
-  warnings: z.array(z.string()).describe('What a person should know before agreeing.'),
-  compensated: branches.describe('The branches that are called to undo their work.'),
-  notUndone: branches.describe('Those that ran or may have run, and that nothing will undo.'),
+  summary: z.string().describe('A human-readable description of the effect.'),
+  warnings: z.array(z.string()).describe('Warnings to show before confirmation.'),
+  compensated: branches.describe('The branches that will be compensated.'),
+  notUndone: branches.describe('Branches that ran or may have run, and will not be compensated.'),
   planHash: z.string().optional().describe('Binds the real request to this dry run.'),
   index: raftIndex.nullable(),
 });
 
 export const REPAIR_ENDPOINTS = {
   'GET /v1/transactions/{gid}/repairs': {
-    summary: 'Says what operators can do to a transaction now, and what they have done to it.',
+    summary: "List a transaction's available and past repairs.",
     input: z.strictObject({ gid }),
     answer: z.object({
       gid: z.string(),
@@ -64,7 +64,7 @@ export const REPAIR_ENDPOINTS = {
       repairs: z
         .array(
           z.object({
-            seq: z.int().describe('Counts the repairs of this transaction from 1.'),
+            seq: z.int().describe('Sequence number within this transaction, from 1.'),
             action,
             atMs: z.number(),
             by: z.string(),
@@ -74,21 +74,21 @@ export const REPAIR_ENDPOINTS = {
             op: z.string().nullable(),
           }),
         )
-        .describe('The last eight, and all corrections of branches. The oldest comes first.'),
+        .describe('The last eight, and all branch edits, oldest first.'),
     }),
   },
   'POST /v1/transactions/{gid}/retry': {
-    summary: 'Makes the planned calls of a transaction due now, and ends its parking.',
+    summary: 'Retry a transaction now, even if it is parked.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/abort': {
-    summary: 'Rolls back a running saga, or a transaction that is not decided yet.',
+    summary: 'Roll back a running saga, or an undecided transaction.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/discard': {
-    summary: 'Removes what is left of a transaction that lacks records. Its gid is then new again.',
+    summary: 'Remove a transaction with missing records. Its gid becomes reusable.',
     input: z.strictObject({ gid, reason: givenReason, dryRun }),
     answer: z.object({
       gid: z.string(),
@@ -97,12 +97,12 @@ export const REPAIR_ENDPOINTS = {
     }),
   },
   'POST /v1/transactions/{gid}/force-stop': {
-    summary: 'Ends a transaction as failed where it is, and undoes nothing.',
+    summary: 'Mark a transaction as failed, without compensating anything.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/edit-branch': {
-    summary: 'Corrects the URL or the payload of a call that is still to be made, and retries.',
+    summary: 'Change the URL or payload of a pending call, and retry it.',
     input: z.strictObject({
       gid,
       ...branch,
@@ -111,7 +111,7 @@ export const REPAIR_ENDPOINTS = {
       force: z
         .boolean()
         .optional()
-        .describe('Replaces the payload although a call with the old one may have taken effect.'),
+        .describe('Replace the payload even if a call with the old one may have taken effect.'),
       reason: givenReason,
       planHash,
       dryRun,
@@ -119,19 +119,19 @@ export const REPAIR_ENDPOINTS = {
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/resolve-branch': {
-    summary: 'Records a success for a call whose work was done in another way.',
+    summary: 'Mark a call as succeeded without making it.',
     input: z.strictObject({ gid, ...branch, reason: givenReason, planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/add-branch': {
-    summary: 'Adds a branch that a restore has lost to a TCC or XA that is not released yet.',
+    summary: 'Add a branch that was lost in a restore to an unreleased TCC or XA transaction.',
     input: z.strictObject({
       gid,
-      branchId: branch.branchId.min(1).describe('As the barrier table of its service has it.'),
-      confirm: z.string().optional().describe('For a TCC.'),
-      cancel: z.string().optional().describe('For a TCC.'),
-      url: z.string().optional().describe('For an XA transaction.'),
-      payloadBase64: z.string().optional().describe('Of at most 1 MiB.'),
+      branchId: branch.branchId.min(1).describe('As in the barrier table of its service.'),
+      confirm: z.string().optional().describe('Confirm URL, for TCC.'),
+      cancel: z.string().optional().describe('Cancel URL, for TCC.'),
+      url: z.string().optional().describe('Branch URL, for XA.'),
+      payloadBase64: z.string().optional().describe('At most 1 MiB.'),
       reason: givenReason,
       planHash,
       dryRun,
@@ -139,13 +139,12 @@ export const REPAIR_ENDPOINTS = {
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/reverse': {
-    summary:
-      'Reverses a decision that a recovery has kept although it may not have been committed.',
+    summary: 'Reverse a possibly uncommitted decision that a recovery has kept.',
     input: z.strictObject({ gid, reason: givenReason, planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/release': {
-    summary: 'Lets a transaction from restored data go on.',
+    summary: 'Release a restored transaction.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
   },

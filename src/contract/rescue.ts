@@ -1,4 +1,4 @@
-// The endpoints for backups and the quarantine (docs/operations/restore.md). They keep the form that they had in 0.5.
+// The endpoints for backups and the quarantine (docs/operations/restore.md).
 
 import { z } from 'zod';
 import { type Endpoints, limit, reason } from './endpoint.ts';
@@ -11,11 +11,11 @@ const safekeeping = z.object({
   last: z
     .object({ file: z.string(), timeMs: z.number(), bytes: z.int(), nodeId: z.int() })
     .nullable()
-    .describe('The newest whole file, and when it was begun.'),
+    .describe('The latest complete file, and when it was started.'),
   problem: z
     .object({ message: z.string(), sinceMs: z.number(), nodeId: z.int() })
     .nullable()
-    .describe('Why the last attempt has failed.'),
+    .describe('Why the last attempt failed.'),
   dueMs: z
     .number()
     .nullable()
@@ -26,27 +26,27 @@ const safekeeping = z.object({
 
 export const RESCUE_ENDPOINTS = {
   'GET /v1/backup': {
-    summary: 'Sends a backup. The header assent-backup-index has its index.',
+    summary: 'Download a backup. The assent-backup-index header has its Raft index.',
     stream: 'application/octet-stream',
     input: z.strictObject(why),
     answer: z.unknown(),
   },
   'GET /v1/backup/status': {
-    summary: 'Shows the scheduled backups and the archive. Each is null if it has no destination.',
+    summary:
+      'Get the status of scheduled backups and the archive. Each is null if it has no destination.',
     input: z.strictObject({}),
     answer: z.object({
       nowMs: z.number(),
       hold: z
         .enum(['upgrade', 'quarantine'])
         .nullable()
-        .describe('Nothing is written before this has ended.'),
+        .describe('Nothing is written until this has ended.'),
       backup: safekeeping.extend({ schedule: z.string(), keep: z.int() }).nullable(),
       archive: safekeeping.nullable(),
     }),
   },
   'GET /v1/quarantine': {
-    summary:
-      'Says whether the cluster is in quarantine, and what the release of each inherited transaction would do.',
+    summary: 'Get the quarantine status, and what releasing each restored transaction would do.',
     input: z.strictObject({
       position: z
         .string()
@@ -57,7 +57,7 @@ export const RESCUE_ENDPOINTS = {
     answer: z.object({
       quarantined: z.boolean(),
       origin: z.object({ clusterId: z.string(), index: z.int(), time: z.string() }).optional(),
-      clusterTime: z.string().describe('As in RFC 3339.'),
+      clusterTime: z.string().describe('In RFC 3339 format.'),
       unfinished: z.array(
         z.object({
           gid: z.string(),
@@ -68,11 +68,11 @@ export const RESCUE_ENDPOINTS = {
           uncertain: z
             .boolean()
             .optional()
-            .describe('It does not go on or time out before a release of its own.'),
+            .describe('It neither continues nor times out until it is released individually.'),
           uncommitted: z
             .boolean()
             .optional()
-            .describe('A recovery has kept a change of it that may not have been committed.'),
+            .describe('A recovery kept a change to it that may not have been committed.'),
         }),
       ),
       uncommittedGids: z
@@ -81,23 +81,23 @@ export const RESCUE_ENDPOINTS = {
         .describe(
           'During the quarantine, all gids with such a change, also finished ones, unless they are more than 5,000.',
         ),
-      nextPosition: z.string().describe('It is empty after the last page.'),
+      nextPosition: z.string().describe('Empty after the last page.'),
     }),
   },
   'POST /v1/quarantine/submit': {
-    summary: 'Submits a prepared transaction from restored data, and releases it.',
+    summary: 'Submit a restored prepared transaction, and release it.',
     takesQuery: true,
     input: z.strictObject({ gid, ...why }),
     answer: z.object({ gid: z.string(), status: z.literal('submitted') }),
   },
   'POST /v1/quarantine/abort': {
-    summary: 'Aborts a prepared TCC or XA from restored data, and releases it.',
+    summary: 'Abort a restored prepared TCC or XA transaction, and release it.',
     takesQuery: true,
     input: z.strictObject({ gid, ...why }),
     answer: z.object({ gid: z.string(), status: z.literal('aborting') }),
   },
   'POST /v1/quarantine/release': {
-    summary: 'Ends the quarantine. Uncertain transactions stay held.',
+    summary: 'End the quarantine. Uncertain transactions stay on hold.',
     takesQuery: true,
     input: z.strictObject(why),
     answer: z.object({ quarantined: z.literal(false) }),

@@ -8,27 +8,27 @@ const shown = z.union([z.string(), z.number(), z.boolean()]);
 
 const change = z
   .object({ name: z.string(), before: shown.nullable(), after: shown.nullable() })
-  .describe('Null means that the cluster does not set it, so that each node has its own value.');
+  .describe('Null if there is no cluster-wide override.');
 
 const changing = {
   basedOn: z
     .int()
     .min(0)
     .optional()
-    .describe('Refuses the change unless this version is the newest.'),
+    .describe('Reject the change unless this is the latest version.'),
   reason: reason.optional(),
   dryRun,
 };
 
 const changed = z.object({
-  version: z.int().describe('The newest version. After a dry run, it can be given as basedOn.'),
+  version: z.int().describe('The latest version. After a dry run, pass it as basedOn.'),
   changes: z.array(change),
   index: raftIndex.nullable(),
 });
 
 export const SETTINGS_ENDPOINTS = {
   'GET /v1/settings': {
-    summary: 'Shows the settings that are in effect on this node. It needs no majority.',
+    summary: "Get this node's effective settings. Works without a quorum.",
     input: NOTHING,
     answer: z.object({
       nodeId: z.int(),
@@ -39,24 +39,24 @@ export const SETTINGS_ENDPOINTS = {
           value: shown,
           default: shown,
           source: z.enum(['default', 'node', 'cluster']),
-          live: z.boolean().describe('Whether it can be changed while the cluster runs.'),
+          live: z.boolean().describe('Whether it can be changed without a restart.'),
           description: z.string(),
         }),
       ),
     }),
   },
   'POST /v1/settings': {
-    summary: 'Changes settings on all nodes.',
+    summary: 'Change live settings on all nodes.',
     input: z.strictObject({
       values: z
         .record(text(100), value.nullable())
-        .describe('By the name of the setting. Null gives each node its own value again.'),
+        .describe('By setting name. Null removes the cluster-wide override.'),
       ...changing,
     }),
     answer: changed,
   },
   'GET /v1/settings/history': {
-    summary: 'Lists the last hundred versions of the settings, the newest first.',
+    summary: 'List the last 100 versions of the settings, newest first.',
     input: NOTHING,
     answer: z.object({
       versions: z.array(
@@ -71,7 +71,7 @@ export const SETTINGS_ENDPOINTS = {
     }),
   },
   'POST /v1/settings/rollback': {
-    summary: 'Makes a new version with the values of an earlier one. Version 0 sets nothing.',
+    summary: 'Restore the values of an earlier version, as a new version. Version 0 sets nothing.',
     input: z.strictObject({ version: z.int().min(0), ...changing }),
     answer: changed,
   },

@@ -5,42 +5,42 @@ import { dryRun, type Endpoints, limit, raftIndex, reason, text } from './endpoi
 
 const named = text(1_024)
   .min(1)
-  .describe('Its name or any of its URLs. A host is enough if only one target has it.');
+  .describe('Target name, any of its URLs, or its host if that is unambiguous.');
 
 const pause = z.object({
   by: z.string(),
   reason: z.string(),
   sinceMs: z.number(),
-  untilMs: z.number().nullable().describe('Null: until somebody resumes it.'),
+  untilMs: z.number().nullable().describe('Null: until it is resumed.'),
 });
 
 const rate = z.number().min(0.01).max(1_000_000).nullable();
 const limits = z.object({
-  callsPerSecond: rate.describe('How many calls may start in a second. Null: no limit.'),
+  callsPerSecond: rate.describe('Maximum calls per second. Null: no limit.'),
   concurrency: z
     .int()
     .min(1)
     .max(1_000_000)
     .nullable()
-    .describe('How many calls may be under way at once. Null: no limit.'),
+    .describe('Maximum concurrent calls. Null: no limit.'),
   releasePerSecond: rate.describe(
-    'How fast its backlog is released when it comes back. Null: by the setting targets.releasePerSecond.',
+    'Calls per second at which its backlog drains. Null: targets.releasePerSecond.',
   ),
 });
 
 const live = z.object({
   circuit: z.enum(['closed', 'open', 'halfOpen']),
-  inflight: z.int().describe('Calls that are under way, or wait for a connection.'),
-  waiting: z.int().describe('Transactions that are due, and whose calls are held back.'),
-  isReleasing: z.boolean().describe('It has come back, and its backlog is being released.'),
-  calls: z.int().describe('Calls that have ended in the last minute.'),
-  errors: z.int().describe('How many of these gave no usable answer.'),
+  inflight: z.int().describe('Calls that are in flight or waiting for a connection.'),
+  waiting: z.int().describe('Due transactions whose calls are being held.'),
+  isReleasing: z.boolean().describe('It has recovered, and its backlog is draining.'),
+  calls: z.int().describe('Calls completed in the last minute.'),
+  errors: z.int().describe('How many of them got no usable response.'),
   errorsByKind: z.record(z.string(), z.int()),
   latencyMs: z
     .object({ p50: z.number(), p99: z.number(), max: z.number() })
     .nullable()
-    .describe('Of the last minute. The quantiles can be up to a fifth too high.'),
-  lastAnswerMs: z.number().nullable().describe('When it last gave a usable answer.'),
+    .describe('Over the last minute. Quantiles can be up to 20% too high.'),
+  lastAnswerMs: z.number().nullable().describe('Time of the last usable response.'),
   lastErrorMs: z.number().nullable(),
 });
 
@@ -48,74 +48,67 @@ const target = z.object({
   target: z.string().describe('scheme://host:port for HTTP, and host:port for gRPC.'),
   health: z
     .enum(['paused', 'down', 'failing', 'degraded', 'releasing', 'healthy', 'idle', 'unknown'])
-    .describe('The first of these that applies. It is down while no connection can be made.'),
-  summary: z.string().describe('One sentence for people.'),
+    .describe('The first that applies. A target is down while connections fail.'),
+  summary: z.string().describe('A human-readable sentence.'),
   pause: pause.nullable(),
   limits,
   downSinceMs: z.number().nullable(),
-  live: live.nullable().describe('What the leader sees. Null: it could not be asked.'),
+  live: live.nullable().describe("The leader's view. Null if the leader could not be reached."),
 });
 
 const address = z.object({
   address: z.string().describe('The IP address and the port.'),
   health: z
     .enum(['healthy', 'failing', 'unreachable'])
-    .describe(
-      'Unless it is healthy, it is left out while another one is, and is tried now and then.',
-    ),
+    .describe('An unhealthy address is ejected while another is healthy, and probed periodically.'),
   weight: z.number().describe('Its share of the calls among those of its priority.'),
   priority: z.int().describe('The lowest that has a healthy address gets the calls.'),
 });
 
 const alert = z.object({
-  id: z.string().describe('The same from its opening to its end.'),
+  id: z.string().describe('Stable from opening to resolution.'),
   state: z.enum(['open', 'ended']),
   target: z.string().describe('Empty if it is about no single target.'),
   errorKind: z.string(),
-  summary: z.string().describe('One sentence for people.'),
-  count: z.int().describe('Transactions that are stuck in this way.'),
-  countMax: z.int().describe('The most that there were.'),
+  summary: z.string().describe('A human-readable sentence.'),
+  count: z.int().describe('Transactions stuck on this error.'),
+  countMax: z.int().describe('Peak of that count.'),
   oldestMs: z.number().describe('When the oldest of them was created.'),
-  gids: z.array(z.string()).describe('Some of them.'),
+  gids: z.array(z.string()).describe('Sample gids.'),
   openedMs: z.number(),
   updatedMs: z.number(),
   endedMs: z.number().nullable(),
   delivery: z
     .enum(['pending', 'delivered', 'failed', 'noWebHook'])
-    .describe('What became of the newest message about it.'),
+    .describe('Delivery status of the latest notification.'),
 });
 
 const changing = { target: named, reason: reason.optional(), dryRun };
-const force = z
-  .boolean()
-  .default(false)
-  .describe('Accepts a name that was never seen, which is otherwise taken for a mistake.');
+const force = z.boolean().default(false).describe('Accept a target that has never been called.');
 
 const changed = z.object({
-  target: target.describe('As it is afterwards, or would be.'),
-  changed: z.boolean().describe('False: it was so already.'),
+  target: target.describe('The target after the change.'),
+  changed: z.boolean().describe('False if it was already in this state.'),
   index: raftIndex.nullable(),
 });
 
 export const TARGET_ENDPOINTS = {
   'GET /v1/targets': {
-    summary: 'Lists the services that are called, those in trouble first.',
+    summary: 'List targets, unhealthy ones first.',
     input: z.strictObject({ limit }),
     answer: z.object({ targets: z.array(target), total: z.int() }),
   },
   'GET /v1/targets/{target}': {
-    summary: 'Shows one target, with its open alerts and what has happened to it.',
+    summary: 'Get a target, with its open alerts and history.',
     input: z.strictObject({ target: named }),
     answer: target.extend({
       addresses: z
         .array(address)
         .optional()
-        .describe('As of its last call. Absent: the leader has not called it, or does not say.'),
-      lookupError: z
-        .string()
-        .nullable()
-        .optional()
-        .describe('Why the last look-up of its addresses gave none, or no new ones.'),
+        .describe(
+          'As of its last call. Absent if the leader has not called it, or does not report them.',
+        ),
+      lookupError: z.string().nullable().optional().describe('Why the last address lookup failed.'),
       alerts: z.array(alert),
       history: z
         .array(
@@ -130,26 +123,31 @@ export const TARGET_ENDPOINTS = {
     }),
   },
   'POST /v1/targets/{target}/pause': {
-    summary: 'Starts no more calls of a target. Timeouts of transactions go on.',
+    summary: 'Pause calls to a target. Transaction timeouts keep running.',
     input: z.strictObject({
       ...changing,
-      forMs: z.int().min(1).max(31_536_000_000).optional().describe('Resumes it after this time.'),
+      forMs: z
+        .int()
+        .min(1)
+        .max(31_536_000_000)
+        .optional()
+        .describe('Resume automatically after this time.'),
       force,
     }),
     answer: changed,
   },
   'POST /v1/targets/{target}/resume': {
-    summary: 'Ends a pause. The calls that were held back are released at a limited rate.',
+    summary: 'Resume calls to a target. Its backlog drains at a limited rate.',
     input: z.strictObject(changing),
     answer: changed,
   },
   'POST /v1/targets/{target}/limits': {
-    summary: 'Sets limits of a target. Null takes a limit away, and one that is left out stays.',
+    summary: 'Set the limits of a target. Null removes a limit, and omitted limits are unchanged.',
     input: z.strictObject({ ...changing, ...limits.partial().shape, force }),
     answer: changed,
   },
   'GET /v1/alerts': {
-    summary: 'Lists the open alerts and then those that have ended, each the newest first.',
+    summary: 'List open alerts, then resolved ones, each newest first.',
     input: z.strictObject({ state: alert.shape.state.optional(), limit }),
     answer: z.object({ alerts: z.array(alert) }),
   },

@@ -14,7 +14,7 @@ const topic = z.object({
   updatedMs: z.number(),
   subscribers: z.array(
     z.object({
-      url: z.string().describe('Without payload:read, it has no query and no user.'),
+      url: z.string().describe('Without payload:read, the query and credentials are removed.'),
       remark: z.string(),
     }),
   ),
@@ -24,32 +24,35 @@ const changed = z.object({
   name: z.string(),
   subscribersBefore: z.int(),
   subscribersAfter: z.int(),
-  index: z.int().nullable().describe('From this index on it is in effect. A dry run has none.'),
+  index: z
+    .int()
+    .nullable()
+    .describe('The Raft index at which this took effect. Null for a dry run.'),
 });
 
 export const TOPIC_ENDPOINTS = {
   'GET /v1/topics': {
-    summary: 'Lists the topics in the order of their names.',
+    summary: 'List topics by name.',
     input: z.strictObject({ cursor, limit }),
     answer: z.object({ topics: z.array(topic), next: nextCursor }),
   },
   'GET /v1/topics/{name}': {
-    summary: 'Shows a topic.',
+    summary: 'Get a topic.',
     input: z.strictObject({ name }),
     answer: topic,
   },
   'POST /v1/topics/{name}/subscribe': {
-    summary: 'Adds a subscriber, and creates the topic if there is none.',
+    summary: 'Add a subscriber, creating the topic if needed.',
     input: z.strictObject({ name, url, remark: text(1_024).default(''), ...changing }),
     answer: changed,
   },
   'POST /v1/topics/{name}/unsubscribe': {
-    summary: 'Removes a subscriber. It still gets the messages that were accepted before.',
+    summary: 'Remove a subscriber. It still receives messages that were already accepted.',
     input: z.strictObject({ name, url, ...changing }),
     answer: changed,
   },
   'DELETE /v1/topics/{name}': {
-    summary: 'Deletes a topic. New messages to it are refused.',
+    summary: 'Delete a topic. New messages to it are rejected.',
     input: z.strictObject({ name, ...changing }),
     answer: changed,
   },

@@ -10,7 +10,7 @@ const rowNumber = z.int().describe('The position of a row in its transaction, fr
 export const hold = z
   .enum(['quarantine', 'paused', 'circuit_open'])
   .nullable()
-  .describe('Why calls to the target are held back.');
+  .describe('Why calls to the target are being held.');
 
 const obstacle = z
   .object({
@@ -35,12 +35,12 @@ const summary = z.object({
   updatedMs: time,
   finishedMs: time.nullable(),
   rowCounts: z.object({ all: z.int(), succeeded: z.int(), failed: z.int() }),
-  attemptCount: z.int().describe('Of the row that was called most often.'),
+  attemptCount: z.int().describe('The highest attempt count of any row.'),
   obstacle,
 });
 
 const explanation = z.object({
-  sentence: z.string().describe('It never has words of a participant, or the query of a URL.'),
+  sentence: z.string().describe("Never contains a service's response or a URL query."),
   cause: z.enum([
     'finished',
     'running',
@@ -54,13 +54,13 @@ const explanation = z.object({
     'quarantine',
   ]),
   waitsFor: z.string().nullable(),
-  untilMs: time.nullable().describe('When something happens next without anybody asking for it.'),
+  untilMs: time.nullable().describe('Time of the next scheduled action.'),
   unblock: z.string().nullable().describe('Null means that nothing needs to be done.'),
 });
 
 const attempt = z.object({
   attempt: z.int(),
-  term: z.int().describe('Of the leader that called.'),
+  term: z.int().describe('Term of the leader that made the call.'),
   atMs: time,
   durationMs: z.number(),
   outcome: z.enum(['success', 'failure', 'ongoing', 'unknown']),
@@ -68,7 +68,7 @@ const attempt = z.object({
   answer: z
     .string()
     .nullable()
-    .describe('Its first KiB, or what went wrong. It needs payload:read.'),
+    .describe('The first KiB of the response, or the error. Needs payload:read.'),
   nextTryMs: time.nullable(),
 });
 
@@ -76,18 +76,18 @@ const row = z.object({
   row: rowNumber,
   branchId: z.string(),
   op: z.string(),
-  url: z.string().describe('Without payload:read, it has no query and no user.'),
+  url: z.string().describe('Without payload:read, the query and credentials are removed.'),
   target: z.string().nullable(),
   status: z.enum(['prepared', 'succeed', 'failed']),
   awaited: z.boolean().describe('Whether the transaction waits for this call now.'),
-  wanted: z.boolean().describe('Whether it was decided that this row must undo something.'),
+  wanted: z.boolean().describe('Whether this compensation has been decided.'),
   after: z.array(rowNumber).describe('The rows that come before it, if they are called at all.'),
   compensates: rowNumber.nullable().describe('The row that it undoes, or in whose place it runs.'),
   createdMs: time,
   finishedMs: time.nullable(),
   nextTryMs: time.nullable(),
   attemptCount: z.int(),
-  attempts: z.array(attempt).describe('At most the first two and the last five are kept.'),
+  attempts: z.array(attempt).describe('The first two and the last five are kept.'),
   payloadBytes: z.int(),
   payload: z.object({ encoding: z.enum(['utf8', 'base64']), data: z.string() }).nullable(),
 });
@@ -95,35 +95,35 @@ const row = z.object({
 export const TRANSACTION_ENDPOINTS = {
   'GET /v1/transactions': {
     summary:
-      'Lists transactions, the newest first. If gidPrefix may match finished ones, they come in the order of their gids.',
+      'List transactions, newest first. If gidPrefix can match finished ones, they are sorted by gid.',
     input: z.strictObject({ ...filterFields, cursor, limit }),
     answer: z.object({
       transactions: z.array(summary),
       next: nextCursor,
-      scanned: z.int().describe('How many transactions were looked at for this page.'),
+      scanned: z.int().describe('Transactions scanned for this page.'),
       nowMs: time,
-      index: z.int().describe('The events after this index tell what has changed since.'),
+      index: z.int().describe('Events after this index report later changes.'),
     }),
   },
   'GET /v1/transactions/{gid}': {
-    summary: 'Shows a transaction with its rows and their attempts.',
+    summary: 'Get a transaction with its rows and attempts.',
     input: z.strictObject({
       gid,
       payloads: z
         .boolean()
         .default(false)
-        .describe('Adds the payloads and `data`. This needs payload:read, and is audited.'),
-      fromRow: z.int().min(0).default(0).describe('The nextRow of an earlier answer.'),
+        .describe('Include the payloads and `data`. Needs payload:read, and is audited.'),
+      fromRow: z.int().min(0).default(0).describe('The nextRow of an earlier response.'),
       reason: reason.optional(),
     }),
     answer: summary.extend({
       explanation,
       concurrent: z.boolean(),
-      timeoutMs: z.number().nullable().describe('It counts from the creation.'),
+      timeoutMs: z.number().nullable().describe('Measured from creation.'),
       requestTimeoutMs: z.number(),
       retryIntervalMs: z.number(),
       retryLimit: z.int().nullable(),
-      traceId: z.string().optional().describe('Of its trace, if it is recorded.'),
+      traceId: z.string().optional().describe('Trace id, if the transaction is sampled.'),
       rollbackReason: z.string().nullable(),
       forced: z
         .object({ by: z.string(), reason: z.string(), notUndone: z.array(z.string()) })
@@ -137,21 +137,22 @@ export const TRANSACTION_ENDPOINTS = {
         })
         .nullable(),
       rows: z.array(row),
-      nextRow: rowNumber.nullable().describe('Where the rows go on, if they did not all fit.'),
+      nextRow: rowNumber
+        .nullable()
+        .describe('The first row of the next page, if not all rows fit.'),
       nowMs: time,
       index: z.int(),
     }),
   },
   'GET /v1/transactions/{gid}/explanation': {
-    summary:
-      'Says in one sentence what a transaction waits for, until when, and what would unblock it.',
+    summary: 'Explain what a transaction is waiting for, and what would unblock it.',
     input: z.strictObject({ gid }),
     answer: explanation.extend({
       gid: z.string(),
       type: transactionType,
       status: transactionStatus,
       obstacle,
-      url: z.string().nullable().describe('Of the call that is stuck, without its user and query.'),
+      url: z.string().nullable().describe('URL of the stuck call, without credentials and query.'),
       nowMs: time,
     }),
   },

@@ -1,4 +1,4 @@
-// The endpoints for web hooks and their dead letters (docs/operations/webhooks.md).
+// The endpoints for webhooks and their dead letters (docs/operations/webhooks.md).
 
 import { z } from 'zod';
 import { dryRun, type Endpoints, limit, NOTHING, raftIndex, reason } from './endpoint.ts';
@@ -25,22 +25,20 @@ const webhook = z.object({
   previousExpiresAtMs: z
     .int()
     .nullable()
-    .describe('When the secret ends that it had before its last rotation.'),
+    .describe('When the previous secret expires, after a rotation.'),
   waiting: z.int(),
-  oldestMs: z.int().nullable().describe('The time of the oldest event that waits.'),
+  oldestMs: z.int().nullable().describe('Time of the oldest pending event.'),
   delivered: z.int(),
   deadLetters: z.int(),
-  dropped: z.int().describe('Events that are lost, because there was no room for them.'),
+  dropped: z.int().describe('Events dropped because the queue was full.'),
   lastDroppedMs: z.int().nullable(),
-  failing: z
-    .boolean()
-    .describe('So many attempts in a row have failed that the receiver is only probed.'),
+  failing: z.boolean().describe('The circuit breaker is open: the receiver is only probed.'),
   lastFailure: failure,
 });
 
 const issued = z.object({
   webhook,
-  secret: z.string().nullable().describe('It is shown only this once. A dry run has none.'),
+  secret: z.string().nullable().describe('Returned only once. Null for a dry run.'),
   index,
 });
 
@@ -62,28 +60,27 @@ const settling = {
       .min(1)
       .max(1_000)
       .optional()
-      .describe('Without them, the oldest are chosen, at most 1,000.'),
-    through: z.int().min(0).optional().describe('None with a higher number is chosen.'),
+      .describe('Defaults to the oldest 1,000.'),
+    through: z.int().min(0).optional().describe('Highest number to select.'),
     ...changing,
   }),
   answer: z.object({
     count: z.int(),
-    left: z.int().describe('The dead letters that the hook has afterwards.'),
+    left: z.int().describe('Dead letters remaining.'),
     through: z.int(),
-    more: z.boolean().describe('To go on, ask again with this `through`.'),
+    more: z.boolean().describe('To continue, repeat the request with this `through`.'),
     index,
   }),
 };
 
 export const WEBHOOK_ENDPOINTS = {
   'GET /v1/webhooks': {
-    summary: 'Lists the web hooks with their backlogs.',
+    summary: 'List webhooks and their backlogs.',
     input: NOTHING,
     answer: z.object({ webhooks: z.array(webhook) }),
   },
   'POST /v1/webhooks': {
-    summary:
-      'Adds a web hook. It gets the changes of status from now on that match all its filters.',
+    summary: 'Add a webhook. It receives future status changes that match all its filters.',
     input: z.strictObject({
       name,
       url: z.string().describe('An http or https URL of at most 2,048 characters.'),
@@ -95,25 +92,25 @@ export const WEBHOOK_ENDPOINTS = {
         .min(1)
         .max(20)
         .default(10)
-        .describe('After so many failures, an event is a dead letter.'),
+        .describe('Attempts before an event becomes a dead letter.'),
       inflightMax: z
         .int()
         .min(1)
         .max(512)
         .default(64)
-        .describe('How many requests the receiver gets at once.'),
+        .describe('Maximum concurrent requests to the receiver.'),
       eventsMax: z
         .int()
         .min(1)
         .max(10_000_000)
         .default(1_000_000)
-        .describe('How many events can wait, and how many can be dead letters.'),
+        .describe('Maximum number of pending events, and of dead letters.'),
       ...changing,
     }),
     answer: issued,
   },
   'POST /v1/webhooks/{name}/rotate': {
-    summary: 'Gives a web hook a new secret.',
+    summary: 'Rotate the signing secret.',
     input: z.strictObject({
       name,
       graceMs: z
@@ -121,26 +118,26 @@ export const WEBHOOK_ENDPOINTS = {
         .min(0)
         .max(90 * DAY_MS)
         .default(DAY_MS)
-        .describe('How long events are also signed with the present secret.'),
+        .describe('How long events are also signed with the current secret.'),
       ...changing,
     }),
     answer: issued,
   },
   'POST /v1/webhooks/{name}/test': {
-    summary: 'Sends one event of the type webhook.test, from the node that is asked.',
+    summary: 'Send a webhook.test event from this node.',
     input: z.strictObject({ name, reason: reason.optional() }),
     answer: z.object({ delivered: z.boolean(), problem: z.string().nullable() }),
   },
   'DELETE /v1/webhooks/{name}': {
-    summary: 'Removes a web hook, with its waiting events and its dead letters.',
+    summary: 'Remove a webhook, with its pending events and dead letters.',
     input: z.strictObject({ name, ...changing }),
     answer: z.object({ webhook, index }),
   },
   'GET /v1/webhooks/{name}/dead-letters': {
-    summary: 'Lists the events that were given up, the oldest first.',
+    summary: 'List dead letters, oldest first.',
     input: z.strictObject({
       name,
-      from: z.int().min(1).default(1).describe('The lowest number.'),
+      from: z.int().min(1).default(1).describe('Start at this number.'),
       limit,
     }),
     answer: z.object({
@@ -154,8 +151,8 @@ export const WEBHOOK_ENDPOINTS = {
     }),
   },
   'POST /v1/webhooks/{name}/redeliver': {
-    summary: 'Gives dead letters all their attempts again.',
+    summary: 'Requeue dead letters, with their attempts reset.',
     ...settling,
   },
-  'POST /v1/webhooks/{name}/discard': { summary: 'Deletes dead letters.', ...settling },
+  'POST /v1/webhooks/{name}/discard': { summary: 'Delete dead letters.', ...settling },
 } as const satisfies Endpoints;

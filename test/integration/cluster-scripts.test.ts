@@ -121,7 +121,7 @@ describe(`the cluster scripts, on the ports from ${basePort}`, () => {
     const paused = /node (\d)/.exec((await script('pause.sh leader')).out)?.[1] ?? '';
     const start = await script(`start.sh ${paused}`);
     expect(start.code).toBe(1);
-    expect(start.err).toMatch(/is paused \(pid \d+\); wake it with cluster\/resume\.sh \d/);
+    expect(start.err).toMatch(/is paused \(pid \d+\); resume it with cluster\/resume\.sh \d/);
     expect((await script('status.sh')).out).toMatch(new RegExp(`^${paused} +paused`, 'm'));
     expect((await script(`resume.sh ${paused}`)).code).toBe(0);
   });
@@ -132,7 +132,7 @@ describe(`the cluster scripts, on the ports from ${basePort}`, () => {
     await script('kill.sh 2');
     const { out } = await script('status.sh');
     expect(out).toContain('There is no majority: 1 of 3 nodes work, and 2 are needed.');
-    expect(out).toContain('cluster/resume.sh leader wakes the paused ones');
+    expect(out).toContain('cluster/resume.sh leader resumes the paused ones');
     await script('resume.sh 1');
     expect((await script('up.sh')).code).toBe(0);
     expect((await script('status.sh')).out).not.toContain('majority');

@@ -106,14 +106,14 @@ describe('audit verify', () => {
     [
       'a record with a new hash',
       (one) => [one.seq === 2 ? forged(one) : one],
-      /record 3 does not follow/,
+      /record 3 does not chain/,
     ],
     [
       'a cut end',
       (one, last) => (one.seq === last ? [] : [one]),
-      /the end is cut off.*knows record/,
+      /the end is truncated.*knows record/,
     ],
-    ['a cut beginning', (one) => (one.seq === 1 ? [] : [one]), /the beginning is cut off/],
+    ['a cut beginning', (one) => (one.seq === 1 ? [] : [one]), /the beginning is truncated/],
     [
       'a chain that is whole but another',
       (one, last) => [one.seq === last ? forged(one) : one],
@@ -166,7 +166,7 @@ describe('audit verify', () => {
     const lines = whole.toString().trim().split('\n');
     const last = JSON.parse(lines.pop()!) as AuditRecord;
     writeFileSync(file, lines.join('\n'));
-    expect((await assent(`audit verify ${file}`)).stdout).toContain('the end is cut off');
+    expect((await assent(`audit verify ${file}`)).stdout).toContain('the end is truncated');
     writeFileSync(file, [...lines, JSON.stringify(forged(last))].join('\n'));
     expect((await assent(`audit verify ${file}`)).code).toBe(0);
     expect((await assent(`audit verify ${file} --head ${head}`)).code).toBe(5);
@@ -202,7 +202,7 @@ describe('several endpoints', () => {
       'whoami --timeout 50ms',
       at(await proxy(() => undefined)),
     );
-    expect(stderr).toContain('did not answer in time');
+    expect(stderr).toContain('did not respond in time');
     expect(code).toBe(3);
   });
 
@@ -244,7 +244,7 @@ describe('several endpoints', () => {
         .toMatchObject({ code: 5, stdout: expect.stringContaining('has a majority. ') as unknown }),
       expect
         .poll(async () => (await assent('member list', endpoints)).stdout)
-        .toContain('no majority'),
+        .toContain('no quorum'),
     ]);
   });
 });
@@ -286,7 +286,7 @@ it('does not report an earlier job of the same name as the work that it has prev
 describe('on a terminal', () => {
   async function asked(line: string) {
     const running = launch(line, at(url), { isTTY: true });
-    await expect.poll(() => running.seen.stderr).toContain('Go on? [y/N]');
+    await expect.poll(() => running.seen.stderr).toContain('Continue? [y/N]');
     return running;
   }
 
@@ -328,7 +328,7 @@ describe('on a terminal', () => {
     });
     await expect.poll(() => running.seen.stderr).toMatch(/[░█] \d+% +\d of 1 changed/);
     const { code, stderr } = await running.interrupt();
-    expect(stderr).toMatch(/The job goes on.*assent job watch slow/);
+    expect(stderr).toMatch(/The job continues.*assent job watch slow/);
     expect(code).toBe(130);
   });
 
@@ -338,9 +338,9 @@ describe('on a terminal', () => {
       isDown ? response.destroy() : response.end(answer),
     );
     const running = launch('top --interval 10ms', at(shaky), { isTTY: true });
-    await expect.poll(() => running.seen.stdout).toContain('Node 1 leads');
+    await expect.poll(() => running.seen.stdout).toContain('Node 1 is the leader');
     isDown = true;
-    await expect.poll(() => running.seen.stdout).toContain('These figures may be old');
+    await expect.poll(() => running.seen.stdout).toContain('This data may be stale');
     const { stdout } = await running.interrupt();
     expect([stdout.startsWith(ENTER_SCREEN), stdout.endsWith(LEAVE_SCREEN)]).toEqual([true, true]);
   });
@@ -376,9 +376,9 @@ describe('backup save', () => {
   });
 
   it.each<[string, (whole: Buffer) => Uint8Array]>([
-    ['is cut off', (whole) => whole.subarray(0, -36)],
-    ['is damaged', (whole) => whole.with(-99, whole.at(-99)! ^ 1)],
-    ['goes on behind its end', (whole) => Buffer.concat([whole, whole])],
+    ['is truncated', (whole) => whole.subarray(0, -36)],
+    ['is corrupt', (whole) => whole.with(-99, whole.at(-99)! ^ 1)],
+    ['has trailing data', (whole) => Buffer.concat([whole, whole])],
   ])('leaves no file if the backup %s', async (what, harm) => {
     const harmful = await proxy((answer, response) =>
       response.end(response.statusCode === 200 ? harm(answer) : answer),

@@ -69,7 +69,7 @@ it('a filter finds a target however it is spelled, and says if it knows none', a
     expect(await said(`txn retry --target ${name} --dry-run`)).toContain('g404');
   }
   expect(await said('txn list --target bnak')).toContain(`it knows http://${host}`);
-  expect(await said(`txn list --target https://${host}`)).toContain('no such transactions');
+  expect(await said(`txn list --target https://${host}`)).toContain('No matching transactions');
 });
 
 it('a wrong path is shown with the ways to put it right, and a warning only once', async () => {
@@ -126,7 +126,7 @@ it('an error names the option, the token or the certificate that is wrong', asyn
   await once(server.listen(0, '127.0.0.1'), 'listening');
   expect(
     await said(`stuck --endpoints https://127.0.0.1:${(server.address() as AddressInfo).port}`),
-  ).toMatch(/^error: a certificate is not accepted.*ASSENT_CA/);
+  ).toMatch(/^error: a certificate was rejected.*ASSENT_CA/);
 });
 
 it('the scripts send a token that is asked for, and refuse TLS before they touch a node', async () => {

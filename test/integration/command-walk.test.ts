@@ -98,7 +98,7 @@ it.each(['people', 'scripts'])(
     const becomes = (gid: string, status: string) =>
       expect.poll(() => node.v1('GET /v1/transactions/{gid}', { gid })).toMatchObject({ status });
 
-    await step('check', /ok +cluster +Node 1 leads.*All is well/s);
+    await step('check', /ok +cluster +Node 1 is the leader.*The cluster is healthy/s);
     await step('stuck', /^Nothing is stuck/);
     const action = bank.on('debit', { status: 503, body: 'closed' });
     const target = new URL(action).origin;
@@ -129,21 +129,21 @@ it.each(['people', 'scripts'])(
     await step(`check egress ${action}`, /The call is allowed/);
     await step(`check egress ${urlOf(node)}/v1/node`, /The call is denied/, 5);
     await step('top --once', /unfinished +7 .*http_503/s);
-    await step('events --limit 1', /Node 1 leads/);
+    await step('events --limit 1', /Node 1 is the leader/);
     await step(
       'txn list --stuck --type saga --newer-than 1h --limit 2',
       /b-2 +saga +submitted.*b-1.*--cursor/s,
     );
-    await step('txn list --older-than 1h', /no such transactions/);
+    await step('txn list --older-than 1h', /No matching transactions/);
     await step(
       'txn list --older-than 0s --created-to 2020-01-01T00:00:00Z',
-      /no such transactions/,
+      /No matching transactions/,
     );
     await step(
       'txn list --newer-than 1h --created-from 2999-01-01T00:00:00.000Z',
-      /no such transactions/,
+      /No matching transactions/,
     );
-    await step('txn list --not-stuck --gid-prefix a-1', /no such transactions/);
+    await step('txn list --not-stuck --gid-prefix a-1', /No matching transactions/);
     await step('txn show a-1 --payloads', /01 +action +awaited.*http_503.*closed.*"sum":30/s);
     await step('txn show nobody', /NO_SUCH_THING/, 6);
     await step('txn explain a-1', /503.*assent txn retry a-1/s);
@@ -155,7 +155,7 @@ it.each(['people', 'scripts'])(
       `target show ${target}`,
       /127\.0\.0\.1:\d+ +\w+ +1 +0\n[\s\S]*paused +local.*repairs/,
     );
-    await step(`target resume ${target}`, /may be called/);
+    await step(`target resume ${target}`, /is not paused/);
     await expect
       .poll(() => node.v1('GET /v1/alerts'))
       .toMatchObject({ alerts: [{ state: 'open' }] });
@@ -197,11 +197,8 @@ it.each(['people', 'scripts'])(
     await step(`topic unsubscribe a/b ${action} --yes`, /now has 0 subscribers/);
     await step('topic delete a/b --yes', /is deleted/);
     const events = bank.on('events', { status: 500 }, { status: 500 }, {});
-    await step(
-      `webhook add ledger ${events} --gid-prefix t- --attempts 1`,
-      /only this once.*whsec_/s,
-    );
-    await step('webhook rotate ledger', /former secret until.*whsec_/s);
+    await step(`webhook add ledger ${events} --gid-prefix t- --attempts 1`, /only once.*whsec_/s);
+    await step('webhook rotate ledger', /previous secret until.*whsec_/s);
     await step('config set logging.level=loud --yes', /logging.level must be/, 2);
     await step(
       'config set logging.level=warn --yes --reason noise',
@@ -212,8 +209,8 @@ it.each(['people', 'scripts'])(
     await step('config get logging.level', /^warn\n$/);
     await step('config list logging', /logging.level +cluster +live +warn/);
     await step('config history', /Version 1, .* by local: noise/);
-    await step('token create alice --role viewer --expires-in 2d', /only this once.\n\S+\n$/);
-    await step('token rotate alice', /former secret ends/);
+    await step('token create alice --role viewer --expires-in 2d', /only once.\n\S+\n$/);
+    await step('token rotate alice', /previous secret expires/);
     await step('token list', /alice +viewer +- +in [12]d/);
     const { secret } = await cluster.nodes[0]!.v1('POST /v1/tokens/{name}/rotate', {
       name: 'alice',
@@ -232,7 +229,7 @@ it.each(['people', 'scripts'])(
     await step('log tail --module node', /node 1 +info +node +an operator has reset the log level/);
     await step(`debug bundle ${folder}/debug.tar.gz`, /from 1 node.*Nothing is missing/s);
     await step('audit list', /local.*a-4 +"refunded"/);
-    await step(`audit export ${folder}/audit`, /The chain is whole/);
+    await step(`audit export ${folder}/audit`, /The hash chain is intact/);
     await step('audit verify', /\n\d+:[0-9a-f]{64}\n$/);
     await step('completion fish', /complete -c assent/);
 
@@ -252,12 +249,12 @@ it.each(['people', 'scripts'])(
     await step('webhook redeliver ledger --numbers 1,99 --yes', /has no dead letter 99/, 6);
     await step('webhook discard ledger --numbers 1 --yes', /1 dead letter discarded, 1 left/);
     await step('webhook redeliver ledger --yes', /1 dead letter queued again, 0 left/);
-    await step('webhook test ledger', /has taken/);
+    await step('webhook test ledger', /accepted/);
     await hasHook({ delivered: 1 });
     await step(`backup save ${folder}/backup`, /Saved .*is whole/s);
     await step('upgrade status', /The cluster version is \d/);
     await step('upgrade finalize --yes', /The cluster version is \d/);
-    await step('raft transfer-leader --to 1', /Node 1 leads/);
+    await step('raft transfer-leader --to 1', /Node 1 is the leader/);
     await step('raft status', / 1 +leader/);
     const second = await cluster.startAnother({ 'cluster.join': 'true' });
     const third = await cluster.startAnother({ 'cluster.join': 'true' });
@@ -274,7 +271,7 @@ it.each(['people', 'scripts'])(
     environment.ASSENT_ENDPOINTS = urlOf(await restored(cluster, `${folder}/backup`));
     await step('quarantine status', /is in quarantine.*t-1 +tcc +prepared +uncertain +wait/s);
     await step('config get logging.level', /^warn\n$/);
-    await step('audit verify', /The chain is whole/);
+    await step('audit verify', /The hash chain is intact/);
     await step(
       `txn add-branch t-2 01 --confirm ${bank.url('yes')} --cancel ${bank.url('no')} --reason lost --yes`,
       /Branch 01 is added/,
@@ -326,7 +323,7 @@ describe('the example in the help of every command', () => {
       const down = await assent(line, { ASSENT_ENDPOINTS: '127.0.0.1:1,127.0.0.1:2' });
       expect(down).toMatchObject({ code: 3, stdout: '' });
       expect(down.stderr).toMatch(
-        /^error: no node answers; \S+:1: nothing listens there; \S+:2: .*\nhint: Do the nodes run/m,
+        /^error: no node is reachable; \S+:1: connection refused; \S+:2: .*\nhint: Are the nodes running/m,
       );
       expect(readdirSync(folder)).toEqual([]);
     },

@@ -8,20 +8,20 @@ import { timeText } from '../text.ts';
 
 type Issued = AnswerOf<'POST /v1/tokens'>;
 
-const args = { name: text('name', 'The name of the token, which the audit log shows.') };
+const args = { name: text('name', 'Token name, as shown in the audit log.') };
 
 function tokenText({ name, role, expiresAtMs }: Issued['token']): string {
   return `The token ${name} has the role ${role}, and ${expiresAtMs === null ? 'does not expire' : `expires at ${timeText(expiresAtMs)}`}.`;
 }
 
-/** Only the secret goes to the standard output, so that it can be put into a file or a variable. */
+/** Only the secret goes to stdout, so that it can be captured in a file or a variable. */
 function announced(issued: Issued, session: Session): Issued {
   const { token, secret } = issued;
   if (secret === null) return issued;
   session.note(tokenText(token));
   if (token.previousExpiresAtMs !== null)
-    session.note(`Its former secret ends at ${timeText(token.previousExpiresAtMs)}.`);
-  session.note('Its secret is shown only this once.');
+    session.note(`The previous secret expires at ${timeText(token.previousExpiresAtMs)}.`);
+  session.note('The secret is shown only once.');
   return issued;
 }
 
@@ -31,20 +31,20 @@ function showIssued({ token, secret }: Issued): string {
 
 function showRevoked({ token, index }: AnswerOf<'POST /v1/tokens/{name}/revoke'>): string[] {
   return index === null
-    ? [tokenText(token), 'Whoever uses it will be refused at once.']
+    ? [tokenText(token), 'Clients that use it will be rejected immediately.']
     : [`The token ${token.name} is revoked.`];
 }
 
 function showEnded({ login, index }: AnswerOf<'POST /v1/logins/{id}/revoke'>): string[] {
   return [
-    `The login of ${login.name} from ${login.address} ${index === null ? 'will end at once' : 'is revoked'}.`,
+    `The login of ${login.name} from ${login.address} ${index === null ? 'will end immediately' : 'is revoked'}.`,
   ];
 }
 
 export const ACCESS_COMMANDS = [
   command({
     name: 'token list',
-    summary: 'Lists the tokens, without their secrets.',
+    summary: 'List tokens, without their secrets.',
     prints: ['GET /v1/tokens'],
     run: (_input, { cluster }) => cluster.call('GET /v1/tokens', {}),
     show: ({ tokens }, view) => [
@@ -64,13 +64,13 @@ export const ACCESS_COMMANDS = [
   }),
   command({
     name: 'token create',
-    summary: 'Creates a token, and prints its secret.',
+    summary: 'Create a token and print its secret.',
     example: 'alice --role operator --expires-in 90d',
     args,
     options: {
-      role: choice('role', 'What it may do.', ['viewer', 'service', 'operator', 'admin']),
-      gidPrefix: optional(text('prefix', 'Confines a service to the gids that begin so.')),
-      expiresIn: optional(duration('How long it is valid. Without this, it does not expire.')),
+      role: choice('role', 'Role to grant.', ['viewer', 'service', 'operator', 'admin']),
+      gidPrefix: optional(text('prefix', 'Restrict a service to gids with this prefix.')),
+      expiresIn: optional(duration('Lifetime. By default, the token does not expire.')),
       ...CHANGE_OPTIONS,
     },
     prints: ['POST /v1/tokens'],
@@ -90,13 +90,13 @@ export const ACCESS_COMMANDS = [
   }),
   command({
     name: 'token rotate',
-    summary: 'Gives a token a new secret, and prints it.',
+    summary: 'Rotate a token and print its new secret.',
     example: 'alice --grace 1d',
     args,
     options: {
-      grace: orElse('1h', duration('How long the present secret stays valid.')),
+      grace: orElse('1h', duration('How long the current secret stays valid.')),
       expiresIn: optional(
-        duration('How long the new one is valid. Without this, as long as the present one was.'),
+        duration('Lifetime of the new secret. Defaults to that of the current one.'),
       ),
       ...CHANGE_OPTIONS,
     },
@@ -116,7 +116,7 @@ export const ACCESS_COMMANDS = [
   }),
   command({
     name: 'token revoke',
-    summary: 'Deletes a token. Its secrets and its logins end at once.',
+    summary: 'Revoke a token and its logins immediately.',
     example: 'alice',
     args,
     options: CHANGE_OPTIONS,
@@ -130,7 +130,7 @@ export const ACCESS_COMMANDS = [
   }),
   command({
     name: 'login list',
-    summary: 'Lists the logins of browsers, by token and by OIDC.',
+    summary: 'List browser logins, by token and by OIDC.',
     prints: ['GET /v1/logins'],
     run: (_input, { cluster }) => cluster.call('GET /v1/logins', {}),
     show: ({ logins }, view) => [
@@ -139,7 +139,7 @@ export const ACCESS_COMMANDS = [
         id: ({ id }) => id,
         name: ({ name }) => name,
         roles: ({ roles }) => roles.join(', ') || 'none',
-        'known by': ({ method }) => method,
+        'auth method': ({ method }) => method,
         address: ({ address }) => address,
         expires: ({ expiresAtMs }) => view.when(expiresAtMs),
       }),
@@ -147,9 +147,9 @@ export const ACCESS_COMMANDS = [
   }),
   command({
     name: 'login revoke',
-    summary: 'Ends a login at once.',
+    summary: 'Revoke a login immediately.',
     example: '3f2a9c41d07be865',
-    args: { id: text('id', 'The id that `assent login list` shows.') },
+    args: { id: text('id', 'Login id, from `assent login list`.') },
     options: CHANGE_OPTIONS,
     prints: ['POST /v1/logins/{id}/revoke'],
     run: ({ id, reason }, session) =>
@@ -161,14 +161,14 @@ export const ACCESS_COMMANDS = [
   }),
   command({
     name: 'whoami',
-    summary: 'Says who you are to the cluster, and what you may do.',
+    summary: 'Show your identity and permissions.',
     prints: ['GET /v1/whoami'],
     run: (_input, { cluster }) => cluster.call('GET /v1/whoami', {}),
     show: ({ actor, permissions, gidPrefix, expiresAtMs }, view) =>
       view.facts({
         name: view.colors.bold(actor.name),
         roles: actor.roles.join(', ') || 'none',
-        'known by': actor.method,
+        'auth method': actor.method,
         address: actor.address,
         'gid prefix': gidPrefix,
         expires: expiresAtMs && timeText(expiresAtMs),

@@ -9,15 +9,15 @@ import type { Lines, View } from '../view.ts';
 
 const list = command({
   name: 'audit list',
-  summary: 'Lists who did what, the newest first.',
-  details: 'With --json, a record also says from where, and how things were before and after.',
+  summary: 'List audit records, newest first.',
+  details: 'With --json, records also have the client address and the values before and after.',
   example: '--action settings --limit 5',
   options: {
-    actor: optional(text('name', 'Only what this actor did.')),
-    action: optional(text('prefix', 'Only actions that begin so.')),
-    subject: optional(text('name', 'Only what concerns this gid, target or the like.')),
-    from: optional(integer('Begins at the record with this number.')),
-    limit: orElse('30', integer('How many records to show at most.', 1, 1_000)),
+    actor: optional(text('name', 'Filter by actor.')),
+    action: optional(text('prefix', 'Filter by action prefix.')),
+    subject: optional(text('name', 'Filter by subject, such as a gid or a target.')),
+    from: optional(integer('Start at this sequence number.')),
+    limit: orElse('30', integer('Maximum number of records.', 1, 1_000)),
   },
   prints: ['GET /v1/audit'],
   async run(input, { cluster }) {
@@ -34,7 +34,7 @@ const list = command({
     return { ...page, records };
   },
   show: ({ records, next }, view) => [
-    records.length === 0 && 'There are no such records.',
+    records.length === 0 && 'No matching records.',
     view.table(records, {
       seq: ({ seq }) => String(seq),
       time: ({ timeMs }) => timeText(timeMs),
@@ -50,7 +50,7 @@ const list = command({
 });
 
 function showCopies({ copies }: OutputOf<'auditCopies'>, view: View): Lines {
-  const isWhole = copies.every(({ state }) => state === 'whole');
+  const isIntact = copies.every(({ state }) => state === 'whole');
   const [{ head } = { head: null }] = copies.toSorted((a, b) => (a.last ?? 0) - (b.last ?? 0));
   return [
     view.table(copies, {
@@ -64,10 +64,10 @@ function showCopies({ copies }: OutputOf<'auditCopies'>, view: View): Lines {
         problem !== null &&
         (state === 'unread' ? `Not checked: ${problem}.` : `${source}: ${problem}.`),
     ),
-    isWhole &&
-      `The chain is whole${copies.length > 1 ? `, and the ${counted(copies.length, 'copy', 'copies')} agree` : ''}.`,
-    isWhole &&
-      head !== null && ['Note its head in another place, and give it to --head next time:', head],
+    isIntact &&
+      `The hash chain is intact${copies.length > 1 ? `, and the ${counted(copies.length, 'copy', 'copies')} agree` : ''}.`,
+    isIntact &&
+      head !== null && ['Store this head elsewhere, and pass it to --head next time:', head],
   ];
 }
 
@@ -78,10 +78,10 @@ function exitOf({ copies }: OutputOf<'auditCopies'>): Exit {
 
 const save = command({
   name: 'audit export',
-  summary: 'Saves the whole audit log in a new file, and checks its chain.',
-  details: 'The first line says which records follow. Each further line is one record, as JSON.',
+  summary: 'Export the audit log to a new file, and verify its hash chain.',
+  details: 'The file is JSON Lines: a header with the range of records, then one record per line.',
   example: 'audit.jsonl',
-  args: { file: text('file', 'Where to save it.') },
+  args: { file: text('file', 'Output file.') },
   prints: ['auditCopies'],
   async run({ file }, session) {
     const { exportLog } = await import('../audit-copies.ts');
@@ -97,19 +97,19 @@ const save = command({
 
 const verify = command({
   name: 'audit verify',
-  summary: 'Recomputes the chain of hashes in the copy of every endpoint, or in a file.',
+  summary: 'Verify the hash chain on every endpoint, or in an exported file.',
   details:
-    'It finds a changed byte, a missing record, a cut end, and copies that differ. Somebody who can write all copies can also make a new chain, which only --head finds.',
-  args: { file: optional(text('file', 'A file of "assent audit export". Then no node is asked.')) },
+    'Detects modified and missing records, truncation, and copies that differ. Only --head detects a chain that was rewritten on all nodes.',
+  args: { file: optional(text('file', 'A file from "assent audit export", to verify offline.')) },
   options: {
     head: optional(
       parsed(
         'seq:hash',
-        'A head that was printed earlier. The log must still lead through it.',
+        'A head from an earlier run, which the log must still contain.',
         'a number, a colon and 64 hex digits',
         (word) => {
           const [, seq, hash] = /^([1-9]\d{0,14}):([0-9a-f]{64})$/.exec(word) ?? [];
-          return hash === undefined ? undefined : [{ seq: Number(seq), hash, witness: '--head' }];
+          return hash === undefined ? undefined : [{ seq: Number(seq), hash, knownFrom: '--head' }];
         },
       ),
     ),

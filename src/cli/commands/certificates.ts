@@ -1,4 +1,4 @@
-// assent cert: each node has certificates of its own, so every endpoint is asked.
+// assent cert: certificates are per node, so every endpoint is queried.
 
 import type { OutputOf } from '../../contract/command.ts';
 import { reportsOf } from '../cluster.ts';
@@ -44,7 +44,7 @@ function exit({ nodes }: OutputOf<'certificates'>): Exit {
 export const CERTIFICATE_COMMANDS = [
   command({
     name: 'cert show',
-    summary: 'Shows the certificates and authorities that each endpoint uses.',
+    summary: 'Show the certificates and CAs of each endpoint.',
     prints: ['certificates'],
     run: async (_input, { cluster }) =>
       reportsOf(await cluster.each((node) => node.call('GET /v1/certificates', {}))),
@@ -53,11 +53,11 @@ export const CERTIFICATE_COMMANDS = [
   }),
   command({
     name: 'cert reload',
-    summary: 'Makes each endpoint read its certificates, keys and authorities now.',
+    summary: 'Reload certificates, keys and CAs on each endpoint.',
     options: CHANGE_OPTIONS,
     prints: ['certificates'],
     plan: (_input, { cluster }) =>
-      `These nodes will read their certificates again: ${cluster.endpoints.join(', ')}.`,
+      `These nodes will reload their certificates: ${cluster.endpoints.join(', ')}.`,
     run: async ({ reason }, { cluster }) =>
       reportsOf(
         await cluster.each((node) =>

@@ -1,4 +1,4 @@
-// assent check: is all well? And may the nodes call this URL?
+// assent check: the cluster's health check, and the egress check for a URL.
 
 import type { OutputOf } from '../../contract/command.ts';
 import type { AnswerOf } from '../../contract/index.ts';
@@ -16,9 +16,9 @@ type Certified = FromNode<AnswerOf<'GET /v1/certificates'>>;
 const DAY_MS = 86_400_000;
 const EXPIRY_WARNING_MS = 21 * DAY_MS;
 const EXPIRY_PROBLEM_MS = 3 * DAY_MS;
-/** Nobody can reset the count of lost events, so a loss is a problem only for this long. */
+/** The count of dropped events cannot be reset, so a drop is a problem only for this long. */
 const LOSS_PROBLEM_MS = 3_600_000;
-/** Below this cluster version, a node may be too old to be asked about the archive, scheduled backups and web hooks. */
+/** Below this cluster version, a node may lack the endpoints for the archive, backups and webhooks. */
 const PLATFORM_VERSION = 4;
 
 const NEXT = {
@@ -35,14 +35,14 @@ const NEXT = {
 
 function finding(
   name: Finding['name'],
-  well: string,
+  okMessage: string,
   problems: readonly string[],
   warnings: readonly string[] = [],
 ): Finding {
   if (problems.length > 0) return { name, state: 'problem', message: problems.join(' ') };
   return warnings.length > 0
     ? { name, state: 'warning', message: warnings.join(' ') }
-    : { name, state: 'ok', message: well };
+    : { name, state: 'ok', message: okMessage };
 }
 
 function ofEndpoints(nodes: readonly Certified[]): Finding {
@@ -51,7 +51,7 @@ function ofEndpoints(nodes: readonly Certified[]): Finding {
   );
   return finding(
     'endpoints',
-    `${counted(nodes.length, 'endpoint answers', 'endpoints answer')}.`,
+    `${counted(nodes.length, 'endpoint is reachable', 'endpoints are reachable')}.`,
     problems,
   );
 }
@@ -67,15 +67,15 @@ function ofCluster({ cluster: { health, problems, leaderId, tolerance } }: Overv
 function ofTransactions({ stuck, unfinished, complete }: Overview, patienceMs: number): Finding {
   const { count, oldestAgeMs } = stuck;
   if (oldestAgeMs === null) {
-    const doubts = complete ? [] : ['There are too many to look at all.'];
+    const warnings = complete ? [] : ['There are too many to scan completely.'];
     return finding(
       'transactions',
-      `${counted(unfinished.count, 'is', 'are')} under way, and none is stuck.`,
+      `${counted(unfinished.count, 'is', 'are')} in progress, and none is stuck.`,
       [],
-      doubts,
+      warnings,
     );
   }
-  const message = `${counted(count, 'is', 'are')} stuck. The oldest began ${durationText(oldestAgeMs)} ago.`;
+  const message = `${counted(count, 'is', 'are')} stuck. The oldest started ${durationText(oldestAgeMs)} ago.`;
   return {
     name: 'transactions',
     state: oldestAgeMs >= patienceMs ? 'problem' : 'warning',
@@ -83,7 +83,7 @@ function ofTransactions({ stuck, unfinished, complete }: Overview, patienceMs: n
   };
 }
 
-/** A target in trouble becomes a problem by the transactions that are stuck on it. */
+/** An unhealthy target is only a warning. Its stuck transactions make it a problem. */
 function ofTargets({ targets }: AnswerOf<'GET /v1/targets'>): Finding {
   const troubled = targets.filter(({ health }) => ['paused', 'down', 'failing'].includes(health));
   return finding(
@@ -101,26 +101,26 @@ function ofWebhooks({ webhooks }: AnswerOf<'GET /v1/webhooks'>, nowMs: number): 
   for (const hook of webhooks) {
     const { name, waiting, deadLetters, lastDroppedMs } = hook;
     if (lastDroppedMs !== null) {
-      const loss = `${name} has lost ${counted(hook.dropped, 'event')}, the last at ${timeText(lastDroppedMs)}.`;
+      const loss = `${name} has dropped ${counted(hook.dropped, 'event')}, the last at ${timeText(lastDroppedMs)}.`;
       (nowMs - lastDroppedMs < LOSS_PROBLEM_MS ? problems : warnings).push(loss);
     }
     if (2 * waiting > hook.eventsMax) problems.push(`${name} is more than half full.`);
     if (hook.failing && waiting > 0) warnings.push(`${name} is failing.`);
     if (deadLetters > 0) warnings.push(`${name} has ${counted(deadLetters, 'dead letter')}.`);
   }
-  return [finding('webhooks', 'None is failing or has lost an event.', problems, warnings)];
+  return [finding('webhooks', 'None is failing or has dropped an event.', problems, warnings)];
 }
 
 async function ofPlatform(cluster: Cluster, nowMs: number): Promise<readonly Finding[]> {
   const { clusterVersion } = await cluster.call('GET /v1/node', {});
   if ((clusterVersion ?? 0) < PLATFORM_VERSION) return [];
   return [
-    ...ofSafekeeping(await cluster.call('GET /v1/backup/status', {})),
+    ...ofDestinations(await cluster.call('GET /v1/backup/status', {})),
     ...ofWebhooks(await cluster.call('GET /v1/webhooks', {}), nowMs),
   ];
 }
 
-function ofSafekeeping(status: AnswerOf<'GET /v1/backup/status'>): readonly Finding[] {
+function ofDestinations(status: AnswerOf<'GET /v1/backup/status'>): readonly Finding[] {
   return (['archive', 'backup'] as const).flatMap((name) => {
     const condition = conditionOf(status, name);
     return condition === undefined ? [] : { name, ...condition };
@@ -131,7 +131,7 @@ function ofCertificates(nodes: readonly Certified[], nowMs: number): Finding {
   const uses = nodes.flatMap(
     ({ endpoint, answer }) => answer?.uses.map((use) => ({ endpoint, ...use })) ?? [],
   );
-  // A bundle may hold old authorities that sign nothing any more.
+  // A CA bundle may contain old CAs that no longer sign anything.
   const endMs = Math.min(
     ...uses.flatMap(({ certificates, authorities }) => [
       ...certificates.map(({ notAfterMs }) => notAfterMs),
@@ -141,7 +141,7 @@ function ofCertificates(nodes: readonly Certified[], nowMs: number): Finding {
     ]),
   );
   const expiry = Number.isFinite(endMs)
-    ? `The first one is valid until ${timeText(endMs)}.`
+    ? `The earliest expiry is ${timeText(endMs)}.`
     : 'None is in use.';
   const within = (ms: number) => (endMs - nowMs < ms ? [expiry] : []);
   const problems = uses.flatMap(({ endpoint, problem }) =>
@@ -163,21 +163,18 @@ function ofPeerPorts(nodes: readonly Certified[]): readonly Finding[] {
       'peers',
       '',
       [],
-      [...warnings].map((warning) => `Open to strangers: ${warning}.`),
+      [...warnings].map((warning) => `Unprotected: ${warning}.`),
     ),
   ];
 }
 
 const check = command({
   name: 'check',
-  summary: 'Says whether all is well, and ends with code 5 if it is not.',
+  summary: 'Check the health of the cluster. Exits with code 5 on a problem.',
   details:
-    'It looks at the endpoints, the members, the transactions, the targets, the archive, the scheduled backups, the web hooks, the certificates and the peer ports. A warning does not change the exit code.',
+    'Checks endpoints, members, transactions, targets, the archive, scheduled backups, webhooks, certificates and peer ports. Warnings do not change the exit code.',
   options: {
-    patience: orElse(
-      '5m',
-      duration('A stuck transaction that is younger than this is only a warning.'),
-    ),
+    patience: orElse('5m', duration('Report stuck transactions younger than this as warnings.')),
   },
   prints: ['check'],
   async run({ patience }, { cluster, terminal }) {
@@ -207,7 +204,7 @@ const check = command({
           `${view.state(state)}${' '.repeat(9 - state.length)}${name.padEnd(14)}`,
         ),
       ),
-      open.length === 0 && ['', 'All is well.'],
+      open.length === 0 && ['', 'The cluster is healthy.'],
       view.next(Object.fromEntries(open.map(({ name }) => [`See the ${name}`, NEXT[name]]))),
     ];
   },
@@ -216,8 +213,8 @@ const check = command({
 
 const egress = command({
   name: 'check egress',
-  summary: 'Explains whether a node may call a URL, and ends with code 5 if it may not.',
-  details: 'The node looks the name up, and calls nothing.',
+  summary: 'Check a URL against the egress policy. Exits with code 5 if it is denied.',
+  details: 'The node resolves the host, but does not call the URL.',
   example: 'http://bank:8081/debit',
   args: { url: text('url', 'An HTTP URL, or host:port/package.Service/Method.') },
   prints: ['GET /v1/egress'],

@@ -1,4 +1,4 @@
-// assent config: the settings that are in effect, and changes of them on all nodes.
+// assent config: effective settings, and changes to live settings.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -19,7 +19,7 @@ import type { Lines, View } from '../view.ts';
 
 type Changed = AnswerOf<'POST /v1/settings'>;
 
-const NAME = text('name', 'The name of a setting, as in docs/configuration.md.');
+const NAME = text('name', 'Setting name, as in docs/configuration.md.');
 
 function valueText(value: string | number | boolean | null): string {
   return value === '' ? '""' : String(value ?? '(not set)');
@@ -27,11 +27,11 @@ function valueText(value: string | number | boolean | null): string {
 
 const list = command({
   name: 'config list',
-  summary: 'Lists the settings that are in effect on a node.',
-  details: 'Without a prefix, these are the ones that can be changed while the cluster runs.',
+  summary: 'List the effective settings of a node.',
+  details: 'By default, only live settings are listed.',
   example: 'transactions.',
-  args: { prefix: optional(text('prefix', 'Shows all settings whose names begin so.')) },
-  options: { all: flag('Also shows those that need a restart.') },
+  args: { prefix: optional(text('prefix', 'List all settings with this prefix.')) },
+  options: { all: flag('Include settings that need a restart.') },
   prints: ['GET /v1/settings'],
   async run({ prefix, all }, { cluster }) {
     const answer = await cluster.call('GET /v1/settings', {});
@@ -41,7 +41,7 @@ const list = command({
     return { ...answer, settings };
   },
   show: ({ nodeId, version, settings }, view) => [
-    settings.length === 0 && 'There are no such settings.',
+    settings.length === 0 && 'No matching settings.',
     view.table(settings, {
       name: ({ name }) => name,
       source: ({ source }) => source,
@@ -56,7 +56,7 @@ const list = command({
 
 const get = command({
   name: 'config get',
-  summary: 'Prints the value of one setting, and nothing else.',
+  summary: 'Print the value of one setting.',
   example: 'logging.level',
   args: { name: NAME },
   prints: ['GET /v1/settings'],
@@ -75,10 +75,10 @@ const get = command({
 });
 
 function showChanged({ changes, index, version }: Changed, view: View): Lines {
-  if (changes.length === 0) return 'The settings are like that already.';
+  if (changes.length === 0) return 'No change: the settings already have these values.';
   if (index !== null)
     return [
-      `The settings have version ${version} now.`,
+      `The settings are now at version ${version}.`,
       view.next({ 'Undo it': `config rollback ${version - 1}` }),
     ];
   return changes.map(
@@ -87,7 +87,7 @@ function showChanged({ changes, index, version }: Changed, view: View): Lines {
   );
 }
 
-/** By `basedOn`, the change is refused if somebody else has made one since the preview. */
+/** `basedOn` rejects the change if the settings were modified since the preview. */
 async function change(
   { dryRun, reason }: Values<typeof CHANGE_OPTIONS>,
   session: Session,
@@ -101,19 +101,14 @@ async function change(
 
 const set = command({
   name: 'config set',
-  summary: 'Changes settings on all nodes, while they run.',
+  summary: 'Change live settings on all nodes.',
   example: 'logging.level=debug --reason "looking for a lost call"',
   args: {
     settings: many(
-      parsed(
-        'setting',
-        'NAME=VALUE. Several are changed together or not at all.',
-        'NAME=VALUE',
-        (word) => {
-          const at = word.indexOf('=');
-          return at < 1 ? undefined : ([word.slice(0, at), word.slice(at + 1)] as const);
-        },
-      ),
+      parsed('setting', 'NAME=VALUE. Several are applied atomically.', 'NAME=VALUE', (word) => {
+        const at = word.indexOf('=');
+        return at < 1 ? undefined : ([word.slice(0, at), word.slice(at + 1)] as const);
+      }),
     ),
   },
   options: CHANGE_OPTIONS,
@@ -130,7 +125,7 @@ const set = command({
 
 const unset = command({
   name: 'config unset',
-  summary: 'Gives each node its own value of these settings again.',
+  summary: 'Remove cluster-wide overrides, so that each node uses its own value.',
   example: 'logging.level',
   args: { names: many(NAME) },
   options: CHANGE_OPTIONS,
@@ -146,7 +141,7 @@ const unset = command({
 
 const history = command({
   name: 'config history',
-  summary: 'Lists the versions of the settings, the newest first.',
+  summary: 'List the versions of the settings, newest first.',
   prints: ['GET /v1/settings/history'],
   run: (_input, { cluster }) => cluster.call('GET /v1/settings/history', {}),
   show: ({ versions }, view) => [
@@ -157,15 +152,15 @@ const history = command({
         ({ name, before, after }) => `  ${name}: ${valueText(before)} → ${valueText(after)}`,
       ),
     ]),
-    view.next({ 'Go back': versions.length > 0 && 'config rollback VERSION' }),
+    view.next({ 'Roll back': versions.length > 0 && 'config rollback VERSION' }),
   ],
 });
 
 const rollback = command({
   name: 'config rollback',
-  summary: 'Makes a new version of the settings with the values of an earlier one.',
+  summary: 'Restore the values of an earlier version, as a new version.',
   example: '0',
-  args: { version: integer('The earlier version. Version 0 sets nothing.', 0) },
+  args: { version: integer('Version to restore. Version 0 sets nothing.', 0) },
   options: CHANGE_OPTIONS,
   prints: ['POST /v1/settings/rollback'],
   run: (input, session) =>

@@ -1,4 +1,4 @@
-// assent log and assent debug: what the nodes log, and a file with all that they know of themselves.
+// assent log and assent debug: log levels, recent log lines, and debug bundles.
 
 import type { OutputOf } from '../../contract/command.ts';
 import type { AnswerOf, LogModule } from '../../contract/index.ts';
@@ -38,8 +38,8 @@ const MODULES = Object.values({
   tls: 'tls',
 } as const satisfies { [M in LogModule]: M });
 
-const NODE = optional(list(integer('Only the members with these ids.')));
-/** A node waits for the audit log, and for members that do not answer. */
+const NODE = optional(list(integer('Limit to the members with these ids.')));
+/** A node waits for the audit log, and for unresponsive members. */
 const MANNER = { effect: 'repeatable', workMs: 15_000 } as const;
 
 const EXCEPTION = parsed(
@@ -84,7 +84,7 @@ function showLevels({ nodes }: AnswerOf<'GET /v1/log/levels'>, view: View): Line
       node: ({ nodeId }) => nodeId,
       scope: ({ scope }) => scope,
       level: ({ level }) => level,
-      'ends in': ({ leftMs }) => (leftMs === null ? null : durationText(leftMs)),
+      'expires in': ({ leftMs }) => (leftMs === null ? null : durationText(leftMs)),
     }),
     showMissing(nodes),
   ];
@@ -92,23 +92,23 @@ function showLevels({ nodes }: AnswerOf<'GET /v1/log/levels'>, view: View): Line
 
 const change = command({
   name: 'log level',
-  summary: 'Changes the log level for a while, for modules or for one gid.',
-  details: 'It needs no majority. Afterwards the setting logging.level holds again.',
+  summary: 'Override the log level temporarily, for modules or for one gid.',
+  details: 'Works without a quorum. When the override expires, logging.level applies again.',
   example: 'raft=debug --for 10m',
   args: { levels: optional(many(EXCEPTION)) },
   options: {
-    gid: optional(text('gid', 'Logs everything about this transaction. It need not exist yet.')),
-    for: orElse('10m', period('When it goes back by itself.')),
+    gid: optional(text('gid', 'Log everything about this transaction. It need not exist yet.')),
+    for: orElse('10m', period('Duration of the override.')),
     node: NODE,
     ...CHANGE_OPTIONS,
   },
   prints: ['POST /v1/log/levels'],
   plan({ levels = [], gid, for: forMs }) {
-    // It reads as "debug for this gid", but would slow a busy cluster down, and push the lines of the gid out of memory.
+    // It reads as "debug for this gid", but would slow a busy cluster and evict that gid's lines.
     if (gid !== undefined && levels.some(({ module }) => module === 'all')) {
       throw usageFailure(
-        'a level without a module is for all transactions, so it cannot be given with --gid',
-        'Leave the level out: --gid alone logs everything about this transaction.',
+        'a level without a module applies to all transactions, so it cannot be combined with --gid',
+        'Omit the level: --gid alone logs everything about this transaction.',
       );
     }
     const wanted = levels.map(({ module, level }) => `${module} at ${level}`);
@@ -126,14 +126,14 @@ const change = command({
     ),
   show: (result, view) => [
     showLevels(result, view),
-    view.next({ 'Read the lines': 'log tail', 'Go back now': 'log reset' }),
+    view.next({ 'Read the lines': 'log tail', 'Reset now': 'log reset' }),
   ],
   exit,
 });
 
 const show = command({
   name: 'log show',
-  summary: 'Shows the log levels of all nodes, and when they go back.',
+  summary: 'Show the log levels of all nodes, and when overrides expire.',
   prints: ['GET /v1/log/levels'],
   run: (_input, { cluster }) =>
     fromAllMembers(cluster, undefined, (at, nodeIds) =>
@@ -145,10 +145,10 @@ const show = command({
 
 const reset = command({
   name: 'log reset',
-  summary: 'Goes back to the setting logging.level now.',
+  summary: 'Remove all log level overrides.',
   options: { node: NODE, ...CHANGE_OPTIONS },
   prints: ['POST /v1/log/levels/reset'],
-  plan: () => 'The nodes will log as the setting logging.level says.',
+  plan: () => 'The nodes will return to logging.level.',
   run: ({ node, reason }, { cluster }) =>
     fromAllMembers(cluster, node, (at, nodeIds) =>
       at.call('POST /v1/log/levels/reset', { nodeIds, reason }, MANNER),
@@ -184,13 +184,13 @@ function lineText({
 
 const tail = command({
   name: 'log tail',
-  summary: 'Shows the last log lines of all nodes, in the order of their times.',
+  summary: 'Show recent log lines from all nodes, sorted by time.',
   example: '--gid order-17',
   options: {
-    gid: optional(text('gid', 'Only lines about this transaction.')),
-    module: optional(choice('module', 'Only lines of this module.', MODULES)),
-    level: optional(choice('level', 'Only lines that are at least so severe.', LEVELS)),
-    limit: orElse('100', integer('How many lines to show.', 1, 1_000)),
+    gid: optional(text('gid', 'Filter by transaction.')),
+    module: optional(choice('module', 'Filter by module.', MODULES)),
+    level: optional(choice('level', 'Minimum severity.', LEVELS)),
+    limit: orElse('100', integer('Number of lines.', 1, 1_000)),
     node: NODE,
   },
   prints: ['logLines'],
@@ -206,7 +206,7 @@ const tail = command({
     return { lines, nodes: nodes.map(({ nodeId, problem }) => ({ nodeId, problem })) };
   },
   show: ({ lines, nodes }) => [
-    lines.length === 0 && 'The nodes remember no such lines.',
+    lines.length === 0 && 'No matching lines are buffered.',
     lines.map(lineText),
     showMissing(nodes),
   ],
@@ -215,13 +215,13 @@ const tail = command({
 
 const bundle = command({
   name: 'debug bundle',
-  summary: 'Saves the state, settings, metrics and logs of all nodes in one file.',
+  summary: 'Save the status, settings, metrics and logs of all nodes to one file.',
   details:
-    'It has no secrets and no payloads. One node is enough to reach all. If something is missing, the file is still saved, and the exit code is 8.',
+    'The bundle has no secrets or payloads. One endpoint is enough to reach all nodes. If parts are missing, it is still saved, and the exit code is 8.',
   example: 'incident.tar.gz --profile 5s',
-  args: { file: optional(text('file', 'Where to save it. Otherwise it is named after the time.')) },
+  args: { file: optional(text('file', 'Output file. Defaults to a timestamped name.')) },
   options: {
-    profile: optional(period('Adds a CPU profile of each node, of at most 5s.')),
+    profile: optional(period('Include a CPU profile of each node, of up to 5s.')),
     node: NODE,
     reason: optional(REASON),
   },

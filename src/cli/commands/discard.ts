@@ -1,4 +1,4 @@
-// assent txn discard: the way out for a transaction that lacks records.
+// assent txn discard: removes a transaction with missing records.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -9,13 +9,12 @@ const ENDPOINT = 'POST /v1/transactions/{gid}/discard';
 
 export const DISCARD_COMMAND = command({
   name: 'txn discard',
-  summary:
-    'Removes what is left of a transaction that lacks records, as after the restore of damaged data.',
+  summary: 'Remove a transaction with missing records, as after restoring corrupt data.',
   details:
-    'Nothing is undone, and the gid is then new again. Settle the transaction with its services first.',
+    'Nothing is compensated, and the gid becomes reusable. Reconcile the transaction with its services first.',
   example: 'order-9 --reason "settled by hand"',
-  args: { gid: text('gid', 'The transaction.') },
-  options: { ...CHANGE_OPTIONS, reason: text('text', 'Why. It goes into the audit log.') },
+  args: { gid: text('gid', 'Transaction id.') },
+  options: { ...CHANGE_OPTIONS, reason: text('text', 'Reason, for the audit log.') },
   prints: [ENDPOINT],
   run: ({ gid, reason }, session) =>
     session.previewed((dryRun) => session.cluster.call(ENDPOINT, { gid, reason, dryRun }), show),
@@ -24,5 +23,5 @@ export const DISCARD_COMMAND = command({
 
 function show({ gid, keyCount, index }: AnswerOf<typeof ENDPOINT>): Lines {
   const what = `the records of ${gid} and ${keyCount} other keys`;
-  return [index === null ? `This removes ${what}. Its gid is then new again.` : `Removed ${what}.`];
+  return [index === null ? `This removes ${what}. Its gid becomes reusable.` : `Removed ${what}.`];
 }

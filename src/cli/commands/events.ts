@@ -1,4 +1,4 @@
-// assent events: follows the event stream, and goes on at another node where it has stopped.
+// assent events: follows the event stream, and resumes it on another node after a failure.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -27,7 +27,7 @@ async function* eventsIn(pieces: AsyncIterable<Buffer>): AsyncGenerator<ClusterE
   }
 }
 
-/** Once it has begun, it outlasts any outage. */
+/** Once connected, it reconnects after any outage. */
 async function* follow(from: number | undefined, session: Session): AsyncGenerator<ClusterEvent> {
   let after = from;
   let state: 'new' | 'following' | 'lost' = 'new';
@@ -43,20 +43,19 @@ async function* follow(from: number | undefined, session: Session): AsyncGenerat
       if (state === 'new' || !(error instanceof Failure && error.isPassing)) throw error;
     }
     const goesOn = await session.cluster.pause(RECONNECT_MS);
-    if (goesOn && state === 'following')
-      session.note('The stream was broken off. It goes on when a node answers.');
+    if (goesOn && state === 'following') session.note('The stream was interrupted. Reconnecting.');
     state = 'lost';
   }
 }
 
 export const EVENTS_COMMAND = command({
   name: 'events',
-  summary: 'Prints what happens in the cluster, until you press Ctrl-C.',
+  summary: 'Stream cluster events until you press Ctrl-C.',
   details: 'With --json, each event is one line.',
   example: '--limit 1',
   options: {
-    after: optional(integer('Begins behind this index of the log, and not now.', 0)),
-    limit: optional(integer('Ends after so many events.')),
+    after: optional(integer('Start after this Raft index, instead of now.', 0)),
+    limit: optional(integer('Exit after this many events.')),
   },
   prints: ['GET /v1/events'],
   async *run({ after, limit }, session) {

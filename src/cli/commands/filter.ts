@@ -1,4 +1,4 @@
-// The options by which transactions are chosen, for lists and for changes of many.
+// Transaction filter options, for lists and bulk repairs.
 
 import type { InputOf } from '../../contract/index.ts';
 import { usageFailure } from '../failure.ts';
@@ -18,27 +18,25 @@ import type { Session } from '../session.ts';
 export const STATUSES = ['prepared', 'submitted', 'aborting', 'succeed', 'failed'] as const;
 export const TYPES = ['saga', 'tcc', 'xa', 'msg', 'workflow'] as const;
 
-export const GID = text('gid', 'The id of the transaction.');
+export const GID = text('gid', 'Transaction id.');
 
 export const FILTER_OPTIONS = {
-  stuck: flag('Only those that are stuck.'),
-  notStuck: flag('Only those that are not stuck.'),
+  stuck: flag('Only stuck transactions.'),
+  notStuck: flag('Exclude stuck transactions.'),
   target: optional(
-    text('name', 'Only those that wait for this target, or have finished with a call of it.'),
+    text('name', 'Only transactions that wait for this target, or that called it and finished.'),
   ),
-  error: optional(
-    text('kind', 'Only those that are stuck on this error, as "assent stuck" names it.'),
+  error: optional(text('kind', 'Filter by error kind, as shown by "assent stuck".')),
+  status: optional(list(choice('status', 'Filter by status.', STATUSES))),
+  type: optional(choice('type', 'Filter by pattern.', TYPES)),
+  gidPrefix: optional(text('prefix', 'Filter by gid prefix.')),
+  attempts: optional(
+    integer('Only transactions with a step that has at least this many attempts.'),
   ),
-  status: optional(list(choice('status', 'Only those with one of these.', STATUSES))),
-  type: optional(choice('type', 'Only those of this pattern.', TYPES)),
-  gidPrefix: optional(text('prefix', 'Only those whose gid begins so.')),
-  attempts: optional(integer('Only those with a step that was called at least so often.')),
-  olderThan: optional(duration('Only those that were created at least so long ago.')),
-  newerThan: optional(duration('Only those that were created at most so long ago.')),
-  createdFrom: optional(
-    moment('Only those that were created then or later, such as 2026-12-17T09:30:00Z.'),
-  ),
-  createdTo: optional(moment('Only those that were created then or earlier.')),
+  olderThan: optional(duration('Minimum age.')),
+  newerThan: optional(duration('Maximum age.')),
+  createdFrom: optional(moment('Earliest creation time, such as 2026-12-17T09:30:00Z.')),
+  createdTo: optional(moment('Latest creation time.')),
 };
 
 type Given = Values<typeof FILTER_OPTIONS>;
@@ -59,7 +57,7 @@ export async function filterOf(
 ): Promise<Omit<InputOf<'GET /v1/transactions'>, 'cursor' | 'limit'>> {
   const { status, type, gidPrefix, target, error, stuck, attempts, olderThan, newerThan } = given;
   if (stuck && given.notStuck) throw usageFailure('give --stuck or --not-stuck, but not both');
-  // Ages count by the clock of the cluster, so that a wrong clock here cannot choose other transactions.
+  // Ages use cluster time, so that local clock skew cannot select the wrong transactions.
   const { nowMs } =
     (olderThan ?? newerThan) === undefined
       ? { nowMs: 0 }

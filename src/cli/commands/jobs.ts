@@ -1,4 +1,4 @@
-// assent job: the work on many transactions. The cluster does it, so it goes on whatever becomes of this command.
+// assent job: bulk repairs. They run in the cluster, so they continue if the CLI exits.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -10,10 +10,10 @@ import type { Lines, View } from '../view.ts';
 
 type Job = AnswerOf<'GET /v1/jobs/{id}'>;
 
-const args = { id: text('id', 'The id of the job.') };
+const args = { id: text('id', 'Job id.') };
 const example = 'after-outage';
 const POLL_MS = 250;
-/** A watch outlasts an outage of so many times --timeout. */
+/** A watch survives an outage of this many times --timeout. */
 const OUTAGE_TIMEOUTS = 8;
 
 function countsText({ done, skipped, failed, total }: Job): string {
@@ -43,7 +43,7 @@ export function watch(begun: Job, session: Session): Promise<Job> {
         trouble = '; waiting for the cluster';
         if (error.isPassing && terminal.nowMs() - heardAtMs < OUTAGE_TIMEOUTS * globals.timeout)
           continue;
-        const hint = `The job goes on (${countsText(job)}). Use "assent job watch ${id}" or "assent job stop ${id}".`;
+        const hint = `The job continues (${countsText(job)}). Use "assent job watch ${id}" or "assent job stop ${id}".`;
         throw new Failure(error.exit, error.code, error.message, hint);
       }
     }
@@ -84,25 +84,25 @@ export function jobTable(jobs: readonly Job[], view: View): string[] {
 export const JOB_COMMANDS = [
   command({
     name: 'job list',
-    summary: 'Lists the running jobs and the last hundred others.',
+    summary: 'List running jobs and the last 100 finished ones.',
     prints: ['GET /v1/jobs'],
     run: (_input, { cluster }) => cluster.call('GET /v1/jobs', {}),
     show: ({ jobs }, view) => [
       jobs.length === 0 && 'There are no jobs.',
       jobTable(jobs, view),
-      view.next({ 'Look at one': jobs[0] && `job show ${jobs[0].id}` }),
+      view.next({ 'Show one': jobs[0] && `job show ${jobs[0].id}` }),
     ],
   }),
   command({
     name: 'job show',
-    summary: 'Shows what a job does, and how far it has come.',
+    summary: 'Show a job and its progress.',
     example,
     args,
     prints: ['GET /v1/jobs/{id}'],
     run: (input, { cluster }) => cluster.call('GET /v1/jobs/{id}', input),
     show: (job, view) => [
       view.facts({
-        action: `${job.action}, at most ${numberText(job.ratePerSecond)} a second`,
+        action: `${job.action}, at most ${numberText(job.ratePerSecond)} per second`,
         filter:
           Object.entries(job.filter)
             .map(
@@ -121,7 +121,7 @@ export const JOB_COMMANDS = [
   }),
   command({
     name: 'job watch',
-    summary: 'Shows the progress of a job until it ends.',
+    summary: 'Watch a job until it finishes.',
     example,
     args,
     prints: ['GET /v1/jobs/{id}'],
@@ -132,7 +132,7 @@ export const JOB_COMMANDS = [
   }),
   command({
     name: 'job stop',
-    summary: 'Stops a job. What it has done stays done.',
+    summary: 'Stop a job. Completed changes are not undone.',
     example,
     args,
     options: CHANGE_OPTIONS,
@@ -143,7 +143,7 @@ export const JOB_COMMANDS = [
   }),
   command({
     name: 'job failures',
-    summary: 'Lists the transactions that a job could not change, and why.',
+    summary: 'List the transactions that a job could not change, and why.',
     example,
     args,
     prints: ['GET /v1/jobs/{id}/failures'],
@@ -161,7 +161,7 @@ export const JOB_COMMANDS = [
       return { ...page, failures };
     },
     show: ({ failures }, view) => [
-      failures.length === 0 && 'No failures of this job are known.',
+      failures.length === 0 && 'This job has no recorded failures.',
       view.table(failures, { gid: ({ gid }) => gid, why: ({ message }) => message }),
     ],
   }),

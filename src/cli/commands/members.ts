@@ -1,7 +1,7 @@
-// assent member: the nodes of the cluster. Nodes of 0.5 answer these commands too, unless they are given a reason.
+// assent member: cluster membership.
 
 import type { AnswerOf } from '../../contract/index.ts';
-import type { Manner } from '../cluster.ts';
+import type { CallOptions } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { Failure } from '../failure.ts';
 import {
@@ -15,38 +15,40 @@ import {
   type Values,
 } from '../parameters.ts';
 import type { Session } from '../session.ts';
-import { counted, numberText } from '../text.ts';
+import { counted, numberText, stateText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
 
 type Members = AnswerOf<'GET /v1/members'>;
 type Changed = AnswerOf<'POST /v1/members'>;
 
-const ID = integer('The id of the node.');
-const ADDRESS = text('address', 'The host:port at which the others reach its peer port.');
-const acceptNoTolerance = flag('Agrees that no voter may fail afterwards.');
+const ID = integer('Node id.');
+const ADDRESS = text('address', 'The host:port at which other nodes reach its peer port.');
+const acceptNoTolerance = flag('Allow a change that leaves no failure tolerance.');
 const PROGRESS_EVERY_MS = 1_000;
 
 export function changeOptions(wait: string) {
-  return { wait: orElse(wait, period('How long the change may take.')), ...CHANGE_OPTIONS };
+  return { wait: orElse(wait, period('How long to wait for the change.')), ...CHANGE_OPTIONS };
 }
 
 export function toleranceText(tolerance: number): string {
-  if (tolerance < 0) return 'The voters that work are no majority.';
-  return tolerance === 0 ? 'No voter may fail.' : `${counted(tolerance, 'voter')} may fail.`;
+  if (tolerance < 0) return 'The cluster has no quorum.';
+  return tolerance === 0
+    ? 'The cluster tolerates no voter failure.'
+    : `The cluster tolerates ${counted(tolerance, 'voter failure')}.`;
 }
 
 export function leaderText(leaderId: number | null | undefined): string {
-  return typeof leaderId === 'number' ? `Node ${leaderId} leads.` : 'No node leads.';
+  return typeof leaderId === 'number' ? `Node ${leaderId} is the leader.` : 'There is no leader.';
 }
 
-/** Whether the change is safe is for the leader to say. */
+/** Only the leader can tell whether the change is safe. */
 export async function planOf(sentence: string, { cluster }: Session, id?: number): Promise<string> {
   const { clusterId, members, leaderId, tolerance } = await cluster.call('GET /v1/members', {});
   const member = members.find((one) => one.id === id);
   const about =
     member === undefined
       ? 'not a member'
-      : `a ${member.role} at ${member.address ?? 'an unknown address'}, and is ${member.state}`;
+      : `a ${member.role} at ${member.address ?? 'an unknown address'}, and is ${stateText(member.state)}`;
   return [
     `The cluster ${clusterId} has ${counted(members.length, 'member')}.`,
     leaderText(leaderId),
@@ -62,18 +64,18 @@ function newsOf({ members }: Members): string {
     .filter(({ role, state }) => role === 'learner' || state !== 'well')
     .map(
       ({ id, role, state, appliedIndex }) =>
-        `${role} ${id} is ${state}${appliedIndex ? `, at entry ${numberText(appliedIndex)} of ${numberText(newest)}` : ''}`,
+        `${role} ${id} is ${stateText(state)}${appliedIndex ? `, at entry ${numberText(appliedIndex)} of ${numberText(newest)}` : ''}`,
     );
   return news.join('; ') || 'waiting for the cluster';
 }
 
-/** Waits for a change, and shows meanwhile how the members are. Such a change is not made twice if it is asked for twice. */
+/** Waits for a membership change, which is idempotent, and shows the members' progress. */
 export function changing(
   { wait, reason }: Values<ReturnType<typeof changeOptions>>,
   session: Session,
   send: (
     fields: { timeoutMs: number; reason: string | undefined },
-    manner: Manner,
+    callOptions: CallOptions,
   ) => Promise<Changed>,
 ): Promise<Changed> {
   return session.withProgress(async (progress) => {
@@ -102,7 +104,7 @@ function showChanged({ id, voters, learners, tolerance }: Changed, view: View): 
     view.facts({
       voters: voters.join(', '),
       learners: learners.join(', ') || 'none',
-      'may fail': tolerance && `${tolerance.before} before, ${tolerance.after} now`,
+      tolerance: tolerance && `${tolerance.before} before, ${tolerance.after} now`,
     }),
   ];
 }
@@ -112,7 +114,7 @@ const ASKING = { asks: true, show: showChanged };
 export const MEMBER_COMMANDS = [
   command({
     name: 'member list',
-    summary: 'Lists the nodes, and says how they are. It needs no leader.',
+    summary: 'List members and their health. Works without a leader.',
     prints: ['GET /v1/members'],
     run: (_input, { cluster }) => cluster.call('GET /v1/members', {}),
     show: ({ members, leaderId, tolerance }, view) => [
@@ -129,111 +131,115 @@ export const MEMBER_COMMANDS = [
   }),
   command({
     name: 'member add',
-    summary: 'Adds an empty node that was started with cluster.join.',
+    summary: 'Add an empty node that was started with cluster.join.',
     example: '10.0.0.4:36791',
     args: { address: ADDRESS },
-    options: { learner: flag('Gives it no vote.'), ...changeOptions('5m') },
+    options: { learner: flag('Add it as a non-voting learner.'), ...changeOptions('5m') },
     prints: ['POST /v1/members'],
     plan: ({ address, learner }, session) =>
       planOf(
-        `The node at ${address} will get a copy of all data, ${learner ? 'but no' : 'and then a'} vote.`,
+        `The node at ${address} will receive a snapshot, ${learner ? 'but no' : 'and then a'} vote.`,
         session,
       ),
     run: ({ address, learner, ...how }, session) =>
-      changing(how, session, (fields, manner) =>
-        session.cluster.call('POST /v1/members', { address, learner, ...fields }, manner),
+      changing(how, session, (fields, callOptions) =>
+        session.cluster.call('POST /v1/members', { address, learner, ...fields }, callOptions),
       ),
     ...ASKING,
   }),
   command({
     name: 'member remove',
-    summary: 'Removes a node, which then stops.',
+    summary: 'Remove a member. Its process exits.',
     example: '4',
     args: { id: ID },
     options: { acceptNoTolerance, ...changeOptions('30s') },
     prints: ['DELETE /v1/members/{id}'],
     plan: ({ id }, session) =>
-      planOf('It will be removed, and can never come back with its data.', session, id),
+      planOf('It will be removed, and can never rejoin with its data.', session, id),
     run: ({ id, ...how }, session) =>
-      changing(how, session, (fields, manner) =>
+      changing(how, session, (fields, callOptions) =>
         session.cluster.call(
           'DELETE /v1/members/{id}',
           { id, acceptNoTolerance: how.acceptNoTolerance, ...fields },
-          manner,
+          callOptions,
         ),
       ),
     ...ASKING,
   }),
   command({
     name: 'member replace',
-    summary: 'Puts an empty node in the place of a member, which may be dead.',
-    details: 'Without an address, the new node is looked for where the old one was.',
+    summary: 'Replace a member, dead or alive, with an empty node.',
+    details: 'The address defaults to that of the old member.',
     example: '3 10.0.0.6:36791',
     args: { id: ID, address: optional(ADDRESS) },
     options: changeOptions('5m'),
     prints: ['POST /v1/members/{id}/replace'],
     plan: ({ id, address = 'its address' }, session) =>
       planOf(
-        `It will be removed for good when the empty node at ${address} can take its place.`,
+        `It will be removed permanently once the empty node at ${address} has caught up.`,
         session,
         id,
       ),
     run: ({ id, address, ...how }, session) =>
-      changing(how, session, (fields, manner) =>
-        session.cluster.call('POST /v1/members/{id}/replace', { id, address, ...fields }, manner),
+      changing(how, session, (fields, callOptions) =>
+        session.cluster.call(
+          'POST /v1/members/{id}/replace',
+          { id, address, ...fields },
+          callOptions,
+        ),
       ),
     ...ASKING,
   }),
   command({
     name: 'member promote',
-    summary: 'Gives a learner a vote when it has caught up.',
+    summary: 'Promote a learner to voter once it has caught up.',
     example: '4',
     args: { id: ID },
     options: changeOptions('5m'),
     prints: ['POST /v1/members/{id}/promote'],
-    plan: ({ id }, session) => planOf('It will get a vote.', session, id),
+    plan: ({ id }, session) => planOf('It will become a voter.', session, id),
     run: ({ id, ...how }, session) =>
-      changing(how, session, (fields, manner) =>
-        session.cluster.call('POST /v1/members/{id}/promote', { id, ...fields }, manner),
+      changing(how, session, (fields, callOptions) =>
+        session.cluster.call('POST /v1/members/{id}/promote', { id, ...fields }, callOptions),
       ),
     ...ASKING,
   }),
   command({
     name: 'member demote',
-    summary: 'Makes a voter a learner.',
+    summary: 'Demote a voter to learner.',
     example: '4',
     args: { id: ID },
     options: { acceptNoTolerance, ...changeOptions('30s') },
     prints: ['POST /v1/members/{id}/demote'],
-    plan: ({ id }, session) => planOf('It will lose its vote.', session, id),
+    plan: ({ id }, session) => planOf('It will become a learner.', session, id),
     run: ({ id, ...how }, session) =>
-      changing(how, session, (fields, manner) =>
+      changing(how, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/members/{id}/demote',
           { id, acceptNoTolerance: how.acceptNoTolerance, ...fields },
-          manner,
+          callOptions,
         ),
       ),
     ...ASKING,
   }),
   command({
     name: 'member move',
-    summary: 'Records the address that a member has from now on.',
+    summary: 'Change the peer address of a member.',
     example: '3 10.0.0.7:36791',
     args: { id: ID, address: ADDRESS },
     options: {
-      acceptUnreachable: flag('Agrees that it runs elsewhere at the moment.'),
+      acceptUnreachable: flag('Proceed although the node is still running elsewhere.'),
       ...changeOptions('30s'),
     },
     prints: ['POST /v1/members/{id}/address'],
     plan: ({ id, address }, session) =>
-      planOf(`The others will look for it at ${address}.`, session, id),
+      planOf(`The other nodes will connect to it at ${address}.`, session, id),
     run: ({ id, address, acceptUnreachable, ...how }, session) =>
-      changing(how, session, (fields, manner) =>
+      changing(how, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/members/{id}/address',
           { id, address, acceptUnreachable, ...fields },
-          manner,
+          callOptions,
         ),
       ),
     asks: true,

@@ -8,7 +8,7 @@ import { changeOptions, changing, leaderText, planOf } from './members.ts';
 export const RAFT_COMMANDS = [
   command({
     name: 'raft status',
-    summary: 'Shows what each endpoint says of itself and its log. It needs no leader.',
+    summary: 'Show the Raft status of each endpoint. Works without a leader.',
     prints: ['nodes'],
     run: async (_input, { cluster }) =>
       reportsOf(await cluster.each((node) => node.call('GET /v1/node', {}))),
@@ -30,28 +30,28 @@ export const RAFT_COMMANDS = [
   }),
   command({
     name: 'raft transfer-leader',
-    summary: 'Lets another voter lead.',
+    summary: 'Transfer leadership to another voter.',
     example: '--to 2',
     options: {
-      to: optional(integer('The node that is to lead. Without it, any other one does.')),
+      to: optional(integer('The new leader. Defaults to any other voter.')),
       ...changeOptions('30s'),
     },
     prints: ['POST /v1/raft/transfer-leader'],
     plan: ({ to }, session) =>
-      planOf(`${to === undefined ? 'Another voter' : 'It'} will lead.`, session, to),
+      planOf(`${to === undefined ? 'Another voter' : 'It'} will become the leader.`, session, to),
     run: ({ to, ...how }, session) =>
-      changing(how, session, (fields, manner) =>
+      changing(how, session, (fields, callOptions) =>
         session.cluster.call(
           'POST /v1/raft/transfer-leader',
           { to, ...fields },
-          to === undefined ? { ...manner, effect: 'once' } : manner,
+          to === undefined ? { ...callOptions, effect: 'once' } : callOptions,
         ),
       ),
     show: ({ leaderId }) => leaderText(leaderId),
   }),
   command({
     name: 'upgrade status',
-    summary: 'Shows the cluster version, and whether all nodes are ready for a higher one.',
+    summary: 'Show the cluster version, and whether all nodes support a higher one.',
     prints: ['GET /v1/members'],
     run: (_input, { cluster }) => cluster.call('GET /v1/members', {}),
     show({ members, clusterVersion }, view) {
@@ -60,37 +60,38 @@ export const RAFT_COMMANDS = [
         .map(({ id }) => id);
       const waiting =
         late.length === members.length
-          ? 'No node that answers knows a higher one.'
-          : `Not upgraded yet, or not answering: node ${late.join(', ')}.`;
+          ? 'No reachable node supports a higher one.'
+          : `Not upgraded yet, or unreachable: node ${late.join(', ')}.`;
       return [
         view.table(members, {
           node: ({ id }) => String(id),
           state: ({ state }) => view.state(state),
-          'knows version': ({ clusterVersionMax }) => clusterVersionMax,
+          'max version': ({ clusterVersionMax }) => clusterVersionMax,
         }),
         '',
         `The cluster version is ${clusterVersion}. ${late.length === 0 ? 'All nodes are ready for a higher one.' : waiting}`,
-        view.next({ 'Raise it for good': late.length === 0 && 'upgrade finalize' }),
+        view.next({ Finalize: late.length === 0 && 'upgrade finalize' }),
       ];
     },
   }),
   command({
     name: 'upgrade finalize',
-    summary: 'Raises the cluster version. No node can go back to the release before then.',
+    summary: 'Raise the cluster version. Nodes cannot be downgraded afterwards.',
     options: {
-      acceptUnreachable: flag('Agrees that a minority is down.'),
+      acceptUnreachable: flag('Proceed although a minority is down.'),
       ...changeOptions('30s'),
     },
     prints: ['POST /v1/upgrade/finalize'],
     asks: true,
     plan: (_input, session) =>
-      planOf(
-        'The cluster version will be raised. After this, no node can go back to the release before.',
-        session,
-      ),
+      planOf('The cluster version will be raised. Nodes cannot be downgraded afterwards.', session),
     run: ({ acceptUnreachable, ...how }, session) =>
-      changing(how, session, (fields, manner) =>
-        session.cluster.call('POST /v1/upgrade/finalize', { acceptUnreachable, ...fields }, manner),
+      changing(how, session, (fields, callOptions) =>
+        session.cluster.call(
+          'POST /v1/upgrade/finalize',
+          { acceptUnreachable, ...fields },
+          callOptions,
+        ),
       ),
     show: ({ clusterVersion }) => `The cluster version is ${clusterVersion}.`,
   }),

@@ -1,4 +1,4 @@
-// The commands of assent txn that change something: one step, one transaction, or many by a job.
+// The assent txn commands that repair one step, one transaction, or many through a job.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -24,31 +24,33 @@ type Action = 'retry' | 'abort' | 'force-stop';
 type Repaired = AnswerOf<'POST /v1/transactions/{gid}/retry'>;
 type Started = AnswerOf<'POST /v1/jobs'>;
 
-/** A node counts all that match before it answers. */
+/** A node counts all matches before it responds. */
 const COUNTING_MS = 60_000;
 
 const OPTIONS = {
   ...FILTER_OPTIONS,
-  all: flag('Chooses all unfinished transactions.'),
-  rate: orElse('500', integer('How many the job changes in a second.', 1, 10_000)),
-  jobId: optional(text('id', 'A name for the job. No second job starts under the same name.')),
-  noWait: flag('Starts the job, and does not wait for its end.'),
+  all: flag('Select all unfinished transactions.'),
+  rate: orElse('500', integer('Transactions per second.', 1, 10_000)),
+  jobId: optional(
+    text('id', 'Job id. It is an idempotency key: no second job starts with the same id.'),
+  ),
+  noWait: flag('Start the job without waiting for it to finish.'),
   ...CHANGE_OPTIONS,
 };
 
-/** The transaction may have moved on since a preview, so what was really done is said again. */
+/** The transaction may have changed since the preview, so the actual effect is printed again. */
 function showRepaired({ gid, summary, warnings, index, changed }: Repaired, view: View): Lines {
   return [
     index === null && changed && view.colors.bold('This would happen:'),
     view.wrapped(index !== null && changed ? `${view.colors.green('Done.')} ${summary}` : summary),
     warnings.map((warning) => view.wrapped(warning, view.colors.yellow('Warning: '))),
-    view.next({ 'See how it goes on': index !== null && `txn show ${operand(gid)}` }),
+    view.next({ 'Follow it': index !== null && `txn show ${operand(gid)}` }),
   ];
 }
 
 /**
- * What is done is bound to the preview. With --yes nobody sees one, so none is made: it would take the place of an
- * earlier --dry-run, to which the node binds the request.
+ * The repair is bound to its preview. With --yes none is requested: it would replace an earlier
+ * --dry-run, to which the node binds the request.
  */
 async function confirmed(
   session: Session,
@@ -59,7 +61,7 @@ async function confirmed(
   const preview = await send({ dryRun: true });
   await session.confirm(preview, showRepaired);
   const done = await send({ dryRun: false, planHash: preview.planHash });
-  // A person who has just agreed to a warning is not shown it again.
+  // A warning that the user has just confirmed is not repeated.
   if (session.globals.json) return done;
   return { ...done, warnings: done.warnings.filter((one) => !preview.warnings.includes(one)) };
 }
@@ -83,7 +85,7 @@ function showStarted({ summary, samples, count, job }: Started, view: View): Lin
   ];
 }
 
-/** A node answers a known id with the old job. That would look as if the preview had been carried out. */
+/** A node returns the existing job for a known id, which would look as if the preview had run. */
 async function refuseTakenId(id: string, { cluster }: Session): Promise<void> {
   const { jobs } = await cluster.call('GET /v1/jobs', {});
   const job = jobs.find((one) => one.id === id);
@@ -92,7 +94,7 @@ async function refuseTakenId(id: string, { cluster }: Session): Promise<void> {
     'notPossible',
     'NOT_POSSIBLE',
     `nothing was started, because ${job.by} started a job ${id} at ${timeText(job.startedMs)}`,
-    `"assent job watch ${id}" shows how that one ends. A new job needs another --job-id.`,
+    `"assent job watch ${id}" shows its result. A new job needs another --job-id.`,
   );
 }
 
@@ -104,7 +106,7 @@ async function changeMany(
   const { cluster } = session;
   const { all, rate: ratePerSecond, reason, jobId: id = crypto.randomUUID().slice(0, 8) } = input;
   if (input.jobId !== undefined) await refuseTakenId(id, session);
-  // What cannot be taken back is done to none that is newer than the preview, and only to those that this has counted.
+  // An irreversible job changes only the transactions that its preview counted.
   const isFinal = action !== 'retry';
   const filter = await filterOf(
     isFinal ? { ...input, olderThan: input.olderThan ?? 0 } : input,
@@ -140,7 +142,7 @@ async function changeMany(
       );
     });
   if (input.noWait || started.job === null) return started;
-  session.note(`Job ${id} has started. It goes on if you press Ctrl-C.`);
+  session.note(`Job ${id} started. It continues if you press Ctrl-C.`);
   return { ...started, job: await watch(started.job, session) };
 }
 
@@ -149,7 +151,7 @@ function repairing(action: Action, summary: string, example: string) {
   return command({
     name: `txn ${action}`,
     summary,
-    details: `With a filter in the place of the gid, it shows how many match, asks, and starts a job.${action === 'retry' ? '' : ' It needs --reason.'}`,
+    details: `With a filter instead of a gid, shows the matches, prompts, and starts a job.${action === 'retry' ? '' : ' Requires --reason.'}`,
     example,
     args: { gid: optional(GID) },
     options: OPTIONS,
@@ -162,7 +164,7 @@ function repairing(action: Action, summary: string, example: string) {
           `See "assent txn ${action} --help".`,
         );
       if (action !== 'retry' && reason === undefined && !input.dryRun)
-        throw usageFailure('--reason must be given, because this cannot be taken back');
+        throw usageFailure('--reason must be given, because this cannot be undone');
       if (gid === undefined) return changeMany(action, input, session);
       if (action === 'retry')
         return session.cluster.call(endpoint, { gid, reason, dryRun: input.dryRun });
@@ -178,15 +180,13 @@ function repairing(action: Action, summary: string, example: string) {
 
 const STEP = {
   gid: GID,
-  branch: text('branch', 'Such as 01, as "assent txn show" lists it.'),
-  op: text('op', 'Such as action, compensate, confirm or cancel.'),
+  branch: text('branch', 'Branch id, such as 01, from "assent txn show".'),
+  op: text('op', 'Operation, such as action, compensate, confirm or cancel.'),
 };
 
 const PAYLOAD_OPTIONS = {
-  payload: optional(
-    text('text', 'The new payload. Others on this machine can see it while the command runs.'),
-  ),
-  payloadFile: optional(text('file', 'A file with the new payload.')),
+  payload: optional(text('text', 'New payload. It is visible to other users in the process list.')),
+  payloadFile: optional(text('file', 'Read the new payload from this file.')),
 };
 
 /** In base64. */
@@ -200,14 +200,14 @@ function payloadOf({ payload, payloadFile }: Values<typeof PAYLOAD_OPTIONS>): st
 
 const edit = command({
   name: 'txn edit',
-  summary: 'Corrects the URL or the payload of a step that is still to be called.',
-  details: 'It needs the role admin, because a new URL gets the payload.',
+  summary: 'Change the URL or payload of a pending step.',
+  details: 'Requires the admin role, because a new URL receives the payload.',
   example: 'order-7 01 action --url http://bank:8081/v2/debit --reason "the path has moved"',
   args: STEP,
   options: {
-    url: optional(text('url', 'The new URL.')),
+    url: optional(text('url', 'New URL.')),
     ...PAYLOAD_OPTIONS,
-    force: flag('Replaces the payload although a call with the old one may have taken effect.'),
+    force: flag('Replace the payload even if a call with the old one may have taken effect.'),
     ...CHANGE_OPTIONS,
     reason: REASON,
   },
@@ -236,7 +236,7 @@ const edit = command({
 
 const resolve = command({
   name: 'txn resolve',
-  summary: 'Marks a step as done, because its work was done in another way.',
+  summary: 'Mark a step as succeeded without calling it.',
   example: 'order-7 01 action --reason "booked by hand"',
   args: STEP,
   options: { ...CHANGE_OPTIONS, reason: REASON },
@@ -258,14 +258,14 @@ const resolve = command({
 
 const addBranch = command({
   name: 'txn add-branch',
-  summary: 'Adds a branch that a restore has lost to a TCC or XA, before its release.',
+  summary: 'Add a branch that was lost in a restore to an unreleased TCC or XA transaction.',
   example:
     'order-7 02 --confirm http://bank:8081/confirm --cancel http://bank:8081/cancel --reason "lost by the restore"',
-  args: { gid: GID, branch: text('branch', 'Its id, as the barrier table of its service has it.') },
+  args: { gid: GID, branch: text('branch', 'Branch id, as in the barrier table of its service.') },
   options: {
-    confirm: optional(text('url', 'For a TCC.')),
-    cancel: optional(text('url', 'For a TCC.')),
-    url: optional(text('url', 'For an XA transaction.')),
+    confirm: optional(text('url', 'Confirm URL, for TCC.')),
+    cancel: optional(text('url', 'Cancel URL, for TCC.')),
+    url: optional(text('url', 'Branch URL, for XA.')),
     ...PAYLOAD_OPTIONS,
     ...CHANGE_OPTIONS,
     reason: REASON,
@@ -283,7 +283,7 @@ const addBranch = command({
 
 const reverse = command({
   name: 'txn reverse',
-  summary: 'Reverses a decision that a recovery has kept, and that was never committed.',
+  summary: 'Reverse an uncommitted decision that a recovery has kept.',
   example: 'order-7 --reason "the bank has confirmed it"',
   args: { gid: GID },
   options: { ...CHANGE_OPTIONS, reason: REASON },
@@ -297,7 +297,7 @@ const reverse = command({
 
 const release = command({
   name: 'txn release',
-  summary: 'Lets a transaction from restored data go on.',
+  summary: 'Release a restored transaction.',
   example: 'order-7',
   args: { gid: GID },
   options: CHANGE_OPTIONS,
@@ -312,17 +312,17 @@ const release = command({
 export const REPAIR_COMMANDS = [
   repairing(
     'retry',
-    'Makes the planned calls of a transaction now, also if it is parked.',
+    'Retry a transaction now, even if it is parked.',
     '--target http://bank:8081 --job-id after-outage',
   ),
   repairing(
     'abort',
-    'Rolls a transaction back, and compensates what may have run.',
+    'Roll back a transaction, compensating what may have run.',
     'order-8 --reason "the customer has cancelled"',
   ),
   repairing(
     'force-stop',
-    'Ends a transaction as failed where it is, and undoes nothing.',
+    'Mark a transaction as failed, without compensating anything.',
     'order-9 --reason "refunded by hand"',
   ),
   edit,

@@ -1,4 +1,4 @@
-// assent backup and assent quarantine: before and after a disaster.
+// assent backup save and assent quarantine: disaster recovery.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import type { Cluster } from '../cluster.ts';
@@ -9,19 +9,19 @@ import { GID } from './filter.ts';
 
 type Quarantine = AnswerOf<'GET /v1/quarantine'>;
 
-/** A node writes its state to disk before it sends the first byte. */
+/** A node flushes its state to disk before it sends the first byte. */
 const BACKUP_SILENCE_MS = 45_000;
-/** A node marks every uncertain transaction before it answers. */
+/** A node marks every uncertain transaction before it responds. */
 const HOLDING_MS = 600_000;
 const NOT_QUARANTINED = 'The cluster is not in quarantine.';
 
 const save = command({
   name: 'backup save',
-  summary: 'Saves a backup in a new file that only you can read.',
+  summary: 'Save a backup to a new file that only you can read.',
   details:
-    'The first endpoint that can sends it, so name a follower first. The file appears only when all its hashes are right and it is on disk.',
+    'The first available endpoint sends it, so list a follower first. The file appears only after its checksums are verified and it is synced to disk.',
   example: 'monday.backup',
-  args: { file: text('file', 'Where to save it.') },
+  args: { file: text('file', 'Output file.') },
   options: { reason: optional(REASON) },
   prints: ['backup'],
   run: ({ file, reason }, session) =>
@@ -48,7 +48,7 @@ const save = command({
     }),
   show: ({ file, endpoint, index, bytes }) => [
     `Saved ${file} (${counted(bytes, 'byte')}).`,
-    `It is from ${endpoint}, has everything up to index ${numberText(index)}, and is whole.`,
+    `It is from ${endpoint}, covers the log up to index ${numberText(index)}, and is intact.`,
   ],
 });
 
@@ -69,8 +69,8 @@ function forecastText({ unfinished }: Quarantine): string {
   const held =
     heldCount === 0
       ? ''
-      : ` ${numberText(heldCount)} of them are uncertain, and each needs a release of its own.`;
-  return `Of ${counted(unfinished.length, 'unfinished transaction')}, a release lets ${count('goOn')} go on, ${count('wait')} wait and ${count('rollBack')} roll back.${held}`;
+      : ` ${numberText(heldCount)} of them are uncertain, and must be released individually.`;
+  return `Of ${counted(unfinished.length, 'unfinished transaction')}, a release lets ${count('goOn')} continue, ${count('wait')} wait and ${count('rollBack')} roll back.${held}`;
 }
 
 function markOf({ uncertain, uncommitted }: Quarantine['unfinished'][number]): string {
@@ -80,14 +80,14 @@ function markOf({ uncertain, uncommitted }: Quarantine['unfinished'][number]): s
 
 const status = command({
   name: 'quarantine status',
-  summary: 'Says whether the cluster is in quarantine, and what a release would do.',
+  summary: 'Show the quarantine status, and what a release would do.',
   prints: ['GET /v1/quarantine'],
   run: (_input, { cluster }) => quarantineOf(cluster),
   show(quarantine, view) {
     const { quarantined, origin, unfinished } = quarantine;
     if (!quarantined && unfinished.length === 0) return NOT_QUARANTINED;
     return [
-      `${quarantined ? 'The cluster is in quarantine.' : NOT_QUARANTINED}${origin ? ` Its data are those of ${origin.time}.` : ''}`,
+      `${quarantined ? 'The cluster is in quarantine.' : NOT_QUARANTINED}${origin ? ` Its data is from ${origin.time}.` : ''}`,
       forecastText(quarantine),
       view.section(
         view.table(unfinished, {
@@ -100,8 +100,8 @@ const status = command({
         }),
       ),
       view.next({
-        'Let one go on': unfinished.some(({ uncertain }) => uncertain) && 'txn release GID',
-        'Take new transactions': quarantined && 'quarantine release',
+        'Release one': unfinished.some(({ uncertain }) => uncertain) && 'txn release GID',
+        'Accept new transactions': quarantined && 'quarantine release',
       }),
     ];
   },
@@ -117,8 +117,7 @@ function settling(verb: 'submit' | 'abort', summary: string, consequence: string
     options: CHANGE_OPTIONS,
     prints: [endpoint],
     asks: true,
-    plan: ({ gid }) =>
-      `${gid} will be ${consequence} after the release. This cannot be taken back.`,
+    plan: ({ gid }) => `${gid} will be ${consequence} after the release. This cannot be undone.`,
     run: ({ gid, reason }, { cluster }) =>
       cluster.call(endpoint, { gid, reason }, { effect: 'repeatable' }),
     show: (settled) => `${settled.gid} is ${settled.status}.`,
@@ -127,15 +126,15 @@ function settling(verb: 'submit' | 'abort', summary: string, consequence: string
 
 const release = command({
   name: 'quarantine release',
-  summary: 'Ends the quarantine, so that the cluster calls services again.',
-  details: 'Uncertain transactions stay held until "assent txn release".',
+  summary: 'End the quarantine, so that the cluster calls services again.',
+  details: 'Uncertain transactions stay on hold until "assent txn release".',
   options: CHANGE_OPTIONS,
   prints: ['POST /v1/quarantine/release'],
   asks: true,
   async plan(_input, { cluster }) {
     const quarantine = await quarantineOf(cluster);
     return quarantine.quarantined
-      ? `${forecastText(quarantine)} This cannot be taken back.`
+      ? `${forecastText(quarantine)} This cannot be undone.`
       : NOT_QUARANTINED;
   },
   run: ({ reason }, { cluster }) =>
@@ -145,20 +144,16 @@ const release = command({
       { effect: 'repeatable', workMs: HOLDING_MS },
     ),
   show: () =>
-    'The cluster is released. "assent quarantine status" lists the transactions that are still held.',
+    'The cluster is released. "assent quarantine status" lists the transactions that are still on hold.',
 });
 
 export const RESCUE_COMMANDS = [
   save,
   status,
-  settling(
-    'submit',
-    'Submits a prepared transaction from restored data, and releases it.',
-    'carried out',
-  ),
+  settling('submit', 'Submit a restored prepared transaction, and release it.', 'executed'),
   settling(
     'abort',
-    'Aborts a prepared TCC or XA from restored data, and releases it.',
+    'Abort a restored prepared TCC or XA transaction, and release it.',
     'rolled back',
   ),
   release,

@@ -1,4 +1,4 @@
-// assent backup status and assent archive status: do the files reach their destination?
+// assent backup status and assent archive status.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -7,7 +7,7 @@ import { counted, durationText, timeText } from '../text.ts';
 type Status = AnswerOf<'GET /v1/backup/status'>;
 type Use = 'archive' | 'backup';
 
-/** The alert rules allow as much. */
+/** The same grace period as in the alert rules. */
 const OVERDUE_MS_MAX = 3_600_000;
 const HOLDS = {
   upgrade: 'Nothing is written before the upgrade is finalized.',
@@ -32,7 +32,7 @@ export function conditionOf(status: Status, use: Use) {
   if (dueMs !== null && nowMs - dueMs > OVERDUE_MS_MAX)
     return { state: 'problem', message: `The next file was due ${ago(dueMs)} ago.` } as const;
   if (last !== null)
-    return { state: 'ok', message: `The newest file is ${ago(last.timeMs)} old.` } as const;
+    return { state: 'ok', message: `The latest file is ${ago(last.timeMs)} old.` } as const;
   const state = use === 'backup' ? 'warning' : 'ok';
   return { state, message: 'No file has been written yet.' } as const;
 }
@@ -47,7 +47,7 @@ function statusCommand(use: Use, summary: string) {
   return command({
     name: `${use} status`,
     summary,
-    details: 'It ends with code 5 if the last attempt has failed, or a file is an hour late.',
+    details: 'Exits with code 5 if the last attempt failed, or a file is an hour late.',
     prints: ['GET /v1/backup/status'],
     run: (_input, { cluster }) => cluster.call('GET /v1/backup/status', {}),
     show(status, view) {
@@ -67,9 +67,6 @@ function statusCommand(use: Use, summary: string) {
 }
 
 export const SAFEKEEPING_COMMANDS = [
-  statusCommand(
-    'archive',
-    'Says where finished transactions are archived, and whether that works.',
-  ),
-  statusCommand('backup', 'Shows the newest scheduled backup, and when the next one is due.'),
+  statusCommand('archive', 'Show the destination and status of the archive.'),
+  statusCommand('backup', 'Show the latest scheduled backup, and when the next is due.'),
 ];

@@ -1,4 +1,4 @@
-// assent stuck: where an incident begins.
+// assent stuck: stuck transactions, grouped by cause.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -17,7 +17,7 @@ export function stuckTable(
     stuck: ({ count }) => count,
     oldest: ({ oldestAgeMs }) => durationText(oldestAgeMs),
     tries: ({ attemptsMax }) => attemptsMax,
-    'next try': ({ hold, nextTryMs }) =>
+    'next retry': ({ hold, nextTryMs }) =>
       hold === null
         ? view.when(nextTryMs && Math.max(nextTryMs, nowMs), nowMs)
         : view.colors.yellow(hold.replace('_', ' ')),
@@ -26,15 +26,15 @@ export function stuckTable(
 
 export const STUCK_COMMAND = command({
   name: 'stuck',
-  summary: 'Groups the transactions that are stuck by target and error.',
-  options: { limit: orElse('30', integer('How many groups to show at most.', 1, 1_000)) },
+  summary: 'Group stuck transactions by target and error.',
+  options: { limit: orElse('30', integer('Maximum number of groups.', 1, 1_000)) },
   prints: ['GET /v1/stuck'],
   run: (input, { cluster }) => cluster.call('GET /v1/stuck', input),
   show({ count, groups, groupCount, complete, nowMs }, view) {
-    const doubt =
-      !complete && 'There were too many transactions to look at all, so more may be stuck.';
+    const caveat =
+      !complete && 'There were too many transactions to scan completely, so more may be stuck.';
     const [largest] = groups;
-    if (largest === undefined) return doubt || 'Nothing is stuck.';
+    if (largest === undefined) return caveat || 'Nothing is stuck.';
     const {
       target,
       errorKind,
@@ -44,15 +44,16 @@ export const STUCK_COMMAND = command({
     const filter = `${target === null ? '' : `--target ${shellWord(target)} `}--error ${errorKind}`;
     return [
       view.colors.bold(`${counted(count, 'transaction is', 'transactions are')} stuck.`),
-      doubt,
+      caveat,
       view.section(stuckTable(groups, nowMs, view)),
       groupCount > groups.length && `and ${counted(groupCount - groups.length, 'smaller group')}`,
       view.next({
-        'Ask why': gid && `txn explain ${operand(gid)}`,
-        'Stop the calls': target !== null && hold === null && `target pause ${operand(target)}`,
-        'End the pause': target !== null && hold === 'paused' && `target resume ${operand(target)}`,
+        'Explain one': gid && `txn explain ${operand(gid)}`,
+        'Pause the target': target !== null && hold === null && `target pause ${operand(target)}`,
+        'Resume the target':
+          target !== null && hold === 'paused' && `target resume ${operand(target)}`,
         'If it was restored': errorKind === 'parked' && gid && `txn release ${operand(gid)}`,
-        'Once it is mended': hold !== 'quarantine' && `txn retry ${filter}`,
+        'Once it is fixed': hold !== 'quarantine' && `txn retry ${filter}`,
       }),
     ];
   },

@@ -19,15 +19,15 @@ import type { Lines, View } from '../view.ts';
 type Target = AnswerOf<'GET /v1/targets'>['targets'][number];
 
 const args = {
-  target: text('name', 'Its name as "assent target list" shows it, or any of its URLs.'),
+  target: text('name', 'Target name from "assent target list", or any of its URLs.'),
 };
-const force = flag('Accepts a target that was never called.');
-const limit = orElse('100', integer('How many to show at most.', 1, 1_000));
+const force = flag('Accept a target that has never been called.');
+const limit = orElse('100', integer('Maximum number of results.', 1, 1_000));
 
 function limitsText({ limits: { callsPerSecond, concurrency, releasePerSecond } }: Target): string {
   return [
     callsPerSecond && `${numberText(callsPerSecond)}/s`,
-    concurrency && `${numberText(concurrency)} at once`,
+    concurrency && `${numberText(concurrency)} concurrent`,
     releasePerSecond && `release ${numberText(releasePerSecond)}/s`,
   ]
     .filter(Boolean)
@@ -54,27 +54,27 @@ function alertTable(alerts: AnswerOf<'GET /v1/alerts'>['alerts'], view: View): s
     stuck: ({ count }) => count,
     most: ({ countMax }) => countMax,
     since: ({ openedMs, endedMs }) => view.when(endedMs ?? openedMs),
-    'web hook': ({ delivery }) => (delivery === 'noWebHook' ? null : view.state(delivery)),
+    webhook: ({ delivery }) => (delivery === 'noWebHook' ? null : view.state(delivery)),
   });
 }
 
 const list = command({
   name: 'target list',
-  summary: 'Lists the services that are called, those in trouble first.',
+  summary: 'List targets, unhealthy ones first.',
   options: { limit },
   prints: ['GET /v1/targets'],
   run: (input, { cluster }) => cluster.call('GET /v1/targets', input),
   show: ({ targets, total }, view) => [
-    total === 0 && 'No service was called lately.',
+    total === 0 && 'No service was called recently.',
     targetTable(targets, view),
     total > targets.length && `and ${numberText(total - targets.length)} more`,
-    view.next({ 'Look at one': targets[0] && `target show ${operand(targets[0].target)}` }),
+    view.next({ 'Show one': targets[0] && `target show ${operand(targets[0].target)}` }),
   ],
 });
 
 const show = command({
   name: 'target show',
-  summary: 'Shows how a target is, and what has happened to it.',
+  summary: 'Show the health and history of a target.',
   example: 'http://bank:8081',
   args,
   prints: ['GET /v1/targets/{target}'],
@@ -92,7 +92,7 @@ const show = command({
         limits: limitsText(shown) || 'none',
         circuit: live?.circuit,
         calls:
-          live && `${numberText(live.inflight)} under way, ${numberText(live.waiting)} held back`,
+          live && `${numberText(live.inflight)} in flight, ${numberText(live.waiting)} held back`,
         'last minute':
           live &&
           [
@@ -102,7 +102,7 @@ const show = command({
             ),
           ].join(', '),
         latency: latencies.join(', '),
-        'last answer': view.when(live?.lastAnswerMs),
+        'last response': view.when(live?.lastAnswerMs),
         'look-up': shown.lookupError,
       }),
       view.section(
@@ -127,28 +127,32 @@ const show = command({
   },
 });
 
-/** Its health would mislead here, because that tells of the minute before the change. */
+/** Health is omitted, because it describes the minute before the change. */
 function showChanged(
   { target, changed }: AnswerOf<'POST /v1/targets/{target}/pause'>,
   view: View,
 ): Lines {
   const bounds = limitsText(target);
   return [
-    view.wrapped(target.pause === null ? `${target.target} may be called.` : target.summary),
+    view.wrapped(target.pause === null ? `${target.target} is not paused.` : target.summary),
     bounds === ''
       ? target.pause === null && 'It has no limits of its own.'
       : `Its limits: ${bounds}.`,
-    !changed && 'It was so already.',
+    !changed && 'Nothing changed.',
   ];
 }
 
 const pause = command({
   name: 'target pause',
-  summary: 'Starts no more calls of a target.',
-  details: 'New transactions are still accepted, and timeouts go on.',
+  summary: 'Pause calls to a target.',
+  details: 'New transactions are still accepted, and timeouts keep running.',
   example: 'http://bank:8081 --for 30m --reason "its database is being restored"',
   args,
-  options: { for: optional(duration('Resumes it after this time.')), force, ...CHANGE_OPTIONS },
+  options: {
+    for: optional(duration('Resume automatically after this time.')),
+    force,
+    ...CHANGE_OPTIONS,
+  },
   prints: ['POST /v1/targets/{target}/pause'],
   run: ({ target, reason, dryRun, ...more }, { cluster }) =>
     cluster.call('POST /v1/targets/{target}/pause', {
@@ -160,13 +164,13 @@ const pause = command({
     }),
   show: (changed, view) => [
     showChanged(changed, view),
-    view.next({ 'End the pause': `target resume ${operand(changed.target.target)}` }),
+    view.next({ 'Resume the target': `target resume ${operand(changed.target.target)}` }),
   ],
 });
 
 const resume = command({
   name: 'target resume',
-  summary: 'Ends a pause. The calls that were held back are released at a limited rate.',
+  summary: 'Resume calls to a target. Its backlog drains at a limited rate.',
   example: 'http://bank:8081',
   args,
   options: CHANGE_OPTIONS,
@@ -176,7 +180,7 @@ const resume = command({
   show: (changed, view) => [
     showChanged(changed, view),
     view.next({
-      'Hurry what waits for a retry': `txn retry --target ${shellWord(changed.target.target)}`,
+      'Retry now': `txn retry --target ${shellWord(changed.target.target)}`,
     }),
   ],
 });
@@ -192,14 +196,14 @@ function bound(help: string) {
 
 const limits = command({
   name: 'target limit',
-  summary: 'Limits the calls of a target.',
-  details: 'The value "none" takes a limit away. One that you do not name stays.',
+  summary: 'Set rate and concurrency limits for a target.',
+  details: 'The value "none" removes a limit. Omitted limits are unchanged.',
   example: 'http://bank:8081 --rate 200 --concurrency none',
   args,
   options: {
-    rate: bound('How many calls may start in a second.'),
-    concurrency: bound('How many calls may be under way at once.'),
-    releaseRate: bound('How many calls of its backlog may start in a second when it comes back.'),
+    rate: bound('Maximum calls per second.'),
+    concurrency: bound('Maximum concurrent calls.'),
+    releaseRate: bound('Calls per second at which its backlog drains.'),
     force,
     ...CHANGE_OPTIONS,
   },
@@ -221,8 +225,8 @@ const limits = command({
 
 const alerts = command({
   name: 'alert list',
-  summary: 'Lists the open alerts, and then those that have ended.',
-  options: { open: flag('Only those that are open.'), limit },
+  summary: 'List open alerts, then resolved ones.',
+  options: { open: flag('Only open alerts.'), limit },
   prints: ['GET /v1/alerts'],
   run: (input, { cluster }) =>
     cluster.call('GET /v1/alerts', { limit: input.limit, state: input.open ? 'open' : undefined }),

@@ -1,4 +1,4 @@
-// assent top: the whole cluster on one screen, drawn again and again.
+// assent top: a live view of the cluster.
 
 import type { OutputOf } from '../../contract/command.ts';
 import type { Cluster } from '../cluster.ts';
@@ -22,7 +22,7 @@ const BARS = '▁▂▃▄▅▆▇█';
 async function pictureOf(cluster: Cluster): Promise<Picture> {
   const overview = await cluster.call('GET /v1/overview', {});
   if (overview.stale)
-    return { overview, targets: [], jobs: [], problem: 'no majority has confirmed them' };
+    return { overview, targets: [], jobs: [], problem: 'no quorum has confirmed them' };
   const { targets } = await cluster.call('GET /v1/targets', { limit: ROWS });
   const { jobs } = await cluster.call('GET /v1/jobs', {});
   return {
@@ -51,12 +51,12 @@ function flows({ history, perSecond }: Picture['overview'], { colors }: View): L
 
 export const TOP_COMMAND = command({
   name: 'top',
-  summary: 'Shows the cluster and its work live, until you press q or Ctrl-C.',
-  details: 'With --json, each picture is one line.',
+  summary: 'Show a live view of the cluster until you press q or Ctrl-C.',
+  details: 'With --json, each refresh is one line.',
   example: '--once',
   options: {
-    interval: orElse('1s', period('The pause between two pictures.')),
-    once: flag('Prints one picture, and ends.'),
+    interval: orElse('1s', period('Refresh interval.')),
+    once: flag('Print once and exit.'),
   },
   prints: ['top'],
   async *run({ interval, once }, session) {
@@ -85,8 +85,7 @@ export const TOP_COMMAND = command({
     const statuses = `${numberText(prepared)} prepared, ${numberText(submitted)} submitted, ${numberText(aborting)} aborting`;
     const bound = overview.complete ? '' : 'at least ';
     return [
-      problem !== null &&
-        view.wrapped(`These figures may be old: ${problem}.`).map(view.colors.red),
+      problem !== null && view.wrapped(`This data may be stale: ${problem}.`).map(view.colors.red),
       view.facts({
         time: `${timeText(nowMs)}, at node ${overview.nodeId}`,
         cluster: `${view.state(cluster.health)}. ${leaderText(cluster.leaderId)} ${toleranceText(cluster.tolerance)}`,

@@ -1,12 +1,12 @@
-// assent topic: who gets the messages that are sent to a topic.
+// assent topic: topics and their subscribers.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { CHANGE_OPTIONS, optional, text } from '../parameters.ts';
 import { counted, operand, timeText } from '../text.ts';
 
-const NAME = text('name', 'The name of the topic.');
-const SUBSCRIBER = { name: NAME, url: text('url', 'The URL of the subscriber.') };
+const NAME = text('name', 'Topic name.');
+const SUBSCRIBER = { name: NAME, url: text('url', 'Subscriber URL.') };
 
 function showChanged({
   name,
@@ -24,14 +24,14 @@ function showDeleted({
 }: AnswerOf<'DELETE /v1/topics/{name}'>): string {
   const topic = `The topic ${name} with ${counted(subscribersBefore, 'subscriber')}`;
   return index === null
-    ? `${topic} would be deleted, and new messages to it refused.`
+    ? `${topic} would be deleted, and new messages to it rejected.`
     : `${topic} is deleted.`;
 }
 
 export const TOPIC_COMMANDS = [
   command({
     name: 'topic list',
-    summary: 'Lists the topics.',
+    summary: 'List topics.',
     prints: ['GET /v1/topics'],
     async run(_input, { cluster }) {
       let page = await cluster.call('GET /v1/topics', {});
@@ -49,12 +49,12 @@ export const TOPIC_COMMANDS = [
         subscribers: ({ subscribers }) => subscribers.length,
         changed: ({ updatedMs }) => timeText(updatedMs),
       }),
-      view.next({ 'Look at one': topics[0] && `topic show ${operand(topics[0].name)}` }),
+      view.next({ 'Show one': topics[0] && `topic show ${operand(topics[0].name)}` }),
     ],
   }),
   command({
     name: 'topic show',
-    summary: 'Lists the subscribers of a topic.',
+    summary: 'List the subscribers of a topic.',
     example: 'orders',
     args: { name: NAME },
     prints: ['GET /v1/topics/{name}'],
@@ -68,7 +68,7 @@ export const TOPIC_COMMANDS = [
   }),
   command({
     name: 'topic subscribe',
-    summary: 'Adds a subscriber, and creates the topic if there is none.',
+    summary: 'Add a subscriber, creating the topic if needed.',
     example: 'orders http://bank:8081/orders',
     args: SUBSCRIBER,
     options: { remark: optional(text('text', 'A note on the subscriber.')), ...CHANGE_OPTIONS },
@@ -79,7 +79,7 @@ export const TOPIC_COMMANDS = [
   }),
   command({
     name: 'topic unsubscribe',
-    summary: 'Removes a subscriber. It still gets the messages that were accepted before.',
+    summary: 'Remove a subscriber. It still receives messages that were already accepted.',
     example: 'orders http://bank:8081/orders',
     args: SUBSCRIBER,
     options: CHANGE_OPTIONS,
@@ -94,7 +94,7 @@ export const TOPIC_COMMANDS = [
   }),
   command({
     name: 'topic delete',
-    summary: 'Deletes a topic. New messages to it are refused.',
+    summary: 'Delete a topic. New messages to it are rejected.',
     example: 'orders',
     args: { name: NAME },
     options: CHANGE_OPTIONS,

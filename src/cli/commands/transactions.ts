@@ -9,7 +9,7 @@ import type { Lines, View } from '../view.ts';
 import { FILTER_OPTIONS, filterOf, GID } from './filter.ts';
 
 type Summary = AnswerOf<'GET /v1/transactions'>['transactions'][number];
-type Whole = AnswerOf<'GET /v1/transactions/{gid}'>;
+type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
 
 const PAGE_MAX = 1_000;
 
@@ -33,16 +33,14 @@ function csvOf(transactions: readonly Summary[]): Lines {
 
 const list = command({
   name: 'txn list',
-  summary: 'Lists transactions, the newest first.',
-  details: 'If --gid-prefix can match finished ones, they come in the order of their gids.',
+  summary: 'List transactions, newest first.',
+  details: 'If --gid-prefix can match finished transactions, results are sorted by gid.',
   example: '--stuck --older-than 5m',
   options: {
     ...FILTER_OPTIONS,
-    limit: orElse('30', integer('How many to show at most.', 1, 100_000)),
-    cursor: optional(
-      text('cursor', 'Goes on where an earlier list with the same filter has ended.'),
-    ),
-    csv: flag('Prints CSV for a spreadsheet.'),
+    limit: orElse('30', integer('Maximum number of results.', 1, 100_000)),
+    cursor: optional(text('cursor', 'Continue an earlier list with the same filter.')),
+    csv: flag('Print CSV.'),
   },
   prints: ['GET /v1/transactions'],
   async run(input, session) {
@@ -74,7 +72,7 @@ const list = command({
   show({ transactions, next, nowMs }, view, { csv }) {
     if (csv) return csvOf(transactions);
     const sample = transactions.find(({ obstacle }) => obstacle !== null) ?? transactions[0];
-    if (sample === undefined) return 'There are no such transactions.';
+    if (sample === undefined) return 'No matching transactions.';
     return [
       view.table(transactions, {
         gid: ({ gid }) => gid,
@@ -87,7 +85,7 @@ const list = command({
           [view.colors.red(obstacle.errorKind), obstacle.target].filter(Boolean).join(' at '),
       }),
       next !== null && ['', moreAfter(next)],
-      view.next({ 'Look at one': `txn show ${operand(sample.gid)}` }),
+      view.next({ 'Show one': `txn show ${operand(sample.gid)}` }),
     ];
   },
 });
@@ -108,10 +106,10 @@ function corrections({ gid, type, obstacle }: Stuck, url: string | null | undefi
   const step =
     (words.some((word) => word.startsWith('-')) ? '-- ' : '') + words.map(shellWord).join(' ');
   return {
-    'Ask the policy':
+    'Check the policy':
       obstacle.errorKind === 'egress_denied' && `check egress ${operand(url ?? 'URL')}`,
-    'Correct the call': `txn edit --url URL --reason WHY ${step}`,
-    'If done by hand': type !== 'workflow' && `txn resolve --reason WHY ${step}`,
+    'Fix the call': `txn edit --url URL --reason WHY ${step}`,
+    'If done manually': type !== 'workflow' && `txn resolve --reason WHY ${step}`,
   };
 }
 
@@ -120,14 +118,14 @@ function remedies(stuck: Stuck, url: string | null | undefined) {
   const target = obstacle?.target ? operand(obstacle.target) : undefined;
   return {
     'See the target': target && `target show ${target}`,
-    'End the pause': obstacle?.hold === 'paused' && target && `target resume ${target}`,
+    'Resume the target': obstacle?.hold === 'paused' && target && `target resume ${target}`,
     'See the quarantine': obstacle?.hold === 'quarantine' && 'quarantine status',
-    'Try it now': obstacle?.hold === null && `txn retry ${operand(gid)}`,
+    'Retry now': obstacle?.hold === null && `txn retry ${operand(gid)}`,
     ...corrections(stuck, url),
   };
 }
 
-function showRows({ rows, nowMs }: Whole, view: View): Lines {
+function showRows({ rows, nowMs }: Detail, view: View): Lines {
   const attempts = rows
     .flatMap(({ branchId, op, attempts: made }) =>
       made.map((one) => ({ ...one, step: `${branchId} ${op}` })),
@@ -141,7 +139,7 @@ function showRows({ rows, nowMs }: Whole, view: View): Lines {
         status: ({ status, awaited }) =>
           awaited ? view.colors.yellow('awaited') : view.state(status),
         tries: ({ attemptCount }) => attemptCount,
-        'next try': ({ nextTryMs }) => view.when(nextTryMs, nowMs),
+        'next retry': ({ nextTryMs }) => view.when(nextTryMs, nowMs),
         url: ({ url }) => url,
       }),
     ),
@@ -168,36 +166,36 @@ function showRows({ rows, nowMs }: Whole, view: View): Lines {
 
 const show = command({
   name: 'txn show',
-  summary: 'Shows a transaction with its steps, their calls, and what operators did to it.',
+  summary: 'Show a transaction with its steps, attempts and repairs.',
   example: 'order-7',
   args: { gid: GID },
   options: {
-    payloads: flag('Also shows payloads and headers. This is audited.'),
+    payloads: flag('Include payloads and headers. This is audited.'),
     reason: optional(REASON),
   },
   prints: ['transaction'],
   async run(input, { cluster }) {
-    const whole = await cluster.call('GET /v1/transactions/{gid}', input);
-    const rows = [...whole.rows];
-    for (let page = whole; page.nextRow !== null; rows.push(...page.rows)) {
+    const detail = await cluster.call('GET /v1/transactions/{gid}', input);
+    const rows = [...detail.rows];
+    for (let page = detail; page.nextRow !== null; rows.push(...page.rows)) {
       page = await cluster.call('GET /v1/transactions/{gid}', { ...input, fromRow: page.nextRow });
     }
     const repairs = await cluster.call('GET /v1/transactions/{gid}/repairs', { gid: input.gid });
-    return { ...whole, ...repairs, rows, nextRow: null };
+    return { ...detail, ...repairs, rows, nextRow: null };
   },
-  show(whole, view) {
-    const { gid, type, status, protocol, createdMs, finishedMs, timeoutMs, forced, data } = whole;
+  show(detail, view) {
+    const { gid, type, status, protocol, createdMs, finishedMs, timeoutMs, forced, data } = detail;
     return [
       view.facts({
         gid: view.colors.bold(gid),
-        type: `${whole.concurrent ? 'concurrent ' : ''}${type} over ${protocol}`,
+        type: `${detail.concurrent ? 'concurrent ' : ''}${type} over ${protocol}`,
         status: view.state(status),
-        created: `${timeText(createdMs)}, ${durationText(whole.nowMs - createdMs)} ago`,
+        created: `${timeText(createdMs)}, ${durationText(detail.nowMs - createdMs)} ago`,
         finished: finishedMs && timeText(finishedMs),
         timeout: timeoutMs && durationText(timeoutMs),
-        'retry limit': whole.retryLimit,
-        trace: whole.traceId,
-        'rolled back': whole.rollbackReason,
+        'retry limit': detail.retryLimit,
+        trace: detail.traceId,
+        'rolled back': detail.rollbackReason,
         'stopped by': forced?.by,
         'not undone': forced?.notUndone.join(', '),
         headers: Object.entries(data?.headers ?? {})
@@ -205,11 +203,11 @@ const show = command({
           .join('; '),
         'custom data': data?.customData,
         result: data?.result,
-        now: whole.explanation.sentence,
+        now: detail.explanation.sentence,
       }),
-      showRows(whole, view),
+      showRows(detail, view),
       view.section(
-        view.table(whole.repairs, {
+        view.table(detail.repairs, {
           repaired: ({ atMs }) => timeText(atMs),
           action: ({ action, branchId, op }) => [action, branchId, op].filter(Boolean).join(' '),
           by: ({ by }) => by,
@@ -217,18 +215,18 @@ const show = command({
           reason: ({ reason }) => reason,
         }),
       ),
-      whole.redacted && [
+      detail.redacted && [
         '',
-        'What services and clients have said is hidden, because you may not read payloads.',
+        'Responses and reasons are hidden, because you lack the permission payload:read.',
       ],
-      view.next(remedies(whole, whole.rows[whole.obstacle?.row ?? -1]?.url)),
+      view.next(remedies(detail, detail.rows[detail.obstacle?.row ?? -1]?.url)),
     ];
   },
 });
 
 const explain = command({
   name: 'txn explain',
-  summary: 'Says what a transaction waits for, until when, and what would unblock it.',
+  summary: 'Explain what a transaction is waiting for, and what would unblock it.',
   example: 'order-7',
   args: { gid: GID },
   prints: ['GET /v1/transactions/{gid}/explanation'],

@@ -1,4 +1,4 @@
-// assent webhook: who is told when the status of a transaction changes.
+// assent webhook: webhooks and their dead letters.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
@@ -19,7 +19,7 @@ import { STATUSES, TYPES } from './filter.ts';
 type Issued = AnswerOf<'POST /v1/webhooks'>;
 type Webhook = Issued['webhook'];
 
-const args = { name: text('name', 'The name of the web hook.') };
+const args = { name: text('name', 'Webhook name.') };
 
 function filterText({ statuses, types, gidPrefix }: Webhook): string {
   return (
@@ -38,27 +38,27 @@ function troubleOf({ name, failing, waiting, deadLetters, lastFailure, lastDropp
   ];
 }
 
-/** Only the secret goes to the standard output, so that it can be put into a file or a variable. */
+/** Only the secret goes to stdout, so that it can be captured in a file or a variable. */
 function announced(issued: Issued, session: Session): Issued {
   const { webhook, secret } = issued;
   if (secret === null) return issued;
   if (webhook.previousExpiresAtMs !== null)
     session.note(
-      `Events are also signed with the former secret until ${timeText(webhook.previousExpiresAtMs)}.`,
+      `Events are also signed with the previous secret until ${timeText(webhook.previousExpiresAtMs)}.`,
     );
-  session.note(`Give this secret to the receiver at ${webhook.url}. It is shown only this once.`);
+  session.note(`Give this secret to the receiver at ${webhook.url}. It is shown only once.`);
   return issued;
 }
 
 function showIssued({ webhook, secret }: Issued): string {
   return (
     secret ??
-    `The web hook ${webhook.name} would send its events (${filterText(webhook)}) to ${webhook.url}, signed with a new secret.`
+    `The webhook ${webhook.name} would send its events (${filterText(webhook)}) to ${webhook.url}, signed with a new secret.`
   );
 }
 
 function showRemoved({ webhook, index }: AnswerOf<'DELETE /v1/webhooks/{name}'>): string {
-  return `The web hook ${webhook.name} ${index === null ? 'would be' : 'is'} removed, with ${counted(webhook.waiting, 'waiting event')} and ${counted(webhook.deadLetters, 'dead letter')}.`;
+  return `The webhook ${webhook.name} ${index === null ? 'would be' : 'is'} removed, with ${counted(webhook.waiting, 'pending event')} and ${counted(webhook.deadLetters, 'dead letter')}.`;
 }
 
 function settling(action: 'redeliver' | 'discard', summary: string, participle: string) {
@@ -71,12 +71,12 @@ function settling(action: 'redeliver' | 'discard', summary: string, participle: 
     example: 'ledger --numbers 7,8',
     args,
     options: {
-      numbers: optional(list(integer('Only these dead letters. Without this, all.'))),
+      numbers: optional(list(integer('Only these dead letters. Defaults to all.'))),
       ...CHANGE_OPTIONS,
     },
     prints: [endpoint],
     run({ name, numbers, reason }, session) {
-      // What is given up after the preview stays, so this ends even if the receiver still fails.
+      // Dead letters created after the preview stay, so this ends even if the receiver still fails.
       let through: number | undefined;
       return session.previewed(async (dryRun) => {
         let count = 0;
@@ -102,11 +102,11 @@ function settling(action: 'redeliver' | 'discard', summary: string, participle: 
 export const WEBHOOK_COMMANDS = [
   command({
     name: 'webhook list',
-    summary: 'Lists the web hooks with their backlogs.',
+    summary: 'List webhooks and their backlogs.',
     prints: ['GET /v1/webhooks'],
     run: (_input, { cluster }) => cluster.call('GET /v1/webhooks', {}),
     show: ({ webhooks }, view) => [
-      webhooks.length === 0 && 'There are no web hooks.',
+      webhooks.length === 0 && 'There are no webhooks.',
       view.table(webhooks, {
         name: ({ name }) => name,
         state: ({ failing }) => view.state(failing ? 'failing' : 'sending'),
@@ -120,7 +120,7 @@ export const WEBHOOK_COMMANDS = [
       }),
       view.section(webhooks.flatMap(troubleOf).filter((line) => line !== false)),
       view.next({
-        'See what was given up': webhooks
+        'See the dead letters': webhooks
           .filter(({ deadLetters }) => deadLetters > 0)
           .map(({ name }) => `webhook dead-letters ${name}`)[0],
       }),
@@ -128,18 +128,18 @@ export const WEBHOOK_COMMANDS = [
   }),
   command({
     name: 'webhook add',
-    summary: 'Adds a web hook, and prints the secret of its signatures.',
+    summary: 'Add a webhook and print its signing secret.',
     example: 'ledger https://ledger.example/events --status succeed,failed',
-    args: { ...args, url: text('url', 'Where its events are posted.') },
+    args: { ...args, url: text('url', 'URL that receives the events.') },
     options: {
       status: optional(list(choice('status', 'Only changes to these statuses.', STATUSES))),
-      type: optional(list(choice('type', 'Only these types.', TYPES))),
-      gidPrefix: optional(text('prefix', 'Only the gids that begin so.')),
-      attempts: orElse('10', integer('After so many failures, an event is a dead letter.', 1, 20)),
-      concurrency: orElse('64', integer('How many requests the receiver gets at once.', 1, 512)),
+      type: optional(list(choice('type', 'Only these transaction types.', TYPES))),
+      gidPrefix: optional(text('prefix', 'Only gids with this prefix.')),
+      attempts: orElse('10', integer('Attempts before an event becomes a dead letter.', 1, 20)),
+      concurrency: orElse('64', integer('Maximum concurrent requests to the receiver.', 1, 512)),
       capacity: orElse(
         '1000000',
-        integer('How many events can wait, and how many can be dead letters.', 1, 10_000_000),
+        integer('Maximum number of pending events, and of dead letters.', 1, 10_000_000),
       ),
       ...CHANGE_OPTIONS,
     },
@@ -163,24 +163,24 @@ export const WEBHOOK_COMMANDS = [
   }),
   command({
     name: 'webhook test',
-    summary: 'Sends a signed test event, and says whether the receiver has taken it.',
+    summary: 'Send a signed test event, and report the result.',
     example: 'ledger',
     args,
     prints: ['POST /v1/webhooks/{name}/test'],
     run: ({ name }, { cluster }) => cluster.call('POST /v1/webhooks/{name}/test', { name }),
     show: ({ problem }) =>
       problem === null
-        ? 'The receiver has taken the test event.'
+        ? 'The receiver accepted the test event.'
         : `The test event was not delivered: ${problem}`,
     exit: ({ delivered }) => (delivered ? 'ok' : 'unhealthy'),
   }),
   command({
     name: 'webhook rotate',
-    summary: 'Gives a web hook a new secret, and prints it.',
+    summary: 'Rotate the signing secret and print the new one.',
     example: 'ledger --grace 2h',
     args,
     options: {
-      grace: orElse('1d', duration('How long events are also signed with the present secret.')),
+      grace: orElse('1d', duration('How long events are also signed with the current secret.')),
       ...CHANGE_OPTIONS,
     },
     prints: ['POST /v1/webhooks/{name}/rotate'],
@@ -195,7 +195,7 @@ export const WEBHOOK_COMMANDS = [
   }),
   command({
     name: 'webhook remove',
-    summary: 'Removes a web hook, with its waiting events and its dead letters.',
+    summary: 'Remove a webhook, with its pending events and dead letters.',
     example: 'ledger',
     args,
     options: CHANGE_OPTIONS,
@@ -209,12 +209,12 @@ export const WEBHOOK_COMMANDS = [
   }),
   command({
     name: 'webhook dead-letters',
-    summary: 'Lists the events that were given up, the oldest first.',
+    summary: 'List dead letters, oldest first.',
     example: 'ledger',
     args,
     options: {
-      from: optional(integer('The lowest number.')),
-      limit: orElse('50', integer('How many are shown at most.', 1, 1_000)),
+      from: optional(integer('Start at this number.')),
+      limit: orElse('50', integer('Maximum number of results.', 1, 1_000)),
     },
     prints: ['GET /v1/webhooks/{name}/dead-letters'],
     run: ({ name, from, limit }, { cluster }) =>
@@ -230,10 +230,10 @@ export const WEBHOOK_COMMANDS = [
       }),
       view.next({
         'See more': next === null ? undefined : `webhook dead-letters ${name} --from ${next}`,
-        'Send them again': deadLetters[0] && `webhook redeliver ${name}`,
+        'Redeliver them': deadLetters[0] && `webhook redeliver ${name}`,
       }),
     ],
   }),
-  settling('redeliver', 'Gives dead letters all their attempts again.', 'queued again'),
-  settling('discard', 'Deletes dead letters.', 'discarded'),
+  settling('redeliver', 'Requeue dead letters, with their attempts reset.', 'queued again'),
+  settling('discard', 'Delete dead letters.', 'discarded'),
 ];

@@ -5,10 +5,10 @@ import { expect, it } from 'vitest';
 import {
   csvLine,
   durationText,
-  harmless,
   jsonLine,
   numberText,
   operand,
+  sanitize,
   shellWord,
   timeText,
 } from '../../../src/cli/text.ts';
@@ -16,12 +16,12 @@ import {
 const HOSTILE = '\x1b]0;title\x07\x9b2J\r\n\x7f\u202e\u2066\u200b\u2028\u{e0041}\ud800';
 
 it('control characters and turns of direction become visible, in keys too, and letters stay', () => {
-  const [pair] = Object.entries(harmless({ [HOSTILE]: [HOSTILE] }));
+  const [pair] = Object.entries(sanitize({ [HOSTILE]: [HOSTILE] }));
   expect(String(pair)).toMatch(/^\\u001b\]0;title[ -~]+$/);
-  expect(harmless('Überweisung 转账 🙂')).toBe('Überweisung 转账 🙂');
+  expect(sanitize('Überweisung 转账 🙂')).toBe('Überweisung 转账 🙂');
 });
 
-it('JSON is harmless on a terminal, and still exact', () => {
+it('JSON is safe on a terminal, and still exact', () => {
   expect(jsonLine({ gid: HOSTILE })).toMatch(/^[ -~]+$/);
   expect(JSON.parse(jsonLine({ gid: HOSTILE }))).toEqual({ gid: HOSTILE });
 });
