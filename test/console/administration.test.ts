@@ -34,7 +34,7 @@ describe('the page of topics', () => {
     await button(topic, 'Unsubscribe').click();
     await shows(dialog, /Before 1\s+After 0/);
     await confirmAndClose(page, 'Unsubscribe');
-    await shows(topic, 'Nobody subscribes');
+    await shows(topic, 'has no subscribers');
     await button(topic, 'Delete').click();
     await dialog.getByLabel(/to confirm/).fill('yes');
     await confirmAndClose(page, 'Delete');
@@ -125,7 +125,7 @@ describe('the page of access', () => {
 
     await button(page, 'Rotate till').click();
     await dialog.getByRole('button', { name: 'The old secret stays valid' }).click();
-    await page.getByRole('option', { name: 'No time' }).click();
+    await page.getByRole('option', { name: 'No grace period' }).click();
     const second = await issue('Rotate');
     await expect.poll(() => statusWith(first)).toBe(401);
     await button(page, 'Revoke till').click();

@@ -29,7 +29,7 @@ describe('the page of the cluster', () => {
     const { cluster, node, page, main, dialog } = await startAlone(
       new PemFiles('peerTls', newAuthority().peer).flags,
     );
-    await shows(page.getByRole('table', { name: 'Certificates' }), /Other nodes.*Valid/s);
+    await shows(page.getByRole('table', { name: 'Certificates' }), /Peers.*Valid/s);
     const service = await stage.service();
     await seedsAt(node.url).tcc(MARKUP, [`${service.url}/pay`], { end: 'open' });
     await button(page, 'Download a backup').click();
@@ -59,7 +59,7 @@ describe('the page of the cluster', () => {
     await button(main, 'Submit').click();
     await confirmAndClose(page, 'Submit');
     await button(main, 'Release').click();
-    await shows(dialog, /Will go on\s+1/);
+    await shows(dialog, /Will continue\s+1/);
     await dialog.getByLabel(/to confirm/).fill('release');
     await confirm(page, 'Release');
     await expect.poll(() => service.calls[0]).toMatchObject({ path: '/pay', gid: MARKUP });
@@ -74,7 +74,7 @@ describe('the page of the cluster', () => {
     await button(dialog, 'Add').click();
     await shows(dialog.getByRole('alert'), '<b>there</b>');
     await dialog.getByLabel('Peer address').fill(newcomer.peerAddress);
-    await dialog.getByText('Give it no vote').click();
+    await dialog.getByText('Add as a non-voting learner').click();
     await expect.poll(() => cluster.report(newcomer.id)).toHaveProperty('reason');
     await confirmAndClose(page, 'Add');
     const member = page.getByRole('region', { name: 'Node 2' });
@@ -84,7 +84,7 @@ describe('the page of the cluster', () => {
 
     cluster.signal(newcomer.id, 'SIGKILL');
     await page.reload();
-    await shows(main, 'No majority');
+    await shows(main, 'No quorum');
     await shows(member, /Unreachable.*Not reported/s);
     await expect.poll(() => button(member, 'Remove').isDisabled()).toBe(true);
   });

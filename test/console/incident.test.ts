@@ -40,7 +40,7 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
   await act('Resume');
   await close();
   await act('Retry all', 'Start the job');
-  await dialog.getByText('The job has ended.').waitFor();
+  await dialog.getByText('The job has finished.').waitFor();
   await expect
     .poll(() =>
       [...new Set(shipping.calls.map(({ gid }) => gid))].filter((gid) => gids.includes(gid)),

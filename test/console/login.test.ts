@@ -33,8 +33,8 @@ it('a token leads to the page that was asked for, is kept nowhere, and lasts unt
   const { secret } = await v1('POST /v1/tokens', { name: 'grace', role: 'viewer' }, asAdmin);
   const page = await open('/transactions?gidPrefix=100%2525', { base });
   await enterToken(page, 'wrong');
-  await page.getByText('The login was refused.').waitFor();
-  expect(await page.getByRole('button', { name: 'admin of this machine' }).count()).toBe(0);
+  await page.getByText('The login was rejected.').waitFor();
+  expect(await page.getByRole('button', { name: 'local admin' }).count()).toBe(0);
 
   await enterToken(page, secret!);
   await page.getByRole('button', { name: 'Account: grace' }).waitFor();
@@ -50,7 +50,7 @@ it('a token leads to the page that was asked for, is kept nowhere, and lasts unt
 it('single sign-on refuses a forged return, comes back to the page, and ends with the logout', async () => {
   provider.person = { sub: '<b>ada</b>' };
   const page = await open('/login?code=forged&state=forged', { base });
-  await page.getByText('The login was refused.').waitFor();
+  await page.getByText('The login was rejected.').waitFor();
   expect(page.url()).toBe(`${base}/login`);
 
   await page.goto('/jobs');
@@ -76,8 +76,8 @@ it('without a majority, a token still opens the console, which says what is wron
     base: `http://127.0.0.1:${pair.nodes[0]!.config.listen.httpPort}`,
   });
   await enterToken(page, adminToken);
-  await page.getByText('This node reaches no majority.').waitFor();
-  await page.getByText('This is the last state that is known.').waitFor();
+  await page.getByText('This node cannot reach a quorum.').waitFor();
+  await page.getByText('This is the last known state.').waitFor();
   await page.route('**/v1/logout', (route) => route.abort());
   await page.getByRole('button', { name: 'Account' }).click();
   await page.getByRole('menuitem', { name: 'Log out' }).click();
@@ -87,7 +87,7 @@ it('without a majority, a token still opens the console, which says what is wron
 it('the admin of the machine needs no token, and no link leads from the login to another site', async () => {
   const page = await open('/login?next=//evil.test/jobs');
   const { origin } = new URL(page.url());
-  await page.getByRole('button', { name: 'admin of this machine' }).click();
+  await page.getByRole('button', { name: 'local admin' }).click();
   await page.getByRole('heading', { name: 'Overview' }).waitFor();
   expect(page.url()).toBe(`${origin}/`);
 });

@@ -35,7 +35,7 @@ it('there is no curl for a URL that the nodes may not call', async () => {
   await v1('POST /v1/settings', { values: { 'egress.deny': host } });
   const page = await open('/transaction?gid=denied', { base });
   await button(page, 'Show payload and curl').click();
-  await shows(page.getByRole('main'), 'There is no line for curl');
+  await shows(page.getByRole('main'), 'No curl command is shown');
   expect(await button(page, 'Copy curl').count()).toBe(0);
 });
 

@@ -20,22 +20,22 @@ async function startAlone(flags: Readonly<Record<string, string>> = {}) {
   return { cluster, node, base, service, jam };
 }
 
-it('the cluster is not called well while backups fail or a web hook loses events', async () => {
+it('the cluster is not shown as healthy while backups fail or a webhook drops events', async () => {
   const { node, base, service, jam } = await startAlone({
     'backup.destination': '/dev/null/backups',
   });
   await node.v1('POST /v1/webhooks', { name: 'small', url: service.url, eventsMax: 1 });
   await jam(3);
   const page = await open('/', { base });
-  await page.getByText('Scheduled backups fail.').waitFor();
-  await page.getByText('It was full, and has lost 2 events.').waitFor();
-  await page.getByText('The cluster works, but needs attention.').waitFor();
+  await page.getByText('Scheduled backups are failing.').waitFor();
+  await page.getByText('It was full, and has dropped 2 events.').waitFor();
+  await page.getByText('The cluster is available, but needs attention.').waitFor();
 });
 
 it('an incident appears by itself with its cause, and is ended by keyboard', async () => {
   const { node, base, service, jam } = await startAlone();
   const page = await open('/', { base });
-  await page.getByText('The cluster is well. Nothing is stuck.').waitFor();
+  await page.getByText('The cluster is healthy. Nothing is stuck.').waitFor();
 
   const [gid] = await jam(3);
   await page.getByText('3 transactions are stuck.').waitFor();
@@ -54,9 +54,9 @@ it('an incident appears by itself with its cause, and is ended by keyboard', asy
 
   service.heal();
   await node.v1('POST /v1/transactions/{gid}/retry', { gid: gid!, reason: `${MARKUP}\u202e` });
-  const deeds = page.getByRole('region', { name: 'Last actions' });
-  await deeds.getByText(`${MARKUP}‹U+202E›`).waitFor();
-  await deeds.getByRole('link', { name: gid! }).waitFor();
+  const actions = page.getByRole('region', { name: 'Recent operator actions' });
+  await actions.getByText(`${MARKUP}‹U+202E›`).waitFor();
+  await actions.getByRole('link', { name: gid! }).waitFor();
 
   await page.getByRole('button', { name: 'Show as table' }).press('Enter');
   await page.getByRole('columnheader', { name: 'Succeeded' }).waitFor();
@@ -102,8 +102,8 @@ it('a viewer learns why a button is disabled, and a page outlives its node', asy
     );
   await expect.poll(loaded).toEqual(expect.arrayContaining(scripts));
   await node.node.stop();
-  await page.getByText('This node does not answer.').waitFor();
-  await page.locator('main[data-old]').getByText('This is the last state that is known.').waitFor();
+  await page.getByText('This node is not responding.').waitFor();
+  await page.locator('main[data-old]').getByText('This is the last known state.').waitFor();
 
   await page.getByRole('link', { name: 'Topics' }).click();
   await page.getByRole('heading', { name: 'Topics', level: 1 }).waitFor();
@@ -141,7 +141,7 @@ it.each(Object.entries(DOUBTS))(
     await page.getByRole('button', { name: 'Pause' }).click();
     const dialog = page.getByRole('dialog');
     await dialog.getByRole('button', { name: 'Pause', exact: true }).click();
-    await dialog.getByRole('alert').getByText('It is not known whether this was done.').waitFor();
+    await dialog.getByRole('alert').getByText('The outcome is unknown.').waitFor();
     await page.getByText('An operator has paused this target.').waitFor();
     await dialog.getByLabel('Reason').press('Enter');
     await dialog.getByRole('button', { name: 'Close' }).click();

@@ -30,7 +30,7 @@ describe('the pages of targets and alerts', () => {
     await shows(page.getByRole('row').filter({ has: link }), MARKUP);
     await link.click();
     await shows(page.getByRole('region', { name: 'Open alerts' }), 'HTTP 503');
-    await shows(page.getByRole('region', { name: 'May nodes call it?' }), 'Allowed');
+    await shows(page.getByRole('region', { name: 'Egress check' }), 'Allowed');
     await shows(page.getByRole('table', { name: 'Addresses' }), new URL(target).host);
 
     const tabTo = (place: typeof main) =>
@@ -45,7 +45,7 @@ describe('the pages of targets and alerts', () => {
         .toBe(true);
     await tabTo(button(main, 'Pause'));
     await page.keyboard.press('Enter');
-    await shows(dialog, 'Timeouts go on');
+    await shows(dialog, 'Timeouts keep running');
     await tabTo(dialog.getByLabel('Reason'));
     await page.keyboard.insertText(HOSTILE);
     await page.keyboard.press('Enter');
@@ -56,7 +56,7 @@ describe('the pages of targets and alerts', () => {
 
     await button(main, 'Limits').click();
     await dialog.getByLabel('Calls per second').fill('2oo');
-    await shows(dialog, 'Give a number');
+    await shows(dialog, 'Enter a number');
     await dialog.getByLabel('Calls per second').fill('200');
     await shows(dialog, /Before No limit\s+After 200/);
     await stage.v1('POST /v1/targets/{target}/limits', { target, concurrency: 7 });

@@ -67,7 +67,7 @@ describe('the list of transactions', () => {
     for (const gid of ['keys-1', 'keys-2']) await seed.saga(gid, urls);
     await untilStuck(2);
     const page = await open('/transactions?stuck=true');
-    await page.getByLabel('Search by the beginning of a gid').pressSequentially('keys-');
+    await page.getByLabel('Search by gid prefix').pressSequentially('keys-');
     await page.locator('.txn-results[aria-busy=false]').waitFor();
     await expect.poll(() => gidsOn(page)).toEqual(['keys-2', 'keys-1']);
     expect(page.url()).toContain('?stuck=true&gidPrefix=keys-');
@@ -110,7 +110,7 @@ describe('the list of transactions', () => {
         return gidsOn(page);
       })
       .toContain('scroll-99');
-    await sees(page, '230 in all');
+    await sees(page, '230 in total');
     expect((await gidsOn(page)).length).toBeLessThan(50);
   });
 
@@ -124,7 +124,7 @@ describe('the list of transactions', () => {
     );
     await sees(page, `taget=${MARKUP}`);
     expect(await button(page, 'Force-stop all').isDisabled()).toBe(true);
-    await page.getByRole('link', { name: 'Go on without it' }).click();
+    await page.getByRole('link', { name: 'Continue without it' }).click();
     await button(page, 'Force-stop all').click();
     await sees(page, '1 transaction matches');
 
@@ -140,7 +140,7 @@ describe('the list of transactions', () => {
     await sees(page, '2 transactions match, and');
     expect((await detailOf('bound-1')).status).toBe('submitted');
     await agree(page, 'Start the job', 'force-stop');
-    await sees(page, 'The job has ended.');
+    await sees(page, 'The job has finished.');
     const ends = await Promise.all(['bound-1', 'bound-late', 'bound-new'].map(detailOf));
     expect(ends.map(({ status }) => status)).toEqual(['failed', 'failed', 'submitted']);
   });
@@ -236,7 +236,7 @@ describe('a group that is stuck', () => {
     await sees(page.getByRole('dialog'), gid);
     expect(await page.getByText(/^assent txn/).textContent()).toContain('--error http_503');
     await agree(page, 'Start the job', 'abort');
-    await sees(page, 'The job has ended.');
+    await sees(page, 'The job has finished.');
     await sees(page.getByRole('table'), gid);
     await page.getByRole('link', { name: 'Open the job' }).click();
     await sees(page, `reason ${MARKUP}`);

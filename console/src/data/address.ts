@@ -1,4 +1,4 @@
-// Queries, in the addresses of pages and in requests alike.
+// Query strings, for page URLs and requests.
 
 import { useMemo } from 'react';
 import { navigate, useSearch } from 'wouter/use-browser-location';
@@ -20,7 +20,7 @@ function setParams(patch: Query, options: { readonly replace?: boolean } = {}): 
 }
 
 export function useParams() {
-  // The hook at the door of wouter decodes the query once more, which would change a gid with a percent sign.
+  // wouter's default hook decodes the query again, which would corrupt a gid with a percent sign.
   const search = useSearch();
   return [useMemo(() => new URLSearchParams(search), [search]), setParams] as const;
 }

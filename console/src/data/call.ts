@@ -1,11 +1,11 @@
-// One request to /v1. It is never repeated here.
+// One request to /v1, without retries.
 
 import type { AnswerOf, EndpointName, InputOf } from '../../../src/contract/index.ts';
 import { createStore } from '../store.ts';
 import { href, type Query } from './address.ts';
 import { now, setClock } from './clock.ts';
 
-/** A node answers this from memory, so its silence means that the node is gone or frozen. */
+/** A node serves this from memory, so a timeout means that the node is down or frozen. */
 const PROBE = 'GET /v1/node';
 const PROBE_TIMEOUT_MS = 6_000;
 const READ_TIMEOUT_MS = 20_000;
@@ -16,9 +16,9 @@ const UNCERTAIN = ['NO_ANSWER', 'OUTCOME_UNKNOWN', 'CHANGE_UNFINISHED', 'INTERNA
 
 export class ApiError extends Error {
   readonly code: string;
-  /** It is 0 if no answer came from a node. */
+  /** 0 if no node responded. */
   readonly status: number;
-  /** A change was sent, and may or may not have been made. */
+  /** A change was sent, and its outcome is unknown. */
   readonly isOutcomeUnknown: boolean;
 
   constructor(code: string, status: number, message: string, isChange = false) {
@@ -29,7 +29,7 @@ export class ApiError extends Error {
   }
 }
 
-/** While the node does not answer, this is when it last did. */
+/** While the node is unreachable, the time of its last response. */
 export const lostSinceMs = createStore<number | null>(null);
 /** Who is logged in. Null means nobody, and undefined that it is not known yet. */
 export const identity = createStore<AnswerOf<'GET /v1/whoami'> | null | undefined>(undefined);
@@ -119,7 +119,7 @@ export async function call<N extends EndpointName>(
   answeredMs = now();
   if (name === PROBE) lostSinceMs.set(null);
   if (response.ok) return body as AnswerOf<N>;
-  // A late refusal of the login before, or a mistyped token, does not end the present login.
+  // A late 401 for the previous login, or a mistyped token, does not end the current login.
   if (response.status === 401 && asker === identity.get() && !name.includes('/login'))
     identity.set(null);
   throw new ApiError(body.code ?? '', response.status, body.message ?? '', isChange);

@@ -1,4 +1,4 @@
-// The clock of the cluster. That of the browser can be wrong by hours, so it only measures the time since an answer.
+// Cluster time. The browser's clock can be off by hours, so it only measures elapsed time.
 
 import { createStore, useStore } from '../store.ts';
 
@@ -12,7 +12,7 @@ export function now(): number {
 }
 
 export function setClock(nowMs: number): void {
-  // Following the delay of each answer would make countdowns stumble.
+  // Tracking the latency of each response would make countdowns jitter.
   if (Math.abs(nowMs - now()) < TICK_MS) return;
   offsetMs = nowMs - Date.now();
   shown.set(nowMs);

@@ -1,4 +1,4 @@
-// The stream of events. It only makes the pages faster: without it, they are still read every few seconds.
+// The event stream. It only lowers latency: without it, pages poll every few seconds.
 
 import { createStore, useStore } from '../store.ts';
 import { href } from './address.ts';
@@ -22,7 +22,8 @@ class EventStream {
 
   tick(): void {
     if (document.hidden) {
-      // A browser has six connections to a node for all of its tabs. Afterwards, reading anew is cheaper than catching up.
+      // A browser has six connections per node for all its tabs. Later, refetching is cheaper than
+      // catching up.
       this.close();
       this.#index = undefined;
       return;
@@ -33,7 +34,7 @@ class EventStream {
     else this.#fail();
   }
 
-  /** The node answers again, so there is no reason to wait. */
+  /** The node is responding again, so skip the backoff. */
   hurry(): void {
     if (this.#source === undefined) this.#dueMs = 0;
   }
@@ -61,7 +62,8 @@ class EventStream {
     this.#failures = 0;
     this.#dueMs = performance.now() + SILENCE_MAX_MS;
     streamState.set('live');
-    // A stream begins with a `cluster` event, which marks every read. So nothing is missed while there is none.
+    // A stream starts with a `cluster` event, which invalidates every query, so a gap loses
+    // nothing.
     markReads(event);
   }
 

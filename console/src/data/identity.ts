@@ -1,4 +1,4 @@
-// Who is logged in, and what they may do. The node decides; this only explains it beforehand.
+// The current user and their permissions. The node enforces them; this only explains them.
 
 import { createContext, useContext } from 'react';
 import type { AnswerOf } from '../../../src/contract/index.ts';
@@ -34,7 +34,7 @@ export function useIdentity(): Identity {
   return identity;
 }
 
-/** Says why the user may not do what needs this permission. Undefined means that they may. */
+/** Why the user lacks this permission, or undefined if they have it. */
 export function useDenial(permission: Permission | undefined): string | undefined {
   const identity = useContext(IdentityContext);
   const words = useWords();

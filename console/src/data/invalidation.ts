@@ -1,4 +1,4 @@
-// Which reads an event makes old, and when they are made again.
+// Which queries an event invalidates, and when they are refetched.
 
 import type { QueryKey } from '@tanstack/react-query';
 import type { AnswerOf } from '../../../src/contract/index.ts';

@@ -1,7 +1,8 @@
-// Turns any number of changes into few reads.
+// Coalesces invalidations into few refetches.
 //
-// A change only marks a read. A marked read is made again when it has rested, and one that is under way is never
-// cancelled. So a slow read always ends, and keeps the node busy for a quarter of the time at most.
+// A change only marks a query as stale. It is refetched after a cooldown, and an in-flight request
+// is never cancelled. So a slow query always completes, and uses at most a quarter of the node's
+// time.
 
 const REST_MIN_MS = 1_000;
 const REST_PER_WORK = 3;

@@ -1,4 +1,4 @@
-// Reading from /v1, and reading again when something has changed.
+// Queries to /v1, refetched when their data changes.
 
 import {
   keepPreviousData,
@@ -12,7 +12,7 @@ import { ApiError, call, identity, lostSinceMs } from './call.ts';
 const RETRIES = 4;
 const POLL_MS = 5_000;
 
-/** Whether asking again can help, as it does during an election. */
+/** Whether a retry can help, as during an election. */
 export function isPassing(error: unknown): boolean {
   return error instanceof ApiError && [0, 429, 503, 504].includes(error.status);
 }
@@ -22,7 +22,7 @@ export const queryClient = new QueryClient({
     queries: {
       retry: (failures, error) => failures < RETRIES && isPassing(error),
       retryDelay: (failures) => 250 * 2 ** failures,
-      // A page that is opened again must not begin with what was true when it was left.
+      // A page that is reopened must not start with stale data.
       gcTime: 0,
       // A browser without the internet calls itself offline, and may still reach the node.
       networkMode: 'always',
@@ -34,11 +34,11 @@ export const queryClient = new QueryClient({
 
 interface ReadOptions {
   readonly enabled?: boolean;
-  /** False reads it once. That is for reads which go into the audit log. */
+  /** False fetches it only once, for reads that are audited. */
   readonly live?: boolean;
-  /** How often it is read although no event tells of a change. */
+  /** The polling interval, in the absence of events. */
   readonly everyMs?: number;
-  /** Shows the answer to the input before until the new one has come. */
+  /** Keeps the previous input's data until the new response arrives. */
   readonly keepPrevious?: boolean;
 }
 
@@ -59,12 +59,12 @@ export function useRead<N extends Extract<EndpointName, `GET ${string}`>>(
   return read as UseQueryResult<AnswerOf<N>>;
 }
 
-/** Asking again would get the same answer, and a denial would fill the audit log. */
+/** A retry would get the same response, and denials would fill the audit log. */
 export function isRefusal(error: unknown): boolean {
   return error instanceof ApiError && [400, 401, 403].includes(error.status);
 }
 
-/** Reads all that is shown again, now. */
+/** Refetches everything that is shown. */
 export function refresh(): void {
   void queryClient.invalidateQueries({
     predicate: (query) => query.meta?.['live'] === true && !isRefusal(query.state.error),

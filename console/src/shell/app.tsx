@@ -1,4 +1,4 @@
-// Finds out who is there, and shows either the login or the console.
+// Fetches the user's identity, and shows either the login or the console.
 
 import { QueryClientProvider, replaceEqualDeep, useQuery } from '@tanstack/react-query';
 import { useEffect } from 'react';
@@ -18,7 +18,7 @@ import { Shell } from './shell.tsx';
 
 function LoggedIn() {
   const who = useStore(identity);
-  // It is read again and again, because a login in another tab changes the cookie of this one too.
+  // Polled, because a login in another tab also changes this tab's cookie.
   const whoami = useQuery({
     queryKey: ['identity'],
     queryFn: async ({ signal }) => {

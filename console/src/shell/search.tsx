@@ -7,7 +7,7 @@ import { ApiError, call, href } from '../data/index.ts';
 import { useShortcut } from '../ui/index.ts';
 import { useWords } from './words.ts';
 
-/** A whole gid leads to its transaction, and anything else to those that begin so. */
+/** An exact gid opens its transaction. Anything else is a prefix search. */
 async function addressOf(gid: string): Promise<string> {
   const isUnknown = await call('GET /v1/transactions/{gid}/explanation', { gid }).then(
     () => false,

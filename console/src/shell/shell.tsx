@@ -1,4 +1,4 @@
-// What is around every page.
+// The layout around every page.
 
 import { Activity, Menu, RefreshCw, TriangleAlert, Unplug } from 'lucide-react';
 import { useEffect, useState } from 'react';

@@ -32,9 +32,9 @@ interface ActionProps<N extends EndpointName> {
   readonly input: Omit<InputOf<N>, 'reason' | 'dryRun'> | undefined;
   readonly confirmLabel: string;
   readonly command: (reason: string) => string;
-  /** Shows the answer of a dry run. Without it, none is made. */
+  /** Renders the dry run's response. Without it, no dry run is made. */
   readonly preview?: (answer: AnswerOf<N>) => ReactNode;
-  /** Fields by which the node refuses to do more than the preview has shown. */
+  /** Fields that bind the request to its preview. */
   readonly pin?: (answer: AnswerOf<N>) => Partial<InputOf<N>>;
   /** Says why it makes no sense to go on after this preview. */
   readonly blocked?: (answer: AnswerOf<N>) => string | undefined;
@@ -67,7 +67,7 @@ function useDryRun<N extends EndpointName>(
   });
 }
 
-/** A name that cannot be typed, or only with pains, is replaced by a word. */
+/** A name that is hard or impossible to type is replaced by a word. */
 function typable(text: string | undefined): string | undefined {
   if (text === undefined) return undefined;
   return visible(text) === text &&
@@ -251,10 +251,10 @@ function ActionForm<N extends EndpointName>(
 export function ActionDialog<N extends EndpointName>(props: ActionProps<N>) {
   const words = useWords();
   const [done, setDone] = useState<{ answer: AnswerOf<N> }>();
-  // State would come too late to stop the second of two quick presses.
+  // A state update would be too late to stop a double click.
   const isSending = useRef(false);
   const close = (): void => {
-    // Nobody would learn what has become of the change.
+    // The result of the change would be lost.
     if (done !== undefined || !isSending.current) props.onClose();
   };
   const finish = (answer: AnswerOf<N>): void => {

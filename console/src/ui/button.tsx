@@ -10,7 +10,7 @@ interface Look {
   readonly variant?: 'primary' | 'danger' | 'quiet';
   readonly icon?: LucideIcon;
   readonly small?: boolean;
-  /** Its name for those who cannot see it. A button with only an icon needs one. */
+  /** The accessible name. An icon-only button needs one. */
   readonly label?: string;
   readonly children?: ReactNode;
 }

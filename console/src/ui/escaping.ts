@@ -1,6 +1,6 @@
-// Text that others have written, made safe for the eye and for a shell.
+// Escapes untrusted text for display and for shells.
 
-/** Characters that have no shape, or that change the order of those around them. */
+/** Invisible and bidirectional formatting characters. */
 const UNSEEN = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu;
 
 export function visible(text: string, keepsLines = false): string {

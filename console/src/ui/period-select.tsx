@@ -1,4 +1,4 @@
-// A choice among lengths of time, which are written as the command takes them.
+// A choice of durations, in the CLI's syntax.
 
 import { useLanguage } from '../words/index.ts';
 import { Select } from './fields.tsx';

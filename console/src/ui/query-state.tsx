@@ -59,7 +59,7 @@ type Read<Data> = Pick<
   readonly refetch: () => Promise<unknown>;
 };
 
-/** Shows the data of a read, or why there is none. Data that could not be read again stays, and is marked as old. */
+/** Shows a query's data, or why there is none. After a failed refetch, the data stays and is marked as stale. */
 export function QueryState<Data>({
   query,
   children,

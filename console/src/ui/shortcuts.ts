@@ -10,7 +10,7 @@ interface Shortcut {
 }
 
 export const shortcuts = createStore<readonly Shortcut[]>([]);
-/** Those who dictate to their computer must be able to turn single keys off. */
+/** Speech input users must be able to turn off single-key shortcuts. */
 export const shortcutSwitch = preference('shortcuts', ['on', 'off'], 'on');
 
 let prefix = '';

@@ -6,7 +6,7 @@ import { useWords } from './words.ts';
 
 const NOTHING = <span className="muted">–</span>;
 
-/** Text that a client, a service or another operator has written. */
+/** Untrusted text from a client, a service or another operator. */
 export function Foreign({
   text,
   mono,
@@ -33,7 +33,7 @@ export function Foreign({
   );
 }
 
-/** A sentence of a node. It is English, and can quote foreign text. */
+/** A message from a node. It is in English, and may quote untrusted text. */
 export function ServerText({ text }: { text: string }) {
   return (
     <span className="foreign" lang="en">

@@ -1,4 +1,4 @@
-// Numbers, lengths of time and moments, as people read them.
+// Formats numbers, durations and timestamps.
 
 import { preference, useStore } from '../store.ts';
 import { type Language, useLanguage } from './language.ts';
@@ -33,7 +33,7 @@ function bytes(count: number): string {
 function formats(language: Language, isUtc: boolean) {
   const stamp = (ms: number): string => {
     const date = new Date(isUtc ? ms : ms - new Date(ms).getTimezoneOffset() * 60_000);
-    // A client can ask for a delivery beyond the last date that there is.
+    // A client can request a delivery time outside the range of Date.
     return Number.isNaN(date.getTime()) ? '∞' : date.toISOString().slice(0, -5).replace('T', ' ');
   };
   return {

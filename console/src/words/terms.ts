@@ -1,4 +1,4 @@
-// The words of the API, for people. A word that only a newer node knows is shown as it is.
+// Labels for the API's enum values. A value that only a newer node knows is shown as it is.
 
 import { defineWords } from './language.ts';
 
@@ -23,7 +23,7 @@ const STATUSES: Pairs = {
   healthy: ['Healthy', '健康'],
   idle: ['Idle', '空闲'],
   unknown: ['Unknown', '未知'],
-  well: ['Well', '正常'],
+  well: ['Healthy', '正常'],
   unavailable: ['Unavailable', '不可用'],
   behind: ['Behind', '落后'],
   recovering: ['Recovering', '恢复中'],
@@ -36,15 +36,15 @@ const STATUSES: Pairs = {
   done: ['Done', '已完成'],
   stopped: ['Stopped', '已停止'],
   open: ['Open', '告警中'],
-  ended: ['Ended', '已结束'],
+  ended: ['Resolved', '已结束'],
   pending: ['Pending', '待发送'],
   delivered: ['Delivered', '已送达'],
-  noWebHook: ['No web hook', '未配置 Webhook'],
+  noWebHook: ['No webhook', '未配置 Webhook'],
   success: ['Success', '成功'],
   failure: ['Failure', '失败'],
   ongoing: ['Ongoing', '处理中'],
   denied: ['Denied', '已拒绝'],
-  begun: ['Begun', '已开始'],
+  begun: ['Started', '已开始'],
   passed: ['Passed', '已通过'],
   audited: ['Audited', '仅记录'],
 };
@@ -54,11 +54,11 @@ const ERROR_KINDS: Pairs = {
   connect_timeout: ['Connect timeout', '连接超时'],
   connection_refused: ['Connection refused', '连接被拒绝'],
   connection_lost: ['Connection lost', '连接中断'],
-  dns: ['Name not found', '域名解析失败'],
+  dns: ['DNS lookup failed', '域名解析失败'],
   unreachable: ['Unreachable', '网络不可达'],
   tls: ['TLS failed', 'TLS 握手失败'],
-  egress_denied: ['Call not allowed', '出站规则禁止'],
-  bad_answer: ['Bad answer', '响应无效'],
+  egress_denied: ['Egress denied', '出站规则禁止'],
+  bad_answer: ['Invalid response', '响应无效'],
   invalid_call: ['Invalid call', '调用无效'],
   ongoing: ['Still ongoing', '仍在处理'],
   refused: ['Refused', '服务拒绝执行'],
@@ -69,52 +69,52 @@ const ERROR_KINDS: Pairs = {
 
 const ADVICE: readonly (readonly [english: string, chinese: string, kinds: RegExp])[] = [
   [
-    'No connection can be made. Check that the service runs, and that the nodes can reach it.',
+    'Connections are failing. Check that the service is running, and that the nodes can reach it.',
     '无法建立连接。请确认服务正在运行，且节点能够访问它。',
     /^(connect_timeout|connection_refused|unreachable|dns)$/,
   ],
   [
-    'The service does not finish its answer. Check its load and its log.',
+    'The service does not complete its response. Check its load and its logs.',
     '服务未能完成响应。请检查其负载和日志。',
     /^(timeout|connection_lost)$/,
   ],
   [
-    'Check the certificate of the service, and the authorities that the nodes trust.',
+    'Check the certificate of the service, and the CAs that the nodes trust.',
     '请检查服务的证书，以及节点信任的证书颁发机构。',
     /^tls$/,
   ],
   [
-    'The egress settings forbid this call. Allow the address, or correct the URL.',
+    'The egress policy denies this call. Allow the address, or fix the URL.',
     '出站设置禁止此调用。请放行该地址，或更正 URL。',
     /^egress_denied$/,
   ],
   [
-    'The call is not accepted as it is. Check its URL, its headers and its payload.',
+    'The request is rejected. Check its URL, headers and payload.',
     '该调用不被接受。请检查其 URL、请求头和载荷。',
     /^(invalid_call|http_(3..|40[0-6]|41.|422)|grpc_(unimplemented|invalid_argument))$/,
   ],
   [
-    'The service answers, but not with success. Mend it, and then retry.',
+    'The service responds with an error. Fix it, and then retry.',
     '服务有响应，但未返回成功。请先修复服务，然后重试。',
     /^(http_|grpc_|bad_answer)/,
   ],
   [
-    'The service says that it has not finished yet. It is asked again.',
+    'The service reports that it is still working. The call will be retried.',
     '服务表示尚未处理完毕，稍后会再次询问。',
     /^ongoing$/,
   ],
   [
-    'The service refuses a call that must succeed. Mend it, or resolve the branch by hand.',
+    'The service rejects a call that must succeed. Fix it, or resolve the branch manually.',
     '服务拒绝了必须成功的调用。请修复服务，或手动处理该分支。',
     /^refused$/,
   ],
   [
-    'The calls are held back, or wait for their turn. Look at the target.',
+    'The calls are being held, or are queued. Check the target.',
     '调用被暂缓或正在排队。请查看目标服务。',
     /^not_called$/,
   ],
   [
-    'Nothing more is tried until an operator retries.',
+    'No more attempts are made until an operator retries.',
     '在运维人员重试之前，不会再自动尝试。',
     /^parked$/,
   ],

@@ -1,4 +1,4 @@
-// Who the user is to the cluster, and the tokens.
+// The user's identity and permissions, and the tokens.
 
 import { Check, KeyRound, Lock, Plus, X } from 'lucide-react';
 import { type ReactNode, useState } from 'react';

@@ -1,4 +1,4 @@
-// Alerts, each with the way to the transactions behind it.
+// Alerts, each with a link to its transactions.
 
 import { BellOff, Check, Send, X } from 'lucide-react';
 import { type AnswerOf, href } from '../../data/index.ts';

@@ -1,4 +1,4 @@
-// The open alerts, and those that have ended.
+// Open and resolved alerts.
 
 import { Settings2 } from 'lucide-react';
 import { href, useParams, useRead } from '../../data/index.ts';

@@ -1,4 +1,4 @@
-// The audit log. Records never change, so a page stands still, and a button tells of newer ones.
+// The audit log. Records are immutable, so a page is static, and a button announces newer ones.
 
 import { useQuery } from '@tanstack/react-query';
 import { ArrowUp, Lock, ScrollText, X } from 'lucide-react';
@@ -36,7 +36,7 @@ const FILTERS = ['actor', 'action', 'subject'] as const;
 const PAGE_LENGTH = 50;
 const REQUESTS_MAX = 25;
 
-/** A node looks at only so many records for one request. So a rare match takes several. */
+/** A node scans a bounded number of records per request, so a rare match takes several. */
 async function readPage(filter: InputOf<'GET /v1/audit'>, signal: AbortSignal) {
   const records: AuditRecord[] = [];
   let { from } = filter;
@@ -193,7 +193,7 @@ function RecordTable({ records, hasMore, onOpen }: TableProps) {
         },
         {
           header: words.action,
-          cell: (record) => <Deed {...record} />,
+          cell: (record) => <RecordSummary {...record} />,
         },
         {
           header: words.subject,
@@ -206,7 +206,7 @@ function RecordTable({ records, hasMore, onOpen }: TableProps) {
   );
 }
 
-function Deed({ action, outcome, subject, actor, timeMs }: AuditRecord) {
+function RecordSummary({ action, outcome, subject, actor, timeMs }: AuditRecord) {
   return (
     <>
       <span className="mono nowrap">{visible(action)}</span>{' '}

@@ -1,4 +1,4 @@
-// One record of the audit log, with how things were before and after.
+// One audit record, with its values before and after.
 
 import { type AnswerOf, href } from '../../data/index.ts';
 import {

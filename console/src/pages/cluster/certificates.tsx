@@ -1,4 +1,4 @@
-// The certificates and authorities of the node that serves the page.
+// The certificates and CAs of the node that serves the page.
 
 import { Check, RotateCw, ShieldOff, TriangleAlert, X } from 'lucide-react';
 import { useState } from 'react';
@@ -139,7 +139,7 @@ function CertificateTable({ uses }: Uses) {
 function Validity({ notBeforeMs, notAfterMs }: Certificate) {
   const words = useWords();
   const nowMs = useNow();
-  // A certificate that lives for a day is renewed within hours of its end, and that is no cause for a warning.
+  // A short-lived certificate is renewed within hours of its expiry, which needs no warning.
   const whileValid =
     notAfterMs - nowMs < Math.min(SOON_MS, (notAfterMs - notBeforeMs) / 5) ? 'warn' : 'good';
   const tone = nowMs < notBeforeMs || nowMs > notAfterMs ? 'bad' : whileValid;

@@ -1,6 +1,7 @@
 // The dialogs that change the members, the leader and the cluster version.
 //
-// These endpoints have no dry run. So a preview is worked out from the list of members, and the leader has the last word.
+// These endpoints have no dry run, so the preview is computed from the member list. The leader
+// decides.
 
 import { useState } from 'react';
 import type { AnswerOf } from '../../data/index.ts';
@@ -31,7 +32,7 @@ export const works = ({ state }: Pick<Member, 'state'>) => state === 'well' || s
 export const votersOf = ({ members }: Cluster) => members.filter(({ role }) => role === 'voter');
 export const majorityOf = (count: number) => Math.floor(count / 2) + 1;
 
-/** A node gets its vote only when it has caught up, so it counts as one that works. */
+/** A node is promoted only once it has caught up, so it counts as available. */
 function toleranceAfter(
   cluster: Cluster,
   leavingId: number | undefined,

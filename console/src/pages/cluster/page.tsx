@@ -1,4 +1,4 @@
-// The cluster. Except for the quarantine, all that it reads is also answered without a majority.
+// The Cluster page. All its queries except the quarantine work without a quorum.
 
 import { Plus } from 'lucide-react';
 import { useState } from 'react';

@@ -1,4 +1,5 @@
-// The quarantine after a restore: what its end would do to each transaction, and the ways to settle them.
+// The quarantine after a restore: what a release would do to each transaction, and how to reconcile
+// them.
 
 import { useQuery } from '@tanstack/react-query';
 import { Pause, Play, Undo2 } from 'lucide-react';

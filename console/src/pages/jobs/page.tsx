@@ -1,4 +1,4 @@
-// The page Jobs: the repairs of many transactions, running and past.
+// The Jobs page: running and past bulk repairs.
 
 import { ArrowUp, ListChecks } from 'lucide-react';
 import { useState } from 'react';

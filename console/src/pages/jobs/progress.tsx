@@ -1,4 +1,4 @@
-// How far a job has come, and what it could not change.
+// A job's progress and failures.
 
 import { useState } from 'react';
 import { type AnswerOf, useRead } from '../../data/index.ts';

@@ -1,7 +1,7 @@
 // The dialog that starts a job, and then follows it.
 //
-// A job is bound to its preview as by the command (src/cli/commands/repairs.ts). It has one id however often it is sent. What cannot
-// be taken back is done to none that is newer than the preview, and only to those that this has counted.
+// As in the CLI (src/cli/commands/repairs.ts), a job is bound to its preview, and its id makes
+// resending idempotent. An irreversible job changes only the transactions that the preview counted.
 
 import { useQuery } from '@tanstack/react-query';
 import { OctagonX, RotateCw, Undo2 } from 'lucide-react';

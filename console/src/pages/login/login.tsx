@@ -39,7 +39,7 @@ async function enterByToken(token: string): Promise<void> {
     enter(await call('POST /v1/login', {}, undefined, token));
   } catch (error) {
     if (!(error instanceof ApiError) || [0, 401, 403, 429].includes(error.status)) throw error;
-    // A cookie needs a majority and a finalized upgrade. The console is needed most when these are missing.
+    // A cookie needs a quorum and a finalized upgrade, but the console is needed most without them.
     enter(await call('GET /v1/whoami', {}, undefined, token), token);
   }
 }

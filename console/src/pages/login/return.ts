@@ -1,10 +1,10 @@
-// The ways back: from the identity provider to the login, and from there to the page that was asked for.
+// Redirects: from the identity provider to the login, and from there to the requested page.
 
 export function isProviderReturn(params: URLSearchParams): boolean {
   return params.has('state') && (params.has('code') || params.has('error'));
 }
 
-/** Anybody can write `next` into a link, so only the plain address of one of our pages is followed. */
+/** Prevents an open redirect: anyone can put `next` in a link, so only our own pages are accepted. */
 export function ownPage(next: string | null): string {
   return next !== null && /^\/(?!login)[a-z]*(\?.*)?$/.test(next) ? next : '/';
 }

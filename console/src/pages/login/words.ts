@@ -3,17 +3,17 @@ import { defineWords } from '../../words/index.ts';
 export const useWords = defineWords(
   {
     title: 'Log in',
-    description: 'Watch and repair your transactions.',
+    description: 'Monitor and repair your transactions.',
     token: 'Token',
-    tokenHint: 'An admin makes one on the page Access, or with "assent token create".',
+    tokenHint: 'An admin can create one on the Access page, or with "assent token create".',
     needsToken: 'Enter a token first.',
     notToken: 'A token has only Latin letters, digits and punctuation.',
     oidc: 'Continue with single sign-on',
-    local: 'Continue as the admin of this machine',
+    local: 'Continue as local admin',
     or: 'or',
-    busy: 'The login is under way.',
-    refused: 'The login was refused.',
-    providerRefused: 'The identity provider has refused the login.',
+    busy: 'Logging in…',
+    refused: 'The login was rejected.',
+    providerRefused: 'The identity provider rejected the login.',
   },
   {
     title: '登录',

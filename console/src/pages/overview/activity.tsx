@@ -1,4 +1,4 @@
-// What has been reported, and what others are doing about it.
+// Open alerts, running jobs and recent operator actions.
 
 import { Bell, ListChecks, Lock, ScrollText } from 'lucide-react';
 import type { ReactNode } from 'react';
@@ -104,7 +104,7 @@ function Jobs() {
   );
 }
 
-function Deeds() {
+function RecentActions() {
   const words = useWords();
   return (
     <QueryState query={useRead('GET /v1/audit', {}, { everyMs: 15_000 })}>
@@ -112,7 +112,7 @@ function Deeds() {
         <Few
           items={records.filter(({ action }) => !ROUTINE.test(action))}
           keyOf={({ seq }) => seq}
-          empty={<Empty icon={ScrollText} title={words.noDeeds} />}
+          empty={<Empty icon={ScrollText} title={words.noRecentActions} />}
         >
           {({ action, subject, outcome, actor, reason, timeMs }) => (
             <>
@@ -163,14 +163,14 @@ export function Activity() {
       </Card>
       <Card
         flush
-        title={words.deeds}
+        title={words.recentActions}
         actions={
           <Link className="small" href="/audit">
-            {words.allDeeds}
+            {words.auditLog}
           </Link>
         }
       >
-        {denial === undefined ? <Deeds /> : <Empty icon={Lock} title={denial} />}
+        {denial === undefined ? <RecentActions /> : <Empty icon={Lock} title={denial} />}
       </Card>
     </div>
   );

@@ -1,4 +1,4 @@
-// The first page. It goes from what needs a person now to what is only good to know.
+// The Overview page, ordered by urgency.
 
 import { type ReactNode, useState } from 'react';
 import { type AnswerOf, href, useConnection, useRead } from '../../data/index.ts';
@@ -146,7 +146,7 @@ export default function OverviewPage() {
   const words = useWords();
   const query = useRead('GET /v1/overview', {}, { everyMs: 2_000 });
   const isOld = useConnection().state === 'lost' || query.isError;
-  // A dialog outlives the cause that it has put right.
+  // A dialog outlives the cause that it has fixed.
   const [dialog, setDialog] = useState<ReactNode>();
   return (
     <Page title={words.title}>

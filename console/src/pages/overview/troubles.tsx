@@ -1,4 +1,4 @@
-// What fails beside the transactions: the archive, the scheduled backups and the web hooks.
+// Failures outside transactions: the archive, scheduled backups and webhooks.
 
 import type { ReactNode } from 'react';
 import { type AnswerOf, useDenial, useRead } from '../../data/index.ts';
@@ -10,9 +10,9 @@ type Overview = AnswerOf<'GET /v1/overview'>;
 
 /** Below this cluster version none of them runs, and a node may be too old to be asked. */
 const PLATFORM_VERSION = 4;
-/** The alert rules allow as much. */
+/** The same grace period as in the alert rules. */
 const OVERDUE_MS_MAX = 3_600_000;
-/** Nobody can reset the count of lost events, so the notice has to end by itself. */
+/** The count of dropped events cannot be reset, so the notice has to expire. */
 const LOSS_SHOWN_MS = 7 * 86_400_000;
 
 function useSafekeepingNotices(canAsk: boolean): readonly ReactNode[] {

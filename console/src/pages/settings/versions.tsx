@@ -1,4 +1,4 @@
-// The versions of the cluster's settings, and the way back to each.
+// The history of the live settings, with a rollback for each version.
 
 import { Check, Undo2 } from 'lucide-react';
 import { useState } from 'react';

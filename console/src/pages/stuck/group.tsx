@@ -81,7 +81,7 @@ export function GroupCard(props: Props) {
   );
 }
 
-/** What the service has last said to the oldest of them. Its line is there from the start, so that nothing moves when it comes. */
+/** The service's last response to the oldest transaction. Its line is reserved, to avoid a layout shift. */
 function Quote({ group: { target, errorKind, sampleGids } }: { group: Group }) {
   const [gid = ''] = sampleGids;
   const enabled = useDenial('payload:read') === undefined && errorKind !== 'not_called';

@@ -1,4 +1,4 @@
-// The page Stuck: what does not go on, grouped by target and error.
+// The Stuck page: stuck transactions, grouped by target and error.
 
 import { CircleCheck } from 'lucide-react';
 import { useState } from 'react';
@@ -26,7 +26,7 @@ export default function Stuck() {
   );
 }
 
-/** Each quotation costs a request. */
+/** Each quoted response costs a request. */
 const QUOTED_MAX = 8;
 
 const keyOf = ({ target, errorKind }: Group) => `${errorKind} ${target ?? ''}`;

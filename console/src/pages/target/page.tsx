@@ -1,4 +1,4 @@
-// One target: how it is, what holds it back, and what has happened to it.
+// One target: its health, limits and history.
 
 import { Gauge, List, Pause, Play, RotateCw } from 'lucide-react';
 import { useState } from 'react';

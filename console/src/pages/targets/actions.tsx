@@ -107,7 +107,7 @@ export function LimitsDialog({ target, limits, onClose }: Props & { readonly lim
   const textOf = useLimitText();
   const [typed, setTyped] = useState<Partial<Record<keyof Limits, string>>>({});
   const edited = LIMITS.filter((name) => name in typed);
-  // A slip of the finger must not count as an empty field, which takes the limit away.
+  // A typo must not count as an empty field, which removes the limit.
   const wrong = edited.filter((name) => !/^(\d{1,9}(\.\d+)?)?$/.test(typed[name] ?? ''));
   const edits = Object.fromEntries(
     edited.map((name) => [name, typed[name] ? Number(typed[name]) : null]),

@@ -1,4 +1,4 @@
-// How many transactions are stuck on each target. The figures of its last minute miss those whose next try is far away.
+// Stuck transactions per target. Last-minute statistics miss those whose next retry is far away.
 
 import { useRead } from '../../data/index.ts';
 

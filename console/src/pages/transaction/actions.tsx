@@ -81,7 +81,7 @@ function Effect({ answer }: { answer: Repaired }) {
   );
 }
 
-/** The transaction may have moved on since the preview, so what was really done is said again. */
+/** The transaction may have changed since the preview, so the actual effect is shown again. */
 function useCommon(action: Wish['action'], onClose: () => void) {
   const title = useWords().actions[action];
   const effect = (answer: Repaired) => <Effect answer={answer} />;

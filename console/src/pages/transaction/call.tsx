@@ -109,7 +109,7 @@ function Attempts({ row }: { row: Row }) {
   );
 }
 
-/** Each reading is audited, so it is never repeated by itself, and never cached. */
+/** Each read is audited, so it is never refetched automatically, and never cached. */
 function Payload({ gid, row }: { gid: string; row: Row }) {
   const words = useWords();
   const format = useFormat();
@@ -164,7 +164,7 @@ function Revealed({ detail, row }: { detail: Detail; row: Row }) {
   );
 }
 
-/** A client has chosen the URL and the payload. It must not get from an operator the call that the nodes deny it. */
+/** A client chose the URL and payload. It must not trick an operator into a call that the egress policy denies. */
 function Curl({ detail, row }: { detail: Detail; row: Row }) {
   const words = useWords();
   const { origin, pathname } = new URL(row.url);

@@ -1,4 +1,4 @@
-// Shows every part of a filter, so that none is in force unseen.
+// Shows every part of a filter, so that none applies invisibly.
 
 import { X } from 'lucide-react';
 import { Button, Foreign } from '../../ui/index.ts';

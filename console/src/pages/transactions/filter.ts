@@ -1,6 +1,7 @@
-// The filter of the list as it stands in the address. Pure.
+// The list's filter as encoded in the URL. Pure.
 //
-// What cannot be read is reported and never passed over, because a filter with a part missing chooses more transactions.
+// Invalid parts are reported, never ignored: a filter with a part missing matches more
+// transactions.
 
 import type { AnswerOf } from '../../../../src/contract/index.ts';
 
@@ -71,7 +72,7 @@ export function createdUntil(filter: Filter, ms: number): Filter {
   return { ...filter, createdToMs: Math.floor(Math.min(filter.createdToMs ?? ms, ms)) };
 }
 
-/** The same filter as options of the command `assent`. */
+/** The same filter as CLI flags. */
 export function optionsOf(filter: Filter) {
   const moment = (ms: number | undefined) =>
     ms === undefined ? undefined : new Date(ms).toISOString();

@@ -1,4 +1,4 @@
-// The endless list. Only the rows in view are in the document.
+// The virtualized infinite list: only visible rows are in the DOM.
 
 import { useVirtualizer } from '@tanstack/react-virtual';
 import { SearchX } from 'lucide-react';
@@ -13,7 +13,7 @@ import { useWords } from './words.ts';
 /** Of the head and of each row, as in transactions.css. */
 const ROW_PX = 40;
 const ROWS_AHEAD = 70;
-/** A search that finds nothing asks before it goes on, or a forgotten tab would have a node read all that it has. */
+/** An empty search prompts before it continues, or a forgotten tab would make a node scan everything. */
 const EMPTY_MAX = 25;
 
 type Scroller = RefObject<HTMLElement | null>;

@@ -1,4 +1,4 @@
-// The page Transactions: search, filter, and repair all that match.
+// The Transactions page: search, filter and bulk repair.
 
 import { ArrowUp } from 'lucide-react';
 import { useState } from 'react';

@@ -29,7 +29,7 @@ function reader(signal: AbortSignal): Read {
   return (filter, cursor) => call('GET /v1/transactions', { ...inputOf(filter), cursor }, signal);
 }
 
-/** Follows the text once it has stopped changing. */
+/** Debounces the text. */
 export function useSettled(text: string): string {
   const [settled, setSettled] = useState(text);
   useEffect(() => {

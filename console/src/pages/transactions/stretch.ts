@@ -1,4 +1,4 @@
-// The stretch of an endless list that the browser holds.
+// The window of the infinite list that the browser holds.
 //
 // Invariants
 //   1. It has about ROWS_MAX rows at most. Of a page that was dropped at the top, only the cursor is kept.

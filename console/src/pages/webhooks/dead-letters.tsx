@@ -1,4 +1,4 @@
-// The dead letters of one web hook, and the dialog that redelivers or discards them.
+// The dead letters of one webhook, and the dialog that redelivers or discards them.
 
 import { useState } from 'react';
 import { type AnswerOf, useRead } from '../../data/index.ts';

@@ -1,4 +1,4 @@
-// The web hooks, with their backlogs and their dead letters.
+// The webhooks, with their backlogs and their dead letters.
 
 import { Webhook } from 'lucide-react';
 import { useState } from 'react';

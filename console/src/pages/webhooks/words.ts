@@ -2,10 +2,10 @@ import { defineWords } from '../../words/index.ts';
 
 export const useWords = defineWords(
   {
-    title: 'Web hooks',
-    description: 'A web hook gets a signed event whenever the status of a transaction changes.',
-    none: 'No web hooks',
-    noneHint: 'An admin adds one with the command "assent webhook add".',
+    title: 'Webhooks',
+    description: 'A webhook receives a signed event whenever the status of a transaction changes.',
+    none: 'No webhooks',
+    noneHint: 'An admin can add one with "assent webhook add".',
     url: 'URL',
     events: 'Events',
     all: 'All changes',
@@ -16,8 +16,8 @@ export const useWords = defineWords(
     lastFailure: 'Last failure',
     failing:
       'The receiver keeps failing. It gets one request at a time, and the other events wait.',
-    dropped: (count: string) => `Events that are lost because the hook was full: ${count}`,
-    lastDropped: 'Last loss:',
+    dropped: (count: string) => `Events dropped because the queue was full: ${count}`,
+    lastDropped: 'Last drop:',
     transaction: 'Transaction',
     undelivered: 'Dead letters: events that were not delivered',
     event: 'Event',
@@ -30,7 +30,7 @@ export const useWords = defineWords(
       redeliver: 'These events are sent again, with the same ids.',
       discard: 'The receiver will never get these events.',
     },
-    more: 'At most 1,000 are taken at once, and only as many as there is room for. Repeat this, or use the command.',
+    more: 'At most 1,000 are handled at once, and only as many as fit in the queue. Repeat this, or use the CLI.',
     first: 'First page',
     next: 'Next page',
   },
