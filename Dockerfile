@@ -1,4 +1,4 @@
-# The image of a node, with the command `assent` (deploy/container/README.md).
+# The image of a node, with the `assent` CLI (deploy/container/README.md).
 
 # To pin the base, pass its name with a digest that you have verified.
 ARG BASE=docker.io/library/node:24-bookworm-slim
@@ -9,7 +9,7 @@ COPY package.json package-lock.json .npmrc ./
 COPY src/client/package.json src/client/
 RUN npm ci --ignore-scripts
 COPY . .
-# The modes of the files must not depend on the umask of whoever checked them out.
+# File modes must not depend on the umask of the checkout.
 RUN npm run build \
  && npm ci --ignore-scripts --omit=dev --workspaces=false \
  && chmod -R u=rwX,go=rX .
@@ -18,7 +18,7 @@ FROM ${BASE}
 LABEL org.opencontainers.image.title="Assent" \
       org.opencontainers.image.description="A Raft-replicated transaction coordinator" \
       org.opencontainers.image.licenses="Apache-2.0"
-# The program belongs to root, so a node cannot change it.
+# The program is owned by root, so a node cannot modify it.
 COPY --from=build /src/node_modules /opt/assent/node_modules
 COPY --from=build /src/package.json /src/LICENSE /opt/assent/
 COPY --from=build /src/proto /opt/assent/proto
@@ -30,15 +30,15 @@ RUN ln -s /opt/assent/dist/server/assent-node.cjs /usr/local/bin/assent-node \
  && echo 'assent:x:65532:65532::/var/lib/assent:/usr/sbin/nologin' >> /etc/passwd \
  && echo 'assent:x:65532:' >> /etc/group \
  && install -d -o 65532 -g 65532 /var/lib/assent
-# The health check uses the monitoring port, which answers whatever the APIs demand of their clients.
+# The health check uses the monitoring port, which needs neither TLS nor credentials.
 ENV NODE_ENV=production ASSENT_LISTEN__MONITORING_PORT=36792
-# Kubernetes can tell only from a number that this is not root.
+# Kubernetes can verify runAsNonRoot only for a numeric user.
 USER 65532:65532
-# This puts the default of node.dataDir into the volume. A variable would override a file of settings.
+# This puts the default node.dataDir in the volume. A variable would override a configuration file.
 WORKDIR /var/lib/assent
 VOLUME /var/lib/assent
 EXPOSE 36789 36790 36791 36792
 STOPSIGNAL SIGTERM
-# Some platforms restart what is unhealthy, which would not help a node that only lacks a leader.
+# Some platforms restart unhealthy containers, which would not help a node that only lacks a leader.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=6 CMD ["assent-probe", "/livez"]
 ENTRYPOINT ["assent-node"]

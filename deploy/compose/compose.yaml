@@ -9,7 +9,7 @@ x-confined: &confined
 
 x-node: &node
   <<: *confined
-  # node1 builds it. An image of this name in a registry would be a stranger's.
+  # node1 builds it. Never pull it: an image of this name in a registry is not ours.
   image: assent:local
   pull_policy: never
   read_only: true
@@ -18,7 +18,7 @@ x-node: &node
   stop_grace_period: 60s
   ulimits: { nofile: 65536 }
   extra_hosts: ["host.docker.internal:host-gateway"]
-  # Compose restarts nothing for its health, and `up --wait` should wait for a leader.
+  # Compose does not restart unhealthy containers, and `up --wait` should wait for a leader.
   healthcheck:
     test: [CMD, assent-probe, /readyz]
     interval: 2s
@@ -29,9 +29,10 @@ x-node: &node
     ASSENT_LISTEN__HOST: 0.0.0.0
     ASSENT_LISTEN__PEER_HOST: 0.0.0.0
     ASSENT_SECURITY__INSECURE_PEERS: "true"
-    # A web page could otherwise point a name of its own at the published ports, and read transactions.
+    # Prevents DNS rebinding: a web page could otherwise read transactions through the published
+    # ports.
     ASSENT_SECURITY__ALLOWED_HOSTS: node1,node2,node3,host.docker.internal
-    # What comes through a published port is not local to the node, so the console and `assent` need a token.
+    # Requests through a published port are not local, so the console and the CLI need a token.
     ASSENT_SECURITY__ADMIN_TOKEN: ${ASSENT_TOKEN:?make one as README.md shows}
 
 services:

@@ -1,4 +1,4 @@
-# Watches the nodes of compose.yaml, which mounts the rules beside this file.
+# Scrapes the nodes of compose.yaml, which mounts the rules beside this file.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

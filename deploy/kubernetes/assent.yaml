@@ -68,7 +68,7 @@ metadata:
     app.kubernetes.io/instance: "assent"
 spec:
   maxUnavailable: 1
-  # Otherwise a broken pod could keep its machine from being drained.
+  # Otherwise an unhealthy pod could block the drain of its machine.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -88,7 +88,7 @@ metadata:
 data:
   node.yaml: |
     cluster:
-      # Every pod is a seed, so nothing is founded while any pod has data or does not answer.
+      # Every pod is a seed, so there is no bootstrap while any pod has data or is unreachable.
       expect: 3
       seeds: assent-0.assent-peers.assent.svc.cluster.local:36791,assent-1.assent-peers.assent.svc.cluster.local:36791,assent-2.assent-peers.assent.svc.cluster.local:36791
     listen:
@@ -106,7 +106,7 @@ data:
       handOverTimeoutMs: 2000
 ---
 # Source: assent/templates/services.yaml
-# For applications. It has only the pods that are ready.
+# For applications. Includes only ready pods.
 apiVersion: v1
 kind: Service
 metadata:
@@ -126,7 +126,7 @@ spec:
     - { name: grpc, port: 36790, targetPort: grpc }
 ---
 # Source: assent/templates/services.yaml
-# Gives each pod its name. The nodes must find each other before any of them can be ready.
+# Gives each pod a stable DNS name. Nodes must find each other before any can be ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -177,10 +177,10 @@ metadata:
     app.kubernetes.io/instance: "assent"
     app.kubernetes.io/version: "0.9.0"
 spec:
-  # Remove a member from the cluster before you take its pod away.
+  # Remove a member from the cluster before you scale its pod away.
   replicas: 3
   serviceName: assent-peers
-  # No pod is ready without a majority, so none may wait for the one before it.
+  # No pod is ready without a quorum, so pods must start in parallel.
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
@@ -245,10 +245,10 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: ASSENT_LISTEN__ADVERTISED_ADDRESS
               value: $(POD_NAME).assent-peers.assent.svc.cluster.local:36791
-            # The image sets this variable, which would win over the file.
+            # The image sets this variable, which would override the file.
             - name: ASSENT_LISTEN__MONITORING_PORT
               value: "36792"
-            # This is for the command `assent` in `kubectl exec`.
+            # For the CLI in `kubectl exec`.
             - name: ASSENT_ENDPOINTS
               value: http://127.0.0.1:36789
             - name: ASSENT_CLUSTER__SECRET
@@ -259,7 +259,7 @@ spec:
             - { name: http, containerPort: 36789 }
             - { name: monitoring, containerPort: 36792 }
             - { name: peers, containerPort: 36791 }
-          # With /startupz, a node would be killed while it waits for the other pods, or to be admitted.
+          # With /startupz, a node would be killed while it waits to bootstrap or join.
           startupProbe:
             httpGet: { path: /livez, port: monitoring }
             periodSeconds: 2

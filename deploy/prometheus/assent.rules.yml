@@ -1,7 +1,7 @@
 # Alert rules for Assent. Every scraped node needs the label assent_cluster, as in prometheus.yml.
-# `runbook` is a place in Assent's documentation, which also says how to add a rule.
+# `runbook` points to the alert's section in Assent's documentation.
 #
-# A node that is cut off has an old state. So the rules on transactions ask only nodes that know a leader.
+# A partitioned node has stale state, so transaction rules use only nodes that have a leader.
 groups:
   - name: assent-cluster
     rules:
@@ -12,7 +12,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: No node knows a leader, so no transaction goes on."
+          summary: "{{ $labels.assent_cluster }}: No node has a leader, so all transactions are stalled."
           runbook: docs/operations/monitoring.md#assentnoleader
 
       - alert: AssentQuorumLost
@@ -22,7 +22,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: The nodes that answer are too few for a majority."
+          summary: "{{ $labels.assent_cluster }}: Too few nodes are up to form a quorum."
           runbook: docs/operations/monitoring.md#assentquorumlost
 
       - alert: AssentNodeDown
@@ -30,7 +30,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} does not answer."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} is down."
           runbook: docs/operations/monitoring.md#assentnodedown
 
       - alert: AssentNodeNotStarted
@@ -38,14 +38,14 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} runs, but has not opened its data."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} is running, but has not opened its data."
           runbook: docs/operations/monitoring.md#assentnodenotstarted
 
       - alert: AssentNodeRestarting
         expr: changes(process_start_time_seconds{assent_cluster!=""}[30m]) > 3
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} starts again and again."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} is crash-looping."
           runbook: docs/operations/monitoring.md#assentnoderestarting
 
       - alert: AssentNodeWithoutLeader
@@ -55,7 +55,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} does not hear the leader that others have."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} cannot reach the leader."
           runbook: docs/operations/monitoring.md#assentnodewithoutleader
 
       - alert: AssentNoFailureTolerance
@@ -65,7 +65,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: The cluster stops if one more voter fails."
+          summary: "{{ $labels.assent_cluster }}: One more voter failure will stop the cluster."
           runbook: docs/operations/monitoring.md#assentnofailuretolerance
 
       - alert: AssentLeaderFlapping
@@ -75,7 +75,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: There are many elections, although no node was restarted."
+          summary: "{{ $labels.assent_cluster }}: Elections are frequent, although no node restarted."
           runbook: docs/operations/monitoring.md#assentleaderflapping
 
       - alert: AssentFollowerLagging
@@ -91,16 +91,16 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} cannot carry out entries as fast as they come."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} cannot apply entries as fast as they are committed."
           runbook: docs/operations/monitoring.md#assentapplylagging
 
-      # Only the leader compares clocks, and it hands over at once if its own is wrong.
+      # Only the leader compares clocks, and it steps down immediately if its own is wrong.
       - alert: AssentClockSkew
         expr: max by (assent_cluster, peer) (abs(assent_raft_peer_clock_offset_seconds)) > 0.5
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: The clock of node {{ $labels.peer }} differs from that of the leader."
+          summary: "{{ $labels.assent_cluster }}: The clock of node {{ $labels.peer }} differs from the leader's."
           runbook: docs/operations/monitoring.md#assentclockskew
 
       - alert: AssentTimeAdrift
@@ -108,7 +108,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: No majority of the clocks agrees."
+          summary: "{{ $labels.assent_cluster }}: No majority of the clocks agrees with cluster time."
           runbook: docs/operations/monitoring.md#assenttimeadrift
 
       - alert: AssentVersionSkew
@@ -124,7 +124,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: The cluster was restored, and does nothing until it is released."
+          summary: "{{ $labels.assent_cluster }}: The restored cluster is in quarantine until it is released."
           runbook: docs/operations/monitoring.md#assentquarantined
 
   - name: assent-requests
@@ -132,7 +132,7 @@ groups:
       - record: assent_cluster:api_requests:rate5m
         expr: sum by (assent_cluster) (rate(assent_api_requests_total[5m]))
 
-      # Codes count, and not statuses, because dtm's protocol answers a wrong request with 500.
+      # Count error codes, not statuses: dtm's protocol returns 500 for an invalid request.
       - record: assent_cluster:api_errors:rate5m
         expr: |
           sum by (assent_cluster) (rate(assent_api_rejected_total{
@@ -147,7 +147,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: Many requests fail through the fault of the cluster."
+          summary: "{{ $labels.assent_cluster }}: Server errors are burning the error budget fast."
           runbook: docs/operations/monitoring.md#assenterrorbudgetfastburn
 
       - alert: AssentErrorBudgetSlowBurn
@@ -158,7 +158,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: Some requests keep failing through the fault of the cluster."
+          summary: "{{ $labels.assent_cluster }}: Server errors are steadily burning the error budget."
           runbook: docs/operations/monitoring.md#assenterrorbudgetslowburn
 
       - alert: AssentCommitsSlow
@@ -166,16 +166,16 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} waits long for a majority, and so does every client."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has a high commit latency."
           runbook: docs/operations/monitoring.md#assentcommitsslow
 
-      # By default a node checks 30 wrong credentials of one address in a minute. Further ones get RATE_LIMITED.
+      # By default a node checks 30 failed logins per address and minute. The rest get RATE_LIMITED.
       - alert: AssentAccessRefused
         expr: sum by (assent_cluster) (rate(assent_api_rejected_total{code=~"UNAUTHENTICATED|FORBIDDEN"}[5m])) > 0.25
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: Many requests are refused for their credentials."
+          summary: "{{ $labels.assent_cluster }}: Many requests fail authentication or authorization."
           runbook: docs/operations/monitoring.md#assentaccessrefused
 
   - name: assent-transactions
@@ -189,7 +189,7 @@ groups:
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: Transactions do not go on although their turn has come."
+          summary: "{{ $labels.assent_cluster }}: Transactions are due but not progressing."
           runbook: docs/operations/monitoring.md#assenttransactionsoverdue
 
       - alert: AssentTransactionsStuck
@@ -213,7 +213,7 @@ groups:
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: A rollback does not get through, so work is left half done."
+          summary: "{{ $labels.assent_cluster }}: A rollback is stuck, so work is left partially done."
           runbook: docs/operations/monitoring.md#assentrollbackstuck
 
       - alert: AssentTransactionsNotCounted
@@ -223,14 +223,14 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has no recent figures of stuck transactions."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has stale metrics for stuck transactions."
           runbook: docs/operations/monitoring.md#assenttransactionsnotcounted
 
       - alert: AssentTransactionParked
         expr: increase(assent_scheduler_parked_total[30m]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: An error in Assent has stopped the work on a transaction."
+          summary: "{{ $labels.assent_cluster }}: An internal error has suspended a transaction."
           runbook: docs/operations/monitoring.md#assenttransactionparked
 
       - alert: AssentTargetFailing
@@ -240,7 +240,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: Most calls of {{ $labels.target }} end without a result."
+          summary: "{{ $labels.assent_cluster }}: Most calls to {{ $labels.target }} are failing."
           runbook: docs/operations/monitoring.md#assenttargetfailing
 
       - alert: AssentTargetPausedLong
@@ -256,7 +256,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: Look-ups fail, so services are called at old addresses."
+          summary: "{{ $labels.assent_cluster }}: DNS lookups are failing, so services are called at stale addresses."
           runbook: docs/operations/monitoring.md#assentaddressesstale
 
       - alert: AssentWebhookBehind
@@ -264,14 +264,14 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: The web hook {{ $labels.hook }} has events that have waited for a quarter of an hour."
+          summary: "{{ $labels.assent_cluster }}: The webhook {{ $labels.hook }} has events that have been pending for 15 minutes."
           runbook: docs/operations/monitoring.md#assentwebhookbehind
 
       - alert: AssentWebhookFillingUp
         expr: max by (assent_cluster, hook) (assent_webhook_waiting_events / assent_webhook_events_max) > 0.5
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: The web hook {{ $labels.hook }} is half full, and will lose events when it is full."
+          summary: "{{ $labels.assent_cluster }}: The webhook {{ $labels.hook }} is half full, and will drop events when it is full."
           runbook: docs/operations/monitoring.md#assentwebhookfillingup
 
       - alert: AssentWebhookDeadLetters
@@ -279,21 +279,21 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: The web hook {{ $labels.hook }} has dead letters."
+          summary: "{{ $labels.assent_cluster }}: The webhook {{ $labels.hook }} has dead letters."
           runbook: docs/operations/monitoring.md#assentwebhookdeadletters
 
       - alert: AssentWebhookDropsEvents
         expr: max by (assent_cluster, hook) (delta(assent_webhook_dropped_events[30m])) > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: The web hook {{ $labels.hook }} is full, and has lost events."
+          summary: "{{ $labels.assent_cluster }}: The webhook {{ $labels.hook }} is full, and has dropped events."
           runbook: docs/operations/monitoring.md#assentwebhookdropsevents
 
       - alert: AssentEgressDenied
         expr: sum by (assent_cluster) (increase(assent_egress_refusals_total{result="denied"}[30m])) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: The egress policy has refused a URL."
+          summary: "{{ $labels.assent_cluster }}: The egress policy denied a URL."
           runbook: docs/operations/monitoring.md#assentegressdenied
 
   - name: assent-storage
@@ -302,22 +302,22 @@ groups:
         expr: increase(assent_store_differences_total[30m]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: The states of the nodes have differed."
+          summary: "{{ $labels.assent_cluster }}: The replicas have diverged."
           runbook: docs/operations/monitoring.md#assentstatesdiffer
 
       - alert: AssentStatesDifferUndecided
         expr: increase(assent_store_undecided_differences_total[30m]) > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: The states of the nodes differ, and no node rebuilds."
+          summary: "{{ $labels.assent_cluster }}: The replicas have diverged, and no node is rebuilding."
           runbook: docs/operations/monitoring.md#assentstatesdifferundecided
 
-      # A node ends at the first damaged value, before any scrape. So it is the next process that tells of it.
+      # A node exits at the first corrupt value, before any scrape, so the next process reports it.
       - alert: AssentDataDamaged
         expr: assent_store_damaged_at_start == 1 and time() - process_start_time_seconds < 3600
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has found damaged data."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} found corrupt data."
           runbook: docs/operations/monitoring.md#assentdatadamaged
 
       - alert: AssentNodeRecovering
@@ -325,7 +325,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has a damaged log, and does not vote."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has a corrupt log, and cannot vote."
           runbook: docs/operations/monitoring.md#assentnoderecovering
 
       - alert: AssentDestinationFailing
@@ -349,7 +349,7 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: Backups are scheduled, but none was ever made."
+          summary: "{{ $labels.assent_cluster }}: Backups are scheduled, but none has ever completed."
           runbook: docs/operations/monitoring.md#assentbackupmissing
 
       - alert: AssentDiskSlow
@@ -365,7 +365,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: Writes to the disk of {{ $labels.instance }} take seconds, or never end."
+          summary: "{{ $labels.assent_cluster }}: Writes to the disk of {{ $labels.instance }} take seconds, or never complete."
           runbook: docs/operations/monitoring.md#assentdiskhangs
 
       - alert: AssentDiskFillingUp
@@ -381,7 +381,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has no room for new transactions."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has no disk space for new transactions."
           runbook: docs/operations/monitoring.md#assentnospace
 
   - name: assent-process
@@ -391,7 +391,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} is often held up, which can cause elections."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} has frequent event loop stalls, which can cause elections."
           runbook: docs/operations/monitoring.md#assentprocessheldup
 
       - alert: AssentHeapNearLimit
@@ -399,7 +399,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} is about to run out of memory."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} is about to run out of heap."
           runbook: docs/operations/monitoring.md#assentheapnearlimit
 
       - alert: AssentOpenFilesNearLimit
@@ -407,7 +407,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} can soon open no more files or connections."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} is running out of file descriptors."
           runbook: docs/operations/monitoring.md#assentopenfilesnearlimit
 
       - alert: AssentEtcdFailing
@@ -415,7 +415,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: Requests of {{ $labels.instance }} to etcd keep failing."
+          summary: "{{ $labels.assent_cluster }}: Requests from {{ $labels.instance }} to etcd keep failing."
           runbook: docs/operations/monitoring.md#assentetcdfailing
 
       - alert: AssentCertificateExpiring
@@ -439,5 +439,5 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} cannot use its new certificate files."
+          summary: "{{ $labels.assent_cluster }}: {{ $labels.instance }} cannot load its new certificate files."
           runbook: docs/operations/monitoring.md#assentcertificateunusable

@@ -1,4 +1,4 @@
-# A Prometheus that watches Assent (docs/operations/monitoring.md).
+# A Prometheus configuration for Assent (docs/operations/monitoring.md).
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -13,6 +13,6 @@ scrape_configs:
     #   tls_config: { ca_file: /etc/prometheus/assent-authority.pem }
     #   authorization: { credentials_file: /etc/prometheus/assent-token }
     static_configs:
-      # One entry for each cluster. Name every node, and never a load balancer.
+      # One entry per cluster. List every node, never a load balancer.
       - targets: ["10.0.0.1:36792", "10.0.0.2:36792", "10.0.0.3:36792"]
         labels: { assent_cluster: production }

@@ -2,7 +2,8 @@
 node:
   dataDir: /var/lib/assent/data
 cluster:
-  # Name your machines here. Once the cluster runs, replace both lines by `join: true` (docs/deployment.md).
+  # List your machines here. Once the cluster runs, replace both lines with `join: true`
+  # (docs/deployment.md).
   expect: 3
   seeds: assent-1.example:36791,assent-2.example:36791,assent-3.example:36791
   # Put the output of `openssl rand -hex 32` here. Without it or peerTls, no machine can join later.
@@ -15,6 +16,6 @@ listen:
   # Health checks and metrics, without credentials.
   monitoringPort: 36792
 security:
-  # The node does not start until you choose: set up peerTls (docs/operations/certificates.md), or confirm with `true`
-  # that the network between the nodes is trusted.
+  # The node does not start until you either set up peerTls (docs/operations/certificates.md), or
+  # confirm with `true` that the network between the nodes is trusted.
   insecurePeers: false

@@ -5,5 +5,5 @@ type: application
 # `npm run manifests` takes both versions from package.json.
 version: 0.9.0
 appVersion: 0.9.0
-# Older ones have no preStop hook that sleeps.
+# Older versions lack the preStop sleep action.
 kubeVersion: ">=1.30.0-0"

@@ -6,21 +6,21 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: [] # [{ name: registry }]
 
-# A change of this number does not change the members of the cluster: see "Scale" in README.md.
+# Changing this does not change Raft membership: see "Scale" in README.md.
 replicas: 3
 allowEvenReplicas: false
 # Lets an upgrade delete pods that are not known to have been removed from the cluster.
 unsafeScaleDown: false
-# Whether the pods found a cluster when all of them are empty. Turn it off once the cluster runs.
+# Whether the pods bootstrap a cluster when all are empty. Turn it off once the cluster runs.
 founding: true
 # Stops the cluster: the pods keep their volumes, but run no node. See "Restore or recover" in README.md.
 maintenance: false
 
-# The members know each other by names that contain this domain and the peer port, so these two cannot be changed later.
+# Member addresses contain this domain and the peer port, so neither can be changed later.
 clusterDomain: cluster.local
 ports: { http: 36789, grpc: 36790, peers: 36791, monitoring: 36792 }
 
-# Any settings of docs/configuration.md. They go into a ConfigMap, so give secrets by extraEnv.
+# Any settings from docs/configuration.md. They go into a ConfigMap, so pass secrets in extraEnv.
 settings:
   shutdown: # as numbers, because the chart adds them up
     drainDelayMs: 5000
@@ -40,25 +40,25 @@ tls:
     secretName: "" # its certificate needs the name localhost for `kubectl exec … assent`
     issuerRef: {} # { kind: Issuer, name: internal }
     extraDnsNames: []
-  # Whoever gets a certificate for "assent-peer" from this authority can change everything.
+  # Any certificate for "assent-peer" from this CA gives full control of the cluster.
   peers:
     secretName: ""
     issuerRef: {}
 
-# Kubernetes does not let an upgrade change these. Use a disk, and not a network file system.
+# Immutable after installation. Use block storage, not a network file system.
 storage:
   size: 20Gi
   className: ""
   accessMode: ReadWriteOnce # ReadWriteOncePod is safer, if your driver has it
 
-# The processor has no limit, because a leader that is throttled looks dead to the others.
+# No CPU limit: a throttled leader looks dead to its peers.
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 2Gi }
 
 updateStrategy: { type: RollingUpdate, partition: 0 }
-# How long a deleted pod goes on serving. Your proxies must learn that it leaves, and all nodes must learn the new address of the pod
-# that was restarted before it. CoreDNS gives out the old one for up to 30 s.
+# How long a terminating pod keeps serving. Proxies must remove its endpoint, and all nodes must
+# resolve the new address of the previously restarted pod. CoreDNS caches for up to 30 s.
 preStopSeconds: 30
 terminationGracePeriodSeconds: 80
 
@@ -87,13 +87,13 @@ service: { type: ClusterIP, annotations: {} }
 
 networkPolicy:
   enabled: true
-  # Who may reach the APIs and the console, and who the metrics. An empty list means nobody.
+  # Who may reach the APIs and the console, and who may reach the metrics. Empty means nobody.
   clients:
     - podSelector: {}
   monitoring:
     - namespaceSelector:
         matchLabels: { kubernetes.io/metadata.name: monitoring }
-  # What nodes may call besides each other and DNS. This is everything but the metadata services of the clouds.
+  # Allowed egress besides peers and DNS: everything except cloud metadata services.
   egress:
     - to:
         - namespaceSelector: {}

@@ -2,7 +2,7 @@
 {{ .Release.Name }}{{ if not (contains "assent" .Release.Name) }}-assent{{ end }}
 {{- end }}
 
-{{/* The lasting name of a pod is its own name before this. */}}
+{{/* A pod's stable DNS name is its own name plus this suffix. */}}
 {{- define "assent.peerDomain" -}}
 {{ include "assent.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
@@ -75,7 +75,7 @@ securityContext:
 {{- define "assent.settings" -}}
 {{- $ports := .Values.ports }}
 {{- $secrets := include "assent.tlsSecrets" . | fromYaml }}
-{{- /* The data lie below the top of the volume, which belongs to root and may hold lost+found. */}}
+{{- /* Use a subdirectory: the volume's root is owned by root and may contain lost+found. */}}
 {{- $all := dict "node" (dict "dataDir" "/var/lib/assent/data") }}
 {{- $_ := set $all "listen" (dict "peerHost" "0.0.0.0" "httpPort" $ports.http "grpcPort" $ports.grpc "peerPort" $ports.peers) }}
 {{- if $secrets.api }}

@@ -1,4 +1,4 @@
-{{- /* Refuses values that would harm a cluster. It makes no object. */}}
+{{- /* Rejects unsafe values. Renders no object. */}}
 {{- $name := include "assent.name" . }}
 {{- $replicas := int .Values.replicas }}
 {{- $settings := .Values.settings }}
@@ -28,17 +28,17 @@
 {{- end }}
 
 {{- if and .Values.maintenance (or .Values.founding .Values.updateStrategy.partition) }}
-{{- fail "maintenance needs founding: false and updateStrategy.partition: 0, so that no empty cluster is founded and no old node runs" }}
+{{- fail "maintenance needs founding: false and updateStrategy.partition: 0, so that no empty cluster is bootstrapped and no old node runs" }}
 {{- end }}
 
-{{- /* A node waits first for requests, and then as long again for its own calls. */}}
+{{- /* A node drains requests first, and then its own calls, each with the full timeout. */}}
 {{- $stop := $settings.shutdown }}
 {{- $stopMs := add (mul .Values.preStopSeconds 1000) $stop.drainDelayMs $stop.handOverTimeoutMs (mul 2 $stop.drainTimeoutMs) }}
 {{- if le (mul .Values.terminationGracePeriodSeconds 1000) $stopMs }}
 {{- fail (printf "terminationGracePeriodSeconds is %v, but must be more than the %d ms of preStopSeconds and settings.shutdown" .Values.terminationGracePeriodSeconds $stopMs) }}
 {{- end }}
 
-{{- /* A node that was removed ends with code 65 at every start. */}}
+{{- /* A removed node exits with code 65 at every start. */}}
 {{- if not .Values.unsafeScaleDown }}
 {{- $present := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int }}
 {{- range untilStep $replicas $present 1 }}

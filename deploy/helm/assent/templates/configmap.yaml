@@ -9,7 +9,7 @@ data:
   node.yaml: |
     cluster:
       {{- if .Values.founding }}
-      # Every pod is a seed, so nothing is founded while any pod has data or does not answer.
+      # Every pod is a seed, so there is no bootstrap while any pod has data or is unreachable.
       expect: {{ .Values.replicas }}
       seeds: {{ join "," $seeds }}
       {{- else }}

@@ -3,7 +3,7 @@ kind: PodDisruptionBudget
 {{ include "assent.metadata" (list . "") }}
 spec:
   maxUnavailable: 1
-  # Otherwise a broken pod could keep its machine from being drained.
+  # Otherwise an unhealthy pod could block the drain of its machine.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:

@@ -1,4 +1,4 @@
-# For applications. It has only the pods that are ready.
+# For applications. Includes only ready pods.
 apiVersion: v1
 kind: Service
 {{ include "assent.metadata" (list . "") }}
@@ -14,7 +14,7 @@ spec:
     - { name: http, port: {{ .Values.ports.http }}, targetPort: http }
     - { name: grpc, port: {{ .Values.ports.grpc }}, targetPort: grpc }
 ---
-# Gives each pod its name. The nodes must find each other before any of them can be ready.
+# Gives each pod a stable DNS name. Nodes must find each other before any can be ready.
 apiVersion: v1
 kind: Service
 {{ include "assent.metadata" (list . "-peers") }}

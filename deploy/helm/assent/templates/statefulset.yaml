@@ -4,10 +4,10 @@ kind: StatefulSet
 {{ include "assent.metadata" (list . "") }}
     app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 spec:
-  # Remove a member from the cluster before you take its pod away.
+  # Remove a member from the cluster before you scale its pod away.
   replicas: {{ .Values.replicas }}
   serviceName: {{ include "assent.name" . }}-peers
-  # No pod is ready without a majority, so none may wait for the one before it.
+  # No pod is ready without a quorum, so pods must start in parallel.
   podManagementPolicy: Parallel
   updateStrategy:
     type: {{ .Values.updateStrategy.type }}
@@ -55,10 +55,10 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: ASSENT_LISTEN__ADVERTISED_ADDRESS
               value: $(POD_NAME).{{ include "assent.peerDomain" . }}:{{ .Values.ports.peers }}
-            # The image sets this variable, which would win over the file.
+            # The image sets this variable, which would override the file.
             - name: ASSENT_LISTEN__MONITORING_PORT
               value: {{ quote .Values.ports.monitoring }}
-            # This is for the command `assent` in `kubectl exec`.
+            # For the CLI in `kubectl exec`.
             - name: ASSENT_ENDPOINTS
               {{- if and $secrets.api (ne (dig "tls" "apis" "" .Values.settings) "grpc") }}
               value: https://localhost:{{ .Values.ports.http }}
@@ -89,7 +89,7 @@ spec:
             - { name: {{ $name }}, containerPort: {{ $port }} }
             {{- end }}
           {{- if not .Values.maintenance }}
-          # With /startupz, a node would be killed while it waits for the other pods, or to be admitted.
+          # With /startupz, a node would be killed while it waits to bootstrap or join.
           startupProbe:
             httpGet: { path: /livez, port: monitoring }
             periodSeconds: 2

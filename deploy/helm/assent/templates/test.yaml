@@ -1,4 +1,4 @@
-# Every pod must be found by its name, and be ready. This needs neither certificates nor a token.
+# Every pod must resolve and be ready. This needs neither certificates nor a token.
 apiVersion: v1
 kind: Pod
 {{ include "assent.metadata" (list . "-test") }}
