@@ -37,6 +37,6 @@ for id in $(seq "$size"); do
   } >>"$dir/node.yaml"
   node "$(program_of "$build")" --config "$dir/node.yaml" --format \
     --cluster-id "$cluster_id" --voters "$voters_text" >>"$dir/node.log" 2>&1 ||
-    give_up "formatting node $id failed: $(node "$CLUSTER_DIR/last-words.mjs" <"$dir/node.log")"
+    give_up "formatting node $id failed: $(node "$CLUSTER_DIR/exit-reason.mjs" <"$dir/node.log")"
 done
 echo "formatted a cluster of $size (id $cluster_id) under $DATA_DIR"

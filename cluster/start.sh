@@ -37,7 +37,7 @@ launch() {
 failed() {
   local words hint=''
   refuse_if_removed
-  words="$(tail --bytes="+$((log_before + 1))" "$log" | node "$CLUSTER_DIR/last-words.mjs")"
+  words="$(tail --bytes="+$((log_before + 1))" "$log" | node "$CLUSTER_DIR/exit-reason.mjs")"
   case "$words" in
     *EADDRINUSE*) hint="
 another process has that port: end it; the ports of this node are set in $dir/node.yaml" ;;

@@ -4,12 +4,12 @@
 
 import { open } from 'node:fs/promises';
 import type { OutputOf } from '../contract/command.ts';
+import { writeFileAtomically } from './atomic-file.ts';
 import { type Anchor, type Bounds, Chain } from './audit-chain.ts';
 import { type Cluster, problemAt } from './cluster.ts';
 import { Failure, fileFailure } from './failure.ts';
 import type { Progress } from './progress.ts';
 import { jsonLine, numberText, parsedOrUndefined } from './text.ts';
-import { writeWholeFile } from './whole-file.ts';
 
 type Copy = OutputOf<'auditCopies'>['copies'][number];
 
@@ -62,7 +62,7 @@ export async function exportLog(cluster: Cluster, path: string, progress: Progre
       yield records.map((record) => `${jsonLine(record)}\n`).join('');
     }
   }
-  await writeWholeFile(path, lines());
+  await writeFileAtomically(path, lines());
   return copyOf(path, chain);
 }
 

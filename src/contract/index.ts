@@ -11,8 +11,8 @@ import { DEBUGGING_ENDPOINTS } from './debugging.ts';
 import { EGRESS_ENDPOINTS } from './egress.ts';
 import { JOB_ENDPOINTS } from './jobs.ts';
 import { OVERVIEW_ENDPOINTS } from './overview.ts';
+import { RECOVERY_ENDPOINTS } from './recovery.ts';
 import { REPAIR_ENDPOINTS } from './repairs.ts';
-import { RESCUE_ENDPOINTS } from './rescue.ts';
 import { SETTINGS_ENDPOINTS } from './settings.ts';
 import { TARGET_ENDPOINTS } from './targets.ts';
 import { TOPIC_ENDPOINTS } from './topics.ts';
@@ -30,7 +30,7 @@ export const ENDPOINTS = {
   ...OVERVIEW_ENDPOINTS,
   ...TOPIC_ENDPOINTS,
   ...WEBHOOK_ENDPOINTS,
-  ...RESCUE_ENDPOINTS,
+  ...RECOVERY_ENDPOINTS,
   ...EGRESS_ENDPOINTS,
   ...CERTIFICATES_ENDPOINTS,
   ...DEBUGGING_ENDPOINTS,

@@ -6,8 +6,8 @@ import { type Cluster, type FromNode, problemAt } from '../cluster.ts';
 import { command } from '../definition.ts';
 import { duration, orElse, text } from '../parameters.ts';
 import { counted, durationText, sentenceOf, timeText } from '../text.ts';
+import { conditionOf } from './destinations.ts';
 import { leaderText, toleranceText } from './members.ts';
-import { conditionOf } from './safekeeping.ts';
 
 type Finding = OutputOf<'check'>['checks'][number];
 type Overview = AnswerOf<'GET /v1/overview'>;

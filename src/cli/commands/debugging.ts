@@ -228,7 +228,7 @@ const bundle = command({
   prints: ['bundle'],
   async run({ file: named, profile: profileMs, node, reason }, { cluster }) {
     const { bundleOf } = await import('../bundle.ts');
-    const { writeWholeFile } = await import('../whole-file.ts');
+    const { writeFileAtomically } = await import('../atomic-file.ts');
     const file =
       named ?? `assent-debug-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.tar.gz`;
     let saved: OutputOf<'bundle'> = { file, bytes: 0, nodeIds: [], missing: [] };
@@ -244,7 +244,7 @@ const bundle = command({
       saved = { file, bytes: archive.length, ...contents };
       yield archive;
     }
-    await writeWholeFile(file, content());
+    await writeFileAtomically(file, content());
     return saved;
   },
   show: ({ file, bytes, nodeIds, missing }) => [

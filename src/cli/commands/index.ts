@@ -8,14 +8,14 @@ import { CERTIFICATE_COMMANDS } from './certificates.ts';
 import { CHECK_COMMANDS } from './check.ts';
 import { CONFIG_COMMANDS } from './config.ts';
 import { DEBUGGING_COMMANDS } from './debugging.ts';
+import { DESTINATION_COMMANDS } from './destinations.ts';
 import { DISCARD_COMMAND } from './discard.ts';
 import { EVENTS_COMMAND } from './events.ts';
 import { JOB_COMMANDS } from './jobs.ts';
 import { MEMBER_COMMANDS } from './members.ts';
 import { RAFT_COMMANDS } from './raft.ts';
+import { RECOVERY_COMMANDS } from './recovery.ts';
 import { REPAIR_COMMANDS } from './repairs.ts';
-import { RESCUE_COMMANDS } from './rescue.ts';
-import { SAFEKEEPING_COMMANDS } from './safekeeping.ts';
 import { STUCK_COMMAND } from './stuck.ts';
 import { TARGET_COMMANDS } from './targets.ts';
 import { TOP_COMMAND } from './top.ts';
@@ -74,8 +74,8 @@ export const COMMANDS: readonly Definition[] = [
   ...WEBHOOK_COMMANDS,
   ...MEMBER_COMMANDS,
   ...RAFT_COMMANDS,
-  ...SAFEKEEPING_COMMANDS,
-  ...RESCUE_COMMANDS,
+  ...DESTINATION_COMMANDS,
+  ...RECOVERY_COMMANDS,
   ...CONFIG_COMMANDS,
   ...AUDIT_COMMANDS,
   ...ACCESS_COMMANDS,

@@ -6,7 +6,7 @@ import { dirname } from 'node:path';
 import { Failure, fileFailure } from './failure.ts';
 
 /** `content` is not consumed unless the file can be written. @throws Failure */
-export async function writeWholeFile(
+export async function writeFileAtomically(
   path: string,
   content: AsyncIterable<string | Uint8Array>,
 ): Promise<void> {

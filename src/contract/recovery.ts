@@ -6,7 +6,7 @@ import { gid, transactionStatus, transactionType } from './filter.ts';
 
 const why = { reason: reason.optional() };
 
-const safekeeping = z.object({
+const destinationStatus = z.object({
   destination: z.string(),
   last: z
     .object({ file: z.string(), timeMs: z.number(), bytes: z.int(), nodeId: z.int() })
@@ -24,7 +24,7 @@ const safekeeping = z.object({
     ),
 });
 
-export const RESCUE_ENDPOINTS = {
+export const RECOVERY_ENDPOINTS = {
   'GET /v1/backup': {
     summary: 'Download a backup. The assent-backup-index header has its Raft index.',
     stream: 'application/octet-stream',
@@ -41,8 +41,8 @@ export const RESCUE_ENDPOINTS = {
         .enum(['upgrade', 'quarantine'])
         .nullable()
         .describe('Nothing is written until this has ended.'),
-      backup: safekeeping.extend({ schedule: z.string(), keep: z.int() }).nullable(),
-      archive: safekeeping.nullable(),
+      backup: destinationStatus.extend({ schedule: z.string(), keep: z.int() }).nullable(),
+      archive: destinationStatus.nullable(),
     }),
   },
   'GET /v1/quarantine': {

@@ -27,7 +27,7 @@ const save = command({
   run: ({ file, reason }, session) =>
     session.withProgress(async (progress) => {
       const { checkedBackup } = await import('../backup-frames.ts');
-      const { writeWholeFile } = await import('../whole-file.ts');
+      const { writeFileAtomically } = await import('../atomic-file.ts');
       const saved = { file, endpoint: '', index: 0, bytes: 0 };
       async function* content() {
         const { endpoint, headers, pieces } = await session.cluster.open(
@@ -43,7 +43,7 @@ const save = command({
           yield piece;
         }
       }
-      await writeWholeFile(file, content());
+      await writeFileAtomically(file, content());
       return saved;
     }),
   show: ({ file, endpoint, index, bytes }) => [
@@ -147,7 +147,7 @@ const release = command({
     'The cluster is released. "assent quarantine status" lists the transactions that are still on hold.',
 });
 
-export const RESCUE_COMMANDS = [
+export const RECOVERY_COMMANDS = [
   save,
   status,
   settling('submit', 'Submit a restored prepared transaction, and release it.', 'executed'),

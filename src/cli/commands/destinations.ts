@@ -66,7 +66,7 @@ function statusCommand(use: Use, summary: string) {
   });
 }
 
-export const SAFEKEEPING_COMMANDS = [
+export const DESTINATION_COMMANDS = [
   statusCommand('archive', 'Show the destination and status of the archive.'),
   statusCommand('backup', 'Show the latest scheduled backup, and when the next is due.'),
 ];

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 
-const SCRIPT = join(import.meta.dirname, '../../../cluster/last-words.mjs');
+const SCRIPT = join(import.meta.dirname, '../../../cluster/exit-reason.mjs');
 const lastWords = (...lines: readonly string[]): string =>
   execFileSync(process.execPath, [SCRIPT], { input: lines.join('\n'), encoding: 'utf8' }).trim();
 
