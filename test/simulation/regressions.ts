@@ -101,6 +101,11 @@ export const REGRESSIONS: readonly Regression[] = [
     found: 'the oracle counted an outage while the clocks were an hour behind cluster time',
   },
   {
+    seed: 561_142_945,
+    level: 'integrity',
+    found: 'both records of a transaction vanished on a running node, and it read as absent',
+  },
+  {
     seed: 561_142_946,
     level: 'cluster',
     found:

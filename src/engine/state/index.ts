@@ -32,6 +32,7 @@ export {
   gidOfListingOrder,
   gidOfStateKey,
   gidProblem,
+  isDefinitionKey,
   isIndexKey,
   isRecordKey,
   isTopicKey,

@@ -152,6 +152,10 @@ export function isRecordKey(key: Key): boolean {
   return key >= DEFINITION && key < LISTING;
 }
 
+export function isDefinitionKey(key: Key): boolean {
+  return key.startsWith(DEFINITION);
+}
+
 /** These have no value, and are read only as ranges. */
 export function isIndexKey(key: Key): boolean {
   return key >= LISTING && key < SESSION;

@@ -10,7 +10,7 @@
 //   AS2. The applied index only grows.
 
 import type { Configuration } from '../../raft/index.ts';
-import type { Key, MutableState } from '../state/index.ts';
+import { IncompleteTransactionError, type Key, type MutableState } from '../state/index.ts';
 import { invariant } from './errors.ts';
 import type { KvLease } from './generation.ts';
 import { type Applied, KEY_BYTES_MAX, KEYS_FROM, KEYS_TO } from './layout.ts';
@@ -206,7 +206,7 @@ export class ApplyState implements ApplyTarget {
       else this.#layers.remember(key, value);
       return value;
     } catch (error) {
-      throw this.#reader.failure(error, key);
+      throw error instanceof IncompleteTransactionError ? error : this.#reader.failure(error, key);
     } finally {
       this.#lease.release();
     }

@@ -79,11 +79,14 @@ export class Generation {
     this.#lease = new KvLease(start.kv);
     this.#sealed = new SealedReader(start.sums, ports.onDamage);
     const disk = { lease: this.#lease, reader: this.#sealed };
-    this.#records = new RecordFilter(ports.clock, disk, config, (key) =>
-      lost.checkListed(key, (record) => this.#records.mayHave(record)),
-    );
+    this.#records = new RecordFilter(ports.clock, disk, config, (key) => lost.checkListed(key));
     this.#layers = new StateLayers(config.readCacheBytesMax, this.#records);
-    const lost = new LostRecords(this.#layers, () => this.#lease.peek(), ports.onLostRecord);
+    const lost: LostRecords = new LostRecords(
+      this.#layers,
+      this.#records,
+      () => this.#lease.peek(),
+      ports.onLostRecord,
+    );
     this.#lost = lost;
     const parts = { layers: this.#layers, records: this.#records, lost, ...disk };
     this.reader = new LayeredReader(parts, config, ports.clock);

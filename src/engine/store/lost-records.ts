@@ -1,16 +1,18 @@
-// Notices that a record of a transaction has vanished from LevelDB, because another key of the transaction is still there.
+// Notices that a record of a transaction has vanished from LevelDB, because another key of the transaction is still there,
+// or because this process has seen it there.
 //
 // This alone does not say whose fault it is: a restored backup can lack the record on every node. So it is reported, and
 // the replica asks its peers (replica/lost-record-check.ts).
 //
 // Invariant
-//   LR1. A transaction that has lost both records but is still listed does not read as absent, so its gid is not taken
-//        for a new one until an operator has discarded it.
+//   LR1. A transaction that has lost both records does not read as absent, so its gid is not taken for a new one
+//        until an operator has discarded it.
 
 import { Buffer } from 'node:buffer';
 import { IncompleteTransactionError, type Key, recordKeysOf } from '../state/index.ts';
 import { toBytes } from './layout.ts';
 import type { OrderedKv } from './ports.ts';
+import type { RecordFilter } from './record-filter.ts';
 import type { StateLayers } from './state-layers.ts';
 
 export interface LostRecord {
@@ -25,6 +27,7 @@ const REPORTED_MAX = 1_000;
 
 export class LostRecords {
   readonly #layers: StateLayers;
+  readonly #records: Pick<RecordFilter, 'mayHave' | 'mustHave'>;
   readonly #kv: () => OrderedKv;
   readonly #onLost: (record: LostRecord) => void;
   readonly #reported = new Set<string>();
@@ -32,8 +35,14 @@ export class LostRecords {
   readonly #blocked = new Map<Key, LostRecord>();
 
   /** `kv` throws once LevelDB is closed. */
-  constructor(layers: StateLayers, kv: () => OrderedKv, onLost: (record: LostRecord) => void) {
+  constructor(
+    layers: StateLayers,
+    records: Pick<RecordFilter, 'mayHave' | 'mustHave'>,
+    kv: () => OrderedKv,
+    onLost: (record: LostRecord) => void,
+  ) {
     this.#layers = layers;
+    this.#records = records;
     this.#kv = kv;
     this.#onLost = onLost;
   }
@@ -51,26 +60,31 @@ export class LostRecords {
     this.#blocked.delete(key);
   }
 
-  /** LevelDB was asked for `key`, and does not have it. */
+  /** LevelDB was asked for `key`, and does not have it. @throws {IncompleteTransactionError} */
   missed(key: Key): void {
     const records = recordKeysOf(key);
     if (records === undefined) return;
     const [definition, state] = records;
     const other = key === state ? definition : state;
     this.#report(state, key, () => this.#has(other) && this.#isMissing(key));
+    const areBothLost = (): boolean =>
+      this.#records.mustHave(definition) && records.every((record) => this.#isMissing(record));
+    if (!areBothLost()) return;
+    this.#report(state, definition, areBothLost);
+    throw new IncompleteTransactionError(gidOf(state), 'its records');
   }
 
-  /** `mayHave`: the filter over all records on disk. */
-  checkListed(listingKey: Key, mayHave: (key: Key) => boolean): void {
+  /** For what vanished while the node was down. */
+  checkListed(listingKey: Key): void {
     const records = recordKeysOf(listingKey);
-    const key = records?.find((record) => !mayHave(record));
+    const key = records?.find((record) => !this.#records.mayHave(record));
     if (key === undefined) return;
     this.#report(key, key, () => this.#isMissing(key) && this.#isOnDisk(listingKey), records);
   }
 
   #report(record: Key, key: Key, isStillLost: () => boolean, blocks: readonly Key[] = []): void {
     if (this.#reported.size >= REPORTED_MAX || !isStillLost()) return;
-    const gid = Buffer.from(record.slice(1), 'latin1').toString();
+    const gid = gidOf(record);
     if (this.#reported.has(gid)) return;
     this.#reported.add(gid);
     const lost = { gid, key, isStillLost };
@@ -91,4 +105,8 @@ export class LostRecords {
   #isOnDisk(key: Key): boolean {
     return this.#kv().getSync(toBytes(key)) !== undefined;
   }
+}
+
+function gidOf(record: Key): string {
+  return Buffer.from(record.slice(1), 'latin1').toString();
 }

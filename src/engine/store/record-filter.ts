@@ -12,10 +12,19 @@
 //        transaction would run again when its client repeats the submit.
 //   RF2. What a flush has written is in the filter before the flushed overlay is dropped.
 //   RF3. Nothing can be taken out of a filter. When it is full, a new one is filled in the background.
+//   RF4. `#stored` has no definition that a flush has deleted. Otherwise an expired gid could not be used again.
 
 import type { Clock } from '../../base/ports.ts';
-import { isRecordKey, type Key, type KeyRange, listingRange, recordRange } from '../state/index.ts';
+import {
+  isDefinitionKey,
+  isRecordKey,
+  type Key,
+  type KeyRange,
+  listingRange,
+  recordRange,
+} from '../state/index.ts';
 import type { StoreConfig } from './config.ts';
+import { FingerprintSet, KeyHash } from './fingerprint-set.ts';
 import type { KvLease } from './generation.ts';
 import { toBytes, toKey } from './layout.ts';
 import type { SealedReader } from './sealed-reader.ts';
@@ -32,6 +41,10 @@ export class RecordFilter {
   readonly #reader: SealedReader;
   readonly #config: Pick<StoreConfig, 'pageKeysMax' | 'pageBytesMax'>;
   readonly #onListed: ((key: Key) => void) | undefined;
+  /** The definitions that LevelDB must have. In memory, so it does not share the fate of a file. */
+  readonly #stored = new FingerprintSet();
+  /** For each page that is being read, what was deleted since that began (RF4). */
+  readonly #deletedMeanwhile = new Set<Set<Key>>();
   /** Undefined until everything that LevelDB had at the start has been read. */
   #complete: KeySet | undefined;
   /** How many keys it had when it was complete. */
@@ -62,12 +75,25 @@ export class RecordFilter {
   /** LevelDB has the key now (RF2). */
   add(key: Key): void {
     if (!isRecordKey(key)) return;
+    if (isDefinitionKey(key)) this.#stored.add(key);
     this.#filling?.add(key);
     const complete = this.#complete;
     if (complete === undefined) return;
     complete.add(key);
     // Perhaps most of them have been deleted since.
     if (complete.isFull && complete.count > 2 * this.#countAtFirst) this.fill();
+  }
+
+  /** LevelDB has deleted the key. */
+  delete(key: Key): void {
+    if (!isDefinitionKey(key)) return;
+    this.#stored.delete(key);
+    for (const deleted of this.#deletedMeanwhile) deleted.add(key);
+  }
+
+  /** True: LevelDB had this definition, and has not been told to delete it. */
+  mustHave(definitionKey: Key): boolean {
+    return this.#stored.has(definitionKey);
   }
 
   /**
@@ -78,7 +104,11 @@ export class RecordFilter {
     if (this.#filling !== undefined || this.#isStopped) return;
     const filling = new KeySet();
     this.#filling = filling;
-    this.#scan(recordRange(), (key) => filling.add(key)).then(
+    const visit = (key: Key, isDeleted: boolean): void => {
+      filling.add(key);
+      if (!isDeleted && isDefinitionKey(key)) this.#stored.add(key);
+    };
+    this.#scan(recordRange(), visit).then(
       (isWhole) => {
         this.#filling = undefined;
         if (!isWhole) return;
@@ -101,13 +131,20 @@ export class RecordFilter {
   }
 
   /** False: it was stopped. */
-  async #scan({ gte, lt }: KeyRange, visit: (key: Key) => void): Promise<boolean> {
+  async #scan(
+    { gte, lt }: KeyRange,
+    visit: (key: Key, isDeleted: boolean) => void,
+  ): Promise<boolean> {
     for (let from = gte; !this.#isStopped; ) {
       const startedMs = this.#clock.monotonicMs();
-      const keys = await this.#readPage(from, lt);
+      const deleted = new Set<Key>();
+      this.#deletedMeanwhile.add(deleted);
+      const keys = await this.#readPage(from, lt).finally(() =>
+        this.#deletedMeanwhile.delete(deleted),
+      );
       const last = keys.at(-1);
       if (last === undefined) return true;
-      for (const key of keys) visit(key);
+      for (const key of keys) visit(key, deleted.has(key));
       from = `${last}\x00`;
       const tookMs = this.#clock.monotonicMs() - startedMs;
       await new Promise<void>((resolve) => {
@@ -152,9 +189,7 @@ interface Part {
 export class KeySet {
   readonly #parts: Part[] = [newPart(FIRST_PART_KEYS)];
   #count = 0;
-  /** Of the key that was hashed last. */
-  #first = 0;
-  #step = 0;
+  readonly #hash = new KeyHash();
 
   /** Without the few new keys that were taken for old ones. */
   get count(): number {
@@ -176,53 +211,38 @@ export class KeySet {
     }
     const { bits } = part;
     const mask = 32 * bits.length - 1;
-    let at = this.#first;
+    let at = this.#hash.first;
     for (let bit = 0; bit < BITS_SET; bit += 1) {
       const word = (at & mask) >> 5;
       bits[word] = (bits[word] ?? 0) | (1 << (at & 31));
-      at = (at + this.#step) | 0;
+      at = (at + this.#step()) | 0;
     }
     part.count += 1;
     this.#count += 1;
   }
 
   has(key: Key): boolean {
-    this.#hash(key);
+    this.#hash.take(key);
     for (const { bits } of this.#parts) if (this.#isIn(bits)) return true;
     return false;
   }
 
   #isIn(bits: Uint32Array): boolean {
     const mask = 32 * bits.length - 1;
-    let at = this.#first;
+    let at = this.#hash.first;
     for (let bit = 0; bit < BITS_SET; bit += 1) {
       if (((bits[(at & mask) >> 5] ?? 0) & (1 << (at & 31))) === 0) return false;
-      at = (at + this.#step) | 0;
+      at = (at + this.#step()) | 0;
     }
     return true;
   }
 
-  #hash(key: Key): void {
-    let first = 0x811c9dc5;
-    let step = 0x9e3779b1;
-    for (let at = 0; at < key.length; at += 1) {
-      const unit = key.charCodeAt(at);
-      first = Math.imul(first ^ unit, 0x01000193);
-      step = Math.imul(step ^ unit, 0x85ebca6b);
-    }
-    this.#first = spread(first);
-    // Odd, so that it reaches all bits.
-    this.#step = spread(step) | 1;
+  /** Odd, so that it reaches all bits. */
+  #step(): number {
+    return this.#hash.second | 1;
   }
 }
 
 function newPart(keysMax: number): Part {
   return { bits: new Uint32Array((keysMax * BITS_PER_KEY) / 32), keysMax, count: 0 };
-}
-
-/** Lets every bit of `hash` change every other. */
-function spread(hash: number): number {
-  let bits = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-  bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);
-  return bits ^ (bits >>> 16);
 }

@@ -23,7 +23,7 @@ export type Known = Pick<OverlayEntry, 'value'>;
 const SHARED_BLOCK_BYTES = 16 * 1024;
 
 export class StateLayers {
-  readonly #records: Pick<RecordFilter, 'add'>;
+  readonly #records: Pick<RecordFilter, 'add' | 'delete'>;
   readonly #cache: ReadCache;
   #active: Overlay;
   #frozen: Overlay | undefined;
@@ -31,7 +31,7 @@ export class StateLayers {
   #entryBytes = 0;
 
   /** `records` learns what LevelDB has. */
-  constructor(readCacheBytesMax: number, records: Pick<RecordFilter, 'add'>) {
+  constructor(readCacheBytesMax: number, records: Pick<RecordFilter, 'add' | 'delete'>) {
     this.#records = records;
     this.#cache = new ReadCache(readCacheBytesMax);
     this.#active = new Overlay();
@@ -104,7 +104,8 @@ export class StateLayers {
 
   /** LevelDB has this entry of the frozen overlay now. To be called for all of them before `thaw`. */
   written(key: Key, { value, absentBelow }: OverlayEntry): void {
-    if (value !== undefined) this.#records.add(key);
+    if (value === undefined) this.#records.delete(key);
+    else this.#records.add(key);
     // Most new keys belong to transactions that have ended already, and nobody reads them again.
     if (absentBelow) return;
     // Keys without a value are index keys, which are read only as ranges.

@@ -59,7 +59,7 @@ export class LayeredReader implements StateReader {
     try {
       return await this.#lease.use((kv) => this.#read(kv, key));
     } catch (error) {
-      throw this.#sealed.failure(error, key);
+      throw error instanceof IncompleteTransactionError ? error : this.#sealed.failure(error, key);
     }
   }
 

@@ -50,13 +50,12 @@ export class StaleReads implements Scenario {
     const path = host.statePath();
     if (path === undefined || !faults.isActive) return;
     // A restart empties the caches that would hide the damage.
-    const isRestarted = random.chance(0.7);
-    if (isRestarted) {
+    if (random.chance(0.7)) {
       host.kill(false);
       host.restartAfter(random.between(0, 100));
     }
     if (random.chance(0.6)) this.#revert(host, path);
-    else this.#lose(host, path, isRestarted);
+    else this.#lose(host, path);
     await client.pause(random.between(200, 800));
     const leader = faults.leader();
     if (leader?.coordinator() === undefined || leader === host) return;
@@ -74,14 +73,13 @@ export class StaleReads implements Scenario {
     }
   }
 
-  /** That both records are gone shows only in the scan at a start (docs/guarantees.md). */
-  #lose(host: ReplicaHost, path: string, isRestarted: boolean): void {
+  #lose(host: ReplicaHost, path: string): void {
     for (const gid of this.#random
       .shuffle(this.#world.oracle.acceptedGids.slice(-30))
       .slice(0, 5)) {
       const both = [definitionKey(gid), stateKey(gid)];
       const keys = this.#random.pick([both, both.slice(0, 1), both.slice(1)]);
-      for (const key of isRestarted ? keys : keys.slice(0, 1)) {
+      for (const key of keys) {
         if (host.kv.loseKey(path, key)) this.#harmed(host, path, key, 'kv.vanished');
       }
     }

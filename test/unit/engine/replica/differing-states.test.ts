@@ -92,6 +92,18 @@ describe('with the comparison too slow to help, a leader', () => {
       expect(cluster.replica(1).wasStateDamaged).toBe(true);
     },
   );
+
+  it('P3: does not run a transaction again whose records both vanish while it leads', async () => {
+    const cluster = await harmedLeader(() => true);
+    const { kv } = cluster.hosts[1] as ReplicaHost;
+    for (const key of [definitionKey('g7'), stateKey('g7')])
+      expect(kv.paths().some((path) => kv.loseKey(path, key))).toBe(true);
+    const outcome = await cluster.settled(cluster.replica(2).coordinator.execute(submit, 9_000));
+    expect(outcome).not.toMatchObject({ result: { kind: 'success' } });
+    await cluster.pass(5_000);
+    for (const at of [0, 1, 2]) expect(await cluster.statusOf(at, 'g7')).toBe('failed');
+    expect(cluster.replica(1).wasStateDamaged).toBe(true);
+  });
 });
 
 it('no node rebuilds for a record that all of them lack', async () => {

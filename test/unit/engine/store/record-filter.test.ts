@@ -1,6 +1,7 @@
 // Which records LevelDB need not be asked for. A filter that forgot one would let a transaction run twice.
 
 import { describe, expect, test } from 'vitest';
+import { FingerprintSet } from '../../../../src/engine/store/fingerprint-set.ts';
 import { KeySet, RecordFilter } from '../../../../src/engine/store/record-filter.ts';
 import { applyEntry, ManualClock, StoreFixture, settle, text } from './harness.ts';
 
@@ -26,7 +27,30 @@ describe('a set of keys', () => {
   });
 });
 
+test('a set of fingerprints has what was added and not deleted, and nothing else', () => {
+  const set = new FingerprintSet();
+  const [deleted, kept] = [gids(0, 60_000), gids(60_000, 60_000)];
+  for (const key of [...deleted, ...kept, ...deleted]) set.add(key);
+  for (const key of [...deleted, ...gids(200_000, 1_000)]) set.delete(key);
+  expect(kept.every((key) => set.has(key))).toBe(true);
+  expect([...deleted, ...gids(300_000, 60_000)].filter((key) => set.has(key))).toEqual([]);
+});
+
 describe('the records of a store', () => {
+  test('RF4: do not include one that is deleted while the scan reads its page', async () => {
+    const keys = ['\x01deleted', '\x01kept'];
+    const pages = [keys.map((key) => [Buffer.from(key, 'latin1'), new Uint8Array(1)]), []];
+    const lease = { use: async () => pages.shift() };
+    const config = { pageKeysMax: 10, pageBytesMax: 1_000 };
+    const filter = new RecordFilter(new ManualClock(), { lease } as never, config);
+    filter.fill();
+    filter.delete('\x01deleted');
+    await settle();
+    expect(keys.map((key) => filter.mustHave(key))).toEqual([false, true]);
+    filter.delete('\x01kept');
+    expect(filter.mustHave('\x01kept')).toBe(false);
+  });
+
   test('P1: that are on disk are found, before and after everything is known, and new ones are not looked for', async () => {
     const fixture = new StoreFixture(1);
     let store = await fixture.open();

@@ -99,7 +99,7 @@ describe('the image of a range', () => {
   });
 });
 
-const NO_FILTER = { add: () => undefined };
+const NO_FILTER = { add: () => undefined, delete: () => undefined };
 
 /** Puts a value that is in LevelDB already, and flushes it. */
 function written(layers: StateLayers, key: string, value: Uint8Array): void {
