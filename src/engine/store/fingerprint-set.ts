@@ -48,9 +48,11 @@ export class FingerprintSet {
   #find(key: Key): number {
     this.#hash.take(key);
     const bucket = this.#bucket();
-    const size = this.#sizes[bucket] ?? 0;
-    if (size === 0) return -1;
-    return (this.#buckets.get(bucket) ?? EMPTY).lastIndexOf(this.#hash.first, size - 1);
+    const slots = this.#buckets.get(bucket) ?? EMPTY;
+    const { first } = this.#hash;
+    let at = (this.#sizes[bucket] ?? 0) - 1;
+    while (at >= 0 && slots[at] !== first) at -= 1;
+    return at;
   }
 
   #bucket(): number {

@@ -16,9 +16,9 @@ import { localReplicas } from './replica.ts';
 /**
  * How far the heap may grow above what lives in it before it is collected. V8 bases its own choice on
  * the memory of the machine, and lets a node with 50 MiB of live objects take several times that. With half of
- * this, a busy leader needs 20 MiB less and a tenth more of the processor.
+ * this, a busy leader needs about 60 MiB less and 5 % more CPU.
  */
-const HEAP_GROWING_PERCENT = 120;
+const HEAP_GROWING_PERCENT = 240;
 
 /**
  * How many bytes of a function's code V8 runs before it optimizes the function. With its own choice, which is more than three times
