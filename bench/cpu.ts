@@ -8,9 +8,9 @@
 
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { cpuMicros, startListener, stopProcess } from '../test/helpers/processes.ts';
 import { USUAL_KIND } from './lib/comparison.ts';
 import { runLoad } from './lib/load.ts';
-import { cpuMicros, startListener, stopProcess } from './lib/processes.ts';
 import { type AssentOptions, type RunningSystem, startAssent } from './lib/systems.ts';
 
 const { values } = parseArgs({
