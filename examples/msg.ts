@@ -198,7 +198,7 @@ try {
   expectBalances(await publish(10), 40, 60);
   if (!audited.includes(10)) mistakes += 1;
 
-  console.log(mistakes === 0 ? 'the money is right' : 'the money is WRONG');
+  console.log(mistakes === 0 ? 'the balances are correct' : 'the balances are WRONG');
   process.exitCode = mistakes === 0 ? 0 : 1;
 } finally {
   client.close();

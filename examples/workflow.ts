@@ -172,7 +172,7 @@ try {
   await transfer(fourth, 20);
   expectBalances(await ended(fourth), 50, 50);
 
-  console.log(mistakes === 0 ? 'the money is right' : 'the money is WRONG');
+  console.log(mistakes === 0 ? 'the balances are correct' : 'the balances are WRONG');
   process.exitCode = mistakes === 0 ? 0 : 1;
 } finally {
   client.close();

@@ -171,7 +171,7 @@ try {
   }
   await expectBalances(70, 30);
 
-  console.log(mistakes === 0 ? 'the money is right' : 'the money is WRONG');
+  console.log(mistakes === 0 ? 'the balances are correct' : 'the balances are WRONG');
   process.exitCode = mistakes === 0 ? 0 : 1;
 } finally {
   client.close();

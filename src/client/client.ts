@@ -145,7 +145,7 @@ export class DtmClient {
   async query(gid: string, options: CallOptions = {}): Promise<TransactionRecord | undefined> {
     const { coordinator } = this.#context;
     if (coordinator instanceof HttpCoordinator) return coordinator.query(gid, options);
-    throw new UsageError('dtm offers no query over gRPC: use an HTTP client');
+    throw new UsageError('gRPC has no query method: use an HTTP client');
   }
 
   /** Only `succeed` and `failed` are final. */

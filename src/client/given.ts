@@ -78,7 +78,7 @@ function checkTexts(value: unknown, option: string): void {
 
 function checkCount(value: unknown, option: string): void {
   if (value === undefined || (Number.isSafeInteger(value) && (value as number) >= 0)) return;
-  throw refused(option, 'a whole number from 0 on', value);
+  throw refused(option, 'a non-negative integer', value);
 }
 
 /** Zero is valid only for a backoff (`isPause`), not for a timeout. */
@@ -116,7 +116,7 @@ export function checkStartOptions(given: unknown, fields: Readonly<Record<string
   const timeouts = checkObject(options['stepTimeoutSeconds'] ?? {}, 'stepTimeoutSeconds');
   for (const [call, seconds] of Object.entries(timeouts)) {
     if (!Number.isSafeInteger(seconds) || (seconds as number) < 1)
-      throw refused(`stepTimeoutSeconds.${call}`, 'a whole number from 1 on', seconds);
+      throw refused(`stepTimeoutSeconds.${call}`, 'a positive integer', seconds);
   }
   checkTexts(options['branchHeaders'], 'branchHeaders');
   checkOneOf(options['branchProtocol'], 'branchProtocol', ['http', 'grpc', 'json-rpc']);

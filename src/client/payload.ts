@@ -94,7 +94,7 @@ function jsonText(payload: unknown): string {
       const why = whyNot(this[key], value);
       if (why !== undefined) {
         const message = `${places.path(this, key)} is ${why}`;
-        throw new UsageError(`${message}. A payload is sent as JSON, which cannot hold this`);
+        throw new UsageError(`${message}. A payload is sent as JSON, which cannot represent this`);
       }
       places.add(value, this, key);
       return value;

@@ -77,10 +77,10 @@ export function withOptionHeaders(options: TransactionOptions): TransactionOptio
 }
 
 export function checkGid(gid: string): string {
-  checkText(gid, 'gid', 'text that is not empty');
+  checkText(gid, 'gid', 'a non-empty string');
   if (gid === '') throw new UsageError('the gid is empty');
   // The coordinator strips these characters over HTTP (docs/protocol.md §1.1), so the client would
   // not find its transaction.
-  if (/[\n\r;]/.test(gid)) throw new UsageError('a gid has no line breaks and no semicolons');
+  if (/[\n\r;]/.test(gid)) throw new UsageError('a gid must not contain line breaks or semicolons');
   return gid;
 }

@@ -73,7 +73,7 @@ describe.each([
   it('refuses a table name that is more than a name, and keeps no connection', async () => {
     const pool = poolWith('autocommit = 1');
     const odd = mysqlBarrier<PoolConnection>(pool, { table: 'a; DO 1' });
-    await expect(odd.call(action('table'), take)).rejects.toThrow('is no table name');
+    await expect(odd.call(action('table'), take)).rejects.toThrow('is not a valid table name');
     expect((await mysqlBarrier<PoolConnection>(pool).call(action('table'), take)).kind).toBe(
       'done',
     );

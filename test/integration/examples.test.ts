@@ -83,7 +83,7 @@ function grpcUrls(): string[] {
   });
 }
 
-describe('the examples print what their pages show, and the money is right', () => {
+describe('the examples print what their pages show, and the balances are correct', () => {
   it.each(['saga.ts', 'tcc.ts', 'msg.ts', 'workflow.ts'])('%s', async (name) => {
     expectLines(await runExample(name, httpUrls()), shownOutput(name));
   });
@@ -153,7 +153,7 @@ describe('the curls of the pages work as pasted', () => {
   );
 });
 
-describe('the money is right when the leader is killed half-way', () => {
+describe('the balances are correct when the leader is killed half-way', () => {
   it.each(['saga.ts', 'msg.ts'])('%s', async (name) => {
     const leader = await on.cluster.leader();
     const kill = () => on.cluster.signal(leader.id, 'SIGKILL');
@@ -165,7 +165,7 @@ describe('the money is right when the leader is killed half-way', () => {
     );
     expect(ended).toMatchObject({
       code: 0,
-      output: expect.stringMatching(/the money is right\n$/) as unknown,
+      output: expect.stringMatching(/the balances are correct\n$/) as unknown,
     });
   });
 });

@@ -61,7 +61,7 @@ function numberOf(header: unknown, key: string): number | undefined {
 /** MySQL ignores trailing spaces in comparisons, so such an id would collide with another. */
 function checkBlanks({ gid, branchId }: BarrierRow): void {
   if (!gid.endsWith(' ') && !branchId.endsWith(' ')) return;
-  throw new UsageError('a barrier on MySQL takes no gids and no branch ids that end in a blank');
+  throw new UsageError('a barrier on MySQL rejects gids and branch ids that end in a space');
 }
 
 class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Connection> {
@@ -98,7 +98,7 @@ class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Con
    */
   async commit(): Promise<void> {
     if (!(await this.#isStillOpen())) {
-      throw new CommitUnknownError('the transaction had ended before the business did');
+      throw new CommitUnknownError('the transaction ended before the handler returned');
     }
     await this.connection.query('COMMIT');
   }

@@ -74,7 +74,7 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
     const { command } = await this.connection.query('COMMIT');
     if (command === 'COMMIT') return;
     throw new CommitUnknownError(
-      'a statement of the business had failed: PostgreSQL rolled the transaction back',
+      'a statement in the handler failed: PostgreSQL rolled the transaction back',
     );
   }
 

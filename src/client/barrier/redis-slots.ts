@@ -25,7 +25,7 @@ let nextTag = 0;
 /** `name` with a hash tag that puts it into `slot`. */
 export function keyInSlot(slot: number, name: string): string {
   if (!Number.isInteger(slot) || slot < 0 || slot >= SLOT_COUNT) {
-    throw new RangeError(`${slot} is no hash slot`);
+    throw new RangeError(`${slot} is not a hash slot`);
   }
   for (; !tags.has(slot); nextTag += 1) {
     const found = slotOf(String(nextTag));

@@ -73,7 +73,7 @@ export class RedisBarrier {
   constructor(redis: RedisClient, options: RedisBarrierOptions = {}) {
     const { expirySeconds = EXPIRY_SECONDS, allowEviction = false } = options;
     if (!/^[1-9]\d{0,14}$/.test(String(expirySeconds))) {
-      throw new UsageError(`expirySeconds must be a whole number above 0, not ${expirySeconds}`);
+      throw new UsageError(`expirySeconds must be a positive integer, not ${expirySeconds}`);
     }
     this.#redis = redis;
     this.#expirySeconds = expirySeconds;
@@ -90,7 +90,7 @@ export class RedisBarrier {
   }
 
   async #adjust(branch: Branch, key: string, amount: number): Promise<BarrierResult<number>> {
-    if (!Number.isSafeInteger(amount)) throw new UsageError(`${amount} is no whole amount`);
+    if (!Number.isSafeInteger(amount)) throw new UsageError(`${amount} is not an integer amount`);
     const adjustment = { key, amount, ...barrierRows(branch) };
     const reply = await this.#onServerOrCluster(() =>
       this.#isCluster ? this.#adjustInCluster(adjustment) : this.#adjustAtOnce(adjustment),

@@ -84,7 +84,7 @@ function rollBack(database: SqliteDatabase): void {
 
 function notWaiting<T>(value: T): T {
   if (typeof value === 'object' && value !== null && 'then' in value) {
-    throw new UsageError('the business of an SQLite barrier must not return a promise');
+    throw new UsageError('the handler of a SQLite barrier must not return a promise');
   }
   return value;
 }

@@ -18,7 +18,9 @@ export type SqlDialect = 'mysql' | 'postgres' | 'sqlite';
 /** The name is interpolated into SQL, so it must be validated. */
 export function checkTable(table: string): string {
   if (!/^[A-Za-z_]\w*(\.[A-Za-z_]\w*)?$/.test(table)) {
-    throw new UsageError(`"${table}" is no table name: letters, digits, _ and at most one dot`);
+    throw new UsageError(
+      `"${table}" is not a valid table name: letters, digits, _ and at most one dot`,
+    );
   }
   return table;
 }

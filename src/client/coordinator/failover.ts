@@ -103,7 +103,7 @@ export class Failover {
         if (performance.now() + pauseMs + neededMs >= giveUpAtMs) {
           const spentMs = Math.round(performance.now() - startedAtMs);
           const after = `${tried} attempts in ${spentMs} ms (totalTimeoutMs is ${totalTimeoutMs})`;
-          const message = `no endpoint answered in ${after}: ${answersText(lastAnswers)}`;
+          const message = `no endpoint responded in ${after}: ${answersText(lastAnswers)}`;
           throw new UnavailableError(message, outcome, error);
         }
         await pause(pauseMs, signal);
@@ -164,7 +164,7 @@ function answersText(lastAnswers: ReadonlyMap<string, LastAnswer>): string {
 
 function throwIfCancelled(signal: AbortSignal | undefined, outcome: Outcome): void {
   if (signal?.aborted !== true) return;
-  throw new CancelledError('the caller gave up waiting', outcome, signal.reason);
+  throw new CancelledError('cancelled by the caller', outcome, signal.reason);
 }
 
 /** Resolves early if the signal fires. The caller checks the signal. */

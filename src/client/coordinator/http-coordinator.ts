@@ -187,14 +187,14 @@ export class HttpCoordinator implements Coordinator {
   async #done(call: RouteCall): Promise<void> {
     const text = await this.#text(call);
     if (jsonOf(text)?.['dtm_result'] === 'SUCCESS') return;
-    throw malformed(`no dtm_result in the answer of ${call.route}: ${text.slice(0, 200)}`);
+    throw malformed(`no dtm_result in the response to ${call.route}: ${text.slice(0, 200)}`);
   }
 
   async #json(call: RouteCall): Promise<JsonObject> {
     const text = await this.#text(call);
     const value = jsonOf(text);
     if (value !== undefined) return value;
-    throw malformed(`no JSON object in the answer of ${call.route}: ${text.slice(0, 200)}`);
+    throw malformed(`no JSON object in the response to ${call.route}: ${text.slice(0, 200)}`);
   }
 
   #text(call: RouteCall): Promise<string> {

@@ -43,9 +43,9 @@ const NOT_SENT = new Set([
 const HINTS: ReadonlyMap<string, string> = new Map([
   // What dtm's gRPC port sends.
   ['HPE_INVALID_CONSTANT', 'Is this the gRPC port? HTTP has another one'],
-  ['ERR_SSL_WRONG_VERSION_NUMBER', 'This port speaks no TLS: write http:// in place of https://'],
-  ['ERR_SSL_PACKET_LENGTH_TOO_LONG', 'This port speaks no TLS: write http:// in place of https://'],
-  ['UND_ERR_SOCKET', 'If this happens again and again: is this the port between the nodes?'],
+  ['ERR_SSL_WRONG_VERSION_NUMBER', 'This port does not use TLS: use http:// instead of https://'],
+  ['ERR_SSL_PACKET_LENGTH_TOO_LONG', 'This port does not use TLS: use http:// instead of https://'],
+  ['UND_ERR_SOCKET', 'If this persists, check that this is not the peer port'],
 ]);
 
 function codesOf(error: unknown): readonly string[] {

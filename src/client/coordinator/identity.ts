@@ -32,7 +32,7 @@ export function secureContextOf(tls: TlsOptions): SecureContext {
   };
   const parts = { ca: pem('ca'), cert: pem('cert'), key: pem('key') };
   if ((parts.cert === undefined) !== (parts.key === undefined)) {
-    throw new UsageError('tls.cert and tls.key need each other');
+    throw new UsageError('tls.cert and tls.key must be set together');
   }
   try {
     return createSecureContext(parts);

@@ -41,7 +41,7 @@ export class ProtoWriter {
   count(field: number, value: number | undefined): this {
     if (value === undefined || value === 0) return this;
     if (!Number.isSafeInteger(value) || value < 0) {
-      throw new UsageError(`${value} is no whole number from 0 on`);
+      throw new UsageError(`${value} is not a non-negative integer`);
     }
     this.#parts.push(Uint8Array.from([...varint(field * 8 + VARINT), ...varint(value)]));
     return this;

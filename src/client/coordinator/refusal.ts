@@ -58,7 +58,7 @@ export function gidUsedBefore(
   more: { readonly transaction?: TransactionRecord; readonly cause?: unknown } = {},
 ): GidTakenError {
   return new GidTakenError(
-    `gid ${gid} was used before this call, of which nothing was done. Whether it was used for the same ` +
+    `gid ${gid} was already used, so this call did nothing. Whether it had the same content ` +
       `cannot be seen from its status (${message.replace(/\.? FAILURE$/, '').replace(/\.$/, '')})`,
     more,
   );
@@ -72,7 +72,7 @@ export function gidTaken(
 ): GidTakenError {
   return new GidTakenError(
     `gid ${gid} belongs to another transaction, ${describeTransaction(owner)}. Its ${field} ` +
-      `${field.endsWith('s') ? 'differ' : 'differs'} from what was given now, of which nothing was done`,
+      `${field.endsWith('s') ? 'differ' : 'differs'} from this request, so this call did nothing`,
     more,
   );
 }

@@ -103,7 +103,7 @@ export class WorkflowEngine {
       if (result !== undefined) return result;
       if (performance.now() >= giveUpAtMs) throw busy(gid);
       await sleep(pauseMs, undefined, { signal }).catch(() => {
-        throw new CancelledError('the caller gave up waiting', 'unknown', signal?.reason);
+        throw new CancelledError('cancelled by the caller', 'unknown', signal?.reason);
       });
     }
   }

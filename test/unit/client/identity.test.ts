@@ -69,7 +69,7 @@ it.each([
   [{ token: 'top secret' }, 'token must be ASCII text'],
   [{ tls: 'secret' }, 'tls must be an object'],
   [{ tls: { ca: '/etc/secret.pem' } }, 'and not its name'],
-  [{ tls: { key: '-----BEGIN secret' } }, 'need each other'],
+  [{ tls: { key: '-----BEGIN secret' } }, 'must be set together'],
   [{ tls: { key: '-----BEGIN secret', cert: '-----BEGIN secret' } }, 'cannot be used'],
   [{ tls: { rejectUnauthorized: false } }, 'unknown field'],
   [{ tls: {}, endpoints: ['http://127.0.0.1:1'] }, 'must be https://'],

@@ -64,7 +64,7 @@ describe('a submit that is refused because its gid is in use', () => {
         outcome: 'none',
         message:
           'gid order-1 belongs to another transaction, a saga that has succeeded. Its payloads differ ' +
-          'from what was given now, of which nothing was done',
+          'from this request, so this call did nothing',
       });
     },
   );
@@ -105,7 +105,7 @@ describe('a submit that is refused because its gid is in use', () => {
     await expect(submitTo(refusing(text, bare))).rejects.toMatchObject({
       code: 'GID_TAKEN',
       outcome: 'none',
-      message: expect.stringContaining('gid order-1 was used before this call') as string,
+      message: expect.stringContaining('gid order-1 was already used') as string,
     });
   });
 

@@ -49,10 +49,10 @@ const MISUSES: readonly (readonly [string, () => unknown, string])[] = [
   [
     'a time before the start',
     () => saga({ timeoutToFailSeconds: -1 }),
-    'timeoutToFailSeconds must be a whole number from 0 on, got -1',
+    'timeoutToFailSeconds must be a non-negative integer, got -1',
   ],
   ['half a second', () => saga({ retryIntervalSeconds: 0.5 }), 'retryIntervalSeconds must be'],
-  ['a limit in text', () => saga({ retryLimit: '3' }), 'retryLimit must be a whole number from 0'],
+  ['a limit in text', () => saga({ retryLimit: '3' }), 'retryLimit must be a non-negative integer'],
   ['yes', () => saga({ waitResult: 'yes' }), 'waitResult must be true or false, got "yes"'],
   [
     'a number as header',
@@ -60,7 +60,7 @@ const MISUSES: readonly (readonly [string, () => unknown, string])[] = [
     'branchHeaders.a must be text, got 1',
   ],
   ['a protocol of branches', () => saga({ branchProtocol: 'x' }), 'branchProtocol must be http or'],
-  ['a number as gid', () => saga({ gid: 5 }), 'gid must be text that is not empty, got 5'],
+  ['a number as gid', () => saga({ gid: 5 }), 'gid must be a non-empty string, got 5'],
   ['null as options', () => saga(null), 'the options of a transaction must be an object, got null'],
   [
     'a misspelt action',
@@ -187,7 +187,7 @@ describe('when nobody answers', () => {
     expect(error).toMatchObject({ code: 'UNAVAILABLE', outcome: 'none' });
     const { message, cause } = error as Error;
     expect(message).toMatch(
-      /^no endpoint answered in \d+ attempts in \d+ ms \(totalTimeoutMs is 30000\): /,
+      /^no endpoint responded in \d+ attempts in \d+ ms \(totalTimeoutMs is 30000\): /,
     );
     expect(message).toContain(`${refusing.url}/api/dtmsvr said 503: ${text}`);
     expect(message).toMatch(new RegExp(`POST ${dead}/api/dtmsvr/submit: .*ECONNREFUSED`));
@@ -221,7 +221,7 @@ describe('an endpoint with https:// whose port speaks no TLS', () => {
       .saga()
       .add({ action: '', compensate: '' })
       .submit();
-    const message = expect.stringContaining('write http:// in place of https://') as string;
+    const message = expect.stringContaining('use http:// instead of https://') as string;
     await expect(submitted).rejects.toMatchObject({ outcome: 'none', message });
   });
 });
