@@ -276,7 +276,7 @@ function outcomeOf({
 }
 
 function unfit(rule: string, { state }: Transaction): OperationOutcome {
-  const message = `${rule}, and this is a ${state.type} with the status ${state.status}`;
+  const message = `${rule}, and this transaction has the type ${state.type} and the status ${state.status}`;
   return { kind: 'applied', result: error(message) };
 }
 

@@ -105,12 +105,12 @@ it('bash completes commands, options and values', async () => {
 describe('docs/cli.md', () => {
   const path = join(ROOT, 'docs/cli.md');
   const MARK =
-    '<!-- The rest is made from the definitions: npx vitest run --project unit cli/definitions --update -->\n';
+    '<!-- The rest is generated from the definitions: npx vitest run --project unit cli/definitions --update -->\n';
   const [written = ''] = readFileSync(path, 'utf8').split(MARK);
   const SHARED: Readonly<Record<string, Parameters>> = {
-    'every command': GLOBAL_OPTIONS,
-    filters: FILTER_OPTIONS,
-    changes: CHANGE_OPTIONS,
+    Global: GLOBAL_OPTIONS,
+    Filter: FILTER_OPTIONS,
+    Change: CHANGE_OPTIONS,
   };
   const items = (parameters: Parameters, usage: typeof optionUsage) =>
     Object.entries(parameters)
@@ -136,7 +136,7 @@ describe('docs/cli.md', () => {
       `### assent ${name}\n\n${`${summary} ${details}`.trim()}\n\n`,
       items(args, argumentUsage),
       items(Object.fromEntries(own), optionUsage),
-      ...sets.map(([title]) => `- It takes the [options of ${title}](#options-of-${title}).\n`),
+      ...sets.map(([title]) => `- [${title} options](#${title.toLowerCase()}-options)\n`),
       `- JSON: \`${prints.join('` or `')}\`\n`,
       example === undefined ? '' : `- Example: \`assent ${name} ${example}\`\n`,
     ].join('');
@@ -144,7 +144,7 @@ describe('docs/cli.md', () => {
 
   it('describes every command as it is defined', async () => {
     const shared = Object.entries(SHARED).map(
-      ([title, set]) => `## Options of ${title}\n\n${items(set, optionUsage)}`,
+      ([title, set]) => `## ${title} options\n\n${items(set, optionUsage)}`,
     );
     await expect(
       [written + MARK, ...shared, '## Commands\n', ...COMMANDS.map(section)].join('\n'),
