@@ -100,7 +100,7 @@ describe('audit verify', () => {
     [
       'a changed byte',
       (one) => [one.seq === 2 ? { ...one, subject: 'bib' } : one],
-      /record 2 was changed/,
+      /record 2 was modified/,
     ],
     ['a missing record', (one) => (one.seq === 2 ? [] : [one]), /record 2 is missing/],
     [

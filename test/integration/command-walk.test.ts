@@ -148,8 +148,8 @@ it.each(['people', 'scripts'])(
     await step('txn show nobody', /NO_SUCH_THING/, 6);
     await step('txn explain a-1', /503.*assent txn retry a-1/s);
     await step('target list', /TARGET +HEALTH.*\nhttp:/);
-    await step(`target limit ${target} --rate 200 --concurrency 9`, /200\/s, 9 at once/);
-    await step(`target limit ${target} --rate none`, /limits: 9 at once/);
+    await step(`target limit ${target} --rate 200 --concurrency 9`, /200\/s, 9 concurrent/);
+    await step(`target limit ${target} --rate none`, /limits: 9 concurrent/);
     await step(`target pause ${target} --for 1h --reason repairs`, /is paused by local until/);
     await step(
       `target show ${target}`,
@@ -251,7 +251,7 @@ it.each(['people', 'scripts'])(
     await step('webhook redeliver ledger --yes', /1 dead letter queued again, 0 left/);
     await step('webhook test ledger', /accepted/);
     await hasHook({ delivered: 1 });
-    await step(`backup save ${folder}/backup`, /Saved .*is whole/s);
+    await step(`backup save ${folder}/backup`, /Saved .*is intact/s);
     await step('upgrade status', /The cluster version is \d/);
     await step('upgrade finalize --yes', /The cluster version is \d/);
     await step('raft transfer-leader --to 1', /Node 1 is the leader/);
@@ -259,7 +259,7 @@ it.each(['people', 'scripts'])(
     const second = await cluster.startAnother({ 'cluster.join': 'true' });
     const third = await cluster.startAnother({ 'cluster.join': 'true' });
     await step(`member add ${peerOf(second)} --learner --yes`, /Node 2 is a learner/);
-    await step('member remove 2 --dry-run', /Node 2 is a learner.*Nothing was changed/s);
+    await step('member remove 2 --dry-run', /Node 2 is\s+a learner.*Nothing was changed/s);
     await step('member remove 2', /NOT_CONFIRMED/, 10);
     await step(`member move 2 ${peerOf(second)} --yes`, /has its new address/);
     await step(`member replace 2 ${peerOf(third)} --yes`, /learners +3\n/);
