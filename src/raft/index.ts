@@ -20,6 +20,6 @@ export { RaftNodeError, type RaftNodeErrorCode } from './node/errors.ts';
 export { decodeMessage, encodeMessage } from './node/message-codec.ts';
 export { decodeSnapshotMeta, encodeSnapshotMeta } from './node/meta-codec.ts';
 export type * from './node/ports.ts';
-export type { Lane, ProposeDone } from './node/proposals.ts';
+export type { ProposeDone } from './node/proposals.ts';
 export { RaftNode, type RaftNodeDeps } from './node/raft-node.ts';
 export type { Leadership, RaftNodeStatus, RaftObserver, RoleChange } from './node/status.ts';

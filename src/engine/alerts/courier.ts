@@ -2,6 +2,7 @@
 //
 // Does not own: which messages there are (desk.ts), and how one is sent (the AlertSender).
 
+import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock } from '../../base/ports.ts';
 import type { Alert } from '../machine/index.ts';
 import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
@@ -79,7 +80,7 @@ export class Courier {
     const { alert, attemptCount } = delivery;
     const { attemptsMax, retryDelayMs } = this.#config;
     if (!outcome.delivered && attemptCount < attemptsMax) {
-      const doubledMs = Math.min(retryDelayMs * 2 ** (attemptCount - 1), PAUSE_MS_MAX);
+      const doubledMs = backoffMs(attemptCount - 1, retryDelayMs, PAUSE_MS_MAX);
       delivery.cancelPause = this.#ports.clock.after(Math.max(retryDelayMs, doubledMs), () => {
         delivery.isReady = true;
         this.#sendNext();

@@ -3,6 +3,7 @@
 // Owns: how the parts behind the interface `Coordinator` (types.ts) work together.
 // Does not own: how an operation travels (open-operations.ts), when a wait ends (waits.ts).
 
+import { messageOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { AppliedEntry, OperationRequest } from '../machine/index.ts';
 import { IncompleteTransactionError, type TopicPage } from '../state/index.ts';
@@ -221,7 +222,7 @@ export class LocalCoordinator implements Coordinator {
       return {
         kind: 'refused',
         code: 'READ_TIMEOUT',
-        message: `no majority confirmed the read in time: ${error instanceof Error ? error.message : String(error)}`,
+        message: `no majority confirmed the read in time: ${messageOf(error)}`,
         retryAfterMs: 1000,
       };
     }

@@ -9,6 +9,7 @@
 
 import { Buffer } from 'node:buffer';
 import { apart } from '../../base/bytes.ts';
+import type { Priority } from '../../base/priority.ts';
 import type { DropReason, NodeId, ProposeResult } from '../../raft/index.ts';
 import {
   type ComparisonAnswer,
@@ -69,13 +70,11 @@ export class ForwardFormatError extends Error {
   readonly code = 'FORWARD_FORMAT';
 }
 
-export type Lane = 'admission' | 'progress';
-
-/** format u8 · lane u8 (only the admission lane is ever refused for load) · encoded command. */
-export function encodeForward(command: Uint8Array, lane: Lane): Uint8Array {
+/** format u8 · priority u8 (only admission is ever refused for load) · encoded command. */
+export function encodeForward(command: Uint8Array, priority: Priority): Uint8Array {
   const bytes = Buffer.allocUnsafe(2 + command.length);
   bytes[0] = FORWARD_FORMAT;
-  bytes[1] = lane === 'admission' ? 0 : 1;
+  bytes[1] = priority === 'admission' ? 0 : 1;
   bytes.set(command, 2);
   return bytes;
 }
@@ -83,14 +82,14 @@ export function encodeForward(command: Uint8Array, lane: Lane): Uint8Array {
 /** The command has bytes of its own: its payloads are kept until the transaction ends. */
 export function decodeForward(bytes: Uint8Array): {
   readonly command: Uint8Array;
-  readonly lane: Lane;
+  readonly priority: Priority;
 } {
   if (bytes[0] !== FORWARD_FORMAT || bytes.length < 2) {
     throw new ForwardFormatError(
       `forwarded frame has format ${String(bytes[0])}, expected ${FORWARD_FORMAT}`,
     );
   }
-  return { command: apart(bytes.subarray(2)), lane: bytes[1] === 0 ? 'admission' : 'progress' };
+  return { command: apart(bytes.subarray(2)), priority: bytes[1] === 0 ? 'admission' : 'progress' };
 }
 
 /** format u8 · kind u8 (0 accepted, else 1 + reason) · term f64 · index f64 · leaderId f64. */
@@ -141,8 +140,8 @@ export function serveForwarding(
       onQuestion(from, request, reply);
       return;
     }
-    const { command, lane } = decodeForward(request);
-    consensus.propose(decodeCommand(command), lane, (result) => {
+    const { command, priority } = decodeForward(request);
+    consensus.propose(decodeCommand(command), priority, (result) => {
       if (result.accepted) consensus.commitInterest(from, result.index);
       reply(encodeForwardReply(result));
     });

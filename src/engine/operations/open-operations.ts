@@ -16,6 +16,7 @@
 // Sources: docs/architecture.md §Transactions (operations, waits); Raft paper §8; thesis §6.3.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
+import type { Priority } from '../../base/priority.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import type { ProposeResult } from '../../raft/index.ts';
 import {
@@ -25,12 +26,7 @@ import {
   type OperationRequest,
 } from '../machine/index.ts';
 import type { TransactionType } from '../transaction/index.ts';
-import {
-  decodeForwardReply,
-  encodeForward,
-  type ForwardTransport,
-  type Lane,
-} from './forwarding.ts';
+import { decodeForwardReply, encodeForward, type ForwardTransport } from './forwarding.ts';
 import type { Consensus, OperationOutcome, OperationsConfig, RefusalCode } from './types.ts';
 
 interface OpenOperation {
@@ -119,7 +115,7 @@ export class OpenOperations {
     }
     const { openOperationsMax } = this.#config;
     const room =
-      laneOf(request) === 'admission' ? openOperationsMax : progressRoom(openOperationsMax);
+      priorityOf(request) === 'admission' ? openOperationsMax : progressRoom(openOperationsMax);
     if (this.#open.size >= room) {
       return Promise.resolve(
         refused('OVERLOADED', `${this.#open.size} operations are waiting on this node`),
@@ -275,7 +271,7 @@ export class OpenOperations {
       lowestOpenSeq: this.#lowestOpenSeq(),
       request: operation.request,
     };
-    this.#offer(command, laneOf(operation.request), (answer) => {
+    this.#offer(command, priorityOf(operation.request), (answer) => {
       if (this.#open.get(operation.seq) !== operation) return;
       if (operation.attempt === attempt) this.#answered(operation, answer);
       else if (typeof answer === 'string' || answer.accepted) operation.maybeAppended = true;
@@ -285,16 +281,16 @@ export class OpenOperations {
   /** Hands a command to the leader, here or over the peer link. */
   #offer(
     command: Command,
-    lane: Lane,
+    priority: Priority,
     done: (answer: ProposeResult | 'notSent' | 'lost') => void,
   ): void {
     const { leaderId, isLeader } = this.#consensus.leadership();
     if (isLeader) {
-      this.#consensus.propose(command, lane, done);
+      this.#consensus.propose(command, priority, done);
     } else if (leaderId === undefined) {
       this.#clock.defer(() => done('notSent'));
     } else {
-      const request = encodeForward(encodeCommand(command), lane);
+      const request = encodeForward(encodeCommand(command), priority);
       this.#forward.forward(leaderId, request, (reply) => {
         done(reply.kind === 'reply' ? decodeForwardReply(reply.bytes) : reply.kind);
       });
@@ -392,10 +388,10 @@ export class OpenOperations {
 
 /**
  * When there is too much to do, only new transactions are refused (docs/architecture.md §Transactions,
- * lanes). What ends or completes a running one is treated like the results of its calls. If a branch, an
+ * priorities). What ends or completes a running one is treated like the results of its calls. If a branch, an
  * abort or the end of a workflow were refused, the client could only wait for the timeout.
  */
-function laneOf(request: OperationRequest): Lane {
+function priorityOf(request: OperationRequest): Priority {
   switch (request.kind) {
     case 'abort':
     case 'forceStop':

@@ -1,5 +1,6 @@
 // What the server asks of this node, and what it gets as an answer.
 
+import type { Priority } from '../../base/priority.ts';
 import type { LogIndex, NodeId, ProposeResult, Term } from '../../raft/index.ts';
 import type { Command, OperationRequest } from '../machine/index.ts';
 import type { TopicPage } from '../state/index.ts';
@@ -114,11 +115,7 @@ export interface Leadership {
 
 export interface Consensus {
   /** `done` runs once, at append or refusal, never synchronously. */
-  propose(
-    command: Command,
-    lane: 'admission' | 'progress',
-    done: (result: ProposeResult) => void,
-  ): void;
+  propose(command: Command, priority: Priority, done: (result: ProposeResult) => void): void;
   /** Resolves when the read may be served here; rejects when it cannot be confirmed in time. */
   readIndex(timeoutMs: number): Promise<LogIndex>;
   commitInterest(peer: NodeId, index: LogIndex): void;

@@ -4,6 +4,7 @@
 // rebuilt before it can mislead anybody. If no peer has it, a rebuild would not help, and all nodes would try it at once.
 
 import { Buffer } from 'node:buffer';
+import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { memberIds, type NodeId } from '../../raft/index.ts';
 import type { Questions } from '../operations/index.ts';
@@ -34,16 +35,16 @@ export class LostRecordCheck {
   }
 
   /** Returns at once: it is called in the middle of a read. */
-  check(record: LostRecord, delayMs = 0): void {
+  check(record: LostRecord, attempt = 0): void {
     if (this.#isStopped) return;
+    const delayMs = attempt === 0 ? 0 : backoffMs(attempt - 1, RETRY_MS_MIN, RETRY_MS_MAX);
     const cancel = this.#deps.clock.after(delayMs, () => {
       this.#timers.delete(cancel);
-      const retryMs = Math.min(Math.max(RETRY_MS_MIN, 2 * delayMs), RETRY_MS_MAX);
       const { generation } = this.#deps.store;
       void this.#decide(record)
         // A failed read of a generation that was replaced ends the matter.
         .catch((error: unknown) => generation !== this.#deps.store.generation || isFinal(error))
-        .then((isDecided) => isDecided || this.check(record, retryMs));
+        .then((isDecided) => isDecided || this.check(record, attempt + 1));
     });
     this.#timers.add(cancel);
   }

@@ -294,8 +294,8 @@ export class LocalReplica {
   /** What operations need of the Raft node. */
   #consensus(): Consensus {
     return {
-      propose: (command, lane, done) =>
-        this.raft.propose(command, sizeOfCommand(command), lane, done),
+      propose: (command, priority, done) =>
+        this.raft.propose(command, sizeOfCommand(command), priority, done),
       readIndex: (timeoutMs) => this.raft.readIndex(timeoutMs),
       commitInterest: (peer, index) => this.raft.commitInterest(peer, index),
       leadership: () => this.raft.leadership(),

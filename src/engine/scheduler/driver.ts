@@ -13,6 +13,7 @@
 //   D4. If the work on a transaction throws an error, no other transaction is concerned. This one is parked,
 //       and its pattern is not asked again until the parking is over.
 
+import { backoffMs } from '../../base/backoff.ts';
 import { asError } from '../../base/errors.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import { isParked, parkedUntilMs } from '../machine/index.ts';
@@ -380,9 +381,9 @@ export class Driver {
   }
 
   #backOff(run: Run): void {
-    const delayMs = this.#config.proposeRetryMs * 2 ** Math.min(run.refusedCount, 20);
+    const delayMs = backoffMs(run.refusedCount, this.#config.proposeRetryMs, PROPOSE_RETRY_MS_MAX);
     run.refusedCount += 1;
-    run.proposeNotBeforeMs = this.#ports.logTimeNowMs() + Math.min(delayMs, PROPOSE_RETRY_MS_MAX);
+    run.proposeNotBeforeMs = this.#ports.logTimeNowMs() + delayMs;
   }
 }
 

@@ -44,7 +44,7 @@ export type ProposeOutcome =
   { readonly kind: 'appended'; readonly index: number } | { readonly kind: 'rejected' };
 
 export interface Proposer {
-  /** In the progress lane. `done` runs once, never synchronously. */
+  /** With the priority `progress`. `done` runs once, never synchronously. */
   propose(command: Command, done: (outcome: ProposeOutcome) => void): void;
 }
 

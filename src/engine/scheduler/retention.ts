@@ -1,5 +1,6 @@
 // Deletes finished transactions whose retention time is over. The leader proposes it.
 
+import { backoffMs } from '../../base/backoff.ts';
 import { asError } from '../../base/errors.ts';
 import type { Cancel } from '../../base/ports.ts';
 import type { SchedulerConfig } from './config.ts';
@@ -40,8 +41,8 @@ export class Retention {
     const batch = `${gids.length} ${gids[0]} ${gids.at(-1)}`;
     this.#repeatCount = batch === this.#lastBatch ? this.#repeatCount + 1 : 0;
     this.#lastBatch = batch;
-    const delayMs = BUSY_INTERVAL_MS * 2 ** this.#repeatCount;
-    return Math.min(delayMs, Math.max(BUSY_INTERVAL_MS, this.#config.purgeIntervalMs));
+    const maxMs = Math.max(BUSY_INTERVAL_MS, this.#config.purgeIntervalMs);
+    return backoffMs(this.#repeatCount, BUSY_INTERVAL_MS, maxMs);
   }
 
   #sleep(delayMs: number): void {

@@ -3,6 +3,8 @@
 // This file, and all that writes to a destination, is loaded only by a leader that has one.
 
 import { setTimeout as delay } from 'node:timers/promises';
+import { backoffMs } from '../../base/backoff.ts';
+import { messageOf } from '../../base/errors.ts';
 import { archiveIfDue } from './archive.ts';
 import { backUpIfDue } from './backups.ts';
 import { Shift, type ShiftParts } from './context.ts';
@@ -20,7 +22,7 @@ export async function work(parts: ShiftParts): Promise<void> {
   const shift = new Shift(parts);
   const { signal, replica, use } = parts;
   let isDoubted = true;
-  let retryMs = RETRY_MS_MIN;
+  let failureCount = 0;
   while (!signal.aborted) {
     let waitMs = RETRY_MS_MIN;
     try {
@@ -30,13 +32,13 @@ export async function work(parts: ShiftParts): Promise<void> {
         waitMs = Math.min(await STEPS[use](shift, isDoubted), LOOK_MS_MAX);
         if (shift.recorded.problem !== null) await shift.record({ problem: null });
         isDoubted = false;
-        retryMs = RETRY_MS_MIN;
+        failureCount = 0;
       }
     } catch (error) {
-      await report(shift, error, retryMs).catch(() => undefined);
+      waitMs = backoffMs(failureCount, RETRY_MS_MIN, RETRY_MS_MAX);
+      failureCount += 1;
+      await report(shift, error, waitMs).catch(() => undefined);
       isDoubted = true;
-      waitMs = retryMs;
-      retryMs = Math.min(2 * retryMs, RETRY_MS_MAX);
     }
     await delay(waitMs, undefined, { signal }).catch(() => undefined);
   }
@@ -45,10 +47,7 @@ export async function work(parts: ShiftParts): Promise<void> {
 async function report(shift: Shift, error: unknown, delayMs: number): Promise<void> {
   const { signal, replica, logger, use } = shift.parts;
   if (signal.aborted) return;
-  const message = (error instanceof Error ? error.message : String(error)).slice(
-    0,
-    MESSAGE_LENGTH_MAX,
-  );
+  const message = messageOf(error).slice(0, MESSAGE_LENGTH_MAX);
   logger.warn({ reason: message, delayMs }, `the ${use} has failed, and is tried again`);
   const sinceMs = shift.recorded.problem?.sinceMs ?? replica.raft.logTimeNowMs();
   await shift.record({ problem: { message, sinceMs, nodeId: replica.identity.nodeId } });

@@ -52,10 +52,6 @@ export function hasCode(error: unknown, ...codes: readonly Refusal[]): boolean {
   return error instanceof EtcdError && codes.some((code) => code === error.code);
 }
 
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
 export function fieldsOf(value: unknown): Fields {
   return typeof value === 'object' && value !== null ? (value as Fields) : {};
 }

@@ -5,6 +5,7 @@
 
 import type { ConnectionOptions } from 'node:tls';
 import { Client } from 'undici';
+import { messageOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { EGRESS_REFUSAL } from '../../engine/targets/index.ts';
 import type { EtcdSettings } from '../../server/config/index.ts';
@@ -16,7 +17,6 @@ import {
   type Fields,
   fieldsOf,
   hasCode,
-  messageOf,
   readAnswer,
   textOf,
 } from './answers.ts';

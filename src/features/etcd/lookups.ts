@@ -4,13 +4,14 @@
 // Invariant: a URL that names one member of this node's own etcd is looked up there, and its other hosts are not asked. So a
 // client cannot put a host of its own beside it to get the password.
 
+import { messageOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { EtcdUrl } from '../../engine/transaction/index.ts';
 import type { Egress } from '../../server/egress/index.ts';
 import type { Metrics } from '../../server/metrics/index.ts';
 import type { Instance } from '../../server/participants/discovery/directory.ts';
 import { outsideContainer } from '../../server/participants/http/call-url.ts';
-import { EtcdError, messageOf } from './answers.ts';
+import { EtcdError } from './answers.ts';
 import { EtcdClient } from './client.ts';
 import { instancesOf, prefixOf } from './layouts.ts';
 

@@ -3,10 +3,10 @@
 // Invariants: the entry always has a lease, so that of a dead node goes by itself, and a write that comes after the withdrawal
 // fails. Nothing here throws, and nothing but the stop waits for etcd.
 
+import { messageOf } from '../../base/errors.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import type { EtcdSettings } from '../../server/config/index.ts';
 import type { Metrics } from '../../server/metrics/index.ts';
-import { messageOf } from './answers.ts';
 import type { EtcdClient } from './client.ts';
 import { entryOf } from './layouts.ts';
 

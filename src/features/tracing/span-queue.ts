@@ -1,5 +1,6 @@
 // Spans on their way to the collector. Nobody waits for them: when the queue is full, new ones are dropped and counted.
 
+import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import type { Span } from './span.ts';
 
@@ -97,7 +98,7 @@ export class SpanQueue {
     }
     if (this.#isStopped || this.#spans.length === 0) return;
     const isBehind = this.#failureCount === 0 && this.#spans.length >= BATCH_MAX;
-    this.#sendAfter(isBehind ? 0 : Math.min(PAUSE_MS_MAX, GATHER_MS * 2 ** this.#failureCount));
+    this.#sendAfter(isBehind ? 0 : backoffMs(this.#failureCount, GATHER_MS, PAUSE_MS_MAX));
   }
 
   #note(delivery: Delivery): void {

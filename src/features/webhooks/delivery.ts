@@ -5,6 +5,7 @@
 //        whatever may not have arrived.
 //   WD2. A receiver that keeps failing gets one request at a time. The events that wait meanwhile use up no attempts.
 
+import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { CLUSTER_ACTOR } from '../../engine/machine/index.ts';
 import type { Directives } from '../../engine/operations/index.ts';
@@ -109,7 +110,7 @@ export class Delivery {
     for (let queue = NEW_QUEUE + 1 + this.#retries.length; queue < outbox.queueCount; queue += 1)
       this.#retries.push(new QueueReader(queue));
     const warnMs = this.#warnOfLosses(outbox);
-    const pauseMs = Math.min(PROBE_MS_MIN * 2 ** this.#probeCount, PROBE_MS_MAX);
+    const pauseMs = backoffMs(this.#probeCount, PROBE_MS_MIN, PROBE_MS_MAX);
     const restMs = this.#isFailing ? this.#failedAtMs + pauseMs - clock.monotonicMs() : 0;
     const sleepMs = Math.min(warnMs, restMs > 0 ? restMs : this.#sendDue(outbox, nowMs()));
     this.#cancelSleep?.();

@@ -1,4 +1,5 @@
 // The door of the consensus core.
+export { LEASE_SHARE } from './leader.ts';
 export {
   CLUSTER_VERSION_MAX,
   clusterVersionOf,

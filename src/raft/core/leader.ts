@@ -51,7 +51,7 @@ import type {
 } from './types.ts';
 
 /** The part of the election timeout for which a confirmed round allows calls to services. */
-const LEASE_SHARE = 0.8;
+export const LEASE_SHARE = 0.8;
 
 /** Becomes the leader of the current term, and appends the no-op (paper §8). */
 export function becomeLeader(state: CoreState): void {

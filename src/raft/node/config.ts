@@ -10,7 +10,7 @@ export interface RaftNodeConfig extends RaftConfig {
   readonly entryCommandsMax: number;
   /** A larger command is a programming error: bodies are bounded where they arrive. */
   readonly commandBytesMax: number;
-  /** Bytes of commands waiting to be appended, in each of the two lanes. */
+  /** Bytes of commands waiting to be appended, in each of the two priorities. */
   readonly queueBytesMax: number;
   /** New transactions that have waited for so long to be appended are refused. */
   readonly admissionWaitMsMax: number;

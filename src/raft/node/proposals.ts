@@ -1,17 +1,17 @@
 // Commands on their way into the log. They are gathered while a write is under way, and many share an entry.
 //
-// Owns: the two lanes, what is refused when there is too much to do, and which commands share an entry.
+// Owns: the two queues, what is refused when there is too much to do, and which commands share an entry.
 // Does not own: appending (the core), and what becomes of a command afterwards (whoever proposed it).
 //
 // Invariants: `done` runs exactly once for each command, and never from inside `propose`. The commands of a
-// lane keep their order, except that small ones pass large ones in the admission lane. Only the admission
-// lane is refused because of load or space. A command of the progress lane waits until the core has room, and
-// is refused only when its own lane is full (P8).
+// queue keep their order, except that small ones pass large ones in the admission queue. Only the admission
+// queue is refused because of load or space. A command of the progress queue waits until the core has room, and
+// is refused only when its own queue is full (P8).
 //
-// A command of the admission lane that has waited for too long is refused as well. Its client would hardly wait for
+// A command of the admission queue that has waited for too long is refused as well. Its client would hardly wait for
 // the answer, which would mostly be "outcome unknown" in the end. So the time goes to those who still wait.
 //
-// Large commands of the admission lane take turns: the next one is appended when the one before is committed.
+// Large commands of the admission queue take turns: the next one is appended when the one before is committed.
 // Otherwise a few clients with large transactions would fill the log faster than it can be written, sent and
 // applied, and everybody else would wait behind them. After each commit there is a pause, three times as long as
 // the commit took, but at most a second. So the disks have most of their time for others, however slow they are. They need it:
@@ -22,16 +22,16 @@
 // Source: thesis §10.2.2 (batching without timers).
 
 import type { Cancel, Clock } from '../../base/ports.ts';
+import type { Priority } from '../../base/priority.ts';
 import type { DropReason, LogIndex, ProposeResult } from '../core/index.ts';
 import type { RaftObserver } from './status.ts';
 
-export type Lane = 'admission' | 'progress';
 export type ProposeDone = (result: ProposeResult) => void;
 
 interface Proposal<Command> {
   readonly command: Command;
   readonly bytes: number;
-  readonly lane: Lane;
+  readonly priority: Priority;
   readonly sinceMs: number;
   readonly done: ProposeDone;
 }
@@ -58,7 +58,7 @@ export interface ProposalsDeps<Command> {
   readonly admissionOpen: () => boolean;
   /** Whether large commands wait for the next file of the log. */
   readonly isPreparingRoom: () => boolean;
-  /** Bytes that the admission lane may still append before commits must catch up. */
+  /** Bytes that the admission queue may still append before commits must catch up. */
   readonly admissionRoomBytes: () => number;
   /** Whether an entry that this leader appended still waits for its commit. */
   readonly isUncommitted: (index: LogIndex) => boolean;
@@ -67,7 +67,7 @@ export interface ProposalsDeps<Command> {
     readonly entryCommandsMax: number;
     readonly commandBytesMax: number;
     readonly queueBytesMax: number;
-    /** How long a command of the admission lane may wait. */
+    /** How long a command of the admission queue may wait. */
     readonly admissionWaitMsMax: number;
     readonly largeCommandBytesMin: number;
     /** Entries are made for this long at a time; what is left then goes into the next write. */
@@ -75,7 +75,7 @@ export interface ProposalsDeps<Command> {
   };
 }
 
-interface LaneQueue<Command> {
+interface Queue<Command> {
   proposals: Proposal<Command>[];
   bytes: number;
 }
@@ -89,12 +89,12 @@ const REST_MS_MAX = 1_000;
 
 export class Proposals<Command> {
   readonly #deps: ProposalsDeps<Command>;
-  readonly #lanes: Readonly<Record<Lane, LaneQueue<Command>>> = {
+  readonly #queues: Readonly<Record<Priority, Queue<Command>>> = {
     admission: { proposals: [], bytes: 0 },
     progress: { proposals: [], bytes: 0 },
   };
-  /** Of the admission lane. */
-  readonly #large: LaneQueue<Command> = { proposals: [], bytes: 0 };
+  /** Of the admission queue. */
+  readonly #large: Queue<Command> = { proposals: [], bytes: 0 };
   #lastLargeIndex: LogIndex = 0;
   /** When it was appended; undefined once its commit is known. */
   #lastLargeAtMs: number | undefined;
@@ -102,7 +102,7 @@ export class Proposals<Command> {
   #cancelLargeTimer: Cancel | undefined;
   /** Small commands took all the time of the last flush. */
   #isLargeNext = false;
-  /** Commands of the progress lane did. */
+  /** Commands of the progress queue did. */
   #isAdmissionNext = false;
   #scheduled = false;
   #stopped = false;
@@ -111,9 +111,9 @@ export class Proposals<Command> {
     this.#deps = deps;
   }
 
-  depth(lane: Lane): { readonly commands: number; readonly bytes: number } {
+  depth(priority: Priority): { readonly commands: number; readonly bytes: number } {
     const queues =
-      lane === 'admission' ? [this.#lanes.admission, this.#large] : [this.#lanes[lane]];
+      priority === 'admission' ? [this.#queues.admission, this.#large] : [this.#queues[priority]];
     return {
       commands: queues.reduce((sum, { proposals }) => sum + proposals.length, 0),
       bytes: queues.reduce((sum, { bytes }) => sum + bytes, 0),
@@ -121,13 +121,13 @@ export class Proposals<Command> {
   }
 
   get empty(): boolean {
-    const { admission, progress } = this.#lanes;
+    const { admission, progress } = this.#queues;
     return [admission, progress, this.#large].every(({ proposals }) => proposals.length === 0);
   }
 
-  propose(command: Command, bytes: number, lane: Lane, done: ProposeDone): void {
+  propose(command: Command, bytes: number, priority: Priority, done: ProposeDone): void {
     const { clock, limits } = this.#deps;
-    const queue = this.#queueOf({ lane, bytes });
+    const queue = this.#queueOf({ priority, bytes });
     const refuse = (reason: DropReason): void => {
       const refusal = this.#deps.refusal(reason);
       clock.defer(() => done(refusal));
@@ -145,7 +145,7 @@ export class Proposals<Command> {
       refuse('overloaded');
       return;
     }
-    queue.proposals.push({ command, bytes, lane, sinceMs: clock.monotonicMs(), done });
+    queue.proposals.push({ command, bytes, priority, sinceMs: clock.monotonicMs(), done });
     queue.bytes += bytes;
     this.schedule();
   }
@@ -185,8 +185,8 @@ export class Proposals<Command> {
     this.#isLargeNext = false;
     const isAdmissionFirst = this.#isAdmissionNext;
     this.#isAdmissionNext = false;
-    const admitted = this.#admit(take(this.#lanes.admission));
-    const progress = take(this.#lanes.progress);
+    const admitted = this.#admit(take(this.#queues.admission));
+    const progress = take(this.#queues.progress);
     let waiting = isAdmissionFirst ? [...admitted, ...progress] : [...progress, ...admitted];
     while (waiting.length > 0) {
       const { result, count } = this.#append(this.#firstEntryOf(waiting));
@@ -196,7 +196,7 @@ export class Proposals<Command> {
       }
       waiting = waiting.slice(count);
       if (waiting.length > 0 && clock.monotonicMs() - startedMs >= limits.appendSliceMsMax) {
-        this.#isAdmissionNext = !isAdmissionFirst && waiting.at(-1)?.lane === 'admission';
+        this.#isAdmissionNext = !isAdmissionFirst && waiting.at(-1)?.priority === 'admission';
         this.#putBack(waiting);
         this.schedule();
         this.#isLargeNext = true;
@@ -211,7 +211,7 @@ export class Proposals<Command> {
     this.#stopped = true;
     this.#cancelLargeTimer?.();
     const refusal = this.#deps.refusal('notLeader');
-    const { progress, admission } = this.#lanes;
+    const { progress, admission } = this.#queues;
     for (const proposal of [...take(progress), ...take(admission), ...take(this.#large)]) {
       proposal.done(refusal);
     }
@@ -260,7 +260,7 @@ export class Proposals<Command> {
 
   /** Puts them back to where they came from, before those that came since. */
   #putBack(proposals: readonly Proposal<Command>[]): void {
-    for (const queue of [this.#lanes.progress, this.#lanes.admission, this.#large]) {
+    for (const queue of [this.#queues.progress, this.#queues.admission, this.#large]) {
       const own = proposals.filter((proposal) => this.#queueOf(proposal) === queue);
       if (own.length === 0) continue;
       for (const { bytes } of own) queue.bytes += bytes;
@@ -268,15 +268,15 @@ export class Proposals<Command> {
     }
   }
 
-  #queueOf({ lane, bytes }: Pick<Proposal<Command>, 'lane' | 'bytes'>): LaneQueue<Command> {
-    const isLarge = lane === 'admission' && bytes >= this.#deps.limits.largeCommandBytesMin;
-    return isLarge ? this.#large : this.#lanes[lane];
+  #queueOf({ priority, bytes }: Pick<Proposal<Command>, 'priority' | 'bytes'>): Queue<Command> {
+    const isLarge = priority === 'admission' && bytes >= this.#deps.limits.largeCommandBytesMin;
+    return isLarge ? this.#large : this.#queues[priority];
   }
 
   /** The core has no room. What continues transactions waits until more is committed. */
   #waitForRoom(proposals: readonly Proposal<Command>[], refusal: ProposeResult): void {
-    this.#putBack(proposals.filter(({ lane }) => lane === 'progress'));
-    for (const { lane, done } of proposals) if (lane === 'admission') done(refusal);
+    this.#putBack(proposals.filter(({ priority }) => priority === 'progress'));
+    for (const { priority, done } of proposals) if (priority === 'admission') done(refusal);
   }
 
   #tryLargeLater(delayMs: number): void {
@@ -338,7 +338,7 @@ function isOverloaded(result: ProposeResult): boolean {
   return !result.accepted && result.reason === 'overloaded';
 }
 
-function take<Command>(queue: LaneQueue<Command>): readonly Proposal<Command>[] {
+function take<Command>(queue: Queue<Command>): readonly Proposal<Command>[] {
   const { proposals } = queue;
   queue.proposals = [];
   queue.bytes = 0;

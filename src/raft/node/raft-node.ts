@@ -12,11 +12,13 @@
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal, Logger, Random } from '../../base/ports.ts';
+import type { Priority } from '../../base/priority.ts';
 import {
   type DropReason,
   type Entry,
   type EntryPosition,
   type Instant,
+  LEASE_SHARE,
   type LogIndex,
   type LogTimeMs,
   type NodeId,
@@ -33,7 +35,7 @@ import { DispatchLease } from './lease.ts';
 import { RaftMembers } from './members.ts';
 import { Persister } from './persister.ts';
 import type { EntryBuilder, LogStorage, OpenedLog, StateMachine, Transport } from './ports.ts';
-import { type Appended, type Lane, Proposals, type ProposeDone } from './proposals.ts';
+import { type Appended, Proposals, type ProposeDone } from './proposals.ts';
 import { Reads } from './reads.ts';
 import { HAND_OVER_MESSAGES, SelfCheck } from './self-check.ts';
 import { Snapshots } from './snapshots.ts';
@@ -63,9 +65,6 @@ export interface RaftNodeDeps<Command> {
   readonly config: RaftNodeConfig;
   readonly observer?: RaftObserver;
 }
-
-/** The dispatch lease is 0.8 × the shortest election timeout (docs/architecture.md §Consensus). */
-const LEASE_SHARE = 0.8;
 
 export class RaftNode<Command = Uint8Array> {
   readonly members: RaftMembers;
@@ -188,8 +187,8 @@ export class RaftNode<Command = Uint8Array> {
    * Proposes a command of about `bytes` bytes. `done` runs once and later. It gets the place at which this
    * node has appended the command as the leader, or the reason why it certainly has not.
    */
-  propose(command: Command, bytes: number, lane: Lane, done: ProposeDone): void {
-    this.#proposals.propose(command, bytes, lane, done);
+  propose(command: Command, bytes: number, priority: Priority, done: ProposeDone): void {
+    this.#proposals.propose(command, bytes, priority, done);
   }
 
   /**

@@ -8,6 +8,7 @@
 // While it is being installed, nothing is applied or written, and the `Installed` record is in the log before
 // the machine switches (docs/architecture.md §Storage). A node that cannot be reached delays nobody else.
 
+import { backoffMs } from '../../base/backoff.ts';
 import { asError } from '../../base/errors.ts';
 import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
 import {
@@ -277,7 +278,7 @@ export class Snapshots {
     const before = this.#failures.get(to);
     const count = before?.toBoot === toBoot ? before.count + 1 : 1;
     const doublings = count - FAILURES_FORGIVEN - 1;
-    const delayMs = doublings < 0 ? 0 : Math.min(BACKOFF_MS_MIN * 2 ** doublings, BACKOFF_MS_MAX);
+    const delayMs = doublings < 0 ? 0 : backoffMs(doublings, BACKOFF_MS_MIN, BACKOFF_MS_MAX);
     this.#failures.set(to, { toBoot, count, untilMs: this.#deps.clock.monotonicMs() + delayMs });
   }
 }

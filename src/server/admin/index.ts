@@ -63,7 +63,7 @@ export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[
       path: path.replace(/\{\w+\}/, ':segment'),
       api: path.split('/')[2] ?? '',
       // Operators are needed most when a node is overloaded.
-      lane: 'progress',
+      priority: 'progress',
       standalone: isProbe,
       isProbe,
       handle: async (request) => {

@@ -7,6 +7,7 @@ import { statfs } from 'node:fs/promises';
 import os from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { getHeapStatistics } from 'node:v8';
+import { messageOf } from '../../base/errors.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { LoadedConfig } from '../config/index.ts';
 import { processLimits } from '../listener/open-files.ts';
@@ -36,7 +37,7 @@ export async function nodeReport(
   const { health, logger, version } = parts;
   const missing: { part: string; problem: string }[] = [];
   const lacking = (part: string) => (error: unknown) => {
-    missing.push({ part, problem: error instanceof Error ? error.message : String(error) });
+    missing.push({ part, problem: messageOf(error) });
     return null;
   };
   const [disk, metrics] = await Promise.all([

@@ -6,6 +6,7 @@
 //
 // Source: docs/protocol.md §1.1.
 
+import { messageOf } from '../../base/errors.ts';
 import { type JsonLimits, scanJson, topLevelMembers } from '../../base/json-scan.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { wellFormed } from '../listener/text.ts';
@@ -28,7 +29,7 @@ export function parseJson(text: string, limits: JsonLimits, subject = 'the body'
   try {
     return JSON.parse(text) as unknown;
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
+    const why = messageOf(error);
     throw new InvalidRequestError(`${subject} is not valid JSON: ${why}`);
   }
 }

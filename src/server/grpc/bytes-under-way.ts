@@ -18,8 +18,9 @@ import {
   type ServerInterceptor,
   type ServerListener,
 } from '@grpc/grpc-js';
+import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
-import type { Admission, Lane } from '../listener/admission.ts';
+import type { Admission } from '../listener/admission.ts';
 import { UnfinishedCalls } from './unfinished-calls.ts';
 
 export interface TransferLimits {
@@ -31,20 +32,20 @@ export interface TransferLimits {
 
 /** Shorter answers of all streams of a connection fit into what the library may hold for one. */
 const LONG_ANSWER_BYTES = 16 * 1024;
-/** Of a call that has no lane. Anybody may check the health, and could otherwise take the room of all others. */
-const LANELESS_BYTES_MAX = 8 * 1024;
+/** Of a call that has no priority. Anybody may check the health, and could otherwise take the room of all others. */
+const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
 
 /** Resets a stream (`ENHANCE_YOUR_CALM`, `CANCEL`) rather than answering it: an answer would not stop its sender. */
 export function countBytesUnderWay(
   limits: TransferLimits,
   admission: Admission,
-  laneOf: (path: string) => Lane | undefined,
+  priorityOf: (path: string) => Priority | undefined,
   began: (stream: ServerHttp2Stream) => (contentBytes: number) => void,
 ): ServerInterceptor {
   const unfinished = new UnfinishedCalls(systemClock);
   return ({ path, requestStream }, call) => {
     const stream = streamOf(call);
-    const lane = laneOf(path) ?? 'admission';
+    const priority = priorityOf(path) ?? 'admission';
     const contentArrived = began(stream);
     let taken = 0;
     let answerBytes = 0;
@@ -67,8 +68,8 @@ export function countBytesUnderWay(
     stream.prependListener('data', (chunk: Buffer) => {
       contentArrived(chunk.length);
       if (ended) return;
-      const fits = requestStream || mayHold(taken + chunk.length, laneOf(path));
-      if (fits && admission.takeBytes(chunk.length, lane, taken)) taken += chunk.length;
+      const fits = requestStream || mayHold(taken + chunk.length, priorityOf(path));
+      if (fits && admission.takeBytes(chunk.length, priority, taken)) taken += chunk.length;
       else end(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     });
     stream.once('close', () => {
@@ -97,7 +98,7 @@ export function countBytesUnderWay(
         const length = stream.writableLength;
         if (length === 0 || ended) return;
         if (length >= LONG_ANSWER_BYTES) {
-          if (!admission.takeBytes(length, lane)) {
+          if (!admission.takeBytes(length, priority)) {
             end(constants.NGHTTP2_ENHANCE_YOUR_CALM);
             return;
           }
@@ -141,8 +142,8 @@ function limitWaiting(
   };
 }
 
-function mayHold(bytes: number, lane: Lane | undefined): boolean {
-  return lane !== undefined || bytes <= LANELESS_BYTES_MAX;
+function mayHold(bytes: number, priority: Priority | undefined): boolean {
+  return priority !== undefined || bytes <= UNPRIORITIZED_BYTES_MAX;
 }
 
 function streamOf(call: ServerInterceptingCallInterface): ServerHttp2Stream {

@@ -148,8 +148,8 @@ export class GrpcServer {
       services: [deps, ...deps.others].map(({ service }) => service),
       cutShort: (socket) => this.#emptyFrames.callCutShort(socket),
     });
-    const laneOfPath = new Map(
-      deps.methods.map(({ name, lane }) => [deps.service.definition[name]?.path, lane]),
+    const priorityOfPath = new Map(
+      deps.methods.map(({ name, priority }) => [deps.service.definition[name]?.path, priority]),
     );
     this.#server = new Server({
       ...serverOptions(limits),
@@ -157,7 +157,7 @@ export class GrpcServer {
         countBytesUnderWay(
           limits,
           this.#admission,
-          (path) => laneOfPath.get(path),
+          (path) => priorityOfPath.get(path),
           (stream) => this.#began(stream),
         ),
       ],
@@ -349,7 +349,7 @@ export class GrpcServer {
       this.#answer({ method, message }, reply, answer, startedMs);
       return;
     }
-    if (!this.#admission.enter(method.lane)) {
+    if (!this.#admission.enter(method.priority)) {
       const reply = errorReply('OVERLOADED', 'this node serves too many calls at the moment', {
         retryAfterMs: RETRY_MS,
       });
@@ -357,7 +357,7 @@ export class GrpcServer {
       return;
     }
     const permit = this.#checkpoint.permitOf(call);
-    const hasRoom = this.#admission.takeBytes(length, method.lane);
+    const hasRoom = this.#admission.takeBytes(length, method.priority);
     const reply = hasRoom
       ? await new Promise<Reply<object>>((resolve) => {
           this.#turns.take(() => resolve(this.#reply(method, call, permit)));

@@ -1,14 +1,14 @@
 // A unary method, as the gRPC server needs it.
 
+import type { Priority } from '../../base/priority.ts';
 import type { Actor } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
-import type { Lane } from '../listener/admission.ts';
 import type { Reply } from '../listener/reply.ts';
 import type { InvalidStatus } from './status.ts';
 
 export interface Method<Message = never> {
   readonly name: string;
-  readonly lane: Lane;
+  readonly priority: Priority;
   readonly invalid: (message: Message) => InvalidStatus;
   /** Resolves to the message of the answer. */
   readonly handle: (coordinator: Coordinator, message: Message) => Promise<Reply<object>>;

@@ -11,12 +11,13 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import type { AddressInfo, Socket } from 'node:net';
 import Fastify, { type FastifyInstance } from 'fastify';
 import type { Logger } from '../../base/ports.ts';
+import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
 import { RequestTurns } from '../../base/turn-queue.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Tracing } from '../../features/tracing/index.ts';
 import { type Gate, HEADERS_MAX, hasQueryOfCall, type Permit, ruleOf } from '../access/index.ts';
-import { Admission, CrowdedError, type Lane } from '../listener/admission.ts';
+import { Admission, CrowdedError } from '../listener/admission.ts';
 import { ERROR_CODES, InvalidRequestError } from '../listener/errors.ts';
 import { Connections } from '../listener/listening.ts';
 import { bodyText } from '../listener/text.ts';
@@ -305,7 +306,7 @@ export class ApiServer {
     const isStranger = !permit.rule.isOpen && permit.actor.roles.length === 0;
     const uploads = isStranger ? this.#ofStrangers : this.#uploads;
     const { admission } = uploads;
-    if (!uploads.enter(route.lane, exchange.request, permit.actor.address)) {
+    if (!uploads.enter(route.priority, exchange.request, permit.actor.address)) {
       this.#send(
         exchange,
         overloadedAnswer('this node serves too many requests at the moment'),
@@ -319,13 +320,13 @@ export class ApiServer {
       admission.giveBytes(bytes);
       this.#leave(admission);
       if (answer === undefined) return;
-      const sent = this.#holdUntilTaken(exchange.request, answer, route.lane);
+      const sent = this.#holdUntilTaken(exchange.request, answer, route.priority);
       this.#send(exchange, sent, closes);
       this.#deps.gate.answered(permit, sent.code);
       this.#count(route, startedMs, sent.status, sent.code);
     };
     const hold = (count: number): void => {
-      if (!admission.takeBytes(count, route.lane, bytes)) throw new CrowdedError();
+      if (!admission.takeBytes(count, route.priority, bytes)) throw new CrowdedError();
       bytes += count;
     };
     if (route.method !== 'POST') {
@@ -333,29 +334,37 @@ export class ApiServer {
       return;
     }
     const bytesMax = isStranger ? STRANGER_BODY_BYTES_MAX : this.#limits.bodyBytesMax;
-    readRequestBody(exchange.request, { bytesMax, lane: route.lane }, admission, (outcome) => {
-      uploads.arrived(exchange.request);
-      switch (outcome.kind) {
-        case 'body':
-          bytes = outcome.bytes.length;
-          this.#carryOut(route, exchange, { body: outcome.bytes, hold, permit }, finish);
-          return;
-        case 'tooLarge':
-          discardBeforeClosing(exchange.request, this.#limits);
-          finish(errorAnswer('BODY_TOO_LARGE', `the body must be at most ${bytesMax} bytes`), true);
-          return;
-        case 'overloaded':
-          finish(
-            overloadedAnswer(
-              'the requests that this node serves at the moment are too large together',
-            ),
-            true,
-          );
-          return;
-        case 'gone':
-          finish(undefined);
-      }
-    });
+    readRequestBody(
+      exchange.request,
+      { bytesMax, priority: route.priority },
+      admission,
+      (outcome) => {
+        uploads.arrived(exchange.request);
+        switch (outcome.kind) {
+          case 'body':
+            bytes = outcome.bytes.length;
+            this.#carryOut(route, exchange, { body: outcome.bytes, hold, permit }, finish);
+            return;
+          case 'tooLarge':
+            discardBeforeClosing(exchange.request, this.#limits);
+            finish(
+              errorAnswer('BODY_TOO_LARGE', `the body must be at most ${bytesMax} bytes`),
+              true,
+            );
+            return;
+          case 'overloaded':
+            finish(
+              overloadedAnswer(
+                'the requests that this node serves at the moment are too large together',
+              ),
+              true,
+            );
+            return;
+          case 'gone':
+            finish(undefined);
+        }
+      },
+    );
   }
 
   /** Answers the request when its turn comes. `isCrowded` is read now: later, newer requests would make the node look crowded. */
@@ -412,10 +421,10 @@ export class ApiServer {
   }
 
   /** A long answer counts as in flight until its client has taken it, or is gone. */
-  #holdUntilTaken(request: IncomingMessage, answer: Answer, lane: Lane): Answer {
+  #holdUntilTaken(request: IncomingMessage, answer: Answer, priority: Priority): Answer {
     if (typeof answer.body === 'string') return answer;
     const { length } = answer.body;
-    if (!this.#admission.takeBytes(length, lane)) {
+    if (!this.#admission.takeBytes(length, priority)) {
       return overloadedAnswer('too many answers in flight');
     }
     const give = () => this.#admission.giveBytes(length);

@@ -8,7 +8,8 @@
 import type { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import { addPiece } from '../../base/pieces.ts';
-import type { Admission, Lane } from '../listener/admission.ts';
+import type { Priority } from '../../base/priority.ts';
+import type { Admission } from '../listener/admission.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 
 /** After so many bytes a body lets others go first. Nearly every body is shorter. */
@@ -33,7 +34,7 @@ export type BodyOutcome =
 /** `done` runs once; synchronously when the declared length already decides. */
 export function readRequestBody(
   request: IncomingMessage,
-  { bytesMax, lane }: { readonly bytesMax: number; readonly lane: Lane },
+  { bytesMax, priority }: { readonly bytesMax: number; readonly priority: Priority },
   admission: Admission,
   done: (outcome: BodyOutcome) => void,
 ): void {
@@ -57,7 +58,7 @@ export function readRequestBody(
   };
   const onData = (chunk: Buffer): void => {
     if (taken + chunk.length > bytesMax) end({ kind: 'tooLarge' });
-    else if (!admission.takeBytes(chunk.length, lane, taken)) end({ kind: 'overloaded' });
+    else if (!admission.takeBytes(chunk.length, priority, taken)) end({ kind: 'overloaded' });
     else {
       taken += chunk.length;
       addPiece(chunks, chunk);

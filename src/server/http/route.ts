@@ -1,10 +1,10 @@
-// What a route is, to the server that carries it: a name, a lane, and a function from a request to an
+// What a route is, to the server that carries it: a name, a priority, and a function from a request to an
 // answer. Nothing of the framework.
 
+import type { Priority } from '../../base/priority.ts';
 import type { Actor } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Arrival } from '../access/index.ts';
-import type { Lane } from '../listener/admission.ts';
 import type { Answer } from './answer.ts';
 import type { Parameters } from './request-body.ts';
 
@@ -37,7 +37,7 @@ export interface Route {
    * (docs/protocol.md §12.27).
    */
   readonly api: string;
-  readonly lane: Lane;
+  readonly priority: Priority;
   /** Answered without the engine: also while it starts. */
   readonly standalone: boolean;
   /** It is never refused for load, and not counted in the metrics. */
@@ -47,12 +47,19 @@ export interface Route {
 
 const PREFIX = '/api/dtmsvr/';
 
-export function route(method: Method, name: string, lane: Lane, handle: Handle): Route {
+export function route(method: Method, name: string, priority: Priority, handle: Handle): Route {
   const [api = name] = name.toLowerCase().split('/');
-  return { method, path: PREFIX + name, api, lane, standalone: false, handle };
+  return { method, path: PREFIX + name, api, priority, standalone: false, handle };
 }
 
 export function standaloneRoute(name: string, handle: Handle): Route {
   const api = name.toLowerCase();
-  return { method: 'GET', path: PREFIX + name, api, lane: 'admission', standalone: true, handle };
+  return {
+    method: 'GET',
+    path: PREFIX + name,
+    api,
+    priority: 'admission',
+    standalone: true,
+    handle,
+  };
 }

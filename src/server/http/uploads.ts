@@ -2,7 +2,8 @@
 
 import type { IncomingMessage } from 'node:http';
 import { networkOf } from '../../base/ip.ts';
-import type { Admission, Lane } from '../listener/admission.ts';
+import type { Priority } from '../../base/priority.ts';
+import type { Admission } from '../listener/admission.ts';
 import { FairShare } from '../listener/fair-share.ts';
 
 export class Uploads {
@@ -15,9 +16,9 @@ export class Uploads {
   }
 
   /** False: refused. After true, `arrived` and the `leave` of the admission must follow. */
-  enter(lane: Lane, request: IncomingMessage, address: string): boolean {
+  enter(priority: Priority, request: IncomingMessage, address: string): boolean {
     const { admission } = this;
-    if (!admission.enter(lane)) {
+    if (!admission.enter(priority)) {
       const [displaced] = this.#arriving.richerThan(networkOf(address));
       if (displaced === undefined) return false;
       this.#arriving.delete(displaced);

@@ -1,12 +1,12 @@
 // How much may be in flight at once: requests and bytes of bodies (P8).
 //
-// Two lanes: new work is refused at the bound; what ends or repairs running work (abort, forceStop)
+// Two priorities: new work is refused at the bound; what ends or repairs running work (abort, forceStop)
 // has a tenth more room, so that an overload can be worked off.
 //
 // Large bodies and answers leave a quarter of the bytes to small ones. Otherwise a few clients that send or ask
 // for much would have everybody else refused.
 
-export type Lane = 'admission' | 'progress';
+import type { Priority } from '../../base/priority.ts';
 
 export interface AdmissionLimits {
   readonly inflightRequestsMax: number;
@@ -50,8 +50,8 @@ export class Admission {
   }
 
   /** False: refused. After true, `leave` must follow. */
-  enter(lane: Lane): boolean {
-    if (this.#requests >= roomOf(lane, this.#limits.inflightRequestsMax)) return false;
+  enter(priority: Priority): boolean {
+    if (this.#requests >= roomOf(priority, this.#limits.inflightRequestsMax)) return false;
     this.#requests += 1;
     return true;
   }
@@ -66,8 +66,8 @@ export class Admission {
   }
 
   /** False: refused, nothing taken. `taken`: what the same request holds already. */
-  takeBytes(count: number, lane: Lane, taken = 0): boolean {
-    const room = roomOf(lane, this.#limits.inflightBytesMax);
+  takeBytes(count: number, priority: Priority, taken = 0): boolean {
+    const room = roomOf(priority, this.#limits.inflightBytesMax);
     // While nobody else holds anything, a large one may have all of it: the longest body must have room.
     const leavesRoom = taken + count > SMALL_BYTES && this.#bytes > taken;
     if (this.#bytes + count > (leavesRoom ? room * LARGE_SHARE : room)) return false;
@@ -80,6 +80,6 @@ export class Admission {
   }
 }
 
-function roomOf(lane: Lane, max: number): number {
-  return lane === 'admission' ? max : Math.ceil(max * 1.1);
+function roomOf(priority: Priority, max: number): number {
+  return priority === 'admission' ? max : Math.ceil(max * 1.1);
 }

@@ -5,6 +5,7 @@
 // is summed up in a line of its own. Nothing that a client or a participant wrote is logged but gid,
 // branch id and address.
 
+import { backoffMs } from '../../base/backoff.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { EndedCall } from '../../engine/scheduler/index.ts';
 import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
@@ -19,7 +20,7 @@ const REASONS_MAX = 5;
 const ADDRESS_LENGTH_MAX = 256;
 
 class Repeats {
-  #intervalMs = FIRST_REPEAT_MS;
+  #count = 0;
   #nextAtMs = Number.NEGATIVE_INFINITY;
 
   isDue(nowMs: number): boolean {
@@ -27,8 +28,8 @@ class Repeats {
   }
 
   told(nowMs: number): void {
-    this.#nextAtMs = nowMs + this.#intervalMs;
-    this.#intervalMs = Math.min(DAY_MS, this.#intervalMs * 2);
+    this.#nextAtMs = nowMs + backoffMs(this.#count, FIRST_REPEAT_MS, DAY_MS);
+    this.#count += 1;
   }
 }
 

@@ -4,6 +4,7 @@
 // Does not own: what is sent over the connections, and when a call is taken from the queue (target-table.ts).
 // Targets share nothing except for the limit of all queues together.
 
+import { backoffMs } from '../../base/backoff.ts';
 import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
 import type { ParticipantsConfig } from './config.ts';
 import type { Worker } from './fair-turns.ts';
@@ -179,8 +180,8 @@ export class Circuit {
 
   #open(openCount: number, nowMs: number, random: number): void {
     const { circuitDelayMsMin, circuitDelayMsMax } = this.#limits;
-    const doubled = circuitDelayMsMin * 2 ** Math.min(openCount - 1, 30);
-    const delayMs = Math.min(circuitDelayMsMax, doubled) * (0.5 + random / 2);
+    const delayMs =
+      backoffMs(openCount - 1, circuitDelayMsMin, circuitDelayMsMax) * (0.5 + random / 2);
     this.#state = { kind: 'open', openCount, retryAtMs: nowMs + delayMs };
   }
 }

@@ -9,6 +9,7 @@
 // timeout, so that a healed peer hears of its leader before it campaigns.
 
 import type { Buffer } from 'node:buffer';
+import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock, Logger, Random } from '../../base/ports.ts';
 import { type DialFailure, type DialTarget, dial, type SocketFactory } from './dialer.ts';
 import type { PeerError } from './errors.ts';
@@ -132,7 +133,7 @@ export class OutboundLane {
     const last = FIRST_PAUSES_MS.length - 1;
     const base =
       FIRST_PAUSES_MS[this.#failures] ??
-      FIRST_PAUSES_MS[4] * 2 ** Math.min(20, this.#failures - last);
+      backoffMs(this.#failures - last, FIRST_PAUSES_MS[4], limits.reconnectMsMax);
     const pauseMs = Math.min(base, limits.reconnectMsMax) * (0.5 + 0.5 * random.next());
     this.#cancelPause = clock.after(Math.max(pauseMsMin, pauseMs), () => this.#attempt());
   }

@@ -6,6 +6,7 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
+import { messageOf } from '../../base/errors.ts';
 
 /** Its message names the setting and the file, and never quotes the file. */
 export class UnusableFilesError extends Error {
@@ -124,6 +125,6 @@ function trying<T>(file: NamedFile, complaint: string, run: () => T): T {
   try {
     return run();
   } catch (error) {
-    throw unusable(file, `${complaint}: ${error instanceof Error ? error.message : String(error)}`);
+    throw unusable(file, `${complaint}: ${messageOf(error)}`);
   }
 }

@@ -30,8 +30,8 @@ export const TRANSACTION_MISTAKES: readonly Mistake[] = [
       },
       {
         file: 'engine/replica/replica.ts',
-        replace: 'this.raft.propose(command, sizeOfCommand(command), lane, done)',
-        by: '(this.scheduler.onProposed(command), this.raft).propose(command, sizeOfCommand(command), lane, done)',
+        replace: 'this.raft.propose(command, sizeOfCommand(command), priority, done)',
+        by: '(this.scheduler.onProposed(command), this.raft).propose(command, sizeOfCommand(command), priority, done)',
       },
     ],
   },

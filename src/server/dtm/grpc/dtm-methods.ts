@@ -4,10 +4,10 @@
 // cancelled (§12.22).
 
 import { status as Status } from '@grpc/grpc-js';
+import type { Priority } from '../../../base/priority.ts';
 import { newGidFor } from '../../access/index.ts';
 import type { Method, StandaloneMethod } from '../../grpc/method.ts';
 import type { InvalidStatus } from '../../grpc/status.ts';
-import type { Lane } from '../../listener/admission.ts';
 import { type Reply, successReply } from '../../listener/reply.ts';
 import {
   type InputLimits,
@@ -108,11 +108,11 @@ function topicMethods({ topics }: MethodsOptions): readonly Method<DtmMessage>[]
 
 function method(
   name: string,
-  lane: Lane,
+  priority: Priority,
   invalid: Method<DtmMessage>['invalid'],
   handle: Method<DtmMessage>['handle'],
 ): Method<DtmMessage> {
-  return { name, lane, invalid, handle };
+  return { name, priority, invalid, handle };
 }
 
 function empty(reply: Reply): Reply<object> {

@@ -209,7 +209,7 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
     path: '/api/json-rpc',
     api: 'json-rpc',
     // Which method is called is known only from the body.
-    lane: 'progress',
+    priority: 'progress',
     standalone: false,
     handle,
   };

@@ -2,6 +2,7 @@
 //
 // Invariant: an address that is left out only comes behind all others. So a target never runs out of addresses by this.
 
+import { backoffMs } from '../../../base/backoff.ts';
 import type { AddressStatus } from '../../../engine/targets/index.ts';
 
 /** What a call or a connection has shown of an address. `failed`: it was reached, and gave no answer or a server's error. */
@@ -11,7 +12,7 @@ export type Verdict = 'worked' | 'failed' | 'unreachable';
 export const PATIENCE_MS = 500;
 
 const FAILURES_MAX = 5;
-const DOUBLINGS_MAX = 3;
+const PAUSE_GROWTH_MAX = 8;
 /** Above all that priorities add to a rank. */
 const LEFT_OUT_RANK = 2 ** 40;
 
@@ -69,7 +70,8 @@ export class Endpoint {
     this.triedAtMs = nowMs;
     if (this.health === 'healthy' || this.isLeftOut(nowMs)) return;
     this.#probeCount += 1;
-    this.#probeAtMs = nowMs + this.#pauseMs * 2 ** Math.min(this.#probeCount, DOUBLINGS_MAX);
+    const maxMs = PAUSE_GROWTH_MAX * this.#pauseMs;
+    this.#probeAtMs = nowMs + backoffMs(this.#probeCount, this.#pauseMs, maxMs);
   }
 
   worked(): void {

@@ -7,6 +7,7 @@
 // is there. Nothing lies between the check and the write.
 
 import { status as Status } from '@grpc/grpc-js';
+import { messageOf } from '../../../base/errors.ts';
 import {
   type CallOutcome,
   EGRESS_REFUSAL,
@@ -111,7 +112,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
       this.#exchange = connection.send(headers, message, (answer) => this.#answered(answer));
     } catch (error) {
       // Node refuses some headers, and a transaction must not end the process.
-      const text = error instanceof Error ? error.message : String(error);
+      const text = messageOf(error);
       this.#end('nothing', this.#unknown('cannot be sent', text));
     }
   }

@@ -8,6 +8,7 @@
 
 import { connect, type TLSSocket } from 'node:tls';
 import { parentPort, workerData } from 'node:worker_threads';
+import { messageOf } from '../../../base/errors.ts';
 
 export interface Address {
   readonly address: string;
@@ -274,7 +275,7 @@ parentPort?.on('message', (message: ToThread) => {
     } catch (cause) {
       // A key that does not fit must not end the other connections.
       const error = {
-        message: cause instanceof Error ? cause.message : String(cause),
+        message: messageOf(cause),
         code: undefined,
       };
       tell({ kind: 'closed', id: message.id, requestsSent: 0, error });

@@ -57,30 +57,30 @@ class Harness {
   readonly offered: {
     readonly seq: number;
     readonly to: number;
-    readonly lane: string;
+    readonly priority: string;
     readonly answer: Answer;
   }[] = [];
   leadershipNow: Leadership = { term: 1, leaderId: 2, isLeader: false, recovering: false };
   readonly log: OpenOperations;
 
   constructor() {
-    const offer = (command: Command, lane: string, to: number, answer: Answer) => {
+    const offer = (command: Command, priority: string, to: number, answer: Answer) => {
       if (command.kind === 'openSession') answer({ accepted: true, term: 1, index: 1 });
       else if (command.kind === 'operation') {
-        this.offered.push({ seq: command.opId.seq, to, lane, answer });
+        this.offered.push({ seq: command.opId.seq, to, priority, answer });
       }
     };
     const consensus: Consensus = {
-      propose: (command, lane, done) =>
-        offer(command, lane, 1, (r) => typeof r !== 'string' && done(r)),
+      propose: (command, priority, done) =>
+        offer(command, priority, 1, (r) => typeof r !== 'string' && done(r)),
       readIndex: () => Promise.resolve(0),
       commitInterest: () => undefined,
       leadership: () => this.leadershipNow,
     };
     const forward: ForwardTransport = {
       forward: (to, request, done) => {
-        const { command, lane } = decodeForward(request);
-        offer(decodeCommand(command), lane, to, (r) =>
+        const { command, priority } = decodeForward(request);
+        offer(decodeCommand(command), priority, to, (r) =>
           done(
             typeof r === 'string' ? { kind: r } : { kind: 'reply', bytes: encodeForwardReply(r) },
           ),
@@ -282,10 +282,10 @@ describe('operations', () => {
     ];
     for (const isLeader of [true, false]) {
       h.leadershipNow = { ...h.leadershipNow, leaderId: isLeader ? 1 : 2, isLeader };
-      for (const [request, lane] of requests) {
+      for (const [request, priority] of requests) {
         void h.log.execute(request, 7000);
         const offer = h.offered.at(-1);
-        expect([request.kind, offer?.lane]).toEqual([request.kind, lane]);
+        expect([request.kind, offer?.priority]).toEqual([request.kind, priority]);
         h.apply(offer?.seq ?? 0);
       }
     }
@@ -339,7 +339,7 @@ describe('operations', () => {
     expect(received(60_000).buffer.byteLength).toBe(64 * 1024);
   });
 
-  it('writes and reads every reply of the forwarding lane', () => {
+  it('writes and reads every reply of the forwarding channel', () => {
     const replies: ProposeResult[] = [
       accepted(3),
       { accepted: false, reason: 'notLeader', term: 3, leaderId: 2 },

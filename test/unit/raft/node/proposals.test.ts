@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Lane, ProposeResult } from '../../../../src/raft/index.ts';
+import type { Priority } from '../../../../src/base/priority.ts';
+import type { ProposeResult } from '../../../../src/raft/index.ts';
 import { Proposals } from '../../../../src/raft/node/proposals.ts';
 import { NO_OBSERVER } from '../../../../src/raft/node/status.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
@@ -57,8 +58,8 @@ function setUp() {
     },
   });
   const results: string[] = [];
-  const propose = (name: string, lane: Lane = 'admission') => {
-    proposals.propose(name, name.length, lane, (result) => {
+  const propose = (name: string, priority: Priority = 'admission') => {
+    proposals.propose(name, name.length, priority, (result) => {
       results.push(`${name} ${result.accepted ? `@${result.index}` : result.reason}`);
     });
   };
@@ -202,7 +203,7 @@ describe('proposals', () => {
     expect(entries).toEqual([['p', 'a']]);
   });
 
-  it('of the admission lane have their turn, however much time progress takes', async () => {
+  it('of the admission queue have their turn, however much time progress takes', async () => {
     const { clock, entries, propose, world } = setUp();
     world.appendMs = 10;
     propose('a');
@@ -214,7 +215,7 @@ describe('proposals', () => {
     expect(entries.flat().filter((command) => command === 'p').length).toBeGreaterThan(20);
   });
 
-  it('are refused for load in the admission lane only; each lane has its own bound', async () => {
+  it('are refused for load in the admission queue only; each queue has its own bound', async () => {
     const { clock, propose, results, world } = setUp();
     world.busy = true;
     propose('0123456789');
@@ -226,7 +227,7 @@ describe('proposals', () => {
     expect(results).toEqual(['x overloaded']);
   });
 
-  it('of the admission lane are refused when they have waited for too long, and those behind them are not', async () => {
+  it('of the admission queue are refused when they have waited for too long, and those behind them are not', async () => {
     const { clock, entries, proposals, propose, results, world } = setUp();
     world.busy = true;
     propose('old');
@@ -243,7 +244,7 @@ describe('proposals', () => {
     expect(results).toEqual(['old overloaded', 'result @1', 'new @2', 'LARGE-old-one overloaded']);
   });
 
-  it('of the admission lane are refused when commits lag or the disk is short', async () => {
+  it('of the admission queue are refused when commits lag or the disk is short', async () => {
     const { clock, entries, propose, results, world } = setUp();
     world.roomBytes = 2;
     propose('aa');
@@ -259,7 +260,7 @@ describe('proposals', () => {
     expect(entries).toEqual([['p', 'aa'], ['q']]);
   });
 
-  it('of the progress lane wait, in order, while the core has no room', async () => {
+  it('of the progress queue wait, in order, while the core has no room', async () => {
     const { clock, entries, proposals, propose, results, world } = setUp();
     world.overloaded = true;
     propose('p', 'progress');
@@ -272,7 +273,7 @@ describe('proposals', () => {
     expect(entries).toEqual([['p', 'q']]);
   });
 
-  it('of the progress lane keep their order, also when only a later one would find room', async () => {
+  it('of the progress queue keep their order, also when only a later one would find room', async () => {
     const { clock, entries, proposals, propose, results, world } = setUp();
     world.coreBytesMax = 10;
     for (const name of ['aaaaa', 'bbbbbbb', 'cc']) propose(name, 'progress');

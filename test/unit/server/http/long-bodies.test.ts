@@ -34,7 +34,7 @@ describe('long bodies', () => {
       for (const request of requests) {
         readRequestBody(
           request,
-          { bytesMax: BODY_BYTES, lane: 'admission' },
+          { bytesMax: BODY_BYTES, priority: 'admission' },
           admission,
           (outcome) => {
             expect(outcome.kind === 'body' && outcome.bytes.equals(body)).toBe(true);
