@@ -95,7 +95,7 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
       truth: async () => (await v1('GET /v1/webhooks')).webhooks.map((hook) => having(hook.name)),
     },
     '/cluster': {
-      selector: `${stat('Voters that work')}, ${stat('Leader')}`,
+      selector: `${stat('Available voters')}, ${stat('Leader')}`,
       truth: async () => ['2 / 3', `Node ${(await v1('GET /v1/members')).leaderId!}`],
     },
     '/settings': {
