@@ -155,13 +155,13 @@ const RAFT = [
   ],
   [
     graph('Archive and backups: age of the latest file', 's', {
-      '{{use}}': `min by (use) (assent_safekeeping_age_seconds{${NODES}})`,
+      '{{use}}': `min by (use) (assent_export_age_seconds{${NODES}})`,
     }),
     graph('Archive and backups: overdue', 's', {
-      '{{use}}': `min by (use) (assent_safekeeping_overdue_seconds{${NODES}})`,
+      '{{use}}': `min by (use) (assent_export_overdue_seconds{${NODES}})`,
     }),
     graph('Archive and backups: failing', 'none', {
-      '{{use}}': `min by (use) (assent_safekeeping_failing{${NODES}})`,
+      '{{use}}': `min by (use) (assent_export_failing{${NODES}})`,
     }),
   ],
 ];

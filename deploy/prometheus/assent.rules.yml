@@ -329,7 +329,7 @@ groups:
           runbook: docs/operations/monitoring.md#assentnoderecovering
 
       - alert: AssentDestinationFailing
-        expr: min by (assent_cluster, use) (assent_safekeeping_failing) == 1
+        expr: min by (assent_cluster, use) (assent_export_failing) == 1
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -337,7 +337,7 @@ groups:
           runbook: docs/operations/monitoring.md#assentdestinationfailing
 
       - alert: AssentDestinationOverdue
-        expr: min by (assent_cluster, use) (assent_safekeeping_overdue_seconds) > 3600
+        expr: min by (assent_cluster, use) (assent_export_overdue_seconds) > 3600
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -345,7 +345,7 @@ groups:
           runbook: docs/operations/monitoring.md#assentdestinationoverdue
 
       - alert: AssentBackupMissing
-        expr: count by (assent_cluster) (assent_safekeeping_failing{use="backup"}) unless count by (assent_cluster) (assent_safekeeping_age_seconds{use="backup"})
+        expr: count by (assent_cluster) (assent_export_failing{use="backup"}) unless count by (assent_cluster) (assent_export_age_seconds{use="backup"})
         for: 1h
         labels: { severity: warning }
         annotations:

@@ -69,16 +69,19 @@ const identity = z.object({
 
 export const ACCESS_ENDPOINTS = {
   'GET /v1/whoami': {
+    needs: 'credentials',
     summary: 'Get the identity and permissions of the caller. Works without a quorum.',
     input: NOTHING,
     answer: identity,
   },
   'GET /v1/tokens': {
+    needs: 'security:admin',
     summary: 'List tokens, including expired ones.',
     input: NOTHING,
     answer: z.object({ tokens: z.array(token) }),
   },
   'POST /v1/tokens': {
+    needs: 'security:admin',
     summary: 'Create a token.',
     input: z.strictObject({
       name,
@@ -93,6 +96,7 @@ export const ACCESS_ENDPOINTS = {
     answer: issued,
   },
   'POST /v1/tokens/{name}/rotate': {
+    needs: 'security:admin',
     summary: 'Rotate the secret of a token.',
     input: z.strictObject({
       name,
@@ -108,11 +112,13 @@ export const ACCESS_ENDPOINTS = {
     answer: issued,
   },
   'POST /v1/tokens/{name}/revoke': {
+    needs: 'security:admin',
     summary: 'Revoke a token and its logins immediately.',
     input: z.strictObject({ name, ...changing }),
     answer: z.object({ token, index: raftIndex.nullable() }),
   },
   'GET /v1/login': {
+    needs: 'nothing',
     summary: 'List the login methods available to this client. Needs no credentials.',
     input: NOTHING,
     answer: z.object({
@@ -123,32 +129,38 @@ export const ACCESS_ENDPOINTS = {
     }),
   },
   'POST /v1/login': {
+    needs: 'credentials',
     summary:
       'Exchange the credentials in the Authorization header for a cookie that is valid on every node.',
     input: NOTHING,
     answer: identity,
   },
   'POST /v1/login/oidc': {
+    needs: 'nothing',
     summary: 'Start an OIDC login. The page then redirects the browser to `url`.',
     input: NOTHING,
     answer: z.object({ url: z.string() }),
   },
   'POST /v1/login/oidc/finish': {
+    needs: 'nothing',
     summary: 'Exchange the authorization code sent to security.oidcRedirectUrl for a cookie.',
     input: z.strictObject({ code: text(4_096).min(1), state: text(256).min(1) }),
     answer: identity,
   },
   'POST /v1/logout': {
+    needs: 'credentials',
     summary: 'End the login of this cookie on every node.',
     input: NOTHING,
     answer: z.object({ index: raftIndex.nullable() }),
   },
   'GET /v1/logins': {
+    needs: 'security:admin',
     summary: 'List browser logins.',
     input: NOTHING,
     answer: z.object({ logins: z.array(login) }),
   },
   'POST /v1/logins/{id}/revoke': {
+    needs: 'security:admin',
     summary: 'Revoke a login and its event streams on every node.',
     input: z.strictObject({
       id: z.string().regex(/^[0-9a-f]{16}$/, 'must be 16 hex digits'),

@@ -26,6 +26,7 @@ const record = z.object({
 
 export const AUDIT_ENDPOINTS = {
   'GET /v1/audit': {
+    needs: 'audit:read',
     summary: "List records from this node's copy of the audit log.",
     input: z.strictObject({
       order: z.enum(['newest', 'oldest']).default('newest').describe('Sort order.'),

@@ -29,6 +29,7 @@ const uses = z
 
 export const CERTIFICATES_ENDPOINTS = {
   'GET /v1/certificates': {
+    needs: 'status:read',
     summary: "Get this node's certificates and CAs. Works without a leader.",
     input: NOTHING,
     answer: z.object({
@@ -40,6 +41,7 @@ export const CERTIFICATES_ENDPOINTS = {
     }),
   },
   'POST /v1/certificates/reload': {
+    needs: 'cluster:operate',
     summary: "Reload this node's certificates, keys and CAs. Works without a leader.",
     input: z.strictObject({ reason: reason.optional() }),
     answer: z.object({ uses }),

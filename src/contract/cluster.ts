@@ -34,13 +34,15 @@ function change<Fields extends z.ZodRawShape>(
 ) {
   const timeoutMs = z.int().min(1).max(86_400_000).default(defaultMs);
   const input = z.strictObject({ ...fields, timeoutMs, reason: reason.optional() });
-  return { summary, input, answer: changed, takesQuery: true } as const;
+  return { needs: 'cluster:admin', summary, input, answer: changed, takesQuery: true } as const;
 }
 
 export const memberState = z.enum(['well', 'behind', 'recovering', 'unreachable', 'older']);
 
 export const CLUSTER_ENDPOINTS = {
   'GET /v1/node': {
+    needs: 'status:read',
+    isOpen: true,
     summary: "Get this node's status, even while it is starting or overloaded.",
     isProbe: true,
     input: NOTHING,
@@ -85,6 +87,8 @@ export const CLUSTER_ENDPOINTS = {
     }),
   },
   'GET /v1/members': {
+    needs: 'status:read',
+    isOpen: true,
     summary: 'List members and their health. Works without a quorum.',
     input: NOTHING,
     answer: z.object({
@@ -138,12 +142,10 @@ export const CLUSTER_ENDPOINTS = {
     address,
     acceptUnreachable: flag('Proceed although the node is still running elsewhere.'),
   }),
-  'POST /v1/raft/transfer-leader': change(
-    'Transfer leadership to the given voter, or to any other.',
-    {
-      to: id.optional(),
-    },
-  ),
+  'POST /v1/raft/transfer-leader': {
+    ...change('Transfer leadership to the given voter, or to any other.', { to: id.optional() }),
+    needs: 'cluster:operate',
+  },
   'POST /v1/upgrade/finalize': change(
     'Raise the cluster version. Nodes cannot be downgraded afterwards.',
     {

@@ -52,11 +52,13 @@ const facts = z.record(z.string(), z.unknown()).describe('Its fields can change 
 
 export const DEBUGGING_ENDPOINTS = {
   'GET /v1/log/levels': {
+    needs: 'txn:read',
     summary: "Get each member's log level and overrides. Works without a quorum.",
     input: z.strictObject({ nodeIds }),
     answer: levels,
   },
   'POST /v1/log/levels': {
+    needs: 'settings:write',
     summary: 'Override logging.level temporarily. Works without a quorum.',
     input: z.strictObject({
       modules: z
@@ -71,11 +73,14 @@ export const DEBUGGING_ENDPOINTS = {
     answer: levels,
   },
   'POST /v1/log/levels/reset': {
+    needs: 'settings:write',
     summary: 'Remove all overrides of logging.level. Works without a quorum.',
     input: z.strictObject({ nodeIds, reason: reason.optional() }),
     answer: levels,
   },
   'GET /v1/log/lines': {
+    // Like the audit log, the lines say who has asked from where.
+    needs: 'audit:read',
     summary: "Get each member's recent log lines. Works without a quorum.",
     input: z.strictObject({
       level: level.optional().describe('Minimum severity.'),
@@ -87,6 +92,7 @@ export const DEBUGGING_ENDPOINTS = {
     answer: ofEachMember(z.object({ lines })),
   },
   'POST /v1/debug/reports': {
+    needs: 'cluster:operate',
     summary: 'Collect diagnostics from each member, without secrets. Works without a quorum.',
     input: z.strictObject({
       profileMs: z

@@ -14,6 +14,7 @@ const step = z.object({
 
 export const EGRESS_ENDPOINTS = {
   'GET /v1/egress': {
+    needs: 'status:read',
     summary: 'Check a URL against the egress policy. Resolves the host, but does not call the URL.',
     input: z.strictObject({
       url: text(4_096).min(1).describe('An HTTP URL, or host:port/package.Service/Method.'),

@@ -6,7 +6,27 @@
 
 import { z } from 'zod';
 
+/** RBAC permissions. engine/machine/admin/permissions.ts says which roles have them. */
+export type Permission =
+  | 'status:read'
+  | 'txn:read'
+  | 'txn:query'
+  | 'txn:write'
+  | 'txn:operate'
+  | 'topic:write'
+  | 'cluster:operate'
+  | 'settings:write'
+  | 'audit:read'
+  | 'payload:read'
+  | 'backup:read'
+  | 'cluster:admin'
+  | 'security:admin';
+
 export interface Endpoint {
+  /** `credentials`: any that are valid. `nothing`: everybody may ask, within the address lists and the rate limits. */
+  readonly needs: Permission | 'credentials' | 'nothing';
+  /** It needs no credentials unless security.profile is strict. */
+  readonly isOpen?: boolean;
   readonly summary: string;
   readonly input: z.ZodObject;
   readonly answer: z.ZodType;

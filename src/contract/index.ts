@@ -20,7 +20,7 @@ import { TRANSACTION_ENDPOINTS } from './transactions.ts';
 import { WEBHOOK_ENDPOINTS } from './webhooks.ts';
 
 export type { LogLevel, LogModule } from './debugging.ts';
-export type { Endpoint } from './endpoint.ts';
+export type { Endpoint, Permission } from './endpoint.ts';
 
 export const ENDPOINTS = {
   ...ACCESS_ENDPOINTS,

@@ -30,6 +30,7 @@ const job = z.object({
 
 export const JOB_ENDPOINTS = {
   'POST /v1/jobs': {
+    needs: 'txn:operate',
     summary: 'Start a job for all matching unfinished transactions.',
     input: z.strictObject({
       action,
@@ -85,16 +86,19 @@ export const JOB_ENDPOINTS = {
     }),
   },
   'GET /v1/jobs': {
+    needs: 'txn:read',
     summary: 'List running jobs and the last 100 finished ones, newest first.',
     input: NOTHING,
     answer: z.object({ jobs: z.array(job) }),
   },
   'GET /v1/jobs/{id}': {
+    needs: 'txn:read',
     summary: 'Get a job and its progress.',
     input: z.strictObject({ id }),
     answer: job,
   },
   'GET /v1/jobs/{id}/failures': {
+    needs: 'txn:read',
     summary:
       'List the transactions that a job could not change. The last 100,000 across all jobs are kept.',
     input: z.strictObject({
@@ -108,6 +112,7 @@ export const JOB_ENDPOINTS = {
     }),
   },
   'POST /v1/jobs/{id}/stop': {
+    needs: 'txn:operate',
     summary: 'Stop a job. Completed changes are not undone.',
     input: z.strictObject({ id, reason: reason.optional(), dryRun }),
     answer: z.object({ job, index: raftIndex.nullable() }),

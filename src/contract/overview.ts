@@ -34,11 +34,13 @@ const index = z.int().describe('Raft index, which is also the event id.');
 
 export const OVERVIEW_ENDPOINTS = {
   'GET /v1/stuck': {
+    needs: 'txn:read',
     summary: 'Group stuck transactions by target and error kind.',
     input: z.strictObject({ limit }),
     answer: stuck.extend({ complete, nowMs: z.number(), index: z.int() }),
   },
   'GET /v1/overview': {
+    needs: 'txn:read',
     summary: "Get the cluster's health and activity. Works without a quorum.",
     input: NOTHING,
     answer: z.object({
@@ -79,11 +81,13 @@ export const OVERVIEW_ENDPOINTS = {
     }),
   },
   'GET /v1/openapi.json': {
+    needs: 'status:read',
     summary: 'Get the OpenAPI 3.1 description.',
     input: NOTHING,
     answer: z.record(z.string(), z.unknown()),
   },
   'GET /v1/events': {
+    needs: 'txn:read',
     summary:
       'Stream server-sent events. Each event is named by its kind, and has this JSON as its data.',
     stream: 'text/event-stream',

@@ -26,12 +26,14 @@ const destinationStatus = z.object({
 
 export const RECOVERY_ENDPOINTS = {
   'GET /v1/backup': {
+    needs: 'backup:read',
     summary: 'Download a backup. The assent-backup-index header has its Raft index.',
     stream: 'application/octet-stream',
     input: z.strictObject(why),
     answer: z.unknown(),
   },
   'GET /v1/backup/status': {
+    needs: 'status:read',
     summary:
       'Get the status of scheduled backups and the archive. Each is null if it has no destination.',
     input: z.strictObject({}),
@@ -46,6 +48,7 @@ export const RECOVERY_ENDPOINTS = {
     }),
   },
   'GET /v1/quarantine': {
+    needs: 'cluster:admin',
     summary: 'Get the quarantine status, and what releasing each restored transaction would do.',
     input: z.strictObject({
       position: z
@@ -85,18 +88,21 @@ export const RECOVERY_ENDPOINTS = {
     }),
   },
   'POST /v1/quarantine/submit': {
+    needs: 'cluster:admin',
     summary: 'Submit a restored prepared transaction, and release it.',
     takesQuery: true,
     input: z.strictObject({ gid, ...why }),
     answer: z.object({ gid: z.string(), status: z.literal('submitted') }),
   },
   'POST /v1/quarantine/abort': {
+    needs: 'cluster:admin',
     summary: 'Abort a restored prepared TCC or XA transaction, and release it.',
     takesQuery: true,
     input: z.strictObject({ gid, ...why }),
     answer: z.object({ gid: z.string(), status: z.literal('aborting') }),
   },
   'POST /v1/quarantine/release': {
+    needs: 'cluster:admin',
     summary: 'End the quarantine. Uncertain transactions stay on hold.',
     takesQuery: true,
     input: z.strictObject(why),

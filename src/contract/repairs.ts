@@ -47,6 +47,7 @@ const repaired = z.object({
 
 export const REPAIR_ENDPOINTS = {
   'GET /v1/transactions/{gid}/repairs': {
+    needs: 'txn:read',
     summary: "List a transaction's available and past repairs.",
     input: z.strictObject({ gid }),
     answer: z.object({
@@ -78,16 +79,19 @@ export const REPAIR_ENDPOINTS = {
     }),
   },
   'POST /v1/transactions/{gid}/retry': {
+    needs: 'txn:operate',
     summary: 'Retry a transaction now, even if it is parked.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/abort': {
+    needs: 'txn:operate',
     summary: 'Roll back a running saga, or an undecided transaction.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/discard': {
+    needs: 'cluster:admin',
     summary: 'Remove a transaction with missing records. Its gid becomes reusable.',
     input: z.strictObject({ gid, reason: givenReason, dryRun }),
     answer: z.object({
@@ -97,11 +101,14 @@ export const REPAIR_ENDPOINTS = {
     }),
   },
   'POST /v1/transactions/{gid}/force-stop': {
+    needs: 'txn:operate',
     summary: 'Mark a transaction as failed, without compensating anything.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/edit-branch': {
+    // A new URL is sent the payload, and a dry run tells whether a guess of it is right.
+    needs: 'payload:read',
     summary: 'Change the URL or payload of a pending call, and retry it.',
     input: z.strictObject({
       gid,
@@ -119,11 +126,13 @@ export const REPAIR_ENDPOINTS = {
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/resolve-branch': {
+    needs: 'txn:operate',
     summary: 'Mark a call as succeeded without making it.',
     input: z.strictObject({ gid, ...branch, reason: givenReason, planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/add-branch': {
+    needs: 'cluster:admin',
     summary: 'Add a branch that was lost in a restore to an unreleased TCC or XA transaction.',
     input: z.strictObject({
       gid,
@@ -139,11 +148,13 @@ export const REPAIR_ENDPOINTS = {
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/reverse': {
+    needs: 'cluster:admin',
     summary: 'Reverse a possibly uncommitted decision that a recovery has kept.',
     input: z.strictObject({ gid, reason: givenReason, planHash, dryRun }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/release': {
+    needs: 'cluster:admin',
     summary: 'Release a restored transaction.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,

@@ -28,6 +28,7 @@ const changed = z.object({
 
 export const SETTINGS_ENDPOINTS = {
   'GET /v1/settings': {
+    needs: 'status:read',
     summary: "Get this node's effective settings. Works without a quorum.",
     input: NOTHING,
     answer: z.object({
@@ -46,6 +47,7 @@ export const SETTINGS_ENDPOINTS = {
     }),
   },
   'POST /v1/settings': {
+    needs: 'settings:write',
     summary: 'Change live settings on all nodes.',
     input: z.strictObject({
       values: z
@@ -56,6 +58,7 @@ export const SETTINGS_ENDPOINTS = {
     answer: changed,
   },
   'GET /v1/settings/history': {
+    needs: 'status:read',
     summary: 'List the last 100 versions of the settings, newest first.',
     input: NOTHING,
     answer: z.object({
@@ -71,6 +74,7 @@ export const SETTINGS_ENDPOINTS = {
     }),
   },
   'POST /v1/settings/rollback': {
+    needs: 'settings:write',
     summary: 'Restore the values of an earlier version, as a new version. Version 0 sets nothing.',
     input: z.strictObject({ version: z.int().min(0), ...changing }),
     answer: changed,

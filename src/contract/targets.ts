@@ -94,11 +94,13 @@ const changed = z.object({
 
 export const TARGET_ENDPOINTS = {
   'GET /v1/targets': {
+    needs: 'txn:read',
     summary: 'List targets, unhealthy ones first.',
     input: z.strictObject({ limit }),
     answer: z.object({ targets: z.array(target), total: z.int() }),
   },
   'GET /v1/targets/{target}': {
+    needs: 'txn:read',
     summary: 'Get a target, with its open alerts and history.',
     input: z.strictObject({ target: named }),
     answer: target.extend({
@@ -123,6 +125,7 @@ export const TARGET_ENDPOINTS = {
     }),
   },
   'POST /v1/targets/{target}/pause': {
+    needs: 'txn:operate',
     summary: 'Pause calls to a target. Transaction timeouts keep running.',
     input: z.strictObject({
       ...changing,
@@ -137,16 +140,19 @@ export const TARGET_ENDPOINTS = {
     answer: changed,
   },
   'POST /v1/targets/{target}/resume': {
+    needs: 'txn:operate',
     summary: 'Resume calls to a target. Its backlog drains at a limited rate.',
     input: z.strictObject(changing),
     answer: changed,
   },
   'POST /v1/targets/{target}/limits': {
+    needs: 'txn:operate',
     summary: 'Set the limits of a target. Null removes a limit, and omitted limits are unchanged.',
     input: z.strictObject({ ...changing, ...limits.partial().shape, force }),
     answer: changed,
   },
   'GET /v1/alerts': {
+    needs: 'txn:read',
     summary: 'List open alerts, then resolved ones, each newest first.',
     input: z.strictObject({ state: alert.shape.state.optional(), limit }),
     answer: z.object({ alerts: z.array(alert) }),

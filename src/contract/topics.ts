@@ -32,26 +32,31 @@ const changed = z.object({
 
 export const TOPIC_ENDPOINTS = {
   'GET /v1/topics': {
+    needs: 'txn:read',
     summary: 'List topics by name.',
     input: z.strictObject({ cursor, limit }),
     answer: z.object({ topics: z.array(topic), next: nextCursor }),
   },
   'GET /v1/topics/{name}': {
+    needs: 'txn:read',
     summary: 'Get a topic.',
     input: z.strictObject({ name }),
     answer: topic,
   },
   'POST /v1/topics/{name}/subscribe': {
+    needs: 'topic:write',
     summary: 'Add a subscriber, creating the topic if needed.',
     input: z.strictObject({ name, url, remark: text(1_024).default(''), ...changing }),
     answer: changed,
   },
   'POST /v1/topics/{name}/unsubscribe': {
+    needs: 'topic:write',
     summary: 'Remove a subscriber. It still receives messages that were already accepted.',
     input: z.strictObject({ name, url, ...changing }),
     answer: changed,
   },
   'DELETE /v1/topics/{name}': {
+    needs: 'topic:write',
     summary: 'Delete a topic. New messages to it are rejected.',
     input: z.strictObject({ name, ...changing }),
     answer: changed,

@@ -94,6 +94,7 @@ const row = z.object({
 
 export const TRANSACTION_ENDPOINTS = {
   'GET /v1/transactions': {
+    needs: 'txn:read',
     summary:
       'List transactions, newest first. If gidPrefix can match finished ones, they are sorted by gid.',
     input: z.strictObject({ ...filterFields, cursor, limit }),
@@ -106,6 +107,7 @@ export const TRANSACTION_ENDPOINTS = {
     }),
   },
   'GET /v1/transactions/{gid}': {
+    needs: 'txn:read',
     summary: 'Get a transaction with its rows and attempts.',
     input: z.strictObject({
       gid,
@@ -145,6 +147,7 @@ export const TRANSACTION_ENDPOINTS = {
     }),
   },
   'GET /v1/transactions/{gid}/explanation': {
+    needs: 'txn:read',
     summary: 'Explain what a transaction is waiting for, and what would unblock it.',
     input: z.strictObject({ gid }),
     answer: explanation.extend({

@@ -75,11 +75,13 @@ const settling = {
 
 export const WEBHOOK_ENDPOINTS = {
   'GET /v1/webhooks': {
+    needs: 'txn:read',
     summary: 'List webhooks and their backlogs.',
     input: NOTHING,
     answer: z.object({ webhooks: z.array(webhook) }),
   },
   'POST /v1/webhooks': {
+    needs: 'security:admin',
     summary: 'Add a webhook. It receives future status changes that match all its filters.',
     input: z.strictObject({
       name,
@@ -110,6 +112,7 @@ export const WEBHOOK_ENDPOINTS = {
     answer: issued,
   },
   'POST /v1/webhooks/{name}/rotate': {
+    needs: 'security:admin',
     summary: 'Rotate the signing secret.',
     input: z.strictObject({
       name,
@@ -124,16 +127,19 @@ export const WEBHOOK_ENDPOINTS = {
     answer: issued,
   },
   'POST /v1/webhooks/{name}/test': {
+    needs: 'txn:operate',
     summary: 'Send a webhook.test event from this node.',
     input: z.strictObject({ name, reason: reason.optional() }),
     answer: z.object({ delivered: z.boolean(), problem: z.string().nullable() }),
   },
   'DELETE /v1/webhooks/{name}': {
+    needs: 'security:admin',
     summary: 'Remove a webhook, with its pending events and dead letters.',
     input: z.strictObject({ name, ...changing }),
     answer: z.object({ webhook, index }),
   },
   'GET /v1/webhooks/{name}/dead-letters': {
+    needs: 'txn:read',
     summary: 'List dead letters, oldest first.',
     input: z.strictObject({
       name,
@@ -151,8 +157,13 @@ export const WEBHOOK_ENDPOINTS = {
     }),
   },
   'POST /v1/webhooks/{name}/redeliver': {
+    needs: 'txn:operate',
     summary: 'Requeue dead letters, with their attempts reset.',
     ...settling,
   },
-  'POST /v1/webhooks/{name}/discard': { summary: 'Delete dead letters.', ...settling },
+  'POST /v1/webhooks/{name}/discard': {
+    needs: 'txn:operate',
+    summary: 'Delete dead letters.',
+    ...settling,
+  },
 } as const satisfies Endpoints;

@@ -49,11 +49,11 @@ function readOptions(): RunOptions | undefined {
     Number(values.nodes),
   ];
   const names = values.faults.split(',');
-  const areKnown = names.every((name) => NAMES.includes(name));
+  const isAvailable = names.every((name) => NAMES.includes(name));
   demand('minutes', minutes >= 0 && minutes <= MINUTES_MAX, `a number from 0 to ${MINUTES_MAX}`);
   demand('seed', Number.isSafeInteger(seed), 'a whole number');
   demand('nodes', nodes === 3 || nodes === 5, '3 or 5');
-  demand('faults', areKnown, `some of ${NAMES.join(', ')}`);
+  demand('faults', isAvailable, `some of ${NAMES.join(', ')}`);
   if (!existsSync(MAIN)) throw new Error(`${MAIN} is missing: run npm run build first.`);
   return { minutes, seed, nodes, faults: FAULTS.filter(({ name }) => names.includes(name)) };
 }

@@ -66,7 +66,7 @@ it('neighbours that fail raise alerts, and more of them when hours have passed',
 
   mkdirSync(backups);
   await setBackups(backups);
-  await site.shows('assent_safekeeping_age_seconds{use="backup"}');
+  await site.shows('assent_export_age_seconds{use="backup"}');
   await site.raises(
     [
       'AssentTransactionsStuck',

@@ -5,22 +5,27 @@ import { createRequire } from 'node:module';
 import type sortedBtree from 'sorted-btree';
 import { AlertDesk, type AlertSender, type AlertsConfig } from '../../src/engine/alerts/index.ts';
 import {
+  ADMIN_VERSION,
   type AppliedEntry,
   type Command,
-  DIRECTIVES_VERSION,
   Machine,
+  type MachineFeature,
   type OperationRequest,
   type TargetChange,
 } from '../../src/engine/machine/index.ts';
-import { Directives } from '../../src/engine/operations/index.ts';
+import { Admin } from '../../src/engine/operations/index.ts';
 import { createPatterns, type Patterns } from '../../src/engine/patterns/index.ts';
+import { engineTasks } from '../../src/engine/replica/engine-tasks.ts';
+import { LeaderTasks } from '../../src/engine/replica/leader-tasks.ts';
 import {
   DEFAULT_SCHEDULER_CONFIG,
+  Retention,
   Scheduler,
   type SchedulerConfig,
   StateTransactionSource,
   type TransactionSource,
 } from '../../src/engine/scheduler/index.ts';
+import type { SchedulerPorts } from '../../src/engine/scheduler/ports.ts';
 import {
   decodeTransaction,
   definitionKey,
@@ -40,6 +45,7 @@ import type {
   TransactionInput,
 } from '../../src/engine/transaction/index.ts';
 import { moveIndexKeys } from './index-keys.ts';
+import { SILENT } from './raft-memory.ts';
 import { ManualClock, seededRandom } from './scheduler-clock.ts';
 
 // A CommonJS module whose types describe another shape of export than Node gives.
@@ -166,6 +172,7 @@ const ALERTS_CONFIG: AlertsConfig = {
 };
 
 export interface NodeOptions {
+  readonly features?: readonly MachineFeature[];
   readonly config?: Partial<SchedulerConfig>;
   readonly source?: TransactionSource;
   /** What the scheduler asks; apply has its own. */
@@ -183,8 +190,8 @@ export class SchedulerNode {
   readonly scheduler: Scheduler;
   readonly targets: Targets;
   readonly alerts: AlertDesk | undefined;
-  readonly configuration = { version: DIRECTIVES_VERSION };
-  readonly directives = this.#directives();
+  readonly configuration = { version: ADMIN_VERSION };
+  readonly admin = this.#admin();
   /** Every command that was committed, in order, with the time of its apply. */
   readonly committed: { readonly command: Command; readonly atMs: number }[] = [];
   /** Transactions that could not be driven, by what was thrown. */
@@ -201,10 +208,11 @@ export class SchedulerNode {
   #seq = 0;
   readonly #commitMs: number;
   readonly #machine: Machine;
+  readonly #tasks: LeaderTasks;
 
   constructor(options: NodeOptions = {}) {
     this.#commitMs = options.commitMs ?? 2;
-    this.#machine = new Machine();
+    this.#machine = new Machine({ features: options.features ?? [] });
     const reader: StateReader = {
       get: async (key) => {
         this.loadCount += 1;
@@ -212,9 +220,9 @@ export class SchedulerNode {
       },
       range: (range) => this.state.range(range),
     };
-    const { clock, directives } = this;
+    const { clock, admin } = this;
     const questions = { answerAsLeader: () => undefined, askLeader: async () => undefined };
-    const shared = { clock, nowMs: () => clock.nowMs, directives, questions };
+    const shared = { clock, nowMs: () => clock.nowMs, admin, questions };
     this.targets = new Targets({ caller: {}, ...shared, gate: () => this.scheduler.gate });
     const { alerts: sender, alertsConfig } = options;
     const desk = {
@@ -225,46 +233,55 @@ export class SchedulerNode {
     };
     this.alerts =
       (sender ?? alertsConfig) && new AlertDesk(desk, { ...ALERTS_CONFIG, ...alertsConfig });
-    this.scheduler = new Scheduler(
-      {
-        clock: this.clock,
-        random: seededRandom(7),
-        source: options.source ?? new StateTransactionSource(() => reader),
-        proposer: {
-          propose: (command, done) => {
-            if (this.refusing) {
-              this.clock.after(0, () => done({ kind: 'rejected' }));
-              return;
-            }
-            const index = this.append(command);
-            this.clock.after(0, () => done({ kind: 'appended', index }));
-          },
-        },
-        caller: this.caller,
-        patterns: options.patterns ?? createPatterns(),
-        lease: () => this.lease,
-        logTimeNowMs: () => this.clock.nowMs,
-        forwardResult: (gid, result) => {
-          this.forwarded.push({ gid, outcome: result.outcome });
-          if (this.deliverForwarded) {
-            this.clock.after(5, () => this.scheduler.acceptResult(gid, result));
+    const ports: SchedulerPorts = {
+      clock: this.clock,
+      random: seededRandom(7),
+      source: options.source ?? new StateTransactionSource(() => reader),
+      proposer: {
+        propose: (command, done) => {
+          if (this.refusing) {
+            this.clock.after(0, () => done({ kind: 'rejected' }));
+            return;
           }
-        },
-        targets: this.targets,
-        alerts: this.alerts,
-        drivingFailed: ({ definition }, { message }) =>
-          this.failures.push({ gid: definition.gid, message }),
-        fatal: (error) => {
-          throw error;
+          const index = this.append(command);
+          this.clock.after(0, () => done({ kind: 'appended', index }));
         },
       },
-      { ...DEFAULT_SCHEDULER_CONFIG, ...options.config },
-    );
+      caller: this.caller,
+      patterns: options.patterns ?? createPatterns(),
+      lease: () => this.lease,
+      logTimeNowMs: () => this.clock.nowMs,
+      forwardResult: (gid, result) => {
+        this.forwarded.push({ gid, outcome: result.outcome });
+        if (this.deliverForwarded) {
+          this.clock.after(5, () => this.scheduler.acceptResult(gid, result));
+        }
+      },
+      targets: this.targets,
+      alerts: this.alerts,
+      drivingFailed: ({ definition }, { message }) =>
+        this.failures.push({ gid: definition.gid, message }),
+      fatal: (error) => {
+        throw error;
+      },
+    };
+    const config = { ...DEFAULT_SCHEDULER_CONFIG, ...options.config };
+    this.scheduler = new Scheduler(ports, config);
+    const expiry = { expiryHorizonMs: async () => clock.nowMs, hasArchive: () => false };
+    const retention = { start: () => new Retention({ ...ports, ...expiry }, config) };
+    const { scheduler, targets, alerts } = this;
+    this.#tasks = new LeaderTasks(engineTasks({ scheduler, retention, targets, alerts }), {
+      ...shared,
+      reader: () => reader,
+      loggerOf: () => SILENT,
+      isQuarantined: () => false,
+      fatal: ports.fatal,
+    });
     this.applyNow({ kind: 'openSession', nodeId: 1, bootId: 1 });
   }
 
   /** The real ones, on this log and this state. */
-  #directives(): Directives {
+  #admin(): Admin {
     const apply = {
       get: (key: string) => this.state.tree.get(key),
       configuration: this.configuration,
@@ -275,21 +292,25 @@ export class SchedulerNode {
           resolve({ kind: 'applied', result: operations[0]?.result }),
         );
       });
-    return new Directives({ store: { apply }, coordinator: () => ({ repair }) } as never);
+    return new Admin({ store: { apply }, coordinator: () => ({ repair }) } as never);
   }
 
   lead(): void {
-    this.scheduler.becomeLeader(this.term);
+    this.#tasks.lead(this.term);
+  }
+
+  stopLeading(): void {
+    this.#tasks.stopLeading();
   }
 
   /** Another leader's term begins and ends; then this node leads again. */
   leadAgain(): void {
-    this.scheduler.stopLeading();
+    this.stopLeading();
     this.term += 2;
     this.lead();
   }
 
-  /** As an operator. Returns the result of the directive. */
+  /** As an operator. Returns the result of the admin command. */
   changeTarget(target: string, change: TargetChange) {
     const actor = { method: 'local', name: 'ada', roles: ['operator'], address: '' } as const;
     const input = JSON.stringify({ target, change });
@@ -362,8 +383,7 @@ export class SchedulerNode {
     const entry = { index, term: this.term, timeMs: this.clock.nowMs, commands: [command] };
     const applied = this.#machine.execute(entry, this.state);
     this.committed.push({ command, atMs: this.clock.nowMs });
-    if (command.kind === 'operation' && command.request.kind === 'directive')
-      this.directives.changed();
+    if (command.kind === 'operation' && command.request.kind === 'directive') this.admin.changed();
     this.scheduler.onApplied(applied);
     return applied;
   }

@@ -44,7 +44,7 @@ it('expired transactions stay while the archive fails, and then go there whole a
     );
     await v1('POST /v1/settings', { values: { 'archive.destination': folder } });
   });
-  const figure = (name: string) => () => node.metric(`assent_safekeeping_${name}{use="archive"}`);
+  const figure = (name: string) => () => node.metric(`assent_export_${name}{use="archive"}`);
   await node.submit(quickSaga('young'));
   await expect.poll(figure('failing'), PATIENT).toBe(1);
   await expect.poll(figure('overdue_seconds'), PATIENT).toBeGreaterThan(80_000);
@@ -109,7 +109,7 @@ it('a cluster makes one backup in each period whoever leads, and deletes only it
   expect(filesIn(folder, '.backup')).toEqual(expect.arrayContaining(foreign));
   for (const { metric } of cluster.nodes.filter((node) => node !== first)) {
     await expect
-      .poll(() => metric('assent_safekeeping_age_seconds{use="backup"}'), PATIENT)
+      .poll(() => metric('assent_export_age_seconds{use="backup"}'), PATIENT)
       .toBeDefined();
   }
 }, 180_000);

@@ -13,6 +13,9 @@ import {
   Machine,
 } from '../../src/engine/machine/index.ts';
 import type { Key, MutableState } from '../../src/engine/state/index.ts';
+import { ARCHIVE_MACHINE } from '../../src/features/archive/engine.ts';
+import { JOBS_ENGINE } from '../../src/features/jobs/engine.ts';
+import { WEBHOOKS_MACHINE } from '../../src/features/webhooks/engine.ts';
 import { moveIndexKeys } from '../helpers/index-keys.ts';
 import { describeApplied } from './describe-applied.ts';
 import type { StateImage } from './state-image.ts';
@@ -27,7 +30,7 @@ interface Executed {
 }
 
 export class ReferenceState {
-  readonly #machine = new Machine();
+  readonly #machine = new Machine({ features: [ARCHIVE_MACHINE, JOBS_ENGINE, WEBHOOKS_MACHINE] });
   readonly #state = new PlainState();
   readonly #executed = new Map<string, Executed>();
   readonly #changeCounts: { readonly index: number; readonly count: number }[] = [];

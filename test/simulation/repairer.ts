@@ -4,16 +4,17 @@
 // He tells no lies: he does the work of a branch before he marks it as done, and a corrected payload means the same as
 // the old one. So every promise must still hold, and the money must add up.
 
+import type { AdminInput } from '../../src/engine/machine/admin/command.ts';
 import {
   type Actor,
-  type DirectiveInput,
-  type DirectiveName,
+  type AdminCommand,
   planRepair,
   type RepairRequest,
   repairReport,
+  repairTransaction,
 } from '../../src/engine/machine/index.ts';
 import type { BranchCall } from '../../src/engine/targets/index.ts';
-import { ENDED_JOBS, RUNNING_JOBS } from '../../src/features/jobs/commands.ts';
+import { ENDED_JOBS, RUNNING_JOBS, startJob, stopJob } from '../../src/features/jobs/commands.ts';
 import { JobWatch } from './job-watch.ts';
 import { misuse } from './misuse.ts';
 import type { RepairOptions } from './options.ts';
@@ -50,7 +51,7 @@ export class Repairer {
     const random = this.#random;
     this.#world.time.after(random.exponential(this.#options.jobMeanMs), () => {
       if (!this.#world.participants.faulty) return;
-      if (random.chance(0.15)) this.#give('stopJob', { id: `job${this.#jobCount}` });
+      if (random.chance(0.15)) this.#propose(stopJob, { id: `job${this.#jobCount}` });
       else
         this.#startJob(
           random.pick(['retry', 'retry', 'abort'] as const),
@@ -70,13 +71,13 @@ export class Repairer {
       const request = this.#repairOf(call);
       if (request.action === 'abort' && this.#random.chance(0.5))
         this.#run(this.#abortAsPreviewed(call.gid));
-      else this.#give('repairTransaction', { gid: call.gid, ...request });
+      else this.#propose(repairTransaction, { gid: call.gid, ...request });
     });
   }
 
   /** What is still to be done when the faults are over. Parked transactions end only if he retries them. */
   missing(): string | undefined {
-    const state = this.#world.hosts[0]?.replica?.directives.state;
+    const state = this.#world.hosts[0]?.replica?.admin.state;
     if (state === undefined) return 'the first node is down';
     const running = RUNNING_JOBS.names(state);
     if (running.length > 0) return `jobs at work: ${running.join(', ')}`;
@@ -108,8 +109,8 @@ export class Repairer {
     const { planHash, compensated } = repairReport(read.value, request, plan, occasion);
     await new Promise<void>((goOn) => this.#world.time.after(this.#random.exponential(30), goOn));
     this.#world.note(nodeId, 'direct', `abort ${gid} as previewed`);
-    const given = await replica.directives.give(
-      'repairTransaction',
+    const given = await replica.admin.propose(
+      repairTransaction,
       { ...request, planHash },
       { actor: ACTOR },
     );
@@ -151,7 +152,7 @@ export class Repairer {
       : { action: 'retry' };
   }
 
-  #startJob(action: 'retry' | 'abort', filter: DirectiveInput<'startJob'>['filter']): void {
+  #startJob(action: 'retry' | 'abort', filter: AdminInput<typeof startJob>['filter']): void {
     this.#jobCount += 1;
     const ratePerSecond = this.#random.pick([10, 30, 200]);
     const uncounted = {
@@ -160,7 +161,7 @@ export class Repairer {
       countMax: null,
       notUndoneMax: Number.MAX_SAFE_INTEGER,
     };
-    this.#give('startJob', {
+    this.#propose(startJob, {
       id: `job${this.#jobCount}`,
       action,
       filter,
@@ -169,12 +170,12 @@ export class Repairer {
     });
   }
 
-  #give<N extends DirectiveName>(name: N, input: DirectiveInput<N>): void {
+  #propose<Input, Answer>(command: AdminCommand<Input, Answer>, input: Input): void {
     const { nodeId, replica } = this.#random.pick(this.#world.hosts);
-    const what = `${name} ${JSON.stringify(input).slice(0, 100)}`;
+    const what = `${command.name} ${JSON.stringify(input).slice(0, 100)}`;
     this.#world.note(nodeId, 'direct', what);
-    replica?.directives
-      .give(name, input, { actor: ACTOR })
+    replica?.admin
+      .propose(command, input, { actor: ACTOR })
       .then((given) => {
         if (given.kind === 'failed' && given.code === 'INTERNAL')
           throw new InvariantViolated('JOB', `${what}: ${given.message}`);

@@ -10,6 +10,7 @@ import type { AppliedEntry, CommandEntry } from '../../src/engine/machine/index.
 import type { Coordinator } from '../../src/engine/operations/index.ts';
 import {
   COPY_MARK,
+  type EngineFeature,
   LocalReplica,
   type ReplicaConfig,
   type ReplicaPorts,
@@ -43,7 +44,8 @@ export interface ReplicaWorld {
   applied(host: ReplicaHost, entry: AppliedEntry): void;
   executed(entry: CommandEntry, applied: AppliedEntry): void;
   opened(host: ReplicaHost): void;
-  receiverOf?(host: ReplicaHost): ReplicaPorts['receiverOf'];
+  /** Called at each start of the process. */
+  featuresOf?(host: ReplicaHost): readonly EngineFeature[];
   alertSenderOf?(host: ReplicaHost): ReplicaPorts['alerts'];
   /** Some disk was damaged in a way that only the comparison of states may find. */
   mayDiffer?(): boolean;
@@ -257,7 +259,7 @@ export class ReplicaHost {
       fatal: (error, context) => this.#fatal(life, error, context),
       logger: this.#logger(),
       caller: this.#world.participants.callerFor(process),
-      receiverOf: this.#world.receiverOf?.(this),
+      features: this.#world.featuresOf?.(this) ?? [],
       connect: () => {
         this.transport = new SimTransport(
           this.#world.transport,
@@ -267,14 +269,18 @@ export class ReplicaHost {
         );
         return { transport: this.transport, forward: this.transport };
       },
-      onApplied: (entry) => {
-        // The replica only logs what an observer throws.
-        try {
-          if (isCurrent()) this.#world.applied(this, entry);
-        } catch (error) {
-          this.#fatal(life, error, {});
-        }
-      },
+      observers: [
+        {
+          applied: (entry) => {
+            // The replica only logs what an observer throws.
+            try {
+              if (isCurrent()) this.#world.applied(this, entry);
+            } catch (error) {
+              this.#fatal(life, error, {});
+            }
+          },
+        },
+      ],
       onExecuted: (entry, applied) => this.#world.executed(entry, applied),
     };
   }

@@ -9,6 +9,9 @@
 import { initialConfiguration } from '../../src/engine/log/identity.ts';
 import type { Identity } from '../../src/engine/log/index.ts';
 import type { AppliedEntry } from '../../src/engine/machine/index.ts';
+import type { EngineFeature } from '../../src/engine/replica/index.ts';
+import { JOBS_ENGINE } from '../../src/features/jobs/engine.ts';
+import { webhooksEngine } from '../../src/features/webhooks/engine.ts';
 import { CLUSTER_VERSION_MAX, type Member } from '../../src/raft/index.ts';
 import { OPENING_BALANCE } from './bank.ts';
 import { DAY_MS } from './client.ts';
@@ -17,6 +20,7 @@ import { describeMessage } from './describe-message.ts';
 import { compareStates } from './equal-states.ts';
 import {
   describeOptions,
+  drawArchiveOptions,
   drawClusterOptions,
   drawIntegrityOptions,
   drawRepairOptions,
@@ -37,6 +41,7 @@ import type { RunRequest, RunResult } from './run-result.ts';
 import type { Scenario } from './scenario.ts';
 import { Backups } from './scenarios/backups.ts';
 import { DeadService } from './scenarios/dead-service.ts';
+import { Exports } from './scenarios/exports.ts';
 import { Pauses } from './scenarios/pauses.ts';
 import { Restores } from './scenarios/restores.ts';
 import { RivalRuns } from './scenarios/rival-runs.ts';
@@ -61,6 +66,7 @@ const DRAW_OPTIONS = {
   webhook: drawRepairOptions,
   integrity: drawIntegrityOptions,
   targets: drawTargetOptions,
+  archive: drawArchiveOptions,
 };
 type Level = keyof typeof DRAW_OPTIONS;
 
@@ -266,6 +272,7 @@ class ReplicaSimulation {
       alerts && new RivalRuns(world, random('rival runs')),
       alerts && new Pauses(world, random('paused targets')),
       alerts && new DeadService(world, random('dead service'), scheduler?.unfinishedMax ?? 0),
+      this.options.hasArchive && new Exports(world, random('exports')),
     ].filter((scenario) => typeof scenario === 'object');
   }
 
@@ -326,7 +333,7 @@ class ReplicaSimulation {
         applied: (at, entry) => this.#guard(() => this.#applied(at, entry)),
         executed: (entry, applied) => this.#reference.executed(entry, applied),
         opened: (at) => this.#opened(at),
-        receiverOf: (at) => this.#webhook?.receiverAt.bind(this.#webhook, at),
+        featuresOf: (at) => this.#featuresOf(at),
         alertSenderOf: (at) =>
           this.#scenarios.find((one) => one instanceof DeadService)?.senderAt(at),
         mayDiffer: () =>
@@ -342,6 +349,15 @@ class ReplicaSimulation {
       refused: (peer) => host.transport?.receiver?.refused(peer),
     });
     return host;
+  }
+
+  #featuresOf(host: ReplicaHost): readonly EngineFeature[] {
+    const webhook = this.#webhook;
+    return [
+      ...this.#scenarios.flatMap((one) => one.featureAt?.(host) ?? []),
+      JOBS_ENGINE,
+      ...(webhook ? [webhooksEngine(() => webhook.receiverAt(host))] : []),
+    ];
   }
 
   #applied(host: ReplicaHost, seen: AppliedEntry): void {
@@ -468,8 +484,17 @@ class ReplicaSimulation {
   }
 }
 
-function firstVersionOf({ operator, repair, integrity, alerts }: ReplicaOptions): number {
-  return operator?.firstVersion ?? ((repair ?? integrity ?? alerts) ? CLUSTER_VERSION_MAX : 1);
+function firstVersionOf({
+  operator,
+  repair,
+  integrity,
+  alerts,
+  hasArchive,
+}: ReplicaOptions): number {
+  return (
+    operator?.firstVersion ??
+    ((repair ?? integrity ?? alerts ?? hasArchive) ? CLUSTER_VERSION_MAX : 1)
+  );
 }
 
 function foundersOf(options: ReplicaOptions): Member[] {

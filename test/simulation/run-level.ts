@@ -14,6 +14,7 @@ export const GATE_SEEDS: Readonly<Record<Level, number>> = {
   webhook: 12,
   integrity: 40,
   targets: 16,
+  archive: 12,
 };
 /** Every mistake must be found within this many seeds. */
 export const SEARCH_SEEDS = 200;

@@ -9,6 +9,7 @@ export const LEVELS = [
   'webhook',
   'integrity',
   'targets',
+  'archive',
 ] as const;
 export type Level = (typeof LEVELS)[number];
 

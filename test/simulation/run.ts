@@ -22,6 +22,7 @@ const USAGE = `Runs a cluster in a simulated world, from a seed.
                     webhook: the same, with a web hook whose receiver is unreliable
                     integrity: whole nodes with backups, stale reads, restored disks and wrong clocks
                     targets: whole nodes with paused and dead services, alerts, and rival workflow runs
+                    archive: whole nodes with an archive and scheduled backups whose destination fails
   --nodes N         instead of the number that the seed would draw
   --plant NAME      with a mistake planted in a copy of the program: reports the first seed that
                     finds it; with --seed, that one run in full

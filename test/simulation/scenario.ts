@@ -1,6 +1,7 @@
 // What a level adds to a run of whole replicas: faults or operators of its own, each with the checks for them.
 
 import type { AppliedEntry } from '../../src/engine/machine/index.ts';
+import type { EngineFeature } from '../../src/engine/replica/index.ts';
 import type { BranchCall } from '../../src/engine/targets/index.ts';
 import type { Client } from './client.ts';
 import type { Oracle } from './oracle.ts';
@@ -27,6 +28,8 @@ export interface ScenarioWorld {
 
 export interface Scenario {
   readonly stats: Readonly<Record<string, number>>;
+  /** A feature that the nodes have for it. Called at each start of a process. */
+  featureAt?(host: ReplicaHost): EngineFeature;
   /** The faults begin. */
   start(): void;
   /** Once for each entry, after the oracle has seen it. */

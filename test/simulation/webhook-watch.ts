@@ -3,8 +3,12 @@
 // It judges by the changes of transactions, and not by the outbox: each committed change of status arrives, and nothing else does.
 
 import { type AppliedEntry, CLUSTER_ACTOR } from '../../src/engine/machine/index.ts';
-import { shownWebhook } from '../../src/features/webhooks/commands.ts';
-import type { WebhookReceiver } from '../../src/features/webhooks/index.ts';
+import {
+  addWebhook,
+  settleDeadLetters,
+  shownWebhook,
+} from '../../src/features/webhooks/commands.ts';
+import type { WebhookReceiver } from '../../src/features/webhooks/delivery.ts';
 import type { Webhook } from '../../src/features/webhooks/outbox.ts';
 import { WEBHOOK } from '../helpers/webhook.ts';
 import type { Prng } from './prng.ts';
@@ -90,7 +94,7 @@ export class WebhookWatch {
   missing(): string | undefined {
     const replica = this.#world.hosts[0]?.replica;
     if (replica === undefined) return 'the first node is down';
-    const { waiting, deadLetters } = shownWebhook(replica.directives.state, this.#hook);
+    const { waiting, deadLetters } = shownWebhook(replica.admin.state, this.#hook);
     if (deadLetters > 0) this.#operate(replica);
     if (this.#owed.size > 0)
       return `events that have not arrived: ${[...this.#owed].slice(0, 5).join(', ')}`;
@@ -99,13 +103,13 @@ export class WebhookWatch {
       : `${waiting} events wait, and ${deadLetters} are dead`;
   }
 
-  #operate({ directives }: NonNullable<ReplicaHost['replica']>): void {
+  #operate({ admin }: NonNullable<ReplicaHost['replica']>): void {
     const { id, name } = this.#hook;
     if (this.#isAdded) {
-      void directives.give('settleDeadLetters', { id, name, action: 'redeliver' }, BY);
+      void admin.propose(settleDeadLetters, { id, name, action: 'redeliver' }, BY);
       return;
     }
-    void directives.give('addWebhook', this.#hook, BY).then((given) => {
+    void admin.propose(addWebhook, this.#hook, BY).then((given) => {
       this.#isAdded ||= given.kind === 'done' || given.message.endsWith('already');
     });
   }

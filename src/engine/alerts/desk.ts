@@ -11,8 +11,8 @@
 //       the memory of the leader.
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
-import { ALERTS, type Alert, CLUSTER_ACTOR, isUnreached } from '../machine/index.ts';
-import type { Directives, Questions } from '../operations/index.ts';
+import { ALERTS, type Alert, CLUSTER_ACTOR, isUnreached, recordAlerts } from '../machine/index.ts';
+import type { Admin, Questions } from '../operations/index.ts';
 import type { TargetGate } from '../targets/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import { Courier } from './courier.ts';
@@ -31,7 +31,7 @@ interface AlertDeskPorts {
   readonly logger: Pick<Logger, 'debug' | 'warn'>;
   /** Undefined: there is no web hook. */
   readonly sender: AlertSender | undefined;
-  readonly directives: Pick<Directives, 'areKnown' | 'state' | 'give' | 'watch'>;
+  readonly admin: Pick<Admin, 'isAvailable' | 'state' | 'propose' | 'watch'>;
   readonly questions: Pick<Questions, 'answerAsLeader' | 'askLeader'>;
   readonly scheduler: () => { readonly gate: TargetGate; readonly hasSeenAll: boolean };
 }
@@ -60,15 +60,15 @@ export class AlertDesk {
     this.#courier =
       sender === undefined ? undefined : new Courier({ clock, sender, ended }, config);
     ports.questions.answerAsLeader('alerts', () => [...this.#alerts.values()]);
-    ports.directives.watch(ALERTS, () => {
+    ports.admin.watch(ALERTS, () => {
       this.#recorded = undefined;
     });
   }
 
   /** On any node, the oldest first. Undefined: only the leader has them (L4), and it does not answer. */
   async list(): Promise<readonly Alert[] | undefined> {
-    const { directives, questions } = this.#ports;
-    if (directives.areKnown) return this.#readRecorded();
+    const { admin, questions } = this.#ports;
+    if (admin.isAvailable) return this.#readRecorded();
     return (await questions.askLeader({ kind: 'alerts' })) as Alert[] | undefined;
   }
 
@@ -110,7 +110,7 @@ export class AlertDesk {
   }
 
   #readRecorded(): readonly Alert[] {
-    this.#recorded ??= ALERTS.all(this.#ports.directives.state);
+    this.#recorded ??= ALERTS.all(this.#ports.admin.state);
     return this.#recorded;
   }
 
@@ -177,9 +177,9 @@ export class AlertDesk {
   }
 
   #deliver(): void {
-    const { areKnown } = this.#ports.directives;
+    const { isAvailable } = this.#ports.admin;
     for (const alert of this.#alerts.values()) {
-      const mayLeave = !areKnown || !this.#unrecorded.has(alert.id);
+      const mayLeave = !isAvailable || !this.#unrecorded.has(alert.id);
       if (alert.delivery === 'pending' && mayLeave) this.#courier?.deliver(alert);
     }
   }
@@ -197,23 +197,19 @@ export class AlertDesk {
   }
 
   async #record(): Promise<void> {
-    const { directives } = this.#ports;
+    const { admin } = this.#ports;
     const term = this.#term;
     if (
       term === undefined ||
       this.#isRecording ||
       this.#unrecorded.size === 0 ||
-      !directives.areKnown
+      !admin.isAvailable
     )
       return;
     const ids = [...this.#unrecorded].slice(0, RECORDED_AT_ONCE_MAX);
     const alerts = ids.flatMap((id) => this.#alerts.get(id) ?? []);
     this.#isRecording = true;
-    const { kind } = await directives.give(
-      'recordAlerts',
-      { term, alerts },
-      { actor: CLUSTER_ACTOR },
-    );
+    const { kind } = await admin.propose(recordAlerts, { term, alerts }, { actor: CLUSTER_ACTOR });
     this.#isRecording = false;
     if (kind !== 'done' || term !== this.#term) return;
     for (const alert of alerts) {

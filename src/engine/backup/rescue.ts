@@ -7,14 +7,16 @@
 //       creation, which no repair changes, and nothing is created meanwhile.
 
 import { Buffer } from 'node:buffer';
-import { unfinishedOf } from '../../features/jobs/commands.ts';
 import {
   type Asker,
+  holdInherited,
   INTEGRITY_VERSION,
   isHeld,
   isUncertain,
   mayBeUncommitted,
   type OperationRequest,
+  repairTransaction,
+  unfinishedOf,
   unparked,
 } from '../machine/index.ts';
 import type { OperationOutcome, Read, RefusalCode } from '../operations/index.ts';
@@ -154,7 +156,7 @@ export class Rescue {
 
   /** Only a cluster that 0.8 has restored can be below that version. */
   get #canHold(): boolean {
-    return this.#replica.directives.isAtLeast(INTEGRITY_VERSION);
+    return this.#replica.admin.isAtLeast(INTEGRITY_VERSION);
   }
 
   #inherited(origin: Origin, transaction: Transaction, nowMs: number): Inherited {
@@ -167,7 +169,7 @@ export class Rescue {
 
   /** B3. Undefined: all are held. What is held stays so, and a repeated release goes on from there. */
   async #holdUncertain(asker: Asker): Promise<OperationOutcome | undefined> {
-    const { coordinator, directives, store, raft } = this.#replica;
+    const { coordinator, admin, store, raft } = this.#replica;
     const search = {
       filter: unfinishedOf({}),
       limit: HELD_AT_ONCE,
@@ -189,7 +191,7 @@ export class Rescue {
         .filter((one) => !isHeld(one))
         .map(({ state }) => state.gid);
       while (gids.length > 0) {
-        const given = await directives.give('holdInherited', { gids }, asker);
+        const given = await admin.propose(holdInherited, { gids }, asker);
         if (given.kind === 'failed') return outcomeOf(given);
         gids = gids.slice(given.answer);
       }
@@ -199,8 +201,8 @@ export class Rescue {
   }
 
   #repair(asker: Asker, request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
-    const { coordinator, directives } = this.#replica;
-    return coordinator.repair(directives.signed(request, { ...asker, isRescue: true }), timeoutMs);
+    const { coordinator, admin } = this.#replica;
+    return coordinator.repair(admin.signed(request, { ...asker, isRescue: true }), timeoutMs);
   }
 
   async #settle(
@@ -208,7 +210,7 @@ export class Rescue {
     asker: Asker,
     decide: (stored: Transaction) => Promise<OperationOutcome>,
   ): Promise<OperationOutcome> {
-    const { coordinator, directives, store, quarantine } = this.#replica;
+    const { coordinator, admin, store, quarantine } = this.#replica;
     const read = await coordinator.readNewest(() =>
       readTransaction(store.reader, gid, 'withoutPayloads'),
     );
@@ -220,7 +222,7 @@ export class Rescue {
     if (decided.kind !== 'applied' || decided.result.kind !== 'success' || !this.#canHold)
       return decided;
     // Whoever has decided it has compared it with the services.
-    const released = await directives.give('repairTransaction', { gid, action: 'release' }, asker);
+    const released = await admin.propose(repairTransaction, { gid, action: 'release' }, asker);
     return released.kind === 'done'
       ? decided
       : { kind: 'unknown', message: `it is decided, but may not be released: ${released.message}` };

@@ -1,45 +1,20 @@
-// The leader's own check of who asks for an operation, and the audit records of those that are no directives.
+// The leader's own check of who asks for an operation, and the audit records of dtm's operations.
 //
 // The node at which a request arrived has checked it already. But that node may not have heard yet that a token was
 // revoked, and it may run a version with other rules.
 
+import type { Permission } from '../../contract/index.ts';
 import { originOf } from '../state/index.ts';
 import { type OperationResult, shownUrl } from '../transaction/index.ts';
 import { audit } from './admin/audit.ts';
-import type { DirectiveName } from './admin/commands.ts';
+import type { AdminCommands } from './admin/command.ts';
 import { stands } from './admin/credentials.ts';
-import { isOwnGid, lackOf, type Permission } from './admin/permissions.ts';
-import type { Actor, Deed } from './admin/types.ts';
+import { isOwnGid, lackOf } from './admin/permissions.ts';
+import { runAdminCommand } from './admin/run.ts';
+import type { Actor, AuditEvent } from './admin/types.ts';
 import { load, type OperationContext } from './creation.ts';
 import { gidsOf, runOperation } from './operations.ts';
-import type { OperationRequest } from './types.ts';
-
-/** Null: it needs no permission. The leader's own work has all of them. */
-const DIRECTIVE_NEEDS: Readonly<Record<DirectiveName, Permission | null>> = {
-  changeSettings: 'settings:write',
-  changeTarget: 'txn:operate',
-  changeToken: 'security:admin',
-  logIn: null,
-  logOut: null,
-  revokeLogin: 'security:admin',
-  note: null,
-  addWebhook: 'security:admin',
-  rotateWebhook: 'security:admin',
-  removeWebhook: 'security:admin',
-  settleDeadLetters: 'txn:operate',
-  recordDeliveries: 'cluster:admin',
-  sweepOutbox: 'cluster:admin',
-  repairTransaction: 'txn:operate',
-  holdInherited: 'cluster:admin',
-  discardTransaction: 'cluster:admin',
-  startJob: 'txn:operate',
-  advanceJob: 'txn:operate',
-  stopJob: 'txn:operate',
-  purgeArchived: 'cluster:admin',
-  recordSafekeeping: 'cluster:admin',
-  recordAlerts: 'cluster:admin',
-  recordReaches: 'cluster:admin',
-};
+import type { AdminRequest, DtmOperation, OperationRequest } from './types.ts';
 
 /** For work outside of the state, by the first word of its action. */
 const BEGINNING_NEEDS: ReadonlyMap<string, Permission> = new Map([
@@ -52,9 +27,7 @@ const BEGINNING_NEEDS: ReadonlyMap<string, Permission> = new Map([
   ['webhook', 'txn:operate'],
 ]);
 
-const OPERATION_NEEDS: Readonly<
-  Record<Exclude<OperationRequest['kind'], 'directive'>, Permission>
-> = {
+const OPERATION_NEEDS: Readonly<Record<DtmOperation['kind'], Permission>> = {
   prepare: 'txn:write',
   submit: 'txn:write',
   abort: 'txn:write',
@@ -68,16 +41,15 @@ const OPERATION_NEEDS: Readonly<
   releaseQuarantine: 'cluster:admin',
 };
 
-/** Says why the actor may not ask for this, or undefined. */
+const UNAUTHENTICATED: OperationResult = {
+  kind: 'error',
+  code: 'UNAUTHENTICATED',
+  message: 'the credentials have expired or were revoked',
+};
+
+/** Says why the actor may not ask for this operation, or undefined. */
 export function objectionTo(request: OperationRequest, actor: Actor): string | undefined {
-  if (request.kind === 'directive') {
-    const { name } = request;
-    if (name === 'note') return objectionToNote(request.input, actor);
-    const needed = Object.hasOwn(DIRECTIVE_NEEDS, name)
-      ? DIRECTIVE_NEEDS[name as DirectiveName]
-      : null;
-    return needed === null ? undefined : lackOf(actor, needed);
-  }
+  if (request.kind === 'directive') return 'an admin command is not one of the operations of dtm';
   const needed = request.asker?.isRescue === true ? 'cluster:admin' : OPERATION_NEEDS[request.kind];
   // Whether dtm's routes are open is a setting of each node.
   if (actor.method === 'anonymous' && needed !== 'cluster:admin') return undefined;
@@ -85,23 +57,25 @@ export function objectionTo(request: OperationRequest, actor: Actor): string | u
   return `${actor.name} may only use gids that begin with ${JSON.stringify(actor.gidPrefix)}`;
 }
 
+export function objectionToCommand(
+  { name, input, actor }: AdminRequest,
+  commands: AdminCommands,
+): string | undefined {
+  if (name === 'note') return objectionToNote(input, actor);
+  const needed = commands.get(name)?.needs ?? null;
+  return needed === null ? undefined : lackOf(actor, needed);
+}
+
 export function runIfAllowed(
   context: OperationContext,
   request: OperationRequest,
+  commands: AdminCommands,
 ): OperationResult {
-  const asker = request.kind === 'directive' ? request : request.asker;
+  if (request.kind === 'directive') return runCommandIfAllowed(context, request, commands);
+  const { asker } = request;
   if (asker === undefined) return runOperation(context, request);
   const { actor, reason } = asker;
-  // What has happened is recorded even if the token was revoked meanwhile.
-  const isNote =
-    request.kind === 'directive' && request.name === 'note' && !isBeginning(request.input);
-  if (!isNote && !stands(context.state, actor, context.timeMs - (context.aheadMs ?? 0))) {
-    return {
-      kind: 'error',
-      code: 'UNAUTHENTICATED',
-      message: 'the credentials have expired or were revoked',
-    };
-  }
+  if (!isValid(context, actor)) return UNAUTHENTICATED;
   const objection = objectionTo(request, actor);
   if (objection !== undefined) return { kind: 'error', code: 'FORBIDDEN', message: objection };
   const audited = auditedOf(context, request);
@@ -116,14 +90,31 @@ export function runIfAllowed(
   return result;
 }
 
-/** Work outside of the state, such as a change of members, begins only after such a note. So this is its check. */
-function isBeginning(deed: string): boolean {
-  return (JSON.parse(deed) as { readonly outcome?: string }).outcome === 'begun';
+function runCommandIfAllowed(
+  context: OperationContext,
+  request: AdminRequest,
+  commands: AdminCommands,
+): OperationResult {
+  // What has happened is recorded even if the token was revoked meanwhile.
+  const isNote = request.name === 'note' && !isBeginning(request.input);
+  if (!isNote && !isValid(context, request.actor)) return UNAUTHENTICATED;
+  const objection = objectionToCommand(request, commands);
+  if (objection !== undefined) return { kind: 'error', code: 'FORBIDDEN', message: objection };
+  return runAdminCommand(context, request, commands);
 }
 
-function objectionToNote(deed: string, actor: Actor): string | undefined {
-  if (!isBeginning(deed)) return undefined;
-  const [word = ''] = (JSON.parse(deed) as Deed).action.split('.');
+function isValid({ state, timeMs, aheadMs = 0 }: OperationContext, actor: Actor): boolean {
+  return stands(state, actor, timeMs - aheadMs);
+}
+
+/** Work outside of the state, such as a change of members, begins only after such a note. So this is its check. */
+function isBeginning(auditEvent: string): boolean {
+  return (JSON.parse(auditEvent) as { readonly outcome?: string }).outcome === 'begun';
+}
+
+function objectionToNote(auditEvent: string, actor: Actor): string | undefined {
+  if (!isBeginning(auditEvent)) return undefined;
+  const [word = ''] = (JSON.parse(auditEvent) as AuditEvent).action.split('.');
   const needed = BEGINNING_NEEDS.get(word);
   return needed && lackOf(actor, needed);
 }
@@ -135,8 +126,8 @@ interface Audited {
   readonly look: () => unknown;
 }
 
-/** Undefined: it is the daily work of services, or a directive, which names its own deed. */
-function auditedOf(context: OperationContext, request: OperationRequest): Audited | undefined {
+/** Undefined: it is the daily work of services. */
+function auditedOf(context: OperationContext, request: DtmOperation): Audited | undefined {
   switch (request.kind) {
     case 'forceStop':
       return ofTransactions(context, 'txn.force-stop', [request.gid]);
@@ -158,7 +149,6 @@ function auditedOf(context: OperationContext, request: OperationRequest): Audite
     case 'prepare':
     case 'prepareWorkflow':
     case 'registerBranch':
-    case 'directive':
       return undefined;
   }
 }

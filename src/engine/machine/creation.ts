@@ -38,7 +38,7 @@ export interface OperationContext {
   readonly fullTargets?: ReadonlySet<string> | undefined;
 }
 
-export interface DirectiveContext extends OperationContext {
+export interface AdminContext extends OperationContext {
   readonly actor: Actor;
   readonly reason: string;
 }

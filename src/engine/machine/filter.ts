@@ -61,3 +61,9 @@ function matchesState(filter: TransactionFilter, { state }: Transaction): boolea
     (attemptsMin === 0 || state.branches.some(({ attemptCount }) => attemptCount >= attemptsMin))
   );
 }
+
+/** Without finished transactions, a search goes by creation time, and their number costs nothing. */
+export function unfinishedOf(filter: TransactionFilter): TransactionFilter {
+  const { statuses = ['prepared', 'submitted', 'aborting'] } = filter;
+  return { ...filter, statuses: statuses.filter((status) => !isFinal(status)) };
+}

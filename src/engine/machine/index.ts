@@ -1,32 +1,43 @@
 // The door of executing commands, which only the leader does.
 
-export { ALERTS, type Alert, type AlertExample } from './admin/alerts.ts';
-export { AUDIT_LOG, type AuditRecord } from './admin/audit.ts';
-export type { DirectiveAnswer, DirectiveInput, DirectiveName } from './admin/commands.ts';
+export { ALERTS, type Alert, type AlertExample, recordAlerts } from './admin/alerts.ts';
+export { AUDIT_LOG, type AuditRecord, recordNote } from './admin/audit.ts';
+export { type AdminCommand, adminCommand } from './admin/command.ts';
 export {
   BOOTSTRAP_NAME,
+  changeToken,
   LOGINS,
   type Login,
+  logIn,
+  logOut,
+  revokeLogin,
   shownToken,
   TOKENS,
   type Token,
 } from './admin/credentials.ts';
-export { objectionToDiscard } from './admin/discard.ts';
+export { discardTransaction, objectionToDiscard } from './admin/discard.ts';
+export { isOwnGid, lackForSettings, lackOf, may, PERMISSIONS } from './admin/permissions.ts';
 export {
-  isOwnGid,
-  lackForSettings,
-  lackOf,
-  may,
-  PERMISSIONS,
-  type Permission,
-} from './admin/permissions.ts';
-export { STEP_BYTES_MAX, saveRepaired, stateBytesOf } from './admin/repairs.ts';
-export { SETTINGS_HISTORY, type SettingValues, settingChanges } from './admin/settings.ts';
+  holdInherited,
+  repairTransaction,
+  STEP_BYTES_MAX,
+  saveRepaired,
+  stateBytesOf,
+} from './admin/repairs.ts';
+export {
+  changeSettings,
+  hasArchive,
+  SETTINGS_HISTORY,
+  type SettingValues,
+  settingChanges,
+} from './admin/settings.ts';
 export {
   changedTarget,
+  changeTarget,
   OTHER_TERM,
   plainTarget,
   type Reach,
+  recordReaches,
   TARGETS,
   type TargetChange,
   type TargetRecord,
@@ -35,12 +46,12 @@ export {
 } from './admin/targets.ts';
 export {
   type Actor,
+  ADMIN_VERSION,
+  type AdminOutcome,
+  type AdminRefusal,
   type Asker,
+  type AuditEvent,
   CLUSTER_ACTOR,
-  type Deed,
-  DIRECTIVES_VERSION,
-  type DirectiveOutcome,
-  type DirectiveRefusal,
   INTEGRITY_VERSION,
   PLATFORM_VERSION,
   type Role,
@@ -50,10 +61,11 @@ export { purge } from './advance.ts';
 export { objectionTo } from './authority.ts';
 export { decodeCommand, encodeCommand, sizeOfCommand } from './command-codec.ts';
 export { decodeAnswer, encodeAnswer } from './comparison-codec.ts';
-export { type DirectiveContext, load, validateInput } from './creation.ts';
+export { type AdminContext, load, validateInput } from './creation.ts';
 export { describeTransaction, holdsUp, lastError, plannedActions, rowError } from './describe.ts';
 export { errorKindOf, isUnreached } from './error-kind.ts';
-export { matches, type TransactionFilter } from './filter.ts';
+export type { MachineFeature } from './feature.ts';
+export { matches, type TransactionFilter, unfinishedOf } from './filter.ts';
 export { Machine, type MachineOptions } from './machine.ts';
 export {
   awaitedRows,
@@ -81,4 +93,5 @@ export { sessionBootOf } from './sessions.ts';
 export { type Now, retentionTimeMs, timeJumpsOf } from './time-jumps.ts';
 export { REMARK_BYTES_MAX, SUBSCRIBER_URL_BYTES_MAX } from './topics.ts';
 export type * from './types.ts';
+export type { StatusListener } from './types.ts';
 export { isHeld, isUncertain, mayBeUncommitted } from './uncertain.ts';

@@ -12,13 +12,15 @@
 //       transaction only.
 
 import { asError } from '../../base/errors.ts';
-import { hasArchive } from '../../features/archive/commands.ts';
-import { Announcer } from '../../features/webhooks/outbox.ts';
 import { createPatterns, type Patterns } from '../patterns/index.ts';
 import { IncompleteTransactionError, type MutableState } from '../state/index.ts';
 import { ACCEPTED_BEFORE, error, type OperationResult } from '../transaction/index.ts';
+import type { AdminCommands } from './admin/command.ts';
+import { commandsByName } from './admin/commands.ts';
+import { hasArchive } from './admin/settings.ts';
 import { advance, park, postpone, purge } from './advance.ts';
 import { runIfAllowed } from './authority.ts';
+import type { MachineFeature } from './feature.ts';
 import { gidsOf } from './operations.ts';
 import { guardPatterns, PatternFault, parkedUntilMs } from './parking.ts';
 import { ReadBudget } from './read-budget.ts';
@@ -37,22 +39,29 @@ import type {
 } from './types.ts';
 
 export interface MachineOptions {
+  readonly features?: readonly MachineFeature[];
+  /** For tests. */
   readonly patterns?: Patterns;
-  /** Which transactions are stored in parts. */
+  /** For tests: which transactions are stored in parts. */
   readonly isLarge?: IsLarge;
 }
 
-export class Machine {
-  readonly #basis: TableBasis;
+interface Basis extends TableBasis {
+  readonly commands: AdminCommands;
+}
 
-  /** The options are for tests alone. */
+export class Machine {
+  readonly #basis: Basis;
+
   constructor(options: MachineOptions = {}) {
+    const { features = [] } = options;
     this.#basis = {
+      commands: commandsByName(features.flatMap(({ commands = [] }) => commands)),
       patterns: guardPatterns(options.patterns ?? createPatterns()),
       isLarge: options.isLarge ?? isLarge,
       remembered: new RememberedParts(),
       running: new RunningTransactions(),
-      announcer: new Announcer(),
+      statusListeners: features.flatMap(({ statusListener }) => statusListener?.() ?? []),
       budget: new ReadBudget(),
     };
   }
@@ -60,7 +69,7 @@ export class Machine {
   /** Another leader executes from now on, so nothing needs to be kept in memory for the next command. */
   forget(): void {
     this.#basis.running.clear();
-    this.#basis.announcer.forget();
+    forgetCaches(this.#basis);
   }
 
   /** Executes commands one after the other, as those of the entry at `position`. */
@@ -76,13 +85,17 @@ export class Machine {
   }
 }
 
+function forgetCaches({ statusListeners }: Basis): void {
+  for (const listener of statusListeners) listener.forget();
+}
+
 type EntryPosition = Omit<CommandEntry, 'commands'>;
 type OperationCommand = Extract<Command, { readonly kind: 'operation' }>;
 
 export class Execution {
   readonly #position: EntryPosition;
   readonly #state: MutableState;
-  readonly #basis: TableBasis;
+  readonly #basis: Basis;
   readonly #sessions: Sessions;
   readonly #topics: TopicTable;
   #table: TransactionTable;
@@ -93,7 +106,7 @@ export class Execution {
   readonly #faults: { readonly gid: string; readonly fault: Error }[] = [];
   #comparison: AppliedEntry['comparison'];
 
-  constructor(position: EntryPosition, state: MutableState, basis: TableBasis) {
+  constructor(position: EntryPosition, state: MutableState, basis: Basis) {
     this.#position = position;
     this.#state = state;
     this.#basis = basis;
@@ -196,9 +209,9 @@ export class Execution {
       opId,
       fullTargets,
     };
-    const run = (): OperationResult => runIfAllowed(context, request);
+    const run = (): OperationResult => runIfAllowed(context, request, this.#basis.commands);
     const result = this.#try(gidsOf(request)[0] ?? '', run) ?? this.#unchanged();
-    if (request.kind === 'directive') this.#basis.announcer.forget();
+    if (request.kind === 'directive') forgetCaches(this.#basis);
     this.#sessions.remember(opId, result);
     this.#operations.push({ opId, result });
   }

@@ -33,7 +33,6 @@ import {
   urlProblem,
   withoutFailure,
 } from '../transaction/index.ts';
-import { runDirective } from './admin/commands.ts';
 import {
   create,
   load,
@@ -45,17 +44,14 @@ import {
 import { forceStopped } from './repairs/giving-up.ts';
 import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
-import type { OperationRequest } from './types.ts';
+import type { DtmOperation, OperationRequest } from './types.ts';
 import { HELD_BACK, isHeld } from './uncertain.ts';
 
 export const BRANCH_ID_BYTES_MAX = 1024;
 
 type Request<K extends OperationRequest['kind']> = Extract<OperationRequest, { readonly kind: K }>;
 
-export function runOperation(
-  context: OperationContext,
-  request: OperationRequest,
-): OperationResult {
+export function runOperation(context: OperationContext, request: DtmOperation): OperationResult {
   switch (request.kind) {
     case 'prepare':
       return prepare(context, request.transaction, request.defaults);
@@ -77,8 +73,6 @@ export function runOperation(
       return resetNextCronTime(context, request);
     case 'releaseQuarantine':
       return releaseQuarantine(context.state);
-    case 'directive':
-      return runDirective(context, request);
   }
 }
 

@@ -11,7 +11,6 @@
 //       stored in two records.
 
 import { SlotMap } from '../../base/slot-map.ts';
-import type { Announcer } from '../../features/webhooks/outbox.ts';
 import type { Patterns } from '../patterns/index.ts';
 import {
   decodeTransaction,
@@ -39,7 +38,7 @@ import { holdsUp } from './describe.ts';
 import { settled } from './parking.ts';
 import type { ReadBudget } from './read-budget.ts';
 import { type IsLarge, type RememberedParts, TransactionParts } from './transaction-parts.ts';
-import type { OperationId, TransactionChange } from './types.ts';
+import type { OperationId, StatusListener, TransactionChange } from './types.ts';
 
 /** What the tables of all entries share. */
 export interface TableBasis {
@@ -47,7 +46,7 @@ export interface TableBasis {
   readonly isLarge: IsLarge;
   readonly remembered: RememberedParts;
   readonly running: RunningTransactions;
-  readonly announcer: Announcer;
+  readonly statusListeners: readonly StatusListener[];
   readonly budget: ReadBudget;
 }
 
@@ -211,7 +210,10 @@ export class TransactionTable {
     const saved = dueMs === decided.state.dueMs ? decided : withDue(decided, dueMs);
     const stored = this.#write(before, saved);
     this.#writeIndexes(before, saved);
-    this.#basis.announcer.announce(this.#state, before?.state.status, saved.state, this.#timeMs);
+    if (before?.state.status !== saved.state.status) {
+      for (const listener of this.#basis.statusListeners)
+        listener.statusChanged(this.#state, before?.state.status, saved.state, this.#timeMs);
+    }
     // Listeners get the payloads that came with the command, even if these are stored apart.
     this.#report(before, saved, by.opId);
     return stored;

@@ -1,6 +1,6 @@
 // The commands, and what comes out when one is executed.
 
-import type { Key } from '../state/index.ts';
+import type { Key, MutableState } from '../state/index.ts';
 import type {
   AbortRequest,
   BranchResult,
@@ -10,6 +10,7 @@ import type {
   Transaction,
   TransactionDefaults,
   TransactionInput,
+  TransactionState,
   TransactionStatus,
 } from '../transaction/index.ts';
 import type { Actor, Asker } from './admin/types.ts';
@@ -21,8 +22,8 @@ export interface OperationId {
   readonly seq: number;
 }
 
-/** What an operator tells the cluster to do (admin/commands.ts). */
-export interface DirectiveRequest {
+/** An admin command with its input (admin/command.ts). `directive` is its name on the wire. */
+export interface AdminRequest {
   readonly kind: 'directive';
   readonly name: string;
   /** JSON. */
@@ -32,12 +33,14 @@ export interface DirectiveRequest {
 }
 
 export type OperationRequest = BareRequest & {
-  /** Absent in the daily work of anonymous clients, and until the cluster knows directives (authority.ts). */
+  /** Absent in the daily work of anonymous clients, and until the cluster knows admin commands (authority.ts). */
   readonly asker?: Asker;
 };
 
+export type DtmOperation = Exclude<OperationRequest, AdminRequest>;
+
 type BareRequest =
-  | DirectiveRequest
+  | AdminRequest
   | {
       readonly kind: 'prepare' | 'submit';
       readonly transaction: TransactionInput;
@@ -211,4 +214,17 @@ export interface AppliedEntry {
   readonly comparison: Comparison | undefined;
   /** Commands that threw an error, for the log file of the node that has executed them. */
   readonly faults: readonly { readonly gid: string; readonly fault: Error }[];
+}
+
+/** Runs inside the command that changes a status, so its writes commit atomically with the change. */
+export interface StatusListener {
+  /** On the hot path. `before` is undefined for a new transaction. */
+  statusChanged(
+    state: MutableState,
+    before: TransactionStatus | undefined,
+    after: TransactionState,
+    timeMs: number,
+  ): void;
+  /** Drops what it has cached of the state: an admin command has run, or the leader has changed. */
+  forget(): void;
 }

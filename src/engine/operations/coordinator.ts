@@ -5,11 +5,11 @@
 
 import { messageOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { AppliedEntry, OperationRequest } from '../machine/index.ts';
+import { ADMIN_VERSION, type AppliedEntry, type OperationRequest } from '../machine/index.ts';
 import { IncompleteTransactionError, type TopicPage } from '../state/index.ts';
 import { isStateLost, StoreError } from '../store/index.ts';
 import { headerOptionsOf, type Transaction } from '../transaction/index.ts';
-import { NOT_FINALIZED } from './directives.ts';
+import { notFinalized } from './admin.ts';
 import {
   type AnswerHandler,
   type ForwardHandler,
@@ -172,7 +172,7 @@ export class LocalCoordinator implements Coordinator {
     const read = await this.readNewest(async () => this.#deps.knowsHeaderOptions());
     if (read.kind === 'refused') return read;
     if (read.value) return this.execute(request, timeoutMs);
-    const message = `branch_headers has an option of Assent, and ${NOT_FINALIZED}`;
+    const message = `branch_headers has an option of Assent, and ${notFinalized(ADMIN_VERSION)}`;
     return { kind: 'applied', result: { kind: 'error', message } };
   }
 

@@ -1,7 +1,7 @@
 // The door of operations: what clients asked of this node.
 
+export { Admin } from './admin.ts';
 export { type CoordinatorConfig, LocalCoordinator, type TransactionReads } from './coordinator.ts';
-export { Directives } from './directives.ts';
 export {
   type ForwardHandler,
   type ForwardResult,

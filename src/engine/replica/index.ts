@@ -1,7 +1,8 @@
 // The door of a composed replica.
 
 export { applyEffects } from './effects.ts';
+export type { Leader, LeaderTask, RunningTask } from './leader-tasks.ts';
 export { changesOf } from './log-changes.ts';
 export { COPY_MARK, clearMark, hasMark, REBUILD_MARK, setMark } from './marks.ts';
-export type { ReplicaConfig, ReplicaPorts, ReplicaSelf } from './ports.ts';
+export type { EngineFeature, ReplicaConfig, ReplicaPorts, ReplicaSelf } from './ports.ts';
 export { LocalReplica } from './replica.ts';

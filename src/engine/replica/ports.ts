@@ -1,15 +1,14 @@
 // What a replica is given: its ports and its settings.
 
 import type { Logger, Random } from '../../base/ports.ts';
-import type { WebhookReceiver } from '../../features/webhooks/index.ts';
-import type { Webhook } from '../../features/webhooks/outbox.ts';
 import type { NodeId, RaftNodeConfig, RaftObserver, Transport } from '../../raft/index.ts';
 import type { AlertSender, AlertsConfig } from '../alerts/index.ts';
 import type { Identity } from '../log/index.ts';
-import type { AppliedEntry, CommandEntry } from '../machine/index.ts';
+import type { AppliedEntry, CommandEntry, MachineFeature } from '../machine/index.ts';
 import type { CoordinatorConfig, ForwardTransport } from '../operations/index.ts';
-import type { EndedCall, SchedulerConfig, SchedulerPorts } from '../scheduler/index.ts';
+import type { SchedulerConfig, TransactionObserver } from '../scheduler/index.ts';
 import type { ParticipantCaller } from '../targets/index.ts';
+import type { LeaderTask, LoggingPart } from './leader-tasks.ts';
 import type { StorageConfig, StoragePorts } from './open-storage.ts';
 
 /**
@@ -21,9 +20,16 @@ export interface ReplicaSelf {
   readonly bootId: number;
 }
 
-export type LoggingPart = 'raft' | 'txn' | 'jobs' | 'alerts' | 'webhooks';
+/** The half of a feature that needs no sockets, and so runs in the simulator. */
+export interface EngineFeature extends MachineFeature {
+  readonly leaderTasks?: readonly LeaderTask[];
+  readonly observer?: TransactionObserver | undefined;
+}
 
-export interface ReplicaPorts extends StoragePorts, Pick<SchedulerPorts, 'withContext'> {
+export interface ReplicaPorts extends StoragePorts {
+  readonly features?: readonly EngineFeature[];
+  /** They are called after those of the features. */
+  readonly observers?: readonly TransactionObserver[];
   readonly random: Random;
   /** Called once, when the log is open and before consensus starts. */
   readonly connect: (self: ReplicaSelf) => {
@@ -33,19 +39,9 @@ export interface ReplicaPorts extends StoragePorts, Pick<SchedulerPorts, 'withCo
   readonly caller: ParticipantCaller;
   /** Absent: alerts are only recorded. */
   readonly alerts?: AlertSender;
-  /** Absent: the events of web hooks only gather. */
-  readonly receiverOf?: ((hook: Webhook) => WebhookReceiver) | undefined;
-  /** Told of every call that was sent. */
-  readonly callEnded?: (ended: EndedCall) => void;
-  /** Told when the gate of a target does not let a call start. Must not throw. */
-  readonly heldBack?: ((gid: string, target: string) => void) | undefined;
   /** For the lines that are not about storage. Absent: `logger` takes them, too. */
   readonly loggerOf?: (module: LoggingPart) => Logger;
   readonly raftObserver?: RaftObserver;
-  /** Every applied entry, before anything follows from it. So a log has a decision before its calls. */
-  readonly announceApplied?: (entry: AppliedEntry) => void;
-  /** Every applied entry, after the parts of this replica have heard of it. */
-  readonly onApplied?: (entry: AppliedEntry) => void;
   /** Every entry that this node makes as a leader, before it is appended; for tests. */
   readonly onExecuted?: (entry: CommandEntry, applied: AppliedEntry) => void;
 }

@@ -5,17 +5,13 @@
 // Does not own: any decision of its parts.
 //
 // Invariants
-//   C1. The scheduler works only while this node leads: from the moment in which the first entry of its own
-//       term (the no-op) is applied, until it stops leading. In a quarantine it does not work (quarantine.ts).
+//   C1. The scheduler, like every leader task, works only while this node leads (leader-tasks.ts).
 //   C2. Whoever is told of an applied entry can already see its changes in the state.
 //   C3. Old log entries are deleted only when the state on disk contains them and a flush mark on disk says
 //       so. The last `trailingEntries` of them are kept for followers that are behind, if there is room
 //       (disk-room.ts).
 
 import type { Fatal, Logger } from '../../base/ports.ts';
-import { hasArchive } from '../../features/archive/commands.ts';
-import { JobRunner } from '../../features/jobs/index.ts';
-import { WebhookDispatcher } from '../../features/webhooks/index.ts';
 import {
   CLUSTER_VERSION_MAX,
   clusterVersionOf,
@@ -27,11 +23,17 @@ import {
 } from '../../raft/index.ts';
 import { AlertDesk } from '../alerts/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
-import { type Command, INTEGRITY_VERSION, Machine, sizeOfCommand } from '../machine/index.ts';
+import {
+  type Command,
+  hasArchive,
+  INTEGRITY_VERSION,
+  Machine,
+  sizeOfCommand,
+} from '../machine/index.ts';
 import { Members } from '../members/index.ts';
 import {
+  Admin,
   type Consensus,
-  Directives,
   type ForwardTransport,
   forwardLateResult,
   LocalCoordinator,
@@ -41,21 +43,27 @@ import {
 import { createPatterns } from '../patterns/index.ts';
 import { Insight, StateQueries } from '../queries/index.ts';
 import {
+  combineObservers,
   type ProposeOutcome,
+  Retention,
+  type RetentionDeps,
   Scheduler,
   StateTransactionSource,
+  type TransactionObserver,
   type TransactionSource,
 } from '../scheduler/index.ts';
 import { isStateLost, type LostRecord, type Store, StoreError } from '../store/index.ts';
 import { Targets } from '../targets/index.ts';
 import { diskFigures, keepRoom } from './disk-room.ts';
+import { engineTasks } from './engine-tasks.ts';
 import { expiryHorizonMs } from './expiry-horizon.ts';
 import { integrityChecks } from './integrity.ts';
 import { LeaderExecution } from './leader-execution.ts';
+import { LeaderTasks, type LoggingPart } from './leader-tasks.ts';
 import type { LostRecordCheck } from './lost-record-check.ts';
 import { REBUILD_MARK, restartWith } from './marks.ts';
 import { openStorage } from './open-storage.ts';
-import type { LoggingPart, ReplicaConfig, ReplicaPorts } from './ports.ts';
+import type { ReplicaConfig, ReplicaPorts } from './ports.ts';
 import { Quarantine } from './quarantine.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 import type { StartCheck } from './start-check.ts';
@@ -73,7 +81,7 @@ export class LocalReplica {
   readonly targets: Targets;
   readonly alerts: AlertDesk | undefined;
   readonly coordinator: LocalCoordinator;
-  readonly directives: Directives;
+  readonly admin: Admin;
   readonly insight: Insight;
   readonly comparison: StateComparison;
   readonly members: Members;
@@ -84,8 +92,8 @@ export class LocalReplica {
   readonly #execution: LeaderExecution;
   readonly #remoteWaits: RemoteWaits;
   readonly #lostRecords: LostRecordCheck;
-  readonly #jobs: JobRunner;
-  readonly #webhooks: WebhookDispatcher;
+  readonly #tasks: LeaderTasks;
+  readonly #observer: Required<TransactionObserver>;
   /** The term in which this node leads, by the last role change. */
   #leadingTerm: Term | undefined;
   #compactedTo: LogIndex = 0;
@@ -124,7 +132,11 @@ export class LocalReplica {
     this.store = store;
     this.wasStateDamaged = storage.wasStateDamaged;
     const { transport, forward } = ports.connect({ identity, bootId: opened.bootId });
-    const { clock, random, logger, raftObserver } = ports;
+    const { clock, random, logger, raftObserver, features = [], observers = [] } = ports;
+    this.#observer = combineObservers([
+      ...features.flatMap((one) => one.observer ?? []),
+      ...observers,
+    ]);
     const fatal: Fatal = (error, context) => this.#fatal(error, context);
     this.#execution = this.#makeExecution();
     this.questions = this.#makeQuestions(forward);
@@ -154,7 +166,7 @@ export class LocalReplica {
     this.#remoteWaits = new RemoteWaits(identity.nodeId, (peer, index) =>
       this.raft.commitInterest(peer, index),
     );
-    this.directives = new Directives({
+    this.admin = new Admin({
       store,
       coordinator: () => this.coordinator,
       timeoutMs: config.coordinator.waitLeaderMs,
@@ -163,12 +175,12 @@ export class LocalReplica {
     this.targets = this.#makeTargets();
     this.alerts = this.#makeAlertDesk();
     this.scheduler = this.#makeScheduler(source, forward);
-    this.quarantine = new Quarantine({ store, scheduler: this.scheduler, logger, fatal });
+    const released = (): void => this.#tasks.startWaiting();
+    this.quarantine = new Quarantine({ store, released, logger, fatal });
     this.insight = this.#makeInsight();
     this.members = this.#makeMembers();
     this.coordinator = this.#makeCoordinator(forward);
-    this.#jobs = this.#makeJobRunner(fatal);
-    this.#webhooks = this.#makeWebhookDispatcher(fatal);
+    this.#tasks = this.#makeTasks(source, fatal);
     this.#followConsensus();
   }
 
@@ -198,15 +210,14 @@ export class LocalReplica {
   /** Ends every wait, then closes what is open. Repeated calls join the first. */
   stop(): Promise<void> {
     this.#stopping ??= (async () => {
-      this.scheduler.close();
-      this.#jobs.close();
-      this.#webhooks.close();
+      const tasksStopped = this.#tasks.close();
       this.coordinator.stop();
       this.comparison.stop();
       this.startCheck.stop();
       this.#lostRecords.stop();
       this.members.stop();
       await this.raft.stop();
+      await tasksStopped;
       await this.store.close();
       await this.log.close();
     })();
@@ -262,7 +273,7 @@ export class LocalReplica {
       sliceMsMax: this.#config.raft.applySliceMsMax,
       fatal,
       onApplied: (entry) => {
-        this.#observe(() => this.#ports.announceApplied?.(entry));
+        this.#observe(() => this.#observer.beforeApplied(entry));
         for (const { gid, fault } of entry.faults) {
           this.#loggerOf('txn').error(
             { gid, error: fault },
@@ -275,18 +286,17 @@ export class LocalReplica {
         this.#observe(() => this.insight.applied(entry));
         this.coordinator.applied(entry);
         this.comparison.applied(entry);
-        this.#webhooks.look();
-        this.#observe(() => this.#ports.onApplied?.(entry));
+        this.#tasks.applied();
+        this.#observe(() => this.#observer.applied(entry));
       },
       onReindexed: (name, before, after, timeMs) =>
         this.#observe(() => this.insight.reindexed(name, before, after, timeMs)),
-      onDocuments: (collections) => this.directives.changed(collections),
+      onDocuments: (collections) => this.admin.changed(collections),
       onNoop: (term) => {
         if (term !== this.#leadingTerm) return;
         this.#execution.lead(term);
-        this.quarantine.lead(term);
-        this.#jobs.lead();
-        this.#webhooks.lead();
+        this.quarantine.look();
+        this.#tasks.lead(term);
       },
     });
   }
@@ -310,7 +320,7 @@ export class LocalReplica {
       void this.handOverLeadership(reason === 'diskHangs' ? 0 : electionTimeoutMs, to);
     });
     this.raft.onInstalled(() => {
-      this.directives.changed();
+      this.admin.changed();
       this.insight.snapshotInstalled();
       this.coordinator.snapshotInstalled();
     });
@@ -327,8 +337,8 @@ export class LocalReplica {
         clock,
         logTimeNowMs: () => this.raft.logTimeNowMs(),
         commitsEachResult: () =>
-          this.#config.scheduler.commitEachResult && this.directives.isAtLeast(INTEGRITY_VERSION),
-        knowsHeaderOptions: () => this.directives.areKnown,
+          this.#config.scheduler.commitEachResult && this.admin.isAtLeast(INTEGRITY_VERSION),
+        knowsHeaderOptions: () => this.admin.isAvailable,
         knowsLeases: () => clusterVersionOf(this.store.apply.configuration) >= INTEGRITY_VERSION,
         isQuarantined: () => this.quarantine.isActive,
         onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
@@ -339,24 +349,33 @@ export class LocalReplica {
     );
   }
 
-  #makeJobRunner(fatal: Fatal): JobRunner {
-    const { clock } = this.#ports;
-    const logger = this.#loggerOf('jobs');
-    const reader = () => this.store.reader;
-    const nowMs = () => this.raft.logTimeNowMs();
-    return new JobRunner({ directives: this.directives, reader, clock, nowMs, fatal, logger });
-  }
-
-  #makeWebhookDispatcher(fatal: Fatal): WebhookDispatcher {
-    return new WebhookDispatcher({
-      clock: this.#ports.clock,
-      nowMs: () => this.raft.logTimeNowMs(),
-      directives: this.directives,
-      receiverOf: this.#ports.receiverOf,
-      isQuarantined: () => this.quarantine.isActive,
-      logger: this.#loggerOf('webhooks'),
+  #makeTasks(source: TransactionSource, fatal: Fatal): LeaderTasks {
+    const { clock, features = [] } = this.#ports;
+    const deps: RetentionDeps = {
+      clock,
+      source,
+      proposer: { propose: (command, done) => this.#propose(command, done) },
+      expiryHorizonMs: () => this.expiryHorizonMs(),
+      hasArchive: () => hasArchive(this.store.apply),
       fatal,
-    });
+    };
+    const retention = { start: () => new Retention(deps, this.#config.scheduler) };
+    const { scheduler, targets, alerts, admin } = this;
+    return new LeaderTasks(
+      [
+        ...engineTasks({ scheduler, retention, targets, alerts }),
+        ...features.flatMap(({ leaderTasks = [] }) => leaderTasks),
+      ],
+      {
+        clock,
+        nowMs: () => this.raft.logTimeNowMs(),
+        admin,
+        reader: () => this.store.reader,
+        loggerOf: (part) => this.#loggerOf(part),
+        isQuarantined: () => this.quarantine.isActive,
+        fatal,
+      },
+    );
   }
 
   #makeInsight(): Insight {
@@ -388,7 +407,7 @@ export class LocalReplica {
   #makeExecution(): LeaderExecution {
     const { raft, outageProbationMs } = this.#config;
     return new LeaderExecution(
-      new Machine(),
+      new Machine({ features: this.#ports.features ?? [] }),
       {
         clock: this.#ports.clock,
         read: (key) => this.store.apply.get(key),
@@ -419,7 +438,7 @@ export class LocalReplica {
       caller: this.#ports.caller,
       clock: this.#ports.clock,
       nowMs: () => this.raft.logTimeNowMs(),
-      directives: this.directives,
+      admin: this.admin,
       questions: this.questions,
       gate: () => this.scheduler.gate,
     });
@@ -427,14 +446,14 @@ export class LocalReplica {
 
   #makeAlertDesk(): AlertDesk | undefined {
     const { clock, alerts: sender } = this.#ports;
-    const { directives, questions } = this;
+    const { admin, questions } = this;
     const nowMs = (): number => this.raft.logTimeNowMs();
     const ports = {
       clock,
       nowMs,
       logger: this.#loggerOf('alerts'),
       sender,
-      directives,
+      admin,
       questions,
       scheduler: () => this.scheduler,
     };
@@ -443,7 +462,7 @@ export class LocalReplica {
   }
 
   #makeScheduler(source: TransactionSource, forward: ForwardTransport): Scheduler {
-    const { clock, random, caller, callEnded, heldBack } = this.#ports;
+    const { clock, random, caller } = this.#ports;
     const logger = this.#loggerOf('txn');
     return new Scheduler(
       {
@@ -452,12 +471,10 @@ export class LocalReplica {
         source,
         proposer: { propose: (command, done) => this.#propose(command, done) },
         caller,
-        withContext: this.#ports.withContext,
+        observer: this.#observer,
         patterns: createPatterns(),
-        hasArchive: () => hasArchive(this.store.apply),
         lease: () => this.raft.leaseValid(),
         timeAheadMs: () => this.raft.timeAheadMs(),
-        expiryHorizonMs: () => this.expiryHorizonMs(),
         logTimeNowMs: () => this.raft.logTimeNowMs(),
         forwardResult: (gid, result) => {
           const { leaderId, isLeader } = this.raft.leadership();
@@ -466,8 +483,6 @@ export class LocalReplica {
         },
         targets: this.targets,
         alerts: this.alerts,
-        ...(callEnded === undefined ? {} : { callEnded }),
-        heldBack,
         incomplete: ({ gid, message }) =>
           logger.error({ gid, reason: message }, 'a transaction cannot go on'),
         drivingFailed: ({ definition: { gid } }, error) => {
@@ -493,10 +508,7 @@ export class LocalReplica {
     this.#leadingTerm = change.role === 'leader' ? change.term : undefined;
     if (this.#leadingTerm === undefined) {
       this.#execution.stopLeading();
-      this.scheduler.stopLeading();
-      this.quarantine.stopLeading();
-      this.#jobs.stopLeading();
-      this.#webhooks.stopLeading();
+      this.#tasks.stopLeading();
       this.#remoteWaits.clear();
     }
     this.coordinator.leadershipChanged();

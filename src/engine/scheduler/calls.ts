@@ -170,13 +170,13 @@ export class Calls {
     const verdict = this.#gate.admit(target, run.gid, run.stalledSinceMs, nowMs);
     if (verdict === 'heldBack') run.heldBackAt = (run.heldBackAt ?? new Set<string>()).add(target);
     if (verdict === 'noPlace') this.#defer(run, target, NO_PLACE_DELAY_MS);
-    if (verdict !== 'start') this.#ports.heldBack?.(run.gid, target);
+    if (verdict !== 'start') this.#ports.observer?.heldBack(run.gid, target);
     return verdict === 'start';
   }
 
   call(run: Run, pattern: Pattern, row: number, nowMs: number): void {
     const bare = branchCall(run.transaction, pattern, row);
-    const request = this.#ports.withContext?.(bare, run.transaction) ?? bare;
+    const request = this.#ports.observer?.withContext(bare, run.transaction) ?? bare;
     const target = targetNameOf(request.url);
     const call: StartedCall = {
       row,
@@ -214,7 +214,9 @@ export class Calls {
       this.#gate.ended(lane, request.url, outcome);
     };
     try {
+      this.#ports.observer?.callBegan(request);
       this.#ports.caller.call(request, mayWrite, (outcome) => {
+        if (outcome.kind === 'notSent') this.#ports.observer?.callNotSent(request, outcome.reason);
         over(outcome);
         const result = this.#events.guard(run, () =>
           outcome.kind === 'notSent'
@@ -275,7 +277,7 @@ export class Calls {
     });
     const { attempt, retryAtMs } = computed;
     const retryInMs = retryAtMs === undefined ? undefined : Math.max(0, retryAtMs - nowMs);
-    this.#ports.callEnded?.({ call: request, end, attempt, retryInMs });
+    this.#ports.observer?.callEnded({ call: request, end, attempt, retryInMs });
     return computed;
   }
 

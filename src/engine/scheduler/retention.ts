@@ -12,28 +12,32 @@ import type { SchedulerPorts } from './ports.ts';
  */
 const BUSY_INTERVAL_MS = 100;
 
+export interface RetentionDeps
+  extends Pick<SchedulerPorts, 'clock' | 'source' | 'proposer' | 'fatal'> {
+  /** What has expired by this time may be deleted. */
+  readonly expiryHorizonMs: () => Promise<number>;
+  /** True: expired transactions are left to the archive, which deletes them when it has them. */
+  readonly hasArchive: () => boolean;
+}
+
+/** A leader task: it starts when it is made, and lives for one term. */
 export class Retention {
-  readonly #ports: SchedulerPorts;
+  readonly #deps: RetentionDeps;
   readonly #config: SchedulerConfig;
-  #leadershipId = 0;
+  #isStopped = false;
   #lastBatch = '';
   #repeatCount = 0;
   #cancelTimer: Cancel | undefined;
 
-  constructor(ports: SchedulerPorts, config: SchedulerConfig) {
-    this.#ports = ports;
+  constructor(deps: RetentionDeps, config: SchedulerConfig) {
+    this.#deps = deps;
     this.#config = config;
-  }
-
-  start(): void {
-    this.stop();
-    this.#sleep(this.#config.purgeIntervalMs);
+    this.#sleep(config.purgeIntervalMs);
   }
 
   stop(): void {
-    this.#leadershipId += 1;
+    this.#isStopped = true;
     this.#cancelTimer?.();
-    this.#cancelTimer = undefined;
   }
 
   /** Exponential backoff while a purge deletes nothing, as when a transaction lacks records. */
@@ -46,36 +50,35 @@ export class Retention {
   }
 
   #sleep(delayMs: number): void {
-    this.#cancelTimer = this.#ports.clock.after(delayMs, () => this.#look());
+    this.#cancelTimer = this.#deps.clock.after(delayMs, () => this.#look());
   }
 
   async #expired(): Promise<readonly string[]> {
-    const { source, expiryHorizonMs, logTimeNowMs } = this.#ports;
-    const untilMs = expiryHorizonMs === undefined ? logTimeNowMs() : await expiryHorizonMs();
+    const { source, expiryHorizonMs } = this.#deps;
+    const untilMs = await expiryHorizonMs();
     return source.expired(untilMs, this.#config.purgeBatchMax);
   }
 
   #look(): void {
-    const leadershipId = this.#leadershipId;
     this.#expired().then(
       (gids) => {
-        if (leadershipId !== this.#leadershipId) {
+        if (this.#isStopped) {
           return;
         }
-        if (gids.length === 0 || this.#ports.hasArchive?.() === true) {
+        if (gids.length === 0 || this.#deps.hasArchive()) {
           this.#sleep(this.#config.purgeIntervalMs);
           return;
         }
         // If a batch is proposed again before it is applied, this does no harm.
-        this.#ports.proposer.propose({ kind: 'purge', gids }, (outcome) => {
-          if (leadershipId === this.#leadershipId) {
+        this.#deps.proposer.propose({ kind: 'purge', gids }, (outcome) => {
+          if (!this.#isStopped) {
             const isAppended = outcome.kind === 'appended';
             this.#sleep(isAppended ? this.#busyMs(gids) : this.#config.purgeIntervalMs);
           }
         });
       },
       (error: unknown) => {
-        this.#ports.fatal(asError(error), { during: 'reading expired transactions' });
+        this.#deps.fatal(asError(error), { during: 'reading expired transactions' });
       },
     );
   }

@@ -29,7 +29,6 @@ import { DueWindow } from './due-window.ts';
 import { type Explanation, explainRun, type SchedulerStats } from './explanation.ts';
 import type { SchedulerPorts } from './ports.ts';
 import { ReadyQueue } from './ready-queue.ts';
-import { Retention } from './retention.ts';
 import { isFinal, Run } from './run.ts';
 import { Takeover } from './takeover.ts';
 import type { Room } from './target-places.ts';
@@ -53,10 +52,8 @@ export class Scheduler {
   readonly #config: SchedulerConfig;
   readonly #driver: Driver;
   readonly #window: DueWindow;
-  readonly #retention: Retention;
 
   #leading = false;
-  #closed = false;
   #term = 0;
   /** Changes when this node stops leading, so that reads of an earlier leadership are recognised. */
   #leadershipId = 0;
@@ -115,7 +112,6 @@ export class Scheduler {
       config,
     );
     this.backlog = new TargetBacklog(config);
-    this.#retention = new Retention(ports, config);
   }
 
   /** Whether this leader has read every unfinished transaction, or has seen it change. */
@@ -126,9 +122,6 @@ export class Scheduler {
 
   /** To be called when the first entry of this node's own term (the no-op) has been applied. */
   becomeLeader(term: number): void {
-    if (this.#closed) {
-      return;
-    }
     this.stopLeading();
     this.#leading = true;
     this.#term = term;
@@ -137,9 +130,6 @@ export class Scheduler {
     this.#takeover = new Takeover(this.#ports.source, this.#config, startedMs);
     this.#driver.lead(term, nowMs + this.#config.timeoutGraceMs);
     this.#window.open(nowMs + this.#config.dueWindowMs);
-    this.#retention.start();
-    this.#ports.targets.becomeLeader(term);
-    this.#ports.alerts?.becomeLeader(term);
     this.#pump();
   }
 
@@ -176,10 +166,7 @@ export class Scheduler {
     this.#leadershipId += 1;
     this.#driver.stop();
     this.#window.close();
-    this.#retention.stop();
     this.backlog.clear();
-    this.#ports.targets.stopLeading();
-    this.#ports.alerts?.stopLeading();
     this.#cancelRamp?.();
     this.#cancelRamp = undefined;
     this.#takeover = undefined;
@@ -198,11 +185,6 @@ export class Scheduler {
         this.#ports.forwardResult(run.gid, result);
       }
     }
-  }
-
-  close(): void {
-    this.#closed = true;
-    this.stopLeading();
   }
 
   /** To be called for every entry that this node applies, in order. A follower does nothing. */

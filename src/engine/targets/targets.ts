@@ -4,8 +4,14 @@
 // down. Does not own: holding calls back (gate.ts), what an operator can change (machine/admin/targets.ts).
 
 import type { Cancel, Clock } from '../../base/ports.ts';
-import { CLUSTER_ACTOR, TARGETS, type TargetRecord, targetAsOf } from '../machine/index.ts';
-import type { Directives, Questions } from '../operations/index.ts';
+import {
+  CLUSTER_ACTOR,
+  recordReaches,
+  TARGETS,
+  type TargetRecord,
+  targetAsOf,
+} from '../machine/index.ts';
+import type { Admin, Questions } from '../operations/index.ts';
 import type { ParticipantCaller, TargetAddresses } from './caller-port.ts';
 import type { TargetGate } from './gate.ts';
 import { type LiveTarget, STEADY_MS } from './lane.ts';
@@ -16,7 +22,7 @@ interface TargetsDeps {
   readonly caller: Pick<ParticipantCaller, 'addresses'>;
   readonly clock: Clock;
   readonly nowMs: () => number;
-  readonly directives: Pick<Directives, 'areKnown' | 'state' | 'give' | 'watch'>;
+  readonly admin: Pick<Admin, 'isAvailable' | 'state' | 'propose' | 'watch'>;
   readonly questions: Pick<Questions, 'answerAsLeader' | 'askLeader'>;
   readonly gate: () => TargetGate;
 }
@@ -37,7 +43,7 @@ export class Targets {
 
   constructor(deps: TargetsDeps) {
     this.#deps = deps;
-    deps.directives.watch(TARGETS, () => {
+    deps.admin.watch(TARGETS, () => {
       this.#records = undefined;
       if (this.#term !== undefined) deps.gate().readRecords();
     });
@@ -54,8 +60,10 @@ export class Targets {
 
   /** As they are stored, so a pause may be over. */
   records(): ReadonlyMap<string, TargetRecord> {
-    const { areKnown, state } = this.#deps.directives;
-    this.#records ??= new Map((areKnown ? TARGETS.all(state) : []).map((one) => [one.target, one]));
+    const { isAvailable, state } = this.#deps.admin;
+    this.#records ??= new Map(
+      (isAvailable ? TARGETS.all(state) : []).map((one) => [one.target, one]),
+    );
     return this.#records;
   }
 
@@ -112,16 +120,16 @@ export class Targets {
   }
 
   async #record(term: number): Promise<void> {
-    const { directives, gate, nowMs } = this.#deps;
+    const { admin, gate, nowMs } = this.#deps;
     const unrecorded = () =>
       [...gate().lanes.values()].filter((lane) => lane.isDown !== lane.isRecordedDown);
     const reaches = unrecorded()
       .map((lane) => lane.reach)
       .filter(({ sinceMs }) => nowMs() - sinceMs >= STEADY_MS / 2)
       .slice(0, REACHES_AT_ONCE_MAX);
-    if (reaches.length > 0 && directives.areKnown) {
-      const { kind } = await directives.give(
-        'recordReaches',
+    if (reaches.length > 0 && admin.isAvailable) {
+      const { kind } = await admin.propose(
+        recordReaches,
         { term, reaches },
         { actor: CLUSTER_ACTOR },
       );

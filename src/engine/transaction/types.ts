@@ -320,7 +320,7 @@ export type OperationResult =
        * (docs/protocol.md §11.7).
        */
       readonly waitResult: boolean;
-      /** What a directive answers, as JSON. */
+      /** What an admin command answers, as JSON. */
       readonly answer?: string;
     }
   /** 409 on the wire: an answer about the transaction. */

@@ -3,12 +3,9 @@
 // Invariant: a transaction is named for deletion only after its file is whole and durable. No cursor is kept: what is still in
 // the state goes into the next file, so a failure can cause duplicates but no gap.
 
-import { randomBytes } from 'node:crypto';
-import { promisify } from 'node:util';
-import { gzip } from 'node:zlib';
 import { archiveLine, headerRule } from './archive-line.ts';
-import type { Archived } from './commands.ts';
-import type { Shift } from './context.ts';
+import { type Archived, purgeArchived } from './commands.ts';
+import type { ExportContext } from './context.ts';
 import { stampOf } from './destination.ts';
 import { readExpired } from './expired.ts';
 import { archiveDueMs } from './status.ts';
@@ -18,7 +15,6 @@ const FILE_LENGTH_MAX = 128 * 1_024 * 1_024;
 /** So much text is compressed at a time, by another thread. A gzip file may consist of any number of such members. */
 const MEMBER_LENGTH = 512 * 1_024;
 const PURGE_LENGTH_MAX = 1_000;
-const compress = promisify(gzip);
 
 /** What has been found while a file was written. */
 interface Found {
@@ -28,31 +24,31 @@ interface Found {
 }
 
 /** Resolves to the time until the next look. `isDoubted`: the destination is new to this leader, or has failed. */
-export async function archiveIfDue(shift: Shift, isDoubted: boolean): Promise<number> {
-  const { replica, config } = shift.parts;
+export async function archiveIfDue(context: ExportContext, isDoubted: boolean): Promise<number> {
+  const { replica, config } = context.deps;
   const nowMs = replica.raft.logTimeNowMs();
   const dueMs = await archiveDueMs(replica, config);
   if (dueMs === null || dueMs > nowMs) {
     // Otherwise a mistake in the settings would show only when the first transaction expires.
-    if (isDoubted) await shift.destination.list();
+    if (isDoubted) await context.destination.list();
     return dueMs === null ? config.archive.intervalMs : dueMs - nowMs;
   }
   const stamp = stampOf(nowMs);
-  const name = `${stamp.slice(0, 10)}/${stamp}-${randomBytes(4).toString('hex')}.ndjson.gz`;
+  const name = `${stamp.slice(0, 10)}/${stamp}-${context.deps.io.randomName()}.ndjson.gz`;
   const found: Found = { archived: [], isFull: false };
-  await shift.succeeded(await shift.write(name, content(shift, found)), nowMs);
+  await context.succeeded(await context.write(name, content(context, found)), nowMs);
   const length = Math.min(config.retention.purgeBatchMax, PURGE_LENGTH_MAX);
   for (let at = 0; at < found.archived.length; ) {
     const archived = found.archived.slice(at, at + length);
-    at += await shift.give('purgeArchived', { archived });
+    at += await context.propose(purgeArchived, { archived });
   }
   // A damaged one stays due. Without the pause after a failure, tiny files would follow each other.
   if (found.damage !== undefined && !found.isFull) throw found.damage;
   return 0;
 }
 
-async function* content(shift: Shift, found: Found): AsyncGenerator<Uint8Array> {
-  const { replica, config } = shift.parts;
+async function* content(context: ExportContext, found: Found): AsyncGenerator<Uint8Array> {
+  const { replica, config, io } = context.deps;
   const isKept = headerRule(config.archive.keptHeaders);
   const { archived } = found;
   const onDamaged = (gid: string): void => {
@@ -67,9 +63,9 @@ async function* content(shift: Shift, found: Found): AsyncGenerator<Uint8Array> 
     for await (const piece of archiveLine(expired, isKept)) {
       text += piece;
       length += piece.length;
-      await shift.breathe();
+      await context.breathe();
       if (text.length < MEMBER_LENGTH) continue;
-      yield await compress(text, { chunkSize: MEMBER_LENGTH });
+      yield await io.compress(text, MEMBER_LENGTH);
       text = '';
     }
     archived.push([expired.transaction.state.gid, expired.stateHash]);
@@ -78,5 +74,5 @@ async function* content(shift: Shift, found: Found): AsyncGenerator<Uint8Array> 
   }
   if (archived.length === 0)
     throw found.damage ?? new Error('the expired transactions could not be read');
-  yield await compress(text);
+  yield await io.compress(text);
 }

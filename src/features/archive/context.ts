@@ -1,69 +1,76 @@
-// What the work on the archive or on backups has at hand. A shift lasts while this node leads and the settings stay the same.
+// What one run of the archive or of backups has at hand. A run lasts while this node leads and the settings stay the same.
 
-import { setTimeout as delay } from 'node:timers/promises';
-import type { Logger } from '../../base/ports.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
 import type { Rescue } from '../../engine/backup/index.ts';
-import {
-  CLUSTER_ACTOR,
-  type DirectiveAnswer,
-  type DirectiveInput,
-  type DirectiveName,
-} from '../../engine/machine/index.ts';
+import { type AdminCommand, CLUSTER_ACTOR } from '../../engine/machine/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
-import type { Config } from '../../server/config/index.ts';
-import type { Egress } from '../../server/egress/index.ts';
-import { type SafekeepingRecord, type SafekeepingUse, safekeepingOf } from './commands.ts';
+import { type ExportRecord, type ExportUse, exportRecordOf, recordExport } from './commands.ts';
 import { type Destination, folderOfCluster, type StoredFile } from './destination.ts';
-import { Folder } from './folder.ts';
-import { Bucket } from './s3.ts';
+import type { ExportConfig } from './status.ts';
 
 /** Work that has run for this long lets the transactions go on. */
 const TURN_MS = 4;
 const REST_MS = 2;
 
-export interface ShiftParts {
-  readonly use: SafekeepingUse;
+export interface ExportIo {
+  /** @throws DestinationError if this node lacks the settings for it. */
+  destination(root: string, within: string, signal: AbortSignal): Destination;
+  /** One gzip member. */
+  compress(text: string, chunkSize?: number): Promise<Uint8Array>;
+  /** Keeps two leaders from choosing the same file name. */
+  randomName(): string;
+}
+
+export interface ExportDeps {
+  readonly use: ExportUse;
   readonly term: number;
-  readonly config: Config;
+  readonly config: ExportConfig;
   readonly signal: AbortSignal;
   readonly replica: LocalReplica;
-  readonly rescue: Rescue;
-  readonly egress: Egress;
+  readonly clock: Clock;
+  readonly backup: Rescue['backup'];
+  readonly io: ExportIo;
   readonly logger: Logger;
 }
 
-export class Shift {
-  readonly parts: ShiftParts;
+export class ExportContext {
+  readonly deps: ExportDeps;
   #destination: Destination | undefined;
-  #turnStartMs = performance.now();
+  #turnStartMs: number;
 
-  constructor(parts: ShiftParts) {
-    this.parts = parts;
+  constructor(deps: ExportDeps) {
+    this.deps = deps;
+    this.#turnStartMs = deps.clock.monotonicMs();
   }
 
   /** @throws DestinationError if this node lacks the settings for it. */
   get destination(): Destination {
-    this.#destination ??= destinationOf(this.parts);
+    const { use, config, replica, io, signal } = this.deps;
+    this.#destination ??= io.destination(
+      config[use].destination,
+      `${folderOfCluster(replica.identity)}/${use}`,
+      signal,
+    );
     return this.#destination;
   }
 
-  get recorded(): SafekeepingRecord {
-    return safekeepingOf(this.parts.replica.directives.state, this.parts.use);
+  get recorded(): ExportRecord {
+    return exportRecordOf(this.deps.replica.admin.state, this.deps.use);
   }
 
-  async give<N extends DirectiveName>(
-    name: N,
-    input: DirectiveInput<N>,
-  ): Promise<DirectiveAnswer<N>> {
-    this.parts.signal.throwIfAborted();
-    const given = await this.parts.replica.directives.give(name, input, { actor: CLUSTER_ACTOR });
+  async propose<Input, Answer>(
+    command: AdminCommand<Input, Answer>,
+    input: Input,
+  ): Promise<Answer> {
+    this.deps.signal.throwIfAborted();
+    const given = await this.deps.replica.admin.propose(command, input, { actor: CLUSTER_ACTOR });
     if (given.kind === 'failed') throw new Error(given.message);
     return given.answer;
   }
 
-  async record(change: Partial<SafekeepingRecord>): Promise<void> {
-    const { term, use } = this.parts;
-    await this.give('recordSafekeeping', { term, use, change });
+  async record(change: Partial<ExportRecord>): Promise<void> {
+    const { term, use } = this.deps;
+    await this.propose(recordExport, { term, use, change });
   }
 
   /** The name is committed first, so that the next leader knows what to tidy. */
@@ -75,27 +82,35 @@ export class Shift {
   }
 
   async succeeded({ name, bytes }: StoredFile, timeMs: number): Promise<void> {
-    const { replica, logger, use } = this.parts;
+    const { replica, logger, use } = this.deps;
     const file = this.destination.place + name;
     const last = { file, timeMs, bytes, nodeId: replica.identity.nodeId };
     await this.record({ last, begun: null });
     logger.info({ file, bytes }, `a file of the ${use} is written`);
   }
 
-  /** To be awaited between short pieces of work. It throws when the shift is over. */
-  async breathe(): Promise<void> {
-    if (performance.now() - this.#turnStartMs >= TURN_MS) {
-      await delay(REST_MS);
-      this.#turnStartMs = performance.now();
-    }
-    this.parts.signal.throwIfAborted();
+  /** Ends early when the run is over. */
+  sleep(delayMs: number): Promise<void> {
+    const { clock, signal } = this.deps;
+    if (signal.aborted) return Promise.resolve();
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        cancel();
+        signal.removeEventListener('abort', wake);
+        resolve();
+      };
+      const cancel = clock.after(delayMs, wake);
+      signal.addEventListener('abort', wake);
+    });
   }
-}
 
-function destinationOf({ use, config, replica, egress, signal }: ShiftParts): Destination {
-  const root = config[use].destination;
-  const cluster = folderOfCluster(replica.identity);
-  return root.startsWith('s3://')
-    ? new Bucket(`${root.replace(/\/$/, '')}/${cluster}/${use}/`, config.s3, egress, signal)
-    : new Folder(root, `${cluster}/${use}`, signal);
+  /** To be awaited between short pieces of work. It throws when the run is over. */
+  async breathe(): Promise<void> {
+    const { clock } = this.deps;
+    if (clock.monotonicMs() - this.#turnStartMs >= TURN_MS) {
+      await this.sleep(REST_MS);
+      this.#turnStartMs = clock.monotonicMs();
+    }
+    this.deps.signal.throwIfAborted();
+  }
 }

@@ -1,4 +1,34 @@
-// The door of the archive and of scheduled backups.
+// The archive of expired transactions, and scheduled backups, in a folder or in S3
+// (docs/operations/archive.md). In the code, both are called exports.
 
-export { safekeepingStatus } from './status.ts';
-export { Safekeeping } from './task.ts';
+import { systemClock } from '../../base/system.ts';
+import { opened } from '../../server/admin/call.ts';
+import type { Feature, FeatureDeps } from '../../server/admin/feature.ts';
+import { archiveEngine } from './engine.ts';
+import { registerExportMetrics } from './metrics.ts';
+import { exportStatus } from './status.ts';
+
+export function archive(deps: FeatureDeps): Feature {
+  const { settings, egress, registry, replica, rescue } = deps;
+  registerExportMetrics(registry, systemClock, async () => {
+    const open = replica();
+    const read = await open?.coordinator
+      .readHere(() => exportStatus(open, settings.current))
+      .catch(() => undefined);
+    return read?.kind === 'value' ? read.value : undefined;
+  });
+  return {
+    ...archiveEngine({
+      config: () => settings.current,
+      replica: () => opened(replica()),
+      backup: () => opened(rescue()).backup(),
+      logger: deps.logger.of('storage'),
+      // Only a leader that has a destination loads the S3 client.
+      loadIo: async () => (await import('./io.ts')).systemIo(settings, egress),
+    }),
+    routes: {
+      'GET /v1/backup/status': (_input, call) =>
+        call.read(() => exportStatus(call.replica, settings.current)),
+    },
+  };
+}

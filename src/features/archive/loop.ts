@@ -1,13 +1,10 @@
-// The loop of a shift: it does what is due, tries again after a failure, and tells the cluster of it.
-//
-// This file, and all that writes to a destination, is loaded only by a leader that has one.
+// The loop of a run: it does what is due, tries again after a failure, and tells the cluster of it.
 
-import { setTimeout as delay } from 'node:timers/promises';
 import { backoffMs } from '../../base/backoff.ts';
 import { messageOf } from '../../base/errors.ts';
 import { archiveIfDue } from './archive.ts';
 import { backUpIfDue } from './backups.ts';
-import { Shift, type ShiftParts } from './context.ts';
+import { ExportContext, type ExportDeps } from './context.ts';
 import { holdOf } from './status.ts';
 
 const STEPS = { archive: archiveIfDue, backup: backUpIfDue };
@@ -17,10 +14,10 @@ const RETRY_MS_MAX = 300_000;
 const LOOK_MS_MAX = 10_000;
 const MESSAGE_LENGTH_MAX = 1_024;
 
-/** Resolves when the shift is over. */
-export async function work(parts: ShiftParts): Promise<void> {
-  const shift = new Shift(parts);
-  const { signal, replica, use } = parts;
+/** Resolves when the run is over. */
+export async function work(deps: ExportDeps): Promise<void> {
+  const context = new ExportContext(deps);
+  const { signal, replica, use } = deps;
   let isDoubted = true;
   let failureCount = 0;
   while (!signal.aborted) {
@@ -29,26 +26,26 @@ export async function work(parts: ShiftParts): Promise<void> {
       // A new leader may not have applied yet what the one before it has recorded.
       const hold = await replica.coordinator.readNewest(async () => holdOf(replica));
       if (hold.kind === 'value' && hold.value === null) {
-        waitMs = Math.min(await STEPS[use](shift, isDoubted), LOOK_MS_MAX);
-        if (shift.recorded.problem !== null) await shift.record({ problem: null });
+        waitMs = Math.min(await STEPS[use](context, isDoubted), LOOK_MS_MAX);
+        if (context.recorded.problem !== null) await context.record({ problem: null });
         isDoubted = false;
         failureCount = 0;
       }
     } catch (error) {
       waitMs = backoffMs(failureCount, RETRY_MS_MIN, RETRY_MS_MAX);
       failureCount += 1;
-      await report(shift, error, waitMs).catch(() => undefined);
+      await report(context, error, waitMs).catch(() => undefined);
       isDoubted = true;
     }
-    await delay(waitMs, undefined, { signal }).catch(() => undefined);
+    await context.sleep(waitMs);
   }
 }
 
-async function report(shift: Shift, error: unknown, delayMs: number): Promise<void> {
-  const { signal, replica, logger, use } = shift.parts;
+async function report(context: ExportContext, error: unknown, delayMs: number): Promise<void> {
+  const { signal, replica, logger, use } = context.deps;
   if (signal.aborted) return;
   const message = messageOf(error).slice(0, MESSAGE_LENGTH_MAX);
   logger.warn({ reason: message, delayMs }, `the ${use} has failed, and is tried again`);
-  const sinceMs = shift.recorded.problem?.sinceMs ?? replica.raft.logTimeNowMs();
-  await shift.record({ problem: { message, sinceMs, nodeId: replica.identity.nodeId } });
+  const sinceMs = context.recorded.problem?.sinceMs ?? replica.raft.logTimeNowMs();
+  await context.record({ problem: { message, sinceMs, nodeId: replica.identity.nodeId } });
 }

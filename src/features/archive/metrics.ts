@@ -6,48 +6,45 @@ import type { AnswerOf } from '../../contract/index.ts';
 import { LastResult } from '../../server/metrics/last-result.ts';
 
 type Status = AnswerOf<'GET /v1/backup/status'>;
-type Figure = (of: NonNullable<Status['archive' | 'backup']>, nowMs: number) => number | null;
+type Read = (of: NonNullable<Status['archive' | 'backup']>, nowMs: number) => number | null;
 
-export class SafekeepingFigures {
-  readonly #registry: Registry;
-  #status: LastResult<Status> | undefined;
+const GAUGES: readonly (readonly [suffix: string, help: string, read: Read])[] = [
+  [
+    'age_seconds',
+    'Time since the newest complete file was started.',
+    ({ last }, nowMs) => last && Math.max(0, nowMs - last.timeMs) / 1_000,
+  ],
+  [
+    'overdue_seconds',
+    'For how long the next file has been due, or 0.',
+    ({ dueMs }, nowMs) => Math.max(0, nowMs - (dueMs ?? nowMs)) / 1_000,
+  ],
+  ['failing', '1 if the last attempt has failed.', ({ problem }) => Number(problem !== null)],
+];
 
-  constructor(registry: Registry) {
-    this.#registry = registry;
-    this.#gauge(
-      'age_seconds',
-      'Time since the newest whole file was begun.',
-      ({ last }, nowMs) => last && Math.max(0, nowMs - last.timeMs) / 1_000,
-    );
-    this.#gauge(
-      'overdue_seconds',
-      'For how long the next file has been due, or 0.',
-      ({ dueMs }, nowMs) => Math.max(0, nowMs - (dueMs ?? nowMs)) / 1_000,
-    );
-    this.#gauge('failing', '1 if the last attempt has failed.', ({ problem }) =>
-      Number(problem !== null),
-    );
-  }
-
-  observe(clock: Clock, read: () => Promise<Status | undefined>): void {
-    this.#status = new LastResult(clock, read);
-  }
-
-  #gauge(name: string, help: string, figure: Figure): void {
-    const read = () => this.#status?.read()?.value;
+export function registerExportMetrics(
+  registry: Registry,
+  clock: Clock,
+  readStatus: () => Promise<Status | undefined>,
+): void {
+  const last = new LastResult(clock, readStatus);
+  const register = (name: string, help: string, read: Read): Gauge<'use'> =>
     new Gauge({
-      name: `assent_safekeeping_${name}`,
+      name,
       help,
       labelNames: ['use'],
-      registers: [this.#registry],
+      registers: [registry],
       collect() {
         this.reset();
-        const status = read();
+        const status = last.read()?.value;
         for (const use of ['archive', 'backup'] as const) {
-          const value = status?.[use] && figure(status[use], status.nowMs);
+          const value = status?.[use] && read(status[use], status.nowMs);
           if (typeof value === 'number') this.set({ use }, value);
         }
       },
     });
+  for (const [suffix, help, read] of GAUGES) {
+    register(`assent_export_${suffix}`, help, read);
+    register(`assent_safekeeping_${suffix}`, `Deprecated alias of assent_export_${suffix}.`, read);
   }
 }

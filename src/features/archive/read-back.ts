@@ -1,16 +1,16 @@
 // Reads a scheduled backup from its destination as a restore would, before it counts and older ones are deleted.
 
 import { BackupError, readBackup, takeCensus } from '../../engine/backup/index.ts';
-import type { Shift } from './context.ts';
+import type { ExportContext } from './context.ts';
 import { DestinationError, type StoredFile } from './destination.ts';
 
 /** Less than a store may answer at once. */
 const PIECE_BYTES = 2 * 1_024 * 1_024;
 
 /** A damaged file is removed. @throws unless it can be restored */
-export async function readBack(shift: Shift, { name, bytes }: StoredFile): Promise<void> {
-  const { destination } = shift;
-  const { logger } = shift.parts;
+export async function readBack(context: ExportContext, { name, bytes }: StoredFile): Promise<void> {
+  const { destination } = context;
+  const { logger } = context.deps;
   const path = destination.place + name;
   let window: { readonly offset: number; readonly bytes: Uint8Array } = {
     offset: 0,
@@ -30,7 +30,7 @@ export async function readBack(shift: Shift, { name, bytes }: StoredFile): Promi
       pieces.push(piece);
       at += piece.length;
     }
-    await shift.breathe();
+    await context.breathe();
     return Buffer.concat(pieces);
   };
   try {

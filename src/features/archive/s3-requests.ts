@@ -6,8 +6,8 @@ import { createHash } from 'node:crypto';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import { AwsV4Signer } from 'aws4fetch';
 import { Client } from 'undici';
+import { s3Problems } from '../../server/config/archive.ts';
 import type { Config } from '../../server/config/index.ts';
-import { s3Problems } from '../../server/config/safekeeping.ts';
 import { type Egress, guardedConnections, wholeBody } from '../../server/egress/index.ts';
 import { DestinationError } from './destination.ts';
 

@@ -4,10 +4,14 @@ import type { AnswerOf } from '../../contract/index.ts';
 import { PLATFORM_VERSION } from '../../engine/machine/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
+import { readSchedule } from '../../server/config/archive.ts';
 import type { Config } from '../../server/config/index.ts';
-import { readSchedule } from '../../server/config/safekeeping.ts';
-import { safekeepingOf } from './commands.ts';
+import { exportRecordOf } from './commands.ts';
 import { firstExpiryMs } from './expired.ts';
+
+export interface ExportConfig extends Pick<Config, 'archive' | 'backup'> {
+  readonly retention: Pick<Config['retention'], 'purgeBatchMax'>;
+}
 
 type Status = AnswerOf<'GET /v1/backup/status'>;
 
@@ -20,24 +24,24 @@ export function holdOf({ store, quarantine }: LocalReplica): Status['hold'] {
 /** Null: no transaction has expired. */
 export async function archiveDueMs(
   replica: LocalReplica,
-  { archive }: Config,
+  { archive }: ExportConfig,
 ): Promise<number | null> {
   const expiryMs = await firstExpiryMs(replica.store.reader, await replica.expiryHorizonMs());
   return expiryMs === null ? null : expiryMs + archive.intervalMs;
 }
 
-export function backupDueMs({ backup }: Config, lastMs: number): number {
+export function backupDueMs({ backup }: ExportConfig, lastMs: number): number {
   const schedule = readSchedule(backup.schedule);
   if (schedule === undefined) throw new Error('this version cannot read backup.schedule');
   return schedule(lastMs);
 }
 
-export async function safekeepingStatus(replica: LocalReplica, config: Config): Promise<Status> {
+export async function exportStatus(replica: LocalReplica, config: ExportConfig): Promise<Status> {
   const nowMs = replica.raft.logTimeNowMs();
   const of = (use: 'archive' | 'backup') => {
     const { destination } = config[use];
     if (destination === '') return null;
-    const { last, problem } = safekeepingOf(replica.directives.state, use);
+    const { last, problem } = exportRecordOf(replica.admin.state, use);
     return { destination, last, problem };
   };
   const [archive, backup] = [of('archive'), of('backup')];

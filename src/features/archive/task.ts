@@ -1,82 +1,93 @@
-// Begins and ends the work on the archive and on scheduled backups, as leaders and settings change.
+// The leader task of the archive, or of scheduled backups. It restarts its loop when the settings change.
 //
-// Invariant: for each use, a node has one shift at a time. So a file system that hangs holds at most two of its threads.
+// Invariant: for each use, a node has one run at a time, also across terms. So a file system that
+// hangs holds at most two of its threads.
 
-import { systemClock } from '../../base/system.ts';
-import type { LiveSettings } from '../../server/config/index.ts';
-import type { Metrics } from '../../server/metrics/index.ts';
-import type { SafekeepingUse } from './commands.ts';
-import type { ShiftParts } from './context.ts';
-import { safekeepingStatus } from './status.ts';
+import type { Leader, LeaderTask, LocalReplica, RunningTask } from '../../engine/replica/index.ts';
+import type { ExportUse } from './commands.ts';
+import type { ExportDeps, ExportIo } from './context.ts';
+import { work } from './loop.ts';
+import type { ExportConfig } from './status.ts';
 
-/** A stop waits so long for an unfinished file to be removed. After that it is left to the next leader. */
+/** A shutdown waits so long for an unfinished file to be removed. After that it is left to the next leader. */
 const STOP_MS = 1_000;
 
-interface SafekeepingParts extends Pick<ShiftParts, 'replica' | 'rescue' | 'egress' | 'logger'> {
-  readonly settings: LiveSettings;
-  readonly metrics: Metrics;
+export interface ExportTaskDeps extends Pick<ExportDeps, 'backup' | 'logger'> {
+  /** Returns another object after each change. */
+  readonly config: () => ExportConfig;
+  readonly replica: () => LocalReplica;
+  readonly loadIo: () => Promise<ExportIo>;
 }
 
-interface Running {
-  /** The term and the settings with which it was begun. */
-  readonly basis: string;
-  readonly end: AbortController;
-  readonly ended: Promise<void>;
+interface LastRun {
+  /** Undefined: there has been none. */
+  ended: Promise<void> | undefined;
 }
 
-export class Safekeeping {
-  readonly #parts: SafekeepingParts;
-  readonly #running = new Map<SafekeepingUse, Running>();
-  #isStopped = false;
+export function exportTask(use: ExportUse, deps: ExportTaskDeps): LeaderTask {
+  const lastRun: LastRun = { ended: undefined };
+  return { start: (leader) => new ExportTask(use, deps, leader, lastRun) };
+}
 
-  constructor(parts: SafekeepingParts) {
-    this.#parts = parts;
-    const { replica, settings, metrics } = parts;
-    replica.raft.onRole(() => this.#follow());
-    settings.follow(() => this.#follow());
-    metrics.safekeeping.observe(systemClock, async () => {
-      const read = await replica.coordinator
-        .readHere(() => safekeepingStatus(replica, settings.current))
-        .catch(() => undefined);
-      return read?.kind === 'value' ? read.value : undefined;
+class ExportTask implements RunningTask {
+  readonly #use: ExportUse;
+  readonly #deps: ExportTaskDeps;
+  readonly #leader: Leader;
+  readonly #lastRun: LastRun;
+  #config: ExportConfig | undefined;
+  /** The settings with which the current run began. */
+  #basis = '';
+  #end: AbortController | undefined;
+
+  constructor(use: ExportUse, deps: ExportTaskDeps, leader: Leader, lastRun: LastRun) {
+    this.#use = use;
+    this.#deps = deps;
+    this.#leader = leader;
+    this.#lastRun = lastRun;
+    this.applied();
+  }
+
+  /** Live settings change only by an applied entry. */
+  applied(): void {
+    const config = this.#deps.config();
+    if (config === this.#config) return;
+    this.#config = config;
+    const basis = JSON.stringify([config[this.#use], config.retention.purgeBatchMax]);
+    if (basis === this.#basis) return;
+    this.#basis = basis;
+    this.stop();
+    if (config[this.#use].destination === '') return;
+    this.#end = new AbortController();
+    this.#lastRun.ended = this.#runAfter(this.#lastRun.ended, config, this.#end.signal);
+  }
+
+  stop(): void {
+    this.#end?.abort();
+  }
+
+  async stopped(): Promise<void> {
+    const { ended } = this.#lastRun;
+    if (ended === undefined) return;
+    await new Promise<void>((resolve) => {
+      const cancel = this.#leader.clock.after(STOP_MS, resolve);
+      void ended.then(resolve).finally(cancel);
     });
   }
 
-  async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#follow();
-    await new Promise<unknown>((resolve) => {
-      const cancel = systemClock.after(STOP_MS, () => resolve(undefined));
-      void Promise.all([...this.#running.values()].map(({ ended }) => ended))
-        .then(resolve)
-        .finally(cancel);
-    });
-  }
-
-  #follow(): void {
-    const { replica, settings } = this.#parts;
-    const { isLeader, term } = replica.raft.leadership();
-    const config = settings.current;
-    for (const use of ['archive', 'backup'] as const) {
-      const before = this.#running.get(use);
-      const isWanted = isLeader && !this.#isStopped && config[use].destination !== '';
-      const basis = JSON.stringify([term, config[use], config.retention.purgeBatchMax]);
-      if (isWanted && before?.basis === basis && !before.end.signal.aborted) continue;
-      before?.end.abort();
-      if (!isWanted) continue;
-      const end = new AbortController();
-      const ended = workAfter(before, { ...this.#parts, use, term, config, signal: end.signal });
-      this.#running.set(use, { basis, end, ended });
+  async #runAfter(
+    before: LastRun['ended'],
+    config: ExportConfig,
+    signal: AbortSignal,
+  ): Promise<void> {
+    await before;
+    const { backup, logger, replica, loadIo } = this.#deps;
+    const { term, clock } = this.#leader;
+    const use = this.#use;
+    try {
+      const io = await loadIo();
+      await work({ use, term, config, signal, clock, replica: replica(), backup, io, logger });
+    } catch (error) {
+      logger.error({ error }, `the work on the ${use} could not begin`);
     }
-  }
-}
-
-async function workAfter(before: Running | undefined, parts: ShiftParts): Promise<void> {
-  await before?.ended;
-  try {
-    const { work } = await import('./loop.ts');
-    await work(parts);
-  } catch (error) {
-    parts.logger.error({ error }, `the work on the ${parts.use} could not begin`);
   }
 }

@@ -8,12 +8,12 @@ import { messageOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { EtcdUrl } from '../../engine/transaction/index.ts';
 import type { Egress } from '../../server/egress/index.ts';
-import type { Metrics } from '../../server/metrics/index.ts';
 import type { Instance } from '../../server/participants/discovery/directory.ts';
 import { outsideContainer } from '../../server/participants/http/call-url.ts';
 import { EtcdError } from './answers.ts';
 import { EtcdClient } from './client.ts';
 import { instancesOf, prefixOf } from './layouts.ts';
+import type { EtcdMetrics } from './metrics.ts';
 
 export interface LookupParts {
   readonly egress: Egress;
@@ -21,7 +21,7 @@ export interface LookupParts {
   readonly dockerHost: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly metrics: Metrics;
+  readonly metrics: EtcdMetrics;
 }
 
 /** For the own etcd, and again for all others together, so that these cannot crowd it out (P8). */
@@ -47,11 +47,11 @@ export class Lookups {
     const { clock, logger, metrics } = this.#parts;
     try {
       const instances = await this.#read(url);
-      metrics.etcd.asked('lookup', true);
+      metrics.asked('lookup', true);
       logger.debug({ target: url.target, count: instances.length }, 'etcd has listed a service');
       return instances;
     } catch (error) {
-      metrics.etcd.asked('lookup', false);
+      metrics.asked('lookup', false);
       if (clock.monotonicMs() - this.#warnedAtMs >= WARN_EVERY_MS) {
         this.#warnedAtMs = clock.monotonicMs();
         logger.warn(

@@ -4,7 +4,7 @@ import { Counter, Gauge, type Registry } from 'prom-client';
 
 const PURPOSES = ['register', 'lookup'] as const;
 
-export class EtcdFigures {
+export class EtcdMetrics {
   readonly #registered: Gauge;
   readonly #operations: Counter<'purpose' | 'outcome'>;
 

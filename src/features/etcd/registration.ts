@@ -6,9 +6,9 @@
 import { messageOf } from '../../base/errors.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import type { EtcdSettings } from '../../server/config/index.ts';
-import type { Metrics } from '../../server/metrics/index.ts';
 import type { EtcdClient } from './client.ts';
 import { entryOf } from './layouts.ts';
+import type { EtcdMetrics } from './metrics.ts';
 
 interface RegistrationParts {
   readonly client: EtcdClient;
@@ -16,7 +16,7 @@ interface RegistrationParts {
   readonly isReady: () => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly metrics: Metrics;
+  readonly metrics: EtcdMetrics;
 }
 
 /** As go-zero has it. */
@@ -71,8 +71,8 @@ export class Registration {
     }
     if (this.#isStopped) return;
     const reason = this.#problem;
-    metrics.etcd.asked('register', reason === undefined);
-    metrics.etcd.registered(reason === undefined);
+    metrics.asked('register', reason === undefined);
+    metrics.registered(reason === undefined);
     if (reason === before && !hasWritten) return;
     if (reason === undefined) {
       logger.info({ key: own.service, address: own.endpoint }, 'this node is registered in etcd');
@@ -101,7 +101,7 @@ export class Registration {
     const lease = this.#lease;
     if (lease === undefined) return;
     this.#lease = undefined;
-    metrics.etcd.registered(false);
+    metrics.registered(false);
     try {
       await client.revoke(lease);
       logger.info({}, 'this node has withdrawn from etcd');

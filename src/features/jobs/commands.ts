@@ -1,5 +1,5 @@
 // Jobs: one repair for all unfinished transactions that match a filter. The leader finds them (jobs/runner.ts), and
-// these directives change them.
+// these admin commands change them.
 //
 // Invariants
 //   J1. A job goes through the transactions by their time of creation and their gid, which nothing changes.
@@ -11,16 +11,23 @@
 //       its operator was warned of.
 //   J6. A job that was started with the members of its preview changes no others.
 
-import { STEP_BYTES_MAX, saveRepaired, stateBytesOf } from '../../engine/machine/admin/repairs.ts';
-import type { DirectiveOutcome } from '../../engine/machine/admin/types.ts';
-import { refuse } from '../../engine/machine/admin/types.ts';
-import type { DirectiveContext } from '../../engine/machine/creation.ts';
-import { load } from '../../engine/machine/creation.ts';
-import type { TransactionFilter } from '../../engine/machine/filter.ts';
-import { matches } from '../../engine/machine/filter.ts';
-import type { JobAction } from '../../engine/machine/repairs/plan.ts';
-import { branchesText, impossible } from '../../engine/machine/repairs/plan.ts';
-import { planRepair } from '../../engine/machine/repairs/repair.ts';
+import {
+  type AdminContext,
+  type AdminOutcome,
+  adminCommand,
+  branchesText,
+  impossible,
+  type JobAction,
+  load,
+  matches,
+  planRepair,
+  refuse,
+  STEP_BYTES_MAX,
+  saveRepaired,
+  stateBytesOf,
+  type TransactionFilter,
+  unfinishedOf,
+} from '../../engine/machine/index.ts';
 import {
   Catalog,
   Journal,
@@ -28,7 +35,7 @@ import {
   positionAfter,
   type ReadableState,
 } from '../../engine/state/index.ts';
-import { isFinal, type Transaction } from '../../engine/transaction/index.ts';
+import type { Transaction } from '../../engine/transaction/index.ts';
 import { JOB_MEMBERS, type JobMembers, standingOf } from './members.ts';
 
 export interface JobOrder {
@@ -89,113 +96,119 @@ export function jobOf(state: ReadableState, id: string): Job | undefined {
   return RUNNING_JOBS.get(state, id) ?? ENDED_JOBS.get(state, id);
 }
 
-/** Without finished transactions, a search goes by time (J1), and their number costs nothing. */
-export function unfinishedOf(filter: TransactionFilter): TransactionFilter {
-  const { statuses = ['prepared', 'submitted', 'aborting'] } = filter;
-  return { ...filter, statuses: statuses.filter((status) => !isFinal(status)) };
-}
-
 /** J3. */
 export function scopeOf({ filter, newestMs, startedMs }: Job): TransactionFilter {
   const createdToMs = Math.min(filter.createdToMs ?? newestMs, newestMs, Math.floor(startedMs) - 1);
   return { ...unfinishedOf(filter), createdToMs };
 }
 
-export function startJob(
-  context: DirectiveContext,
-  { members, ...order }: JobOrder & { readonly members?: JobMembers | undefined },
-): DirectiveOutcome<Job> {
-  const { state, timeMs, index, actor, reason } = context;
-  const { id, action, filter, ratePerSecond, total, countMax } = order;
-  const known = jobOf(state, id);
-  if (known !== undefined) {
-    const isSame =
-      known.action === action && JSON.stringify(known.filter) === JSON.stringify(filter);
-    return isSame
-      ? { kind: 'done', answer: known }
-      : impossible(`the id ${id} belongs to a job with another action or filter`);
-  }
-  if (countMax !== null && total > countMax) {
-    return impossible(
-      `countMax is ${countMax}, but ${total} transactions match by now; look at them again`,
-    );
-  }
-  const job: Job = {
-    ...order,
-    index,
-    by: actor.name,
-    reason,
-    status: 'running',
-    startedMs: timeMs,
-    endedMs: null,
-    stopped: null,
-    cursor: '',
-    done: 0,
-    notUndone: 0,
-    skipped: 0,
-    failed: 0,
-    lastFailure: 0,
-  };
-  if (!RUNNING_JOBS.put(state, id, job)) {
-    return impossible(
-      `at most ${RUNNING_JOBS.countMax} jobs can run at once; wait for one of them, or stop it`,
-    );
-  }
-  if (members !== undefined) JOB_MEMBERS.put(state, id, members);
-  const deed = {
-    action: 'job.start',
-    subject: id,
-    after: { action, filter, ratePerSecond, total },
-  };
-  return { kind: 'done', answer: job, deed };
-}
+export const startJob = adminCommand({
+  name: 'startJob',
+  needs: 'txn:operate',
+  run(
+    context: AdminContext,
+    { members, ...order }: JobOrder & { readonly members?: JobMembers | undefined },
+  ): AdminOutcome<Job> {
+    const { state, timeMs, index, actor, reason } = context;
+    const { id, action, filter, ratePerSecond, total, countMax } = order;
+    const known = jobOf(state, id);
+    if (known !== undefined) {
+      const isSame =
+        known.action === action && JSON.stringify(known.filter) === JSON.stringify(filter);
+      return isSame
+        ? { kind: 'done', answer: known }
+        : impossible(`the id ${id} belongs to a job with another action or filter`);
+    }
+    if (countMax !== null && total > countMax) {
+      return impossible(
+        `countMax is ${countMax}, but ${total} transactions match by now; look at them again`,
+      );
+    }
+    const job: Job = {
+      ...order,
+      index,
+      by: actor.name,
+      reason,
+      status: 'running',
+      startedMs: timeMs,
+      endedMs: null,
+      stopped: null,
+      cursor: '',
+      done: 0,
+      notUndone: 0,
+      skipped: 0,
+      failed: 0,
+      lastFailure: 0,
+    };
+    if (!RUNNING_JOBS.put(state, id, job)) {
+      return impossible(
+        `at most ${RUNNING_JOBS.countMax} jobs can run at once; wait for one of them, or stop it`,
+      );
+    }
+    if (members !== undefined) JOB_MEMBERS.put(state, id, members);
+    const auditEvent = {
+      action: 'job.start',
+      subject: id,
+      after: { action, filter, ratePerSecond, total },
+    };
+    return { kind: 'done', answer: job, auditEvent };
+  },
+});
 
-export function stopJob(
-  context: DirectiveContext,
-  { id }: { readonly id: string },
-): DirectiveOutcome<Job> {
-  const job = jobOf(context.state, id);
-  if (job === undefined) return refuse('NO_SUCH_THING', `there is no job ${id}`);
-  if (job.status !== 'running') return { kind: 'done', answer: job };
-  const stopped = { by: context.actor.name, reason: context.reason };
-  return end(context, { ...job, status: 'stopped', stopped }, 'job.stop');
-}
+export const stopJob = adminCommand({
+  name: 'stopJob',
+  needs: 'txn:operate',
+  run(context: AdminContext, { id }: { readonly id: string }): AdminOutcome<Job> {
+    const job = jobOf(context.state, id);
+    if (job === undefined) return refuse('NO_SUCH_THING', `there is no job ${id}`);
+    if (job.status !== 'running') return { kind: 'done', answer: job };
+    const stopped = { by: context.actor.name, reason: context.reason };
+    return end(context, { ...job, status: 'stopped', stopped }, 'job.stop');
+  },
+});
 
 /** Answers with the number of transactions that it has looked at. */
-export function advanceJob(context: DirectiveContext, step: JobStep): DirectiveOutcome<number> {
-  let job = RUNNING_JOBS.get(context.state, step.id);
-  if (job?.index !== step.index || job.cursor !== step.from) return { kind: 'done', answer: 0 };
-  if (job.index <= (originOf(context.state)?.index ?? 0)) {
-    const reason = 'the cluster was restored, and the job may have been stopped in the old one';
-    const stopped = { by: context.actor.name, reason };
-    return { ...end(context, { ...job, status: 'stopped', stopped }, 'job.stop'), answer: 0 };
-  }
-  const members = JOB_MEMBERS.get(context.state, job.id);
-  let { to } = step;
-  let count = 0;
-  let bytes = 0;
-  for (const gid of step.gids) {
-    const stored = load(context, gid);
-    if (stored === undefined) continue;
-    job = touch(context, job, stored, members);
-    count += 1;
-    bytes += stateBytesOf(stored);
-    if (bytes < STEP_BYTES_MAX && !context.table.hasReadEnough) continue;
-    to = positionAfter(stored.state);
-    break;
-  }
-  const total = Math.max(job.total, job.done + job.skipped + job.failed);
-  if (to !== null) {
-    RUNNING_JOBS.put(context.state, job.id, { ...job, total, cursor: to });
-    return { kind: 'done', answer: count };
-  }
-  // The search has passed over those that ended, or ceased to match, before their turn.
-  const skipped = total - job.done - job.failed;
-  return { ...end(context, { ...job, total, skipped, status: 'done' }, 'job.end'), answer: count };
-}
+export const advanceJob = adminCommand({
+  name: 'advanceJob',
+  needs: 'txn:operate',
+  run(context: AdminContext, step: JobStep): AdminOutcome<number> {
+    let job = RUNNING_JOBS.get(context.state, step.id);
+    if (job?.index !== step.index || job.cursor !== step.from) return { kind: 'done', answer: 0 };
+    if (job.index <= (originOf(context.state)?.index ?? 0)) {
+      const reason = 'the cluster was restored, and the job may have been stopped in the old one';
+      const stopped = { by: context.actor.name, reason };
+      return { ...end(context, { ...job, status: 'stopped', stopped }, 'job.stop'), answer: 0 };
+    }
+    const members = JOB_MEMBERS.get(context.state, job.id);
+    let { to } = step;
+    let count = 0;
+    let bytes = 0;
+    for (const gid of step.gids) {
+      const stored = load(context, gid);
+      if (stored === undefined) continue;
+      job = touch(context, job, stored, members);
+      count += 1;
+      bytes += stateBytesOf(stored);
+      if (bytes < STEP_BYTES_MAX && !context.table.hasReadEnough) continue;
+      to = positionAfter(stored.state);
+      break;
+    }
+    const total = Math.max(job.total, job.done + job.skipped + job.failed);
+    if (to !== null) {
+      RUNNING_JOBS.put(context.state, job.id, { ...job, total, cursor: to });
+      return { kind: 'done', answer: count };
+    }
+    // The search has passed over those that ended, or ceased to match, before their turn.
+    const skipped = total - job.done - job.failed;
+    return {
+      ...end(context, { ...job, total, skipped, status: 'done' }, 'job.end'),
+      answer: count,
+    };
+  },
+});
 
 function touch(
-  context: DirectiveContext,
+  context: AdminContext,
   job: Job,
   stored: Transaction,
   members: JobMembers | undefined,
@@ -232,7 +245,7 @@ function touch(
   return { ...job, done: job.done + 1, notUndone };
 }
 
-function end({ state, timeMs }: DirectiveContext, last: Job, action: string) {
+function end({ state, timeMs }: AdminContext, last: Job, action: string) {
   const job = { ...last, endedMs: timeMs };
   const { id, total, done, skipped, failed } = job;
   RUNNING_JOBS.delete(state, id);
@@ -240,6 +253,6 @@ function end({ state, timeMs }: DirectiveContext, last: Job, action: string) {
   const oldest = ENDED_JOBS.names(state).at(-ENDED_JOBS.countMax);
   if (oldest !== undefined) ENDED_JOBS.delete(state, oldest);
   ENDED_JOBS.put(state, id, job);
-  const deed = { action, subject: id, after: { total, done, skipped, failed } };
-  return { kind: 'done', answer: job, deed } as const;
+  const auditEvent = { action, subject: id, after: { total, done, skipped, failed } };
+  return { kind: 'done', answer: job, auditEvent } as const;
 }

@@ -1,4 +1,9 @@
-// The door of the work around jobs. What a job does to the state is in features/jobs/commands.ts.
+// Jobs: one repair applied to all unfinished transactions that match a filter (docs/operations/repair.md).
 
-export { type JobPreview, previewJob } from './preview.ts';
-export { JobRunner } from './runner.ts';
+import type { Feature } from '../../server/admin/feature.ts';
+import { JOBS_ENGINE } from './engine.ts';
+import { jobHandlers } from './routes.ts';
+
+export function jobs(): Feature {
+  return { ...JOBS_ENGINE, routes: jobHandlers() };
+}

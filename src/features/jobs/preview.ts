@@ -1,10 +1,10 @@
 // Counts what a job would change, by planning the repair of each transaction that matches. Any node can do that.
 
-import { type Occasion, planRepair } from '../../engine/machine/index.ts';
+import { type Occasion, planRepair, unfinishedOf } from '../../engine/machine/index.ts';
 import { searchTransactions } from '../../engine/queries/index.ts';
 import type { StateReader } from '../../engine/state/index.ts';
 import { hashPayload, type TransactionState } from '../../engine/transaction/index.ts';
-import { type JobOrder, unfinishedOf } from './commands.ts';
+import type { JobOrder } from './commands.ts';
 import { JOB_MEMBERS_MAX, type JobMembers, memberOf, membersOf } from './members.ts';
 
 export interface JobPreview {

@@ -16,6 +16,8 @@ import {
   type JobOrder,
   jobOf,
   RUNNING_JOBS,
+  startJob,
+  stopJob,
 } from './commands.ts';
 import { JOB_MEMBERS_MAX, type JobMembers } from './members.ts';
 import { type JobPreview, previewJob } from './preview.ts';
@@ -27,7 +29,7 @@ const PREVIEWS_MAX = 32;
 
 export const jobHandlers = (previews = new Previews<JobPreview>(PREVIEWS_MAX)) =>
   ({
-    'POST /v1/jobs': (input, call) => startJob(input, call, previews),
+    'POST /v1/jobs': (input, call) => start(input, call, previews),
 
     'GET /v1/jobs': (_input, call) =>
       call.read((state) => ({
@@ -53,19 +55,19 @@ export const jobHandlers = (previews = new Previews<JobPreview>(PREVIEWS_MAX)) =
         while (next !== undefined && failures.length < limit) {
           failures.push({ gid: next.gid, message: next.message });
           await pacing.breathe();
-          next = JOB_FAILURES.get(call.replica.directives.state, next.previous);
+          next = JOB_FAILURES.get(call.replica.admin.state, next.previous);
         }
         return { failures, next: next?.seq ?? null };
       }),
 
     'POST /v1/jobs/{id}/stop': async ({ id, reason, dryRun }, call) => {
       if (dryRun) return call.read((state) => ({ job: shown(find(state, id)), index: null }));
-      const { answer, index } = await call.direct('stopJob', { id }, reason);
+      const { answer, index } = await call.propose(stopJob, { id }, reason);
       return { job: shown(answer), index };
     },
   }) satisfies Partial<Handlers>;
 
-async function startJob(
+async function start(
   input: CheckedInputOf<'POST /v1/jobs'>,
   call: Call,
   previews: Previews<JobPreview>,
@@ -108,10 +110,10 @@ async function startJob(
     return { ...told, job: null, index: null };
   }
   // A retry harms nobody, and a repeated start is answered with its job.
-  const isBound = action !== 'retry' && jobOf(call.replica.directives.state, id) === undefined;
+  const isBound = action !== 'retry' && jobOf(call.replica.admin.state, id) === undefined;
   const seen = planHash === hash ? preview : previews.get(planHash ?? key);
   const members = isBound ? agreedMembers({ seen, preview, planHash, filter }, call) : undefined;
-  const { answer } = await call.direct('startJob', { ...order, members }, reason);
+  const { answer } = await call.propose(startJob, { ...order, members }, reason);
   previews.delete(key);
   return { ...told, job: shown(answer), index: answer.index };
 }
@@ -131,7 +133,7 @@ function agreedMembers(
   call: Call,
 ): JobMembers | undefined {
   const { members, hash } = seen ?? preview;
-  const canKeep = members !== undefined && call.replica.directives.isAtLeast(INTEGRITY_VERSION);
+  const canKeep = members !== undefined && call.replica.admin.isAtLeast(INTEGRITY_VERSION);
   if (seen === undefined ? planHash !== undefined : !canKeep && hash !== preview.hash) {
     throw new ApiError(
       'NOT_POSSIBLE',

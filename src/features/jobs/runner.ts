@@ -4,22 +4,12 @@
 // transaction is touched twice does not depend on it (features/jobs/commands.ts J2). A quarantine does not hold it back.
 
 import { asError } from '../../base/errors.ts';
-import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
+import type { Cancel, Logger } from '../../base/ports.ts';
 import { CLUSTER_ACTOR } from '../../engine/machine/index.ts';
-import type { Directives } from '../../engine/operations/index.ts';
 import { searchTransactions } from '../../engine/queries/index.ts';
-import type { StateReader } from '../../engine/state/index.ts';
+import type { Leader, RunningTask } from '../../engine/replica/index.ts';
 import { StoreError } from '../../engine/store/index.ts';
-import { RUNNING_JOBS, scopeOf } from './commands.ts';
-
-interface JobRunnerDeps {
-  readonly directives: Pick<Directives, 'give' | 'watch' | 'state' | 'areKnown'>;
-  readonly reader: () => StateReader;
-  readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
-  readonly nowMs: () => number;
-  readonly fatal: Fatal;
-  readonly logger: Logger;
-}
+import { advanceJob, RUNNING_JOBS, scopeOf, stopJob } from './commands.ts';
 
 const STEPS_PER_SECOND = 10;
 const STEP_LENGTH_MAX = 100;
@@ -32,38 +22,26 @@ interface Work {
   cancel?: Cancel;
 }
 
-export class JobRunner {
-  readonly #deps: JobRunnerDeps;
+export class JobRunner implements RunningTask {
+  readonly #leader: Leader;
+  readonly #logger: Logger;
   readonly #works = new Map<string, Work>();
-  #isLeading = false;
-  #isClosed = false;
 
-  constructor(deps: JobRunnerDeps) {
-    this.#deps = deps;
-    deps.directives.watch(RUNNING_JOBS, () => this.#takeUp());
+  constructor(leader: Leader) {
+    this.#leader = leader;
+    this.#logger = leader.loggerOf('jobs');
+    leader.watch(RUNNING_JOBS, () => this.#takeUp());
   }
 
-  /** The first entry of this node's own term has been applied. */
-  lead(): void {
-    this.#isLeading = !this.#isClosed;
-    this.#takeUp();
-  }
-
-  stopLeading(): void {
-    this.#isLeading = false;
+  stop(): void {
     for (const { cancel } of this.#works.values()) cancel?.();
     this.#works.clear();
   }
 
-  close(): void {
-    this.#isClosed = true;
-    this.stopLeading();
-  }
-
   #takeUp(): void {
-    const { directives } = this.#deps;
-    if (!this.#isLeading || !directives.areKnown) return;
-    for (const id of RUNNING_JOBS.names(directives.state)) {
+    const { admin } = this.#leader;
+    if (!admin.isAvailable) return;
+    for (const id of RUNNING_JOBS.names(admin.state)) {
       if (this.#works.has(id)) continue;
       const work = { id };
       this.#works.set(id, work);
@@ -77,10 +55,10 @@ export class JobRunner {
 
   #plan(work: Work, delayMs: number): void {
     if (!this.#isCurrent(work)) return;
-    work.cancel = this.#deps.clock.after(delayMs, () => {
+    work.cancel = this.#leader.clock.after(delayMs, () => {
       this.#step(work).catch((error: unknown) => {
         if (!this.#isCurrent(work)) return;
-        this.#deps.fatal(asError(error), {
+        this.#leader.fatal(asError(error), {
           component: 'jobs',
         });
       });
@@ -88,8 +66,8 @@ export class JobRunner {
   }
 
   async #step(work: Work): Promise<void> {
-    const { directives, reader, clock, nowMs } = this.#deps;
-    const job = RUNNING_JOBS.get(directives.state, work.id);
+    const { admin, reader, clock, nowMs } = this.#leader;
+    const job = RUNNING_JOBS.get(admin.state, work.id);
     if (job === undefined) {
       this.#works.delete(work.id);
       return;
@@ -101,10 +79,7 @@ export class JobRunner {
     const page = await searchTransactions(reader, search).catch((error: unknown) => {
       // Any other error would also end each next leader.
       if (error instanceof StoreError) throw error;
-      this.#deps.logger.error(
-        { id, error },
-        'the search of a job has failed, so the job is stopped',
-      );
+      this.#logger.error({ id, error }, 'the search of a job has failed, so the job is stopped');
       return undefined;
     });
     if (!this.#isCurrent(work)) return;
@@ -112,23 +87,20 @@ export class JobRunner {
     const gids = page?.transactions.map(({ state }) => state.gid) ?? [];
     const given =
       page &&
-      (await directives.give(
-        'advanceJob',
+      (await admin.propose(
+        advanceJob,
         { id, index, from: cursor, gids, to: page.cursor ?? null },
         { actor },
       ));
-    this.#deps.logger.debug(
-      { id, count: gids.length, outcome: given?.kind },
-      'a job has made a step',
-    );
+    this.#logger.debug({ id, count: gids.length, outcome: given?.kind }, 'a job has made a step');
     if (given?.kind === 'done') {
       const nextMs = beganMs + (1000 * given.answer) / ratePerSecond;
       this.#plan(work, Math.max(0, nextMs - clock.monotonicMs()));
       return;
     }
     if (given === undefined || given.code === 'INTERNAL') {
-      await directives.give(
-        'stopJob',
+      await admin.propose(
+        stopJob,
         { id },
         { actor, reason: 'the program failed on one of the next transactions' },
       );
@@ -137,7 +109,7 @@ export class JobRunner {
   }
 
   #turns(): () => Promise<void> {
-    const { clock } = this.#deps;
+    const { clock } = this.#leader;
     let sinceMs = clock.monotonicMs();
     return async () => {
       if (clock.monotonicMs() - sinceMs < TURN_MS) return;

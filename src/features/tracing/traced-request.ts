@@ -10,6 +10,7 @@ import type {
   TopicFilter,
 } from '../../engine/operations/index.ts';
 import type { SpanContext, TransactionTrace } from '../../engine/transaction/index.ts';
+import type { WrappedRequest } from '../../server/listener/request-wrapper.ts';
 import { isSampled, newSpanId, traceFor } from './context.ts';
 import type { Attributes, Span, SpanPorts } from './span.ts';
 
@@ -25,7 +26,7 @@ interface Executed {
 
 type Place = Pick<Span, 'traceId' | 'parentId' | 'link'>;
 
-export class TracedRequest implements Coordinator {
+export class TracedRequest implements WrappedRequest {
   readonly #engine: Coordinator;
   readonly #ports: SpanPorts;
   readonly #client: SpanContext | undefined;

@@ -3,45 +3,29 @@
 // Owns: putting its parts together, and what they may ask of the replica.
 
 import { hostname } from 'node:os';
+import type { Counter } from 'prom-client';
 import { systemClock, systemRandom } from '../../base/system.ts';
 import { PLATFORM_VERSION } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
-import type { LocalReplica } from '../../engine/replica/index.ts';
 import { recordedTraceOf } from '../../engine/state/index.ts';
 import type { TransactionTrace } from '../../engine/transaction/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
-import type { LiveSettings } from '../../server/config/index.ts';
-import type { Egress } from '../../server/egress/index.ts';
-import type { NodeLog } from '../../server/logging/logger.ts';
-import type { Metrics } from '../../server/metrics/index.ts';
+import type { FeatureDeps } from '../../server/admin/feature.ts';
 import { readContext } from './context.ts';
 import type { SpanPorts } from './span.ts';
 import { SpanQueue } from './span-queue.ts';
 import { TracedRequest } from './traced-request.ts';
 import { TransactionSpans } from './transaction-spans.ts';
 
-interface TracingParts {
-  readonly settings: LiveSettings;
-  readonly egress: Egress;
-  readonly metrics: Metrics;
-  readonly logger: NodeLog;
-  readonly version: string;
-  /** Undefined until it is open. */
-  readonly replica: () => LocalReplica | undefined;
-}
-
 export class Tracing {
   readonly transactions: TransactionSpans;
-  readonly #parts: TracingParts;
+  readonly #parts: FeatureDeps;
+  readonly #spans: Counter<'outcome'>;
   readonly #ports: SpanPorts;
   #queue: SpanQueue | undefined;
 
-  /** Undefined: tracing is off. */
-  static of(parts: TracingParts): Tracing | undefined {
-    return parts.settings.started.tracing.endpoint === '' ? undefined : new Tracing(parts);
-  }
-
-  private constructor(parts: TracingParts) {
+  constructor(parts: FeatureDeps, spans: Counter<'outcome'>) {
+    this.#spans = spans;
     this.#parts = parts;
     this.#ports = {
       clock: systemClock,
@@ -56,7 +40,7 @@ export class Tracing {
   }
 
   async start(): Promise<void> {
-    const { settings, egress, metrics, logger, version, replica } = this.#parts;
+    const { settings, egress, logger, version, replica } = this.#parts;
     const { otlpCollector } = await import('./otlp.ts');
     const collector = otlpCollector(settings.started.tracing, egress, () => ({
       'service.name': 'assent',
@@ -65,11 +49,11 @@ export class Tracing {
       'assent.cluster_id': replica()?.identity.clusterId,
       'host.name': hostname(),
     }));
-    for (const outcome of ['exported', 'dropped', 'rejected']) metrics.spans.inc({ outcome }, 0);
+    for (const outcome of ['exported', 'dropped', 'rejected']) this.#spans.inc({ outcome }, 0);
     this.#queue = new SpanQueue(collector, {
       clock: systemClock,
       logger,
-      count: (outcome, count) => metrics.spans.inc({ outcome }, count),
+      count: (outcome, count) => this.#spans.inc({ outcome }, count),
     });
   }
 

@@ -4,7 +4,7 @@
 // A leader that is killed loses the spans that it has not sent. So each later leader that works on the transaction sends the anchor again.
 
 import type { AppliedEntry } from '../../engine/machine/index.ts';
-import type { EndedCall } from '../../engine/scheduler/index.ts';
+import type { EndedCall, TransactionObserver } from '../../engine/scheduler/index.ts';
 import type { BranchCall } from '../../engine/targets/index.ts';
 import {
   isFinal,
@@ -27,7 +27,7 @@ interface Attempt {
   readonly term: number | undefined;
 }
 
-export class TransactionSpans {
+export class TransactionSpans implements TransactionObserver {
   readonly #ports: SpanPorts;
   readonly #attempts = new WeakMap<BranchCall, Attempt>();
   readonly #repeatedAnchors = new Set<string>();

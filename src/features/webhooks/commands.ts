@@ -2,9 +2,13 @@
 //
 // Does not own: how events get into an outbox (webhooks/outbox.ts), and when they are sent (delivery.ts).
 
-import type { DirectiveOutcome } from '../../engine/machine/admin/types.ts';
-import { refuse } from '../../engine/machine/admin/types.ts';
-import type { DirectiveContext } from '../../engine/machine/creation.ts';
+import {
+  type AdminContext,
+  type AdminOutcome,
+  adminCommand,
+  PLATFORM_VERSION,
+  refuse,
+} from '../../engine/machine/index.ts';
 import { Catalog, type ReadableState } from '../../engine/state/index.ts';
 import { shownUrl } from '../../engine/transaction/index.ts';
 import { DEAD_QUEUE, NEW_QUEUE, Outbox, WEBHOOKS, type Webhook } from './outbox.ts';
@@ -63,47 +67,67 @@ export function objectionToWebhook(state: ReadableState, name: string): string |
   return undefined;
 }
 
-export function addWebhook({ state }: DirectiveContext, hook: Webhook): DirectiveOutcome<null> {
-  const objection = objectionToWebhook(state, hook.name);
-  if (objection !== undefined) return refuse('NOT_POSSIBLE', objection);
-  WEBHOOKS.put(state, hook.name, hook);
-  const deed = { action: 'webhook.add', subject: hook.name, after: shownWebhook(state, hook) };
-  return { kind: 'done', answer: null, deed };
-}
+export const addWebhook = adminCommand({
+  name: 'addWebhook',
+  needs: 'security:admin',
+  since: PLATFORM_VERSION,
+  run({ state }: AdminContext, hook: Webhook): AdminOutcome<null> {
+    const objection = objectionToWebhook(state, hook.name);
+    if (objection !== undefined) return refuse('NOT_POSSIBLE', objection);
+    WEBHOOKS.put(state, hook.name, hook);
+    const auditEvent = {
+      action: 'webhook.add',
+      subject: hook.name,
+      after: shownWebhook(state, hook),
+    };
+    return { kind: 'done', answer: null, auditEvent };
+  },
+});
 
-export function rotateWebhook(
-  { state }: DirectiveContext,
-  rotation: Named & { readonly secret: string; readonly previousExpiresAtMs: number | null },
-): DirectiveOutcome<null> {
-  const hook = hookOf(state, rotation);
-  if (hook === undefined) return GONE;
-  const { name, secret, previousExpiresAtMs } = rotation;
-  const previous =
-    previousExpiresAtMs === null ? null : { secret: hook.secret, expiresAtMs: previousExpiresAtMs };
-  WEBHOOKS.put(state, name, { ...hook, secret, previous });
-  const deed = { action: 'webhook.rotate', subject: name, after: { previousExpiresAtMs } };
-  return { kind: 'done', answer: null, deed };
-}
+export const rotateWebhook = adminCommand({
+  name: 'rotateWebhook',
+  needs: 'security:admin',
+  run(
+    { state }: AdminContext,
+    rotation: Named & { readonly secret: string; readonly previousExpiresAtMs: number | null },
+  ): AdminOutcome<null> {
+    const hook = hookOf(state, rotation);
+    if (hook === undefined) return GONE;
+    const { name, secret, previousExpiresAtMs } = rotation;
+    const previous =
+      previousExpiresAtMs === null
+        ? null
+        : { secret: hook.secret, expiresAtMs: previousExpiresAtMs };
+    WEBHOOKS.put(state, name, { ...hook, secret, previous });
+    const auditEvent = { action: 'webhook.rotate', subject: name, after: { previousExpiresAtMs } };
+    return { kind: 'done', answer: null, auditEvent };
+  },
+});
 
-export function removeWebhook(
-  { state }: DirectiveContext,
-  named: Named,
-): DirectiveOutcome<ReturnType<typeof shownWebhook>> {
-  const hook = hookOf(state, named);
-  if (hook === undefined) return GONE;
-  const before = shownWebhook(state, hook);
-  WEBHOOKS.delete(state, hook.name);
-  ABANDONED_OUTBOXES.put(state, hook.id, true);
-  const deed = { action: 'webhook.remove', subject: hook.name, before };
-  return { kind: 'done', answer: before, deed };
-}
+export const removeWebhook = adminCommand({
+  name: 'removeWebhook',
+  needs: 'security:admin',
+  run({ state }: AdminContext, named: Named): AdminOutcome<ReturnType<typeof shownWebhook>> {
+    const hook = hookOf(state, named);
+    if (hook === undefined) return GONE;
+    const before = shownWebhook(state, hook);
+    WEBHOOKS.delete(state, hook.name);
+    ABANDONED_OUTBOXES.put(state, hook.id, true);
+    const auditEvent = { action: 'webhook.remove', subject: hook.name, before };
+    return { kind: 'done', answer: before, auditEvent };
+  },
+});
 
-export function sweepOutbox({ state }: DirectiveContext, id: string): DirectiveOutcome<null> {
-  const isAbandoned = ABANDONED_OUTBOXES.get(state, id) === true;
-  if (isAbandoned && new Outbox(state, id).sweep(EVENTS_AT_ONCE_MAX))
-    ABANDONED_OUTBOXES.delete(state, id);
-  return { kind: 'done', answer: null };
-}
+export const sweepOutbox = adminCommand({
+  name: 'sweepOutbox',
+  needs: 'cluster:admin',
+  run({ state }: AdminContext, id: string): AdminOutcome<null> {
+    const isAbandoned = ABANDONED_OUTBOXES.get(state, id) === true;
+    if (isAbandoned && new Outbox(state, id).sweep(EVENTS_AT_ONCE_MAX))
+      ABANDONED_OUTBOXES.delete(state, id);
+    return { kind: 'done', answer: null };
+  },
+});
 
 /** Without a reason, the event was delivered. */
 export type DeliveryResult = readonly [queue: number, number: number, reason?: string];
@@ -116,32 +140,33 @@ interface Progress extends Named {
 }
 
 /** What a former leader reports is still true, so it counts as well. */
-export function recordDeliveries(
-  { state, timeMs }: DirectiveContext,
-  progress: Progress,
-): DirectiveOutcome<null> {
-  const hook = hookOf(state, progress);
-  if (hook === undefined) return GONE;
-  const outbox = new Outbox(state, hook.id);
-  let { deliveredCount, lastFailure } = outbox.report;
-  for (const [queue, number, reason] of progress.results) {
-    if (reason === undefined) {
-      if (outbox.delete(queue, number)) deliveredCount += 1;
-      continue;
+export const recordDeliveries = adminCommand({
+  name: 'recordDeliveries',
+  needs: 'cluster:admin',
+  run({ state, timeMs }: AdminContext, progress: Progress): AdminOutcome<null> {
+    const hook = hookOf(state, progress);
+    if (hook === undefined) return GONE;
+    const outbox = new Outbox(state, hook.id);
+    let { deliveredCount, lastFailure } = outbox.report;
+    for (const [queue, number, reason] of progress.results) {
+      if (reason === undefined) {
+        if (outbox.delete(queue, number)) deliveredCount += 1;
+        continue;
+      }
+      const event = outbox.get(queue, number)?.event;
+      if (event === undefined) continue;
+      outbox.delete(queue, number);
+      lastFailure = { atMs: Math.floor(timeMs), reason };
+      const letter = { event, failure: lastFailure };
+      if (queue < hook.attemptsMax) outbox.append(queue + 1, letter);
+      else if (outbox.bounds(DEAD_QUEUE).count < hook.eventsMax) outbox.append(DEAD_QUEUE, letter);
+      else outbox.countDrop(timeMs);
     }
-    const event = outbox.get(queue, number)?.event;
-    if (event === undefined) continue;
-    outbox.delete(queue, number);
-    lastFailure = { atMs: Math.floor(timeMs), reason };
-    const letter = { event, failure: lastFailure };
-    if (queue < hook.attemptsMax) outbox.append(queue + 1, letter);
-    else if (outbox.bounds(DEAD_QUEUE).count < hook.eventsMax) outbox.append(DEAD_QUEUE, letter);
-    else outbox.countDrop(timeMs);
-  }
-  for (const [queue, first] of progress.firsts) outbox.beginAt(queue, first);
-  outbox.save({ deliveredCount, lastFailure, isFailing: progress.isFailing });
-  return { kind: 'done', answer: null };
-}
+    for (const [queue, first] of progress.firsts) outbox.beginAt(queue, first);
+    outbox.save({ deliveredCount, lastFailure, isFailing: progress.isFailing });
+    return { kind: 'done', answer: null };
+  },
+});
 
 interface DeadLetterChoice {
   readonly action: 'redeliver' | 'discard';
@@ -183,31 +208,35 @@ function deadLettersOf(outbox: Outbox, numbers: readonly number[], through: numb
   });
 }
 
-export function settleDeadLetters(
-  { state }: DirectiveContext,
-  choice: Named & DeadLetterChoice,
-): DirectiveOutcome<ReturnType<typeof planDeadLetters>['answer']> {
-  const hook = hookOf(state, choice);
-  if (hook === undefined) return GONE;
-  const outbox = new Outbox(state, hook.id);
-  const { letters, first, objection, answer } = planDeadLetters(outbox, hook, choice);
-  if (objection !== undefined) return refuse('NOT_POSSIBLE', objection);
-  for (const { number, event } of letters) {
-    outbox.delete(DEAD_QUEUE, number);
-    if (choice.action === 'redeliver') outbox.append(NEW_QUEUE, { event });
-  }
-  // Those that were chosen by their numbers leave a gap, which would grow until the first pages are empty.
-  const rest = outbox.page(DEAD_QUEUE, first, 1, EVENTS_AT_ONCE_MAX);
-  outbox.beginAt(DEAD_QUEUE, rest.letters[0]?.number ?? rest.next);
-  outbox.save();
-  const deed = {
-    action: `webhook.${choice.action}`,
-    subject: hook.name,
-    before: { deadLetters: answer.left + answer.count },
-    after: {
-      deadLetters: answer.left,
-      firstGids: letters.slice(0, 5).map(({ event }) => event.gid),
-    },
-  };
-  return { kind: 'done', answer, deed };
-}
+export const settleDeadLetters = adminCommand({
+  name: 'settleDeadLetters',
+  needs: 'txn:operate',
+  run(
+    { state }: AdminContext,
+    choice: Named & DeadLetterChoice,
+  ): AdminOutcome<ReturnType<typeof planDeadLetters>['answer']> {
+    const hook = hookOf(state, choice);
+    if (hook === undefined) return GONE;
+    const outbox = new Outbox(state, hook.id);
+    const { letters, first, objection, answer } = planDeadLetters(outbox, hook, choice);
+    if (objection !== undefined) return refuse('NOT_POSSIBLE', objection);
+    for (const { number, event } of letters) {
+      outbox.delete(DEAD_QUEUE, number);
+      if (choice.action === 'redeliver') outbox.append(NEW_QUEUE, { event });
+    }
+    // Those that were chosen by their numbers leave a gap, which would grow until the first pages are empty.
+    const rest = outbox.page(DEAD_QUEUE, first, 1, EVENTS_AT_ONCE_MAX);
+    outbox.beginAt(DEAD_QUEUE, rest.letters[0]?.number ?? rest.next);
+    outbox.save();
+    const auditEvent = {
+      action: `webhook.${choice.action}`,
+      subject: hook.name,
+      before: { deadLetters: answer.left + answer.count },
+      after: {
+        deadLetters: answer.left,
+        firstGids: letters.slice(0, 5).map(({ event }) => event.gid),
+      },
+    };
+    return { kind: 'done', answer, auditEvent };
+  },
+});

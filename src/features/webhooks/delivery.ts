@@ -8,8 +8,8 @@
 import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { CLUSTER_ACTOR } from '../../engine/machine/index.ts';
-import type { Directives } from '../../engine/operations/index.ts';
-import { type DeliveryResult, EVENTS_AT_ONCE_MAX } from './commands.ts';
+import type { Admin } from '../../engine/operations/index.ts';
+import { type DeliveryResult, EVENTS_AT_ONCE_MAX, recordDeliveries } from './commands.ts';
 import { DEAD_QUEUE, NEW_QUEUE, Outbox, type StatusEvent, type Webhook } from './outbox.ts';
 import { QueueReader, type Taken } from './queue-reader.ts';
 
@@ -24,7 +24,7 @@ export interface DeliveryPorts {
   readonly clock: Pick<Clock, 'after' | 'defer' | 'monotonicMs'>;
   /** The cluster's time. */
   readonly nowMs: () => number;
-  readonly directives: Pick<Directives, 'state' | 'give'>;
+  readonly admin: Pick<Admin, 'state' | 'propose'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   /** The state cannot be read. */
   readonly fail: (error: unknown) => void;
@@ -65,7 +65,7 @@ export class Delivery {
     this.hook = hook;
     this.#ports = ports;
     this.#receiver = receiver;
-    const outbox = new Outbox(ports.directives.state, hook.id);
+    const outbox = new Outbox(ports.admin.state, hook.id);
     this.#failureCount = outbox.report.isFailing ? FAILURES_MAX : 0;
     this.#warned = {
       atMs: Number.NEGATIVE_INFINITY,
@@ -105,8 +105,8 @@ export class Delivery {
   }
 
   #work(): void {
-    const { directives, clock, nowMs } = this.#ports;
-    const outbox = new Outbox(directives.state, this.hook.id);
+    const { admin, clock, nowMs } = this.#ports;
+    const outbox = new Outbox(admin.state, this.hook.id);
     for (let queue = NEW_QUEUE + 1 + this.#retries.length; queue < outbox.queueCount; queue += 1)
       this.#retries.push(new QueueReader(queue));
     const warnMs = this.#warnOfLosses(outbox);
@@ -179,7 +179,7 @@ export class Delivery {
   }
 
   #record(): void {
-    const { directives, clock, fail } = this.#ports;
+    const { admin, clock, fail } = this.#ports;
     const { id, name } = this.hook;
     const readers = [this.#new, ...this.#retries];
     // A batch that was not recorded is the beginning of the next one, so what is closed here is never passed over.
@@ -187,7 +187,7 @@ export class Delivery {
     for (const [queue, number] of results) readers[queue - NEW_QUEUE]?.close(number);
     const firsts = readers.map(({ queue, first }) => [queue, first] as const);
     const progress = { id, name, results, firsts, isFailing: this.#isFailing };
-    directives.give('recordDeliveries', progress, { actor: CLUSTER_ACTOR }).then(({ kind }) => {
+    admin.propose(recordDeliveries, progress, { actor: CLUSTER_ACTOR }).then(({ kind }) => {
       if (this.#isStopped) return;
       if (kind !== 'done') {
         this.#cancelRecord = clock.after(10 * RECORD_MS, () => this.#record());

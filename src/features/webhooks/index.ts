@@ -1,4 +1,16 @@
-// The door of delivering the events of web hooks.
+// Webhooks: status changes of transactions, delivered at least once through a transactional outbox
+// (docs/operations/webhooks.md).
 
-export type { WebhookReceiver } from './delivery.ts';
-export { WebhookDispatcher } from './dispatcher.ts';
+import type { Feature, FeatureDeps } from '../../server/admin/feature.ts';
+import { webhooksEngine } from './engine.ts';
+import { receiverOf } from './events.ts';
+import { WebhookMetrics } from './metrics.ts';
+import { webhookHandlers } from './routes.ts';
+
+export function webhooks({ egress, registry, replica }: FeatureDeps): Feature {
+  const { attempts } = new WebhookMetrics(registry, replica);
+  return {
+    ...webhooksEngine((hook) => receiverOf(hook, egress, attempts)),
+    routes: webhookHandlers,
+  };
+}

@@ -35,12 +35,13 @@ const GAUGES: readonly (readonly [
   ],
 ];
 
-export class WebhookFigures {
+export class WebhookMetrics {
   /** Whoever sends counts here. */
   readonly attempts = { delivered: 0, failed: 0 };
-  #replica: LocalReplica | undefined;
+  readonly #replica: () => LocalReplica | undefined;
 
-  constructor(registry: Registry) {
+  constructor(registry: Registry, replica: () => LocalReplica | undefined) {
+    this.#replica = replica;
     const registers = [registry];
     const attempts: Counter<'result'> = new Counter({
       name: 'assent_webhook_attempts_total',
@@ -56,20 +57,16 @@ export class WebhookFigures {
     for (const [name, help, read] of GAUGES) {
       const collect = (): void => {
         gauge.reset();
-        const nowMs = this.#replica?.raft.logTimeNowMs() ?? 0;
+        const nowMs = this.#replica()?.raft.logTimeNowMs() ?? 0;
         for (const hook of this.#hooks()) gauge.set({ hook: hook.name }, read(hook, nowMs));
       };
       const gauge = new Gauge({ name, help, labelNames: ['hook'], registers, collect });
     }
   }
 
-  opened(replica: LocalReplica): void {
-    this.#replica = replica;
-  }
-
   #hooks(): readonly Shown[] {
     try {
-      const state = this.#replica?.directives.state;
+      const state = this.#replica()?.admin.state;
       return state === undefined
         ? []
         : WEBHOOKS.all(state).map((hook) => shownWebhook(state, hook));

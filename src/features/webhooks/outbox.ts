@@ -8,6 +8,7 @@
 //   OB2. A queue never gives a number twice. So a report about an event can be repeated, or come late.
 //   OB3. An event for which there is no room is counted. Its transaction is never refused or held up.
 
+import type { StatusListener } from '../../engine/machine/index.ts';
 import {
   Catalog,
   type MutableState,
@@ -214,7 +215,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
 }
 
 /** Puts the changes of status into the outboxes. It remembers the hooks, so that a transaction reads nothing if there are none. */
-export class Announcer {
+export class OutboxWriter implements StatusListener {
   #hooks: readonly Webhook[] | undefined;
 
   /** The hooks may have changed. */
@@ -222,13 +223,12 @@ export class Announcer {
     this.#hooks = undefined;
   }
 
-  announce(
+  statusChanged(
     state: MutableState,
     before: TransactionStatus | undefined,
     after: TransactionState,
     timeMs: number,
   ): void {
-    if (before === after.status) return;
     this.#hooks ??= WEBHOOKS.all(state);
     for (const hook of this.#hooks) {
       if (!wants(hook, after)) continue;

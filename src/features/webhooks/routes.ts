@@ -9,9 +9,13 @@ import { noted } from '../../server/admin/noted.ts';
 import { isPostableUrl } from '../../server/config/index.ts';
 import { newSigningSecret } from '../../server/egress/signed-poster.ts';
 import {
+  addWebhook,
   EVENTS_AT_ONCE_MAX,
   objectionToWebhook,
   planDeadLetters,
+  removeWebhook,
+  rotateWebhook,
+  settleDeadLetters,
   shownWebhook,
 } from './commands.ts';
 import { eventIdOf, sendTest } from './events.ts';
@@ -38,7 +42,7 @@ export const webhookHandlers = {
     const hook = { ...given, statuses, types, gidPrefix, id, secret, previous: null };
     const webhook = shown(hook, call);
     if (dryRun) return { webhook, secret: null, index: null };
-    const { index } = await call.direct('addWebhook', hook, reason);
+    const { index } = await call.propose(addWebhook, hook, reason);
     return { webhook, secret, index };
   },
 
@@ -48,7 +52,7 @@ export const webhookHandlers = {
     const webhook = { ...shown(hook, call), previousExpiresAtMs };
     if (dryRun) return { webhook, secret: null, index: null };
     const rotation = { id: hook.id, name, secret: newSigningSecret(), previousExpiresAtMs };
-    const { index } = await call.direct('rotateWebhook', rotation, reason);
+    const { index } = await call.propose(rotateWebhook, rotation, reason);
     return { webhook, secret: rotation.secret, index };
   },
 
@@ -65,7 +69,7 @@ export const webhookHandlers = {
   'DELETE /v1/webhooks/{name}': async ({ name, reason, dryRun }, call) => {
     const hook = await existing(name, call);
     if (dryRun) return { webhook: shown(hook, call), index: null };
-    const { answer, index } = await call.direct('removeWebhook', { id: hook.id, name }, reason);
+    const { answer, index } = await call.propose(removeWebhook, { id: hook.id, name }, reason);
     return { webhook: answer, index };
   },
 
@@ -100,11 +104,11 @@ async function existing(name: string, call: Call): Promise<Webhook> {
 }
 
 function shown(hook: Webhook, call: Call) {
-  return shownWebhook(call.replica.directives.state, hook);
+  return shownWebhook(call.replica.admin.state, hook);
 }
 
 function outboxOf({ id }: Webhook, call: Call): Outbox {
-  return new Outbox(call.replica.directives.state, id);
+  return new Outbox(call.replica.admin.state, id);
 }
 
 async function settle(
@@ -127,6 +131,6 @@ async function settle(
     if (objection !== undefined) throw new ApiError('NOT_POSSIBLE', objection);
     return { ...answer, index: null };
   }
-  const { answer, index } = await call.direct('settleDeadLetters', choice, reason);
+  const { answer, index } = await call.propose(settleDeadLetters, choice, reason);
   return { ...answer, index };
 }

@@ -16,7 +16,7 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *
  *   1  releases 0.3 and 0.4
  *   2  release 0.5: addresses in the configuration, changes of members, the quarantine
- *   3  releases 0.6 and 0.7: directives, and what they keep: the audit log, settings, tokens, targets, alerts and jobs
+ *   3  releases 0.6 and 0.7: admin commands, and what they keep: the audit log, settings, tokens, targets, alerts and jobs
  *   4  release 0.8: the trace of a transaction, and what is kept for web hooks, archives and scheduled backups
  *   5  release 0.9: checks on what a leader has read, the identity of a start, and time that only elapses
  */

@@ -26,7 +26,7 @@ export function actingAs(
     // dtm's forceStop brings its own reason.
     const reason =
       asker.reason === '' && request.kind === 'forceStop' ? request.reason : asker.reason;
-    return replica?.directives.signed(request, { actor, reason }) ?? request;
+    return replica?.admin.signed(request, { actor, reason }) ?? request;
   };
   return {
     execute: (request, timeoutMs) => {

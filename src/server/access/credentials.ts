@@ -48,8 +48,8 @@ export class Credentials {
     }
   }
 
-  follow({ directives }: LocalReplica): void {
-    directives.watch(TOKENS, (state) => {
+  follow({ admin }: LocalReplica): void {
+    admin.watch(TOKENS, (state) => {
       this.#tokens.clear();
       for (const { name, role, gidPrefix, secrets } of TOKENS.all(state)) {
         for (const { hash, expiresAtMs } of secrets) {
@@ -64,7 +64,7 @@ export class Credentials {
         }
       }
     });
-    directives.watch(LOGINS, (state) => {
+    admin.watch(LOGINS, (state) => {
       this.#logins.clear();
       for (const login of LOGINS.all(state)) {
         const roles = this.rolesOfLogin(login);

@@ -8,7 +8,7 @@
 
 import { networkOf } from '../../base/ip.ts';
 import { Buckets } from '../../base/token-buckets.ts';
-import { type Actor, lackOf, may } from '../../engine/machine/index.ts';
+import { type Actor, lackOf, may, recordNote } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { itemsOf } from '../config/access-lists.ts';
@@ -79,8 +79,8 @@ export class Gate {
     this.witness = new Witness({
       logger: ports.logger,
       nowMs: () => ports.clock.monotonicMs(),
-      record: async (actor, deed) =>
-        (await this.#replica?.directives.give('note', deed, { actor }))?.kind === 'done',
+      record: async (actor, auditEvent) =>
+        (await this.#replica?.admin.propose(recordNote, auditEvent, { actor }))?.kind === 'done',
     });
   }
 

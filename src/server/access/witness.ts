@@ -6,7 +6,7 @@
 import { networkOf } from '../../base/ip.ts';
 import type { Logger } from '../../base/ports.ts';
 import { Buckets } from '../../base/token-buckets.ts';
-import type { Actor, Deed } from '../../engine/machine/index.ts';
+import type { Actor, AuditEvent } from '../../engine/machine/index.ts';
 
 export interface Sighting {
   readonly action: 'access.deny' | 'audit.omit' | 'login.begin' | 'login.end' | 'payload.read';
@@ -17,7 +17,7 @@ export interface Sighting {
 
 interface WitnessPorts {
   /** Resolves to whether it is in the audit log. */
-  readonly record: (actor: Actor, deed: Deed) => Promise<boolean>;
+  readonly record: (actor: Actor, auditEvent: AuditEvent) => Promise<boolean>;
   readonly nowMs: () => number;
   readonly logger: Logger;
 }

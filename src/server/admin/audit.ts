@@ -26,7 +26,7 @@ export const auditHandlers = {
         if (isFull || Math.abs(seq - start) >= SCANNED_MAX)
           return { records, next: seq, first, last };
         await pacing.breathe();
-        const record = AUDIT_LOG.get(call.replica.directives.state, seq);
+        const record = AUDIT_LOG.get(call.replica.admin.state, seq);
         if (record === undefined || !matches(record)) continue;
         records.push(record);
         length += JSON.stringify(record).length;

@@ -2,16 +2,15 @@
 
 import type { HostPort } from '../../base/addresses.ts';
 import type { Logger } from '../../base/ports.ts';
-import type { AnswerOf, CheckedInputOf, EndpointName, StreamName } from '../../contract/index.ts';
+import type {
+  AnswerOf,
+  CheckedInputOf,
+  EndpointName,
+  Permission,
+  StreamName,
+} from '../../contract/index.ts';
 import type { Rescue } from '../../engine/backup/index.ts';
-import {
-  type Actor,
-  type DirectiveAnswer,
-  type DirectiveInput,
-  type DirectiveName,
-  may,
-  type Permission,
-} from '../../engine/machine/index.ts';
+import { type Actor, type AdminCommand, may, recordNote } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
@@ -96,7 +95,7 @@ export class Call {
 
   /** To be awaited before payloads are shown. They are not shown if the audit log cannot take a record. @throws ApiError */
   async auditReveal(gid: string, reason: string | undefined): Promise<void> {
-    if (!this.replica.directives.areKnown) return;
+    if (!this.replica.admin.isAvailable) return;
     const waitMs = this.parts.gate.witness.takeReveal();
     if (waitMs > 0) {
       throw new ApiError(
@@ -106,7 +105,7 @@ export class Call {
         waitMs,
       );
     }
-    await this.direct('note', { action: 'payload.read', subject: gid }, reason);
+    await this.propose(recordNote, { action: 'payload.read', subject: gid }, reason);
   }
 
   /** False as soon as its credentials have ended, or its address is refused. It costs little. */
@@ -127,20 +126,23 @@ export class Call {
 
   /** Runs `load` when this node has applied all that was committed before. @throws ApiError */
   async read<T>(load: (state: ReadableState) => T | Promise<T>): Promise<T> {
-    const { coordinator, directives } = this.replica;
-    const read = await coordinator.readNewest(async () => load(directives.state));
+    const { coordinator, admin } = this.replica;
+    const read = await coordinator.readNewest(async () => load(admin.state));
     if (read.kind === 'refused') throw new ApiError(read.code, read.message);
     return read.value;
   }
 
-  /** Gives a directive in the name of the actor. @throws ApiError */
-  async direct<N extends DirectiveName>(
-    name: N,
-    input: DirectiveInput<N>,
+  /** Proposes an admin command in the name of the actor. @throws ApiError */
+  async propose<Input, Answer>(
+    command: AdminCommand<Input, Answer>,
+    input: Input,
     reason?: string,
-  ): Promise<{ readonly index: number; readonly answer: DirectiveAnswer<N> }> {
-    const directed = await this.replica.directives.give(name, input, { actor: this.actor, reason });
-    if (directed.kind === 'failed') throw new ApiError(directed.code, directed.message);
-    return directed;
+  ): Promise<{ readonly index: number; readonly answer: Answer }> {
+    const proposed = await this.replica.admin.propose(command, input, {
+      actor: this.actor,
+      reason,
+    });
+    if (proposed.kind === 'failed') throw new ApiError(proposed.code, proposed.message);
+    return proposed;
   }
 }

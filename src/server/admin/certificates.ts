@@ -2,7 +2,7 @@
 
 import type { X509Certificate } from 'node:crypto';
 import type { AnswerOf } from '../../contract/index.ts';
-import { INTEGRITY_VERSION } from '../../engine/machine/index.ts';
+import { INTEGRITY_VERSION, recordNote } from '../../engine/machine/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { isLoopback } from '../config/checks.ts';
 import { exposureWarnings } from '../config/index.ts';
@@ -23,7 +23,7 @@ export const certificatesHandlers = {
     const before = fingerprintsOf(usesOf(parts.certificates));
     parts.certificates.reload();
     const uses = usesOf(parts.certificates);
-    const deed = {
+    const auditEvent = {
       action: 'certificates.reload',
       subject: `node ${replica.identity.nodeId}`,
       ...(uses.every(({ problem }) => problem === null) ? {} : { outcome: 'failed' as const }),
@@ -31,7 +31,7 @@ export const certificatesHandlers = {
       after: fingerprintsOf(uses),
     };
     // The reload stands even if it cannot be recorded: the node would have read the files by itself within seconds.
-    await replica.directives.give('note', deed, { actor, reason });
+    await replica.admin.propose(recordNote, auditEvent, { actor, reason });
     return { uses };
   },
 } satisfies Partial<Handlers>;

@@ -1,8 +1,6 @@
 // The operator's API: a route for every endpoint of the contract.
 
 import { ENDPOINTS, type Endpoint, type EndpointName } from '../../contract/index.ts';
-import { jobHandlers } from '../../features/jobs/routes.ts';
-import { webhookHandlers } from '../../features/webhooks/routes.ts';
 import type { TopicRequests } from '../dtm/index.ts';
 import { type Answer, errorAnswer, streamAnswer, valueAnswer } from '../http/answer.ts';
 import { PartedText } from '../http/long-json.ts';
@@ -30,33 +28,44 @@ import { transactionHandlers } from './transactions.ts';
 
 export type { V1Parts } from './call.ts';
 
+type Handler = (input: never, call: Call) => unknown;
+
 const HELD_LENGTH_MIN = 65_536;
 const RETRY_MS = 1_000;
 
-export function v1Routes(parts: V1Parts, topics: TopicRequests): readonly Route[] {
-  const handlers: Handlers = {
-    ...loginHandlers(),
-    ...tokenHandlers,
-    ...webhookHandlers,
-    ...auditHandlers,
-    ...clusterHandlers(),
-    ...transactionHandlers(),
-    ...overviewHandlers(),
-    ...eventHandlers(),
-    ...topicHandlers(topics),
-    ...openApiHandlers,
-    ...rescueHandlers,
-    ...egressHandlers,
-    ...certificatesHandlers,
-    ...debuggingHandlers(),
-    ...jobHandlers(),
-    ...repairHandlers(),
-    ...settingsHandlers,
-    ...targetHandlers,
-  };
-  return (Object.keys(ENDPOINTS) as EndpointName[]).map((name) => {
+/**
+ * An endpoint whose feature is not in the list has no route.
+ * @throws if an endpoint has two handlers.
+ */
+export function v1Routes(
+  parts: V1Parts,
+  topics: TopicRequests,
+  ofFeatures: readonly Partial<Handlers>[],
+): readonly Route[] {
+  const groups: readonly Partial<Handlers>[] = [
+    loginHandlers(),
+    tokenHandlers,
+    auditHandlers,
+    clusterHandlers(),
+    transactionHandlers(),
+    overviewHandlers(),
+    eventHandlers(),
+    topicHandlers(topics),
+    openApiHandlers,
+    rescueHandlers,
+    egressHandlers,
+    certificatesHandlers,
+    debuggingHandlers(),
+    repairHandlers(),
+    settingsHandlers,
+    targetHandlers,
+    ...ofFeatures,
+  ];
+  return (Object.keys(ENDPOINTS) as EndpointName[]).flatMap((name): Route | [] => {
+    const [handle, second] = groups.flatMap<Handler>((group) => group[name] ?? []);
+    if (second !== undefined) throw new Error(`${name} has two handlers`);
+    if (handle === undefined) return [];
     const [method, path] = name.split(' ') as [Method, string];
-    const handle: (input: never, call: Call) => unknown = handlers[name];
     const { stream, isProbe = false }: Endpoint = ENDPOINTS[name];
     return {
       method,

@@ -3,7 +3,16 @@
 import { networkOf } from '../../base/ip.ts';
 import { Buckets } from '../../base/token-buckets.ts';
 import type { AnswerOf } from '../../contract/index.ts';
-import { type Actor, LOGINS, type Login, may, PERMISSIONS } from '../../engine/machine/index.ts';
+import {
+  type Actor,
+  LOGINS,
+  type Login,
+  logIn,
+  logOut,
+  may,
+  PERMISSIONS,
+  revokeLogin,
+} from '../../engine/machine/index.ts';
 import {
   actorAt,
   cookieOf,
@@ -50,7 +59,7 @@ export function loginHandlers() {
       }
       const found = await parts.gate.identities.required(request.arrival, actor.address, false);
       if ('code' in found) throw errorOf(found);
-      return logIn(actor, found.grounds, call, rate);
+      return startLogin(actor, found.grounds, call, rate);
     },
 
     'POST /v1/login/oidc': async (_input, call) => {
@@ -70,7 +79,7 @@ export function loginHandlers() {
         identities.jwts.finishLogin(secret, input),
       );
       if ('code' in found) throw errorOf(found);
-      return logIn(actorAt(address, found), found.grounds, call, rate);
+      return startLogin(actorAt(address, found), found.grounds, call, rate);
     },
 
     'POST /v1/logout': async (_input, call) => {
@@ -78,7 +87,7 @@ export function loginHandlers() {
       // The browser forgets its cookie even if no majority can be told.
       call.headers['set-cookie'] = cookieOf(request.arrival, 'login', '', 0);
       if (actor.loginHash === undefined) return { index: null };
-      const { index } = await call.direct('logOut', null);
+      const { index } = await call.propose(logOut, null);
       parts.gate.witness.saw(actor, { action: 'login.end', subject: actor.name });
       return { index };
     },
@@ -94,7 +103,7 @@ export function loginHandlers() {
       if (found === undefined) throw new ApiError('NO_SUCH_THING', `there is no login ${id}`);
       const login = shownLogin(found, call);
       if (dryRun) return { login, index: null };
-      const { index } = await call.direct('revokeLogin', { loginHash: found.loginHash }, reason);
+      const { index } = await call.propose(revokeLogin, { loginHash: found.loginHash }, reason);
       return { login, index };
     },
   } satisfies Partial<Handlers>;
@@ -133,7 +142,7 @@ function withOidc({ parts }: Call) {
   );
 }
 
-async function logIn(
+async function startLogin(
   actor: Actor,
   grounds: Login['grounds'],
   call: Call,
@@ -146,8 +155,8 @@ async function logIn(
   const secret = newSecret();
   const nowMs = Date.now();
   const expiresAtMs = Math.min(endMs, nowMs + call.parts.settings.current.security.loginMs);
-  const given = await call.replica.directives.give(
-    'logIn',
+  const given = await call.replica.admin.propose(
+    logIn,
     { loginHash: hashOf(secret), expiresAtMs, grounds },
     { actor },
   );

@@ -2,6 +2,7 @@
 
 import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
 import {
+  discardTransaction,
   INTEGRITY_VERSION,
   type Occasion,
   objectionToDiscard,
@@ -10,6 +11,7 @@ import {
   possibleRepairs,
   type RepairRequest,
   repairReport,
+  repairTransaction,
 } from '../../engine/machine/index.ts';
 import { findRemains } from '../../engine/queries/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
@@ -66,7 +68,7 @@ export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_
         stored.definition.branches.find(
           ({ branchId, op }) => branchId === input.branchId && op === input.op,
         )?.url ?? '';
-      // The report of the directive has no URL. Whoever may correct one may also read it.
+      // The report of the admin command has no URL. Whoever may correct one may also read it.
       const [from, to] = [shownUrl(old), shownUrl(input.url ?? old)];
       if (!answer.changed || from === to) return answer;
       return { ...answer, summary: `${answer.summary} It calls ${to} in the place of ${from}.` };
@@ -96,7 +98,7 @@ function repairing(previews: Previews<string>) {
     call: Call,
   ): Promise<AnswerOf<'POST /v1/transactions/{gid}/retry'>> => {
     const { gid, action } = request;
-    const hasVersion = () => call.replica.directives.isAtLeast(INTEGRITY_VERSION);
+    const hasVersion = () => call.replica.admin.isAtLeast(INTEGRITY_VERSION);
     const isUpgraded = hasVersion() || (await call.read(hasVersion));
     if (!isUpgraded && OF_RESTORED.has(action))
       throw new ApiError(
@@ -116,8 +118,8 @@ function repairing(previews: Previews<string>) {
         ? undefined
         : planMismatch(await reportOf(request, call), planHash);
     if (mismatch !== undefined) throw new ApiError(mismatch.code, mismatch.message);
-    const { answer, index } = await call.direct(
-      'repairTransaction',
+    const { answer, index } = await call.propose(
+      repairTransaction,
       { ...request, planHash },
       reason,
     );
@@ -138,11 +140,11 @@ async function discard(
   { gid, reason, dryRun }: CheckedInputOf<'POST /v1/transactions/{gid}/discard'>,
   call: Call,
 ): Promise<AnswerOf<'POST /v1/transactions/{gid}/discard'>> {
-  const { store, directives } = call.replica;
+  const { store, admin } = call.replica;
   const remains = { gid, keys: await call.read(() => findRemains(store.reader, gid)) };
-  const objection = objectionToDiscard(directives.state, remains);
+  const objection = objectionToDiscard(admin.state, remains);
   if (objection?.kind === 'refused') throw new ApiError(objection.code, objection.message);
-  const index = dryRun ? null : (await call.direct('discardTransaction', remains, reason)).index;
+  const index = dryRun ? null : (await call.propose(discardTransaction, remains, reason)).index;
   return { gid, keyCount: remains.keys.length, index };
 }
 
@@ -158,7 +160,7 @@ async function find(gid: string, call: Call): Promise<Transaction> {
 /** For a dry run. */
 export function occasionOf({ replica, actor }: Call): Occasion {
   return {
-    state: { get: (key) => replica.directives.state.get(key) },
+    state: { get: (key) => replica.admin.state.get(key) },
     timeMs: replica.raft.logTimeNowMs(),
     by: actor.name,
     reason: '',

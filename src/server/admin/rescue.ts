@@ -4,7 +4,6 @@
 
 import type { Backup, Rescue } from '../../engine/backup/index.ts';
 import type { OperationOutcome } from '../../engine/operations/index.ts';
-import { safekeepingStatus } from '../../features/archive/index.ts';
 import { requestsOptionsOf } from '../dtm/input-defaults.ts';
 import { Pacing } from '../http/pacing.ts';
 import type { Stream } from '../http/stream.ts';
@@ -28,9 +27,6 @@ export const rescueHandlers = {
     }
     return backupStream(backup, call, reason);
   },
-
-  'GET /v1/backup/status': (_input, call) =>
-    call.read(() => safekeepingStatus(call.replica, call.parts.settings.current)),
 
   'GET /v1/quarantine': async ({ position, limit }, { parts }) => {
     const pacing = new Pacing();

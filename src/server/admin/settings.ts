@@ -3,6 +3,7 @@
 import { addressText } from '../../base/addresses.ts';
 import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
 import {
+  changeSettings,
   lackForSettings,
   PLATFORM_VERSION,
   SETTINGS_HISTORY,
@@ -73,7 +74,7 @@ export const settingsHandlers = {
 } satisfies Partial<Handlers>;
 
 export function settingsView(replica: LocalReplica, config: Config): AnswerOf<'GET /v1/settings'> {
-  const { version, values } = SETTINGS_HISTORY.newest(replica.directives.state) ?? NOTHING_SET;
+  const { version, values } = SETTINGS_HISTORY.newest(replica.admin.state) ?? NOTHING_SET;
   const settings = [...SETTINGS].map(([name, setting]) => {
     const value = shown(valueAt(config, name), setting);
     const fallback = shown(setting.default, setting);
@@ -113,8 +114,8 @@ async function change(
   );
   if (lockOut !== undefined) throw new ApiError('NOT_POSSIBLE', lockOut);
   if (dryRun) return { version, changes, index: null };
-  const { answer, index } = await call.direct(
-    'changeSettings',
+  const { answer, index } = await call.propose(
+    changeSettings,
     { basedOn: version, values },
     reason,
   );

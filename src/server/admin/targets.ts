@@ -4,6 +4,7 @@ import type { AnswerOf } from '../../contract/index.ts';
 import {
   type Alert,
   changedTarget,
+  changeTarget,
   plainTarget,
   type TargetChange,
   type TargetRecord,
@@ -44,13 +45,13 @@ export const targetHandlers: Pick<Handlers, Served> = {
     const { names, figures, alerts } = await survey(call);
     const isKnown = findTarget(target, names).found.length > 0;
     const name = nameOf(target, isKnown ? names : await withStuckTargets(names, call));
-    const { directives, raft, targets } = call.replica;
+    const { admin, raft, targets } = call.replica;
     const found = figures?.has(name) === true ? await targets.addresses(name) : undefined;
     return {
       ...viewOfTarget(recordOf(call, name), figures, alerts),
       ...found,
       alerts: alerts.filter((alert) => alert.target === name).map(shownAlert),
-      history: targetHistory(directives.state, name, raft.logTimeNowMs()),
+      history: targetHistory(admin.state, name, raft.logTimeNowMs()),
     };
   },
   'POST /v1/targets/{target}/pause': (input, call) =>
@@ -161,7 +162,7 @@ async function change(
     });
     return { target: viewOfTarget(after, figures, alerts), changed: after !== before, index: null };
   }
-  const { index, answer } = await call.direct('changeTarget', { target, change: wanted }, reason);
+  const { index, answer } = await call.propose(changeTarget, { target, change: wanted }, reason);
   // This node can have applied a pause before the leader, which would then still start calls.
   const confirmed = await targets.live(target);
   if (confirmed === undefined && wanted.kind === 'pause') {

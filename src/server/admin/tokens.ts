@@ -2,7 +2,13 @@
 
 import { newGid } from '../../base/gid.ts';
 import type { AnswerOf } from '../../contract/index.ts';
-import { BOOTSTRAP_NAME, shownToken, TOKENS, type Token } from '../../engine/machine/index.ts';
+import {
+  BOOTSTRAP_NAME,
+  changeToken,
+  shownToken,
+  TOKENS,
+  type Token,
+} from '../../engine/machine/index.ts';
 import { hashOf, newSecret, TOKEN_PREFIX } from '../access/index.ts';
 import { gidComplaint, shownValue } from '../dtm/index.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
@@ -70,11 +76,7 @@ export const tokenHandlers = {
   'POST /v1/tokens/{name}/revoke': async ({ name, reason, dryRun }, call) => {
     const token = shownToken(await existing(name, call));
     if (dryRun) return { token, index: null };
-    const { index } = await call.direct(
-      'changeToken',
-      { name, basedOn: null, token: null },
-      reason,
-    );
+    const { index } = await call.propose(changeToken, { name, basedOn: null, token: null }, reason);
     return { token, index };
   },
 } satisfies Partial<Handlers>;
@@ -102,6 +104,6 @@ async function issue(
   const token = make(hashOf(secret));
   if (how.dryRun) return { token: shownToken(token), secret: null, index: null };
   const change = { name: token.name, basedOn: how.basedOn ?? null, token };
-  const { index } = await call.direct('changeToken', change, how.reason);
+  const { index } = await call.propose(changeToken, change, how.reason);
   return { token: shownToken(token), secret, index };
 }

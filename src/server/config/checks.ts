@@ -3,9 +3,9 @@
 import { isIP } from 'node:net';
 import { addressText, parseAddress, splitAddresses } from '../../base/addresses.ts';
 import { accessProblems, itemsOf } from './access-lists.ts';
+import { archiveProblems } from './archive.ts';
 import { egressProblems } from './egress-rules.ts';
 import { etcdProblems } from './etcd.ts';
-import { safekeepingProblems } from './safekeeping.ts';
 import type { Config } from './schema.ts';
 import { exposedApiProblems, exposedPeerProblems, tlsProblems } from './tls-checks.ts';
 import { tracingProblems } from './tracing.ts';
@@ -203,7 +203,7 @@ export function configProblems(config: Config): readonly string[] {
     ...joiningProblems(config),
     ...listenProblems(config),
     ...sizeProblems(config),
-    ...safekeepingProblems(config),
+    ...archiveProblems(config),
     ...tlsProblems(config),
     ...tracingProblems(config),
     ...alertProblems(config),

@@ -6,10 +6,10 @@
 //
 // Invariant: whoever holds a Config holds a valid one; all problems are reported at once.
 
+import { ownArchiveProblems, readAwsEnvironment } from './archive.ts';
 import { configProblems } from './checks.ts';
 import { DTM_KEYS } from './dtm-keys.ts';
 import { etcdWarnings } from './etcd.ts';
-import { ownArchiveProblems, readAwsEnvironment } from './safekeeping.ts';
 import { type Config, SCHEMA, SETTINGS } from './schema.ts';
 import { type Assignment, type Findings, readEnvironment, readFlags, readYaml } from './sources.ts';
 import { readOtelEnvironment } from './tracing.ts';

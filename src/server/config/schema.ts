@@ -4,10 +4,10 @@
 // Owns: our own keys, which are in sections/. dtm's keys are in dtm-keys.ts, rules between keys in checks.ts.
 // Invariant: a setting's name ends in its unit (…Ms, …Bytes) wherever it has one.
 
+import { ARCHIVE_SECTIONS } from './sections/archive.ts';
 import { CLUSTER_SECTIONS } from './sections/cluster.ts';
 import { EGRESS_SECTIONS } from './sections/egress.ts';
 import { ETCD_SECTIONS } from './sections/etcd.ts';
-import { SAFEKEEPING_SECTIONS } from './sections/safekeeping.ts';
 import { SECURITY_SECTIONS } from './sections/security.ts';
 import { SERVING_SECTIONS } from './sections/serving.ts';
 import { TLS_SECTIONS } from './sections/tls.ts';
@@ -23,7 +23,7 @@ export const SCHEMA = {
   ...SERVING_SECTIONS,
   ...TLS_SECTIONS,
   ...SECURITY_SECTIONS,
-  ...SAFEKEEPING_SECTIONS,
+  ...ARCHIVE_SECTIONS,
   ...TRACING_SECTIONS,
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Setting>>>>;
 

@@ -14,7 +14,7 @@ import { checkBytes, type InputLimits, mayBeJsonRpc, textOf } from './input-limi
 import { registrationInput } from './registration-input.ts';
 import { checkBranchUrl } from './validation.ts';
 
-/** A directive is not held back as a large new transaction is, so it must be smaller. */
+/** An admin command is not held back as a large new transaction is, so it must be smaller. */
 const PAYLOAD_BYTES_MAX = 1024 * 1024;
 
 /** @throws InvalidRequestError */

@@ -29,12 +29,12 @@ import type { Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system.ts';
 import { RequestTurns } from '../../base/turn-queue.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
-import type { Tracing } from '../../features/tracing/index.ts';
 import type { Gate, Permit } from '../access/index.ts';
 import { Admission, type AdmissionLimits } from '../listener/admission.ts';
 import { ERROR_CODES, InvalidRequestError } from '../listener/errors.ts';
 import { Connections } from '../listener/listening.ts';
 import { errorReply, invalidReply, type Reply } from '../listener/reply.ts';
+import type { RequestWrapper } from '../listener/request-wrapper.ts';
 import type { Health } from '../metrics/health.ts';
 import type { Metrics } from '../metrics/index.ts';
 import { isCallOfNode } from '../participants/http/call-headers.ts';
@@ -79,7 +79,7 @@ export interface GrpcServerDeps {
   readonly coordinator: () => Coordinator | undefined;
   readonly health: Health;
   readonly metrics: Metrics;
-  readonly tracing?: Tracing | undefined;
+  readonly wrapRequest?: RequestWrapper | undefined;
   readonly logger: Logger;
   /** Ends what would keep connections open for ever. */
   readonly closing: () => void;
@@ -389,9 +389,9 @@ export class GrpcServer {
     }
     try {
       const engine = this.#deps.gate.engineFor(permit, coordinator);
-      const traced = this.#deps.tracing?.request(engine, (name) => metadata.get(name).join());
-      const reply = await method.handle(traced ?? engine, message);
-      traced?.answeredByGrpc(method.name, reply);
+      const wrapped = this.#deps.wrapRequest?.(engine, (name) => metadata.get(name).join());
+      const reply = await method.handle(wrapped ?? engine, message);
+      wrapped?.answeredByGrpc(method.name, reply);
       return reply;
     } catch (error) {
       if (error instanceof InvalidRequestError) return invalidReply(error.message);

@@ -15,11 +15,11 @@ import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
 import { RequestTurns } from '../../base/turn-queue.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
-import type { Tracing } from '../../features/tracing/index.ts';
 import { type Gate, HEADERS_MAX, hasQueryOfCall, type Permit, ruleOf } from '../access/index.ts';
 import { Admission, CrowdedError } from '../listener/admission.ts';
 import { ERROR_CODES, InvalidRequestError } from '../listener/errors.ts';
 import { Connections } from '../listener/listening.ts';
+import type { RequestWrapper } from '../listener/request-wrapper.ts';
 import { bodyText } from '../listener/text.ts';
 import type { Health } from '../metrics/health.ts';
 import type { Metrics } from '../metrics/index.ts';
@@ -59,7 +59,7 @@ export interface ApiServerDeps {
   readonly operator: OperatorRoutesOptions;
   readonly health: Health;
   readonly metrics: Metrics;
-  readonly tracing?: Tracing | undefined;
+  readonly wrapRequest?: RequestWrapper | undefined;
   readonly logger: Logger;
 }
 
@@ -395,9 +395,9 @@ export class ApiServer {
     }
     try {
       const engine = this.#deps.gate.engineFor(permit, coordinator);
-      const traced = this.#deps.tracing?.request(engine, (name) => exchange.request.headers[name]);
+      const wrapped = this.#deps.wrapRequest?.(engine, (name) => exchange.request.headers[name]);
       const answer = await route.handle({
-        coordinator: traced ?? engine,
+        coordinator: wrapped ?? engine,
         parameters: new Parameters(exchange.query),
         segment: new Parameters(exchange.parameters).text('segment'),
         text: () => bodyText(body),
@@ -407,7 +407,7 @@ export class ApiServer {
         isGone: () => exchange.request.socket.destroyed,
         hold,
       });
-      traced?.answeredByHttp(route, answer.status);
+      wrapped?.answeredByHttp(route, answer.status);
       return answer;
     } catch (error) {
       if (error instanceof CrowdedError) return overloadedAnswer('too many bytes in flight');

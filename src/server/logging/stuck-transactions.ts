@@ -7,7 +7,8 @@
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { EndedCall } from '../../engine/scheduler/index.ts';
+import type { AppliedEntry } from '../../engine/machine/index.ts';
+import type { EndedCall, TransactionObserver } from '../../engine/scheduler/index.ts';
 import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
 
 const MINUTE_MS = 60_000;
@@ -41,7 +42,7 @@ interface Stuck {
   failedAtMs: number;
 }
 
-export class StuckTransactions {
+export class StuckTransactions implements TransactionObserver {
   readonly #clock: Clock;
   readonly #logger: Logger;
   /** Those that were told of, by gid; the least recently failing first. */
@@ -59,6 +60,10 @@ export class StuckTransactions {
     const reason = reasonOf(ended);
     if (reason !== undefined) this.#failed(ended, reason);
     else if (this.#stuck.size > 0) this.#answered(ended);
+  }
+
+  applied({ changes }: AppliedEntry): void {
+    for (const { after } of changes) if (after !== undefined) this.changed(after);
   }
 
   /** `transaction` as a command left it. */

@@ -13,13 +13,13 @@ import {
 import type { Coordinator, OperationOutcome, WaitOutcome } from '../../engine/operations/index.ts';
 import { rollbackWords } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
-import type { EndedCall } from '../../engine/scheduler/index.ts';
-import type { ParticipantCaller } from '../../engine/targets/index.ts';
+import type { EndedCall, TransactionObserver } from '../../engine/scheduler/index.ts';
+import type { BranchCall } from '../../engine/targets/index.ts';
 import type { Transaction, TransactionStatus } from '../../engine/transaction/index.ts';
 import type { LogLevels } from './log-levels.ts';
 import { opOf, shownAddress } from './stuck-transactions.ts';
 
-export class Story {
+export class TransactionLog implements TransactionObserver {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #levels: LogLevels;
@@ -57,16 +57,13 @@ export class Story {
     };
   }
 
-  /** The same caller. It is told when a call begins, and when it is not sent. */
-  ofCalls(inner: ParticipantCaller): ParticipantCaller {
-    return {
-      call: (call, mayWrite, done) => {
-        inner.call(call, mayWrite, this.#tells(call.gid) ? this.#began(call, done) : done);
-      },
-      addresses: (target) => inner.addresses?.(target),
-      targets: () => inner.targets(),
-      close: () => inner.close(),
-    };
+  callBegan(call: BranchCall): void {
+    if (this.#tells(call.gid)) this.#logger.debug(callFields(call), 'a call begins');
+  }
+
+  callNotSent(call: BranchCall, reason: string): void {
+    if (!this.#tells(call.gid)) return;
+    this.#logger.debug({ ...callFields(call), reason }, 'a call was not sent');
   }
 
   heldBack(gid: string, target: string): void {
@@ -90,7 +87,7 @@ export class Story {
     );
   }
 
-  applied({ changes, changedGids, index, term, timeMs }: AppliedEntry): void {
+  beforeApplied({ changes, changedGids, index, term, timeMs }: AppliedEntry): void {
     if (!this.#tellsAny()) return;
     for (const { gid, before, after } of changes) {
       if (!this.#tells(gid)) continue;
@@ -151,21 +148,9 @@ export class Story {
     this.#logger.debug({ gid, outcome: ended.kind, status }, 'the wait of a client has ended');
     return ended;
   }
-
-  #began(call: EndedCall['call'], done: Done): Done {
-    const fields = callFields(call);
-    this.#logger.debug(fields, 'a call begins');
-    return (outcome) => {
-      if (outcome.kind === 'notSent')
-        this.#logger.debug({ ...fields, reason: outcome.reason }, 'a call was not sent');
-      done(outcome);
-    };
-  }
 }
 
-type Done = Parameters<ParticipantCaller['call']>[2];
-
-function callFields(call: EndedCall['call']) {
+function callFields(call: BranchCall) {
   return { gid: call.gid, branchId: call.branchId, op: opOf(call), target: shownAddress(call.url) };
 }
 

@@ -1,4 +1,4 @@
-// Every metric of a node: dtm's six names, and ours under `assent_`.
+// The metrics of a node: dtm's six names, and ours under `assent_`. Features register their own.
 //
 // Owns: names, labels, buckets. Values of the replica are read at scrape time from the status source;
 // only what cannot be read later (durations, events) is observed as it happens.
@@ -7,11 +7,8 @@
 //
 // Sources: docs/protocol.md §8; docs/metrics.md is tested against this registry.
 
-import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { TRANSACTION_TYPES } from '../../engine/transaction/index.ts';
-import { SafekeepingFigures } from '../../features/archive/metrics.ts';
-import { EtcdFigures } from '../../features/etcd/metrics.ts';
-import { WebhookFigures } from '../../features/webhooks/metrics.ts';
 import { heapLimitBytes } from './heap-limit.ts';
 import {
   API_SECONDS,
@@ -77,17 +74,8 @@ const EVENT_LOOP_SAMPLE_MS = 100;
 
 export class Metrics {
   readonly registry = new Registry();
-  readonly etcd = new EtcdFigures(this.registry);
   readonly logLines = new LogFigures(this.registry);
-  readonly safekeeping = new SafekeepingFigures(this.registry);
   readonly tls = new TlsFigures(this.registry);
-  readonly webhooks = new WebhookFigures(this.registry);
-  readonly spans = new Counter({
-    name: 'assent_tracing_spans_total',
-    help: 'Spans that were exported, dropped because the queue was full, or rejected by the collector.',
-    labelNames: ['outcome'],
-    registers: [this.registry],
-  });
   readonly targets = new TargetFigures(this.registry);
   readonly transactions = new TransactionFigures(this.registry);
   readonly #branchIds = new Set<string>();

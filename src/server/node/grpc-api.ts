@@ -2,7 +2,6 @@
 
 import type { Logger } from '../../base/ports.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
-import type { Tracing } from '../../features/tracing/index.ts';
 import type { Gate } from '../access/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
 import { dtmMethods, newGidMethod } from '../dtm/grpc/dtm-methods.ts';
@@ -13,6 +12,7 @@ import { GrpcServer } from '../grpc/grpc-server.ts';
 import { HealthService, healthProto } from '../grpc/health-service.ts';
 import { loadService } from '../grpc/protos.ts';
 import { ReflectionService, reflectionProto } from '../grpc/reflection-service.ts';
+import type { RequestWrapper } from '../listener/request-wrapper.ts';
 import type { Health } from '../metrics/health.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { PortTls } from '../tls/index.ts';
@@ -26,7 +26,7 @@ export interface GrpcParts {
   readonly settings: LiveSettings;
   readonly health: Health;
   readonly metrics: Metrics;
-  readonly tracing?: Tracing | undefined;
+  readonly wrapRequest?: RequestWrapper | undefined;
   readonly logger: Logger;
 }
 
@@ -56,7 +56,7 @@ export function createGrpcServer(config: Config, parts: GrpcParts): GrpcServer {
   ];
   return new GrpcServer(api, {
     service: dtmProto,
-    tracing: parts.tracing,
+    wrapRequest: parts.wrapRequest,
     tls: parts.tls,
     httpPort: config.listen.httpPort,
     methods,

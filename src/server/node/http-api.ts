@@ -2,7 +2,7 @@
 
 import { systemClock } from '../../base/system.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
-import type { Tracing } from '../../features/tracing/index.ts';
+import type { Feature } from '../admin/feature.ts';
 import { type V1Parts, v1Routes } from '../admin/index.ts';
 import type { Config } from '../config/index.ts';
 import { jsonRpcRoute } from '../dtm/http/json-rpc.ts';
@@ -15,12 +15,14 @@ import { TopicRequests, TransactionRequests } from '../dtm/index.ts';
 import { answerBytesMax, inputLimits, requestsOptionsOf } from '../dtm/input-defaults.ts';
 import { ApiServer } from '../http/api-server.ts';
 import { CONSOLE_DIRECTORY, registerConsole } from '../http/console.ts';
+import type { RequestWrapper } from '../listener/request-wrapper.ts';
 import type { Metrics } from '../metrics/index.ts';
 
 export interface ApiParts extends V1Parts {
   readonly coordinator: () => Coordinator | undefined;
   readonly metrics: Metrics;
-  readonly tracing?: Tracing | undefined;
+  readonly features: readonly Feature[];
+  readonly wrapRequest?: RequestWrapper | undefined;
 }
 
 /** The whole HTTP API of a node, not listening yet. */
@@ -44,7 +46,11 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
     }),
     ...queryRoutes({ ...answers, times, timeoutToFailMs, requests, gate: parts.gate }),
     ...topicRoutes({ ...answers, time, topics }),
-    ...v1Routes(parts, topics),
+    ...v1Routes(
+      parts,
+      topics,
+      parts.features.flatMap((feature) => feature.routes ?? []),
+    ),
     jsonRpcRoute({
       gate: parts.gate,
       reader: new TransactionBodyReader(limits, { cleansGids: false }),
@@ -55,7 +61,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
   const server = new ApiServer(api, {
     routes,
     gate: parts.gate,
-    tracing: parts.tracing,
+    wrapRequest: parts.wrapRequest,
     tls: parts.certificates.http,
     coordinator: parts.coordinator,
     operator: { health, metrics, status },

@@ -1,4 +1,4 @@
-// A node: its replica and its APIs, from start to a graceful stop.
+// The composition root. A node: its replica, its features and its APIs, from start to a graceful stop.
 //
 // Owns: the order in which parts come and go. The APIs listen first, so that probes see a long
 // opening; requests are refused until the replica is open. At the stop: not ready, leadership handed
@@ -10,11 +10,10 @@ import { systemClock } from '../../base/system.ts';
 import { PLATFORM_VERSION } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
-import { Etcd } from '../../features/etcd/index.ts';
-import { Tracing } from '../../features/tracing/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { Gate, SocketOwners } from '../access/index.ts';
 import { answerDebugging } from '../admin/debugging-answers.ts';
+import type { Feature } from '../admin/feature.ts';
 import { type Config, LiveSettings, type LoadedConfig } from '../config/index.ts';
 import { Egress, guardedFetch } from '../egress/index.ts';
 import type { GrpcServer } from '../grpc/grpc-server.ts';
@@ -27,6 +26,7 @@ import { Metrics } from '../metrics/index.ts';
 import { NameLookups } from '../participants/discovery/names.ts';
 import { Certificates } from '../tls/index.ts';
 import { isDocker } from './engine-config.ts';
+import { createFeatures, requestWrapperOf } from './features.ts';
 import { createGrpcServer } from './grpc-api.ts';
 import { createApiServer } from './http-api.ts';
 import type { Replica, ReplicaFactory } from './replica-port.ts';
@@ -58,9 +58,8 @@ export class Node {
   readonly #replica: Replica;
   readonly #health: Health;
   readonly #metrics: Metrics;
-  readonly #etcd: Etcd;
+  readonly #features: readonly Feature[];
   readonly #gate: Gate;
-  readonly #tracing: Tracing | undefined;
   readonly #api: ApiServer;
   readonly #grpc: GrpcServer;
   #monitoring: MonitoringServer | undefined;
@@ -92,12 +91,10 @@ export class Node {
       awaitsUpgrade: () => awaitsUpgrade(this.#replica.engine),
       logger: logger.of('egress'),
     });
-    this.#etcd = new Etcd(config, { ...outward, egress, certificates, logger: logger.of('etcd') });
-    const replica = () => this.#replica.engine;
-    this.#tracing = Tracing.of({ settings, egress, metrics, logger, version, replica });
+    const features = this.#makeFeatures(egress);
+    this.#features = features;
     this.#replica = parts.replicas.create({
-      etcd: this.#etcd,
-      tracing: this.#tracing,
+      features,
       egress,
       certificates,
       config,
@@ -119,7 +116,7 @@ export class Node {
     });
     const shared = {
       gate: this.#gate,
-      tracing: this.#tracing,
+      wrapRequest: requestWrapperOf(features),
       coordinator: () => this.#coordinator,
       egress,
       health: this.#health,
@@ -131,8 +128,9 @@ export class Node {
       ...shared,
       certificates,
       cluster: () => this.#replica.cluster,
-      replica,
+      replica: () => this.#replica.engine,
       rescue: () => this.#replica.rescue,
+      features,
       status,
       version,
     });
@@ -166,17 +164,32 @@ export class Node {
     logger.info({ address: grpcBound.address, port: grpcBound.port }, 'the gRPC API listens');
     this.ports.http = bound.port;
     this.ports.grpc = grpcBound.port;
-    await this.#tracing?.start();
+    for (const feature of this.#features) await feature.start?.();
     this.#coordinator = await this.#replica.open();
     if (this.#replica.engine !== undefined) this.#opened(this.#replica.engine);
     logger.info({}, 'the replica is open');
-    await this.#etcd.register(() => this.isReady);
+    for (const feature of this.#features) await feature.opened?.();
+  }
+
+  #makeFeatures(egress: Egress): readonly Feature[] {
+    const { logger, version } = this.#parts;
+    return createFeatures({
+      settings: this.settings,
+      egress,
+      certificates: this.certificates,
+      logger,
+      registry: this.#metrics.registry,
+      version,
+      dockerHost: isDocker(),
+      replica: () => this.#replica.engine,
+      rescue: () => this.#replica.rescue,
+      isReady: () => this.isReady,
+    });
   }
 
   #opened(engine: LocalReplica): void {
     const { logger, origins, version } = this.#parts;
     this.#gate.opened(engine);
-    this.#metrics.webhooks.opened(engine);
     answerDebugging(engine, {
       logger,
       origins,
@@ -211,7 +224,7 @@ export class Node {
     this.certificates.stop();
     this.#health.drain();
     logger.info({}, 'stopping');
-    await this.#etcd.withdraw();
+    for (const feature of this.#features) await feature.drain?.();
     // A removed node gets the log only for a short while, and could not answer what it would accept later.
     const isBalanced = drainDelayMs > 0 && !this.#isRemoved;
     if (isBalanced) {
@@ -234,8 +247,7 @@ export class Node {
     await Promise.all(apis.map((api) => api.close()));
     logger.debug({}, 'the APIs are closed, and the replica stops');
     await this.#replica.stop(drainTimeoutMs);
-    await this.#etcd.close();
-    await this.#tracing?.stop();
+    for (const feature of this.#features) await feature.close?.();
     await this.#monitoring?.close();
     logger.info({}, 'stopped');
   }

@@ -5,14 +5,13 @@ import type { Fatal } from '../../base/ports.ts';
 import type { Rescue } from '../../engine/backup/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
-import type { Tracing } from '../../features/tracing/index.ts';
 import type { Cluster } from '../admin/call.ts';
+import type { Feature } from '../admin/feature.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
 import type { Egress } from '../egress/index.ts';
 import type { NodeLog } from '../logging/logger.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { NodeStatusSource } from '../metrics/status-source.ts';
-import type { Directory } from '../participants/discovery/directory.ts';
 import type { Certificates } from '../tls/index.ts';
 
 export interface ReplicaPorts {
@@ -23,9 +22,8 @@ export interface ReplicaPorts {
   readonly logger: NodeLog;
   /** Durations are observed here as they happen. */
   readonly metrics: Metrics;
-  readonly tracing?: Tracing | undefined;
   readonly egress: Egress;
-  readonly etcd?: Directory;
+  readonly features: readonly Feature[];
   readonly version: string;
   readonly fatal: Fatal;
   /** This node is no member any more, and should stop. */

@@ -12,9 +12,6 @@ import type { Coordinator } from '../../engine/operations/index.ts';
 import { LocalReplica, type ReplicaSelf } from '../../engine/replica/index.ts';
 import { LevelKvOpener } from '../../engine/store/index.ts';
 import type { ParticipantCaller } from '../../engine/targets/index.ts';
-import { awaitsOperator } from '../../engine/transaction/index.ts';
-import { Safekeeping } from '../../features/archive/index.ts';
-import { receiverOf } from '../../features/webhooks/events.ts';
 import {
   CLUSTER_VERSION_MAX,
   clusterVersionOf,
@@ -42,9 +39,9 @@ import { listenersOf } from '../egress/index.ts';
 import { listening } from '../listener/listening.ts';
 import { toldRaft } from '../logging/raft-log.ts';
 import { StuckTransactions } from '../logging/stuck-transactions.ts';
-import { Story } from '../logging/transaction-log.ts';
+import { TransactionLog } from '../logging/transaction-log.ts';
 import type { Metrics } from '../metrics/index.ts';
-import { ObservedCaller } from '../metrics/observed-caller.ts';
+import { metricsObserver } from '../metrics/observer.ts';
 import { GrpcCaller } from '../participants/grpc/caller.ts';
 import { HttpCaller } from '../participants/http/caller.ts';
 import { JsonRpcCaller } from '../participants/http/json-rpc-caller.ts';
@@ -79,16 +76,12 @@ class ProcessReplica implements Replica {
   #network: PeerNetwork | undefined;
   #replica: LocalReplica | undefined;
   #claim: DataDirectoryClaim | undefined;
-  #safekeeping: Safekeeping | undefined;
   #joining: Joining | undefined;
   #cancelDoubt: Cancel | undefined;
 
   constructor(ports: ReplicaPorts) {
     this.#ports = ports;
-    this.#caller = new ObservedCaller(
-      participantCaller(ports, () => this.#clusterId),
-      ports.metrics,
-    );
+    this.#caller = participantCaller(ports, () => this.#clusterId);
     this.#webHook = alertWebHook(ports.config, ports.egress);
     const { peer } = ports.certificates;
     const sockets = peer === undefined ? plainTcp() : mutualTls(peer, ports.config.peerTls.stage);
@@ -115,9 +108,9 @@ class ProcessReplica implements Replica {
     if (this.#joining !== undefined) await this.#join(this.#joining);
     this.status.phase('auditingLog');
     await markIfCopied(config.node.dataDir, await identityOf(new NodeFiles(), config.node.dataDir));
-    const spans = this.#ports.tracing?.transactions;
+    const isLeader = (): boolean => this.#replica?.raft.leadership().isLeader === true;
     const stuck = new StuckTransactions(systemClock, logger.of('txn'));
-    const story = new Story(systemClock, logger.of('txn'), logger.levels);
+    const transactionLog = new TransactionLog(systemClock, logger.of('txn'), logger.levels);
     const replica = await LocalReplica.open(
       {
         files: withFlushDelay(new NodeFiles(), config.log.injectedFlushDelayMs),
@@ -132,37 +125,16 @@ class ProcessReplica implements Replica {
           const network = this.#connect(self);
           return { transport: network, forward: network };
         },
-        caller: story.ofCalls(this.#caller),
-        heldBack: (gid, target) => story.heldBack(gid, target),
+        caller: this.#caller,
         ...(this.#webHook === undefined ? {} : { alerts: this.#webHook }),
-        receiverOf: (hook) => receiverOf(hook, this.#ports.egress, metrics.webhooks.attempts),
-        withContext: spans?.withContext.bind(spans),
-        callEnded: (ended) => {
-          spans?.callEnded(ended);
-          story.callEnded(ended);
-          stuck.callEnded(ended);
-        },
         raftObserver: toldRaft(observer(metrics), logger),
-        announceApplied: (entry) => story.applied(entry),
-        onApplied: (entry) => {
-          spans?.applied(entry);
-          // Every node applies; the one that leads has processed.
-          const isLeader = this.#replica?.raft.leadership().isLeader === true;
-          for (const { after } of entry.changes) {
-            if (after === undefined) continue;
-            stuck.changed(after);
-            if (!isLeader) continue;
-            const { type, status, createTimeMs, parked } = after.state;
-            metrics.transactionProcessed(type, status !== 'failed', entry.timeMs - createTimeMs);
-            if (parked?.atMs === entry.timeMs && !awaitsOperator(after.state))
-              metrics.transactionParked(type);
-          }
-        },
+        features: this.#ports.features,
+        observers: [transactionLog, stuck, metricsObserver(metrics, isLeader)],
       },
       settings,
     );
     this.#replica = replica;
-    story.opened(replica);
+    transactionLog.opened(replica);
     const network = this.#network;
     if (network === undefined) throw new Error('the replica opened without a network');
     this.#followMembers(replica, network);
@@ -175,7 +147,7 @@ class ProcessReplica implements Replica {
     replica.start();
     this.#started(replica);
     this.status.phase('running');
-    return story.ofRequests(replica.coordinator);
+    return transactionLog.ofRequests(replica.coordinator);
   }
 
   async handOverLeadership(timeoutMs: number): Promise<void> {
@@ -189,7 +161,6 @@ class ProcessReplica implements Replica {
     await within(
       timeoutMs,
       (async () => {
-        await this.#safekeeping?.stop();
         await this.#replica?.stop();
         await this.#caller.close();
         await this.#webHook?.close();
@@ -202,11 +173,8 @@ class ProcessReplica implements Replica {
   }
 
   #started(replica: LocalReplica): void {
-    const rescue = new Rescue(replica);
-    const logger = this.#ports.logger.of('storage');
     this.engine = replica;
-    this.rescue = rescue;
-    this.#safekeeping = new Safekeeping({ ...this.#ports, replica, rescue, logger });
+    this.rescue = new Rescue(replica);
   }
 
   async #join(joining: Joining): Promise<void> {
@@ -215,9 +183,9 @@ class ProcessReplica implements Replica {
     this.#ports.logger.info({ clusterId }, 'this node has become a member of a cluster');
   }
 
-  #followSettings({ directives }: LocalReplica): void {
+  #followSettings({ admin }: LocalReplica): void {
     const { settings, logger } = this.#ports;
-    directives.watch(SETTINGS_HISTORY, (state) => {
+    admin.watch(SETTINGS_HISTORY, (state) => {
       const newest = SETTINGS_HISTORY.newest(state);
       if (newest === undefined) return;
       settings.adopt(newest.values);
@@ -369,7 +337,7 @@ const SECOND_RESPONSE =
   'a service sent a response that nobody asked for, so its connections are not reused for an hour; check the result of this transaction with the service';
 
 function participantCaller(
-  { config, egress, etcd, certificates, metrics, logger }: ReplicaPorts,
+  { config, egress, features, certificates, metrics, logger }: ReplicaPorts,
   clusterId: () => string,
 ): ParticipantCaller {
   const ports = {
@@ -377,7 +345,9 @@ function participantCaller(
     random: systemRandom,
     egress,
     ...egress.services,
-    directories: egress.services.directories.concat(etcd ?? []),
+    directories: egress.services.directories.concat(
+      features.flatMap(({ directory }) => directory ?? []),
+    ),
     noticed: metrics.discoveryNoticed.bind(metrics),
     answeredTwice: (target: string, gid: string | undefined) => {
       metrics.secondResponse();

@@ -104,11 +104,11 @@ export const ALERT_CASES: Readonly<Record<string, Readonly<Record<string, Values
     process_start_time_seconds: ['0', '-3600'],
   },
   AssentNodeRecovering: { assent_raft_recovering: ['1', '0'] },
-  AssentDestinationFailing: { 'assent_safekeeping_failing{use="archive"}': ['1', '1 1 0'] },
-  AssentDestinationOverdue: { 'assent_safekeeping_overdue_seconds{use="backup"}': ['4000', '600'] },
+  AssentDestinationFailing: { 'assent_export_failing{use="archive"}': ['1', '1 1 0'] },
+  AssentDestinationOverdue: { 'assent_export_overdue_seconds{use="backup"}': ['4000', '600'] },
   AssentBackupMissing: {
-    'assent_safekeeping_failing{use="backup"}': '0',
-    'assent_safekeeping_age_seconds{use="backup"}': ['1 stale', '60'],
+    'assent_export_failing{use="backup"}': '0',
+    'assent_export_age_seconds{use="backup"}': ['1 stale', '60'],
   },
   AssentDiskSlow: {
     'assent_log_fsync_duration_seconds_bucket{le="0.064"}': ['0+90', '0+100'],

@@ -3,6 +3,7 @@
 // A mistake is planted in a copy of the program, as text (planting.ts), so that the program itself knows
 // nothing of it. `npm run sim:search` finds out which seeds belong here.
 
+import { ARCHIVE_MISTAKES } from './archive.ts';
 import { CONSENSUS_MISTAKES } from './consensus.ts';
 import { INTEGRITY_MISTAKES } from './integrity.ts';
 import { MEMBER_MISTAKES } from './members.ts';
@@ -25,6 +26,7 @@ export const MISTAKES: readonly Mistake[] = [
   ...OPERATING_MISTAKES,
   ...REPAIR_MISTAKES,
   ...WEBHOOK_MISTAKES,
+  ...ARCHIVE_MISTAKES,
   ...INTEGRITY_MISTAKES,
   ...TARGET_MISTAKES,
 ];

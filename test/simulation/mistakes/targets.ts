@@ -50,7 +50,7 @@ export const TARGET_MISTAKES: readonly Mistake[] = [
     edits: [
       {
         file: 'engine/alerts/desk.ts',
-        replace: '!areKnown || !this.#unrecorded.has(alert.id)',
+        replace: '!isAvailable || !this.#unrecorded.has(alert.id)',
         by: 'true',
       },
     ],

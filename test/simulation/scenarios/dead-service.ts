@@ -44,7 +44,7 @@ export class DeadService implements Scenario {
 
   missing(): string | undefined {
     if (!this.#isAlerted) return 'no alert names the dead service';
-    const state = this.#world.faults.leader()?.replica?.directives.state;
+    const state = this.#world.faults.leader()?.replica?.admin.state;
     if (state === undefined) return 'there is no leader';
     const open = ALERTS.all(state).find(
       ({ id, endedMs }) => endedMs === null || this.#open.has(id),
@@ -70,7 +70,7 @@ export class DeadService implements Scenario {
 
   /** desk.ts L2. */
   #requireCommitted({ replica }: ReplicaHost, { id, message, target, errorKind }: Alert): void {
-    const all = replica === undefined ? [] : ALERTS.all(replica.directives.state);
+    const all = replica === undefined ? [] : ALERTS.all(replica.admin.state);
     if (!all.some((one) => one.id === id && one.message.sequence >= message.sequence))
       this.#world.fail(
         new InvariantViolated(

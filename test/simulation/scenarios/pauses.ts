@@ -2,6 +2,7 @@
 
 import {
   CLUSTER_ACTOR,
+  changeTarget,
   TARGETS,
   type TargetChange,
   targetAsOf,
@@ -40,14 +41,14 @@ export class Pauses implements Scenario {
   called({ nodeId, replica }: ReplicaHost, { gid, url }: BranchCall): void {
     const target = targetNameOf(url);
     this.#busy = [...this.#busy.slice(-9), target];
-    const record = replica && TARGETS.get(replica.directives.state, target);
+    const record = replica && TARGETS.get(replica.admin.state, target);
     if (replica && record && targetAsOf(record, replica.raft.logTimeNowMs()).pause !== null)
       throw new InvariantViolated('PAUSE', `n${nodeId} calls ${target} for ${gid} during a pause`);
   }
 
   /** A resume may have been lost, or may have overtaken its pause. */
   missing(): string | undefined {
-    const state = this.#world.faults.leader()?.replica?.directives.state;
+    const state = this.#world.faults.leader()?.replica?.admin.state;
     if (state === undefined) return 'there is no leader';
     const paused = TARGETS.all(state).filter(({ pause }) => pause?.untilMs === null);
     for (const { target } of paused) this.#change(target, { kind: 'resume' });
@@ -58,8 +59,8 @@ export class Pauses implements Scenario {
     const { nodeId, replica, process } = this.#random.pick(this.#world.hosts);
     if (replica === undefined || process.paused) return;
     this.#world.note(nodeId, 'direct', `${change.kind} ${target}`);
-    void replica.directives
-      .give('changeTarget', { target, change }, { actor: CLUSTER_ACTOR })
+    void replica.admin
+      .propose(changeTarget, { target, change }, { actor: CLUSTER_ACTOR })
       .then(({ kind }) => {
         if (kind === 'done') this.stats['target.changes'] += 1;
       });

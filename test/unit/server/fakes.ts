@@ -27,6 +27,7 @@ import { NodeLog } from '../../../src/server/logging/logger.ts';
 import { Health } from '../../../src/server/metrics/health.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import type { NodeStatusSource } from '../../../src/server/metrics/status-source.ts';
+import { createFeatures } from '../../../src/server/node/features.ts';
 import { createApiServer } from '../../../src/server/node/http-api.ts';
 import { Certificates } from '../../../src/server/tls/index.ts';
 import { REAL_CLOCK } from '../../helpers/real-clock.ts';
@@ -295,20 +296,31 @@ export function testApi(
   metrics.observeNode(status);
   const health = new Health(status, config.raft.electionTimeoutMs);
   const logger = new RecordingLog();
-  const api = createApiServer(config, {
+  const services = {
     settings: new LiveSettings(config),
     replica: () => undefined,
-    cluster: () => undefined,
+    rescue: () => undefined,
     egress: testEgress(options.flags),
-    gate: testGate(options.flags),
     certificates: new Certificates(config, { clock: systemClock, logger, metrics }),
+    version: 'v0.1.0',
+  };
+  const features = createFeatures({
+    ...services,
+    logger: new NodeLog({ level: 'error', nodeId: () => 1 }, { write: () => undefined }),
+    registry: metrics.registry,
+    dockerHost: false,
+    isReady: () => true,
+  });
+  const api = createApiServer(config, {
+    ...services,
+    features,
+    cluster: () => undefined,
+    gate: testGate(options.flags),
     coordinator: () => (options.open === false ? undefined : coordinator),
     status,
     health,
     metrics,
     logger,
-    version: 'v0.1.0',
-    rescue: () => undefined,
   });
   const inject = async (request: InjectOptions): Promise<Reply> => {
     const { statusCode, body, headers } = await api.app.inject(request);

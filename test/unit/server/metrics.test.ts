@@ -1,23 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { getHeapStatistics } from 'node:v8';
 import { describe, expect, it } from 'vitest';
-import type { ParticipantCaller } from '../../../src/engine/targets/index.ts';
 import { heapLimitBytes } from '../../../src/server/metrics/heap-limit.ts';
 import { Metrics } from '../../../src/server/metrics/index.ts';
 import { LastResult } from '../../../src/server/metrics/last-result.ts';
-import { ObservedCaller } from '../../../src/server/metrics/observed-caller.ts';
+import { metricsObserver } from '../../../src/server/metrics/observer.ts';
 import { raftStatus, statusSource, testApi } from './fakes.ts';
 
 async function own(metrics: Metrics) {
   const all = await metrics.registry.getMetricsAsJSON();
   return all.filter(({ name }) => /^(dtm|assent)_/.test(name));
 }
-
-const ANSWERS_AT_ONCE: ParticipantCaller = {
-  call: (_call, _mayWrite, done) => done({ kind: 'success', detail: '', durationMs: 1 }),
-  targets: () => [],
-  close: () => Promise.resolve(),
-};
 
 describe('metrics', () => {
   it('docs/metrics.md lists every metric of the registry, and no other', async () => {
@@ -87,7 +80,7 @@ describe('metrics', () => {
 
   it('12.27: every pattern and protocol has its series, and the names of workflows have none', async () => {
     const metrics = new Metrics('v0');
-    const caller = new ObservedCaller(ANSWERS_AT_ONCE, metrics);
+    const observer = metricsObserver(metrics, () => true);
     const call = { gid: 'g', branchId: '01', payload: new Uint8Array(), headers: {}, timeoutMs: 1 };
     const calls = [
       { type: 'saga', op: 'action', protocol: 'http', url: 'http://a/x' },
@@ -98,11 +91,12 @@ describe('metrics', () => {
       { type: 'workflow', op: 'another', protocol: 'grpc', url: 'a:1/b.C/D' },
     ] as const;
     for (const one of calls)
-      caller.call(
-        { ...call, ...one },
-        () => true,
-        () => undefined,
-      );
+      observer.callEnded?.({
+        call: { ...call, ...one },
+        end: { kind: 'success', detail: '', durationMs: 1 },
+        attempt: 1,
+        retryInMs: undefined,
+      });
     const text = await metrics.text();
     for (const line of [
       'model="saga",protocol="http"',

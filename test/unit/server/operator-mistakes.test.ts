@@ -82,6 +82,7 @@ function nodeOf(flags: Readonly<Record<string, string>> = {}) {
   });
   const replica = () =>
     localReplicas.create({
+      features: [],
       version: '1.2.3',
       egress: testEgress(),
       certificates: certificatesWith({}),

@@ -14,7 +14,7 @@ import { alertBody } from '../../../src/server/dtm/alert-payload.ts';
 import { ALERT } from '../../helpers/alert.ts';
 import { freePort, freePorts } from '../../helpers/free-ports.ts';
 import { nameServer } from '../../helpers/name-server.ts';
-import { SAFEKEEPING_PROOFS } from '../features/archive/setting-proofs.ts';
+import { ARCHIVE_PROOFS } from '../features/archive/setting-proofs.ts';
 import { ETCD_PROOFS } from '../features/etcd/setting-proofs.ts';
 import { TRACING_PROOFS } from '../features/tracing/setting-proofs.ts';
 import { ACCESS_PROOFS } from './access/setting-proofs.ts';
@@ -425,7 +425,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   'retention.purgeBatchMax': number(501, 'replica.scheduler.purgeBatchMax'),
   'compat.strictResubmit': transactionDefault(true, 'strictResubmit'),
   'compat.trustAnyPage': { value: 'true', reaches: { 'participants.trustsAnyPage': true } },
-  ...SAFEKEEPING_PROOFS,
+  ...ARCHIVE_PROOFS,
   ...ACCESS_PROOFS,
   ...PEER_PROOFS,
   ...ETCD_PROOFS,

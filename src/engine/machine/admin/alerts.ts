@@ -4,9 +4,10 @@
 
 import { Catalog } from '../../state/index.ts';
 import type { TransactionStatus } from '../../transaction/index.ts';
-import type { DirectiveContext } from '../creation.ts';
+import type { AdminContext } from '../creation.ts';
+import { adminCommand } from './command.ts';
 import { addTargetEvent, OTHER_TERM } from './targets.ts';
-import type { DirectiveOutcome } from './types.ts';
+import type { AdminOutcome } from './types.ts';
 
 /** One of the calls that keep failing, as dtm's alerts tell of it. Only the web hook is shown this. */
 export interface AlertExample {
@@ -45,24 +46,28 @@ export interface Alert {
 /** It has room for more than can be open. */
 export const ALERTS = new Catalog<Alert>('alerts', 500);
 
-export function recordAlerts(
-  context: DirectiveContext,
-  { term, alerts }: { readonly term: number; readonly alerts: readonly Alert[] },
-): DirectiveOutcome<null> {
-  if (term !== context.term) return OTHER_TERM;
-  const { state } = context;
-  for (const alert of alerts) {
-    const { id, target, endedMs, summary } = alert;
-    const before = ALERTS.get(state, id);
-    if (before !== undefined && before.revision >= alert.revision) continue;
-    if (!ALERTS.put(state, id, alert)) {
-      const ended = ALERTS.names(state).find((old) => ALERTS.get(state, old)?.endedMs !== null);
-      if (ended !== undefined) ALERTS.delete(state, ended);
-      ALERTS.put(state, id, alert);
+export const recordAlerts = adminCommand({
+  name: 'recordAlerts',
+  needs: 'cluster:admin',
+  run(
+    context: AdminContext,
+    { term, alerts }: { readonly term: number; readonly alerts: readonly Alert[] },
+  ): AdminOutcome<null> {
+    if (term !== context.term) return OTHER_TERM;
+    const { state } = context;
+    for (const alert of alerts) {
+      const { id, target, endedMs, summary } = alert;
+      const before = ALERTS.get(state, id);
+      if (before !== undefined && before.revision >= alert.revision) continue;
+      if (!ALERTS.put(state, id, alert)) {
+        const ended = ALERTS.names(state).find((old) => ALERTS.get(state, old)?.endedMs !== null);
+        if (ended !== undefined) ALERTS.delete(state, ended);
+        ALERTS.put(state, id, alert);
+      }
+      if (target !== '' && before?.endedMs !== endedMs) {
+        addTargetEvent(context, target, endedMs === null ? 'failing' : 'recovered', summary);
+      }
     }
-    if (target !== '' && before?.endedMs !== endedMs) {
-      addTargetEvent(context, target, endedMs === null ? 'failing' : 'recovered', summary);
-    }
-  }
-  return { kind: 'done', answer: null };
-}
+    return { kind: 'done', answer: null };
+  },
+});

@@ -9,8 +9,9 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js';
 import { Journal } from '../../state/index.ts';
 import { truncateText } from '../../transaction/index.ts';
-import type { DirectiveContext } from '../creation.ts';
-import type { Actor, Deed, DirectiveOutcome } from './types.ts';
+import type { AdminContext } from '../creation.ts';
+import { adminCommand } from './command.ts';
+import type { Actor, AdminOutcome, AuditEvent } from './types.ts';
 
 export interface AuditRecord {
   readonly seq: number;
@@ -23,7 +24,7 @@ export interface AuditRecord {
   readonly action: string;
   readonly subject: string;
   readonly reason: string;
-  readonly outcome: NonNullable<Deed['outcome']> | 'done';
+  readonly outcome: NonNullable<AuditEvent['outcome']> | 'done';
   readonly before: unknown;
   readonly after: unknown;
   /** Empty in the first record. */
@@ -36,7 +37,7 @@ export const AUDIT_LOG = new Journal<AuditRecord>('audit', 250_000);
 const TEXT_BYTES_MAX = 1_024;
 const VALUE_BYTES_MAX = 8_192;
 
-export function audit(context: DirectiveContext, deed: Deed): AuditRecord {
+export function audit(context: AdminContext, auditEvent: AuditEvent): AuditRecord {
   const { state, timeMs, index, opId, actor } = context;
   const { method, roles, address } = actor;
   return AUDIT_LOG.append(state, (seq) => {
@@ -46,12 +47,12 @@ export function audit(context: DirectiveContext, deed: Deed): AuditRecord {
       index,
       nodeId: opId.nodeId,
       actor: { method, name: truncateText(actor.name, TEXT_BYTES_MAX), roles, address },
-      action: deed.action,
-      subject: truncateText(deed.subject, TEXT_BYTES_MAX),
+      action: auditEvent.action,
+      subject: truncateText(auditEvent.subject, TEXT_BYTES_MAX),
       reason: truncateText(context.reason, TEXT_BYTES_MAX),
-      outcome: deed.outcome ?? 'done',
-      before: bounded(deed.before),
-      after: bounded(deed.after),
+      outcome: auditEvent.outcome ?? 'done',
+      before: bounded(auditEvent.before),
+      after: bounded(auditEvent.after),
       previousHash: AUDIT_LOG.get(state, seq - 1)?.hash ?? '',
     } as const;
     return { ...fields, hash: bytesToHex(sha256(utf8ToBytes(canonicalJson(fields)))) };
@@ -59,9 +60,13 @@ export function audit(context: DirectiveContext, deed: Deed): AuditRecord {
 }
 
 /** Records something that happens outside of the state, such as a login, a backup, or a change of members. */
-export function note(_context: DirectiveContext, deed: Deed): DirectiveOutcome<null> {
-  return { kind: 'done', answer: null, deed };
-}
+export const recordNote = adminCommand({
+  name: 'note',
+  needs: null,
+  run(_context: AdminContext, auditEvent: AuditEvent): AdminOutcome<null> {
+    return { kind: 'done', answer: null, auditEvent };
+  },
+});
 
 /** As it will be read again. A value that is too long becomes the beginning of its JSON text. */
 function bounded(value: unknown): unknown {

@@ -4,8 +4,9 @@
 // expires, because the cluster's time can be far behind after a restore.
 
 import { Catalog, type ReadableState } from '../../state/index.ts';
-import type { DirectiveContext } from '../creation.ts';
-import { type Actor, type DirectiveOutcome, type Role, refuse } from './types.ts';
+import type { AdminContext } from '../creation.ts';
+import { adminCommand } from './command.ts';
+import { type Actor, type AdminOutcome, type Role, refuse } from './types.ts';
 
 interface Secret {
   /** SHA-256, in hex. */
@@ -75,62 +76,69 @@ interface TokenChange {
   readonly token: Token | null;
 }
 
-export function changeToken(
-  { state }: DirectiveContext,
-  { name, basedOn, token }: TokenChange,
-): DirectiveOutcome<null> {
-  const before = TOKENS.get(state, name);
-  // Whoever has stolen a token must not be able to escape its revocation by rotating it all the time.
-  if (token === null) TOKENS.delete(state, name);
-  else if ((before?.secrets[0].hash ?? null) !== basedOn) {
-    return refuse('NOT_POSSIBLE', `somebody else has changed the token ${name} meanwhile`);
-  } else if (!TOKENS.put(state, name, token)) {
-    return refuse(
-      'NOT_POSSIBLE',
-      `there can be at most ${TOKENS.countMax} tokens; revoke one first`,
-    );
-  }
-  const verb = before === undefined ? 'create' : 'rotate';
-  const deed = {
-    action: `token.${token === null ? 'revoke' : verb}`,
-    subject: name,
-    before: before && shownToken(before),
-    after: token && shownToken(token),
-  };
-  return { kind: 'done', answer: null, deed };
-}
+export const changeToken = adminCommand({
+  name: 'changeToken',
+  needs: 'security:admin',
+  run({ state }: AdminContext, { name, basedOn, token }: TokenChange): AdminOutcome<null> {
+    const before = TOKENS.get(state, name);
+    // Whoever has stolen a token must not be able to escape its revocation by rotating it all the time.
+    if (token === null) TOKENS.delete(state, name);
+    else if ((before?.secrets[0].hash ?? null) !== basedOn) {
+      return refuse('NOT_POSSIBLE', `somebody else has changed the token ${name} meanwhile`);
+    } else if (!TOKENS.put(state, name, token)) {
+      return refuse(
+        'NOT_POSSIBLE',
+        `there can be at most ${TOKENS.countMax} tokens; revoke one first`,
+      );
+    }
+    const verb = before === undefined ? 'create' : 'rotate';
+    const auditEvent = {
+      action: `token.${token === null ? 'revoke' : verb}`,
+      subject: name,
+      before: before && shownToken(before),
+      after: token && shownToken(token),
+    };
+    return { kind: 'done', answer: null, auditEvent };
+  },
+});
 
-/** Anybody with a role can log in and out at will, so the server audits these within bounds, and they have no deed. */
-export function logIn(
-  { state, actor, timeMs, aheadMs = 0 }: DirectiveContext,
-  { loginHash, expiresAtMs, grounds }: Pick<Login, 'loginHash' | 'expiresAtMs' | 'grounds'>,
-): DirectiveOutcome<null> {
-  const all = LOGINS.all(state);
-  const own = all.filter(({ method, name }) => method === actor.method && name === actor.name);
-  const expired = all.find((login) => login.expiresAtMs <= timeMs - aheadMs);
-  const oldest = all.length >= LOGINS.countMax ? all[0] : undefined;
-  const ended = own.length >= LOGINS_PER_ACTOR_MAX ? own[0] : (expired ?? oldest);
-  if (ended !== undefined) LOGINS.delete(state, ended.loginHash);
-  LOGINS.put(state, loginHash, { ...actor, loginHash, expiresAtMs, grounds });
-  return { kind: 'done', answer: null };
-}
+/** Anybody with a role can log in and out at will, so the server audits these within bounds, and they have no audit event. */
+export const logIn = adminCommand({
+  name: 'logIn',
+  needs: null,
+  run(
+    { state, actor, timeMs, aheadMs = 0 }: AdminContext,
+    { loginHash, expiresAtMs, grounds }: Pick<Login, 'loginHash' | 'expiresAtMs' | 'grounds'>,
+  ): AdminOutcome<null> {
+    const all = LOGINS.all(state);
+    const own = all.filter(({ method, name }) => method === actor.method && name === actor.name);
+    const expired = all.find((login) => login.expiresAtMs <= timeMs - aheadMs);
+    const oldest = all.length >= LOGINS.countMax ? all[0] : undefined;
+    const ended = own.length >= LOGINS_PER_ACTOR_MAX ? own[0] : (expired ?? oldest);
+    if (ended !== undefined) LOGINS.delete(state, ended.loginHash);
+    LOGINS.put(state, loginHash, { ...actor, loginHash, expiresAtMs, grounds });
+    return { kind: 'done', answer: null };
+  },
+});
 
-export function revokeLogin(
-  { state }: DirectiveContext,
-  { loginHash }: Pick<Login, 'loginHash'>,
-): DirectiveOutcome<null> {
-  const login = LOGINS.get(state, loginHash);
-  if (login === undefined) return refuse('NO_SUCH_THING', 'the login has ended already');
-  LOGINS.delete(state, loginHash);
-  const { method, name, address } = login;
-  const deed = { action: 'login.revoke', subject: name, before: { method, address } };
-  return { kind: 'done', answer: null, deed };
-}
+export const revokeLogin = adminCommand({
+  name: 'revokeLogin',
+  needs: 'security:admin',
+  run({ state }: AdminContext, { loginHash }: Pick<Login, 'loginHash'>): AdminOutcome<null> {
+    const login = LOGINS.get(state, loginHash);
+    if (login === undefined) return refuse('NO_SUCH_THING', 'the login has ended already');
+    LOGINS.delete(state, loginHash);
+    const { method, name, address } = login;
+    const auditEvent = { action: 'login.revoke', subject: name, before: { method, address } };
+    return { kind: 'done', answer: null, auditEvent };
+  },
+});
 
-export const logOut: (context: DirectiveContext, input: null) => DirectiveOutcome<null> = ({
-  state,
-  actor,
-}) => {
-  if (actor.loginHash !== undefined) LOGINS.delete(state, actor.loginHash);
-  return { kind: 'done', answer: null };
-};
+export const logOut = adminCommand<null, null>({
+  name: 'logOut',
+  needs: null,
+  run({ state, actor }) {
+    if (actor.loginHash !== undefined) LOGINS.delete(state, actor.loginHash);
+    return { kind: 'done', answer: null };
+  },
+});

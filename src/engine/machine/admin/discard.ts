@@ -13,8 +13,9 @@ import {
   recordKeysOf,
   stateKey,
 } from '../../state/index.ts';
-import type { DirectiveContext } from '../creation.ts';
-import { type DirectiveOutcome, refuse } from './types.ts';
+import type { AdminContext } from '../creation.ts';
+import { adminCommand } from './command.ts';
+import { type AdminOutcome, refuse } from './types.ts';
 
 export interface Remains {
   readonly gid: string;
@@ -23,26 +24,29 @@ export interface Remains {
 }
 
 /** Answers with the number of keys that it has removed. */
-export function discardTransaction(
-  { state }: DirectiveContext,
-  remains: Remains,
-): DirectiveOutcome<number> {
-  const objection = objectionToDiscard(state, remains);
-  if (objection !== undefined) return objection;
-  const { gid, keys } = remains;
-  const name = gidBytes(gid);
-  const prefixes = keys.filter(isIndexKey).map((key) => key.slice(0, -name.length));
-  const parts = keys.filter((key) => !isIndexKey(key) && recordKeysOf(key)?.[1] === stateKey(gid));
-  for (const key of [definitionKey(gid), stateKey(gid), ...parts]) state.delete(key);
-  if (prefixes.length > 0) state.reindex(name, prefixes, []);
-  const deed = { action: 'txn.discard', subject: gid, before: { keyCount: keys.length } };
-  return { kind: 'done', answer: keys.length, deed };
-}
+export const discardTransaction = adminCommand({
+  name: 'discardTransaction',
+  needs: 'cluster:admin',
+  run({ state }: AdminContext, remains: Remains): AdminOutcome<number> {
+    const objection = objectionToDiscard(state, remains);
+    if (objection !== undefined) return objection;
+    const { gid, keys } = remains;
+    const name = gidBytes(gid);
+    const prefixes = keys.filter(isIndexKey).map((key) => key.slice(0, -name.length));
+    const parts = keys.filter(
+      (key) => !isIndexKey(key) && recordKeysOf(key)?.[1] === stateKey(gid),
+    );
+    for (const key of [definitionKey(gid), stateKey(gid), ...parts]) state.delete(key);
+    if (prefixes.length > 0) state.reindex(name, prefixes, []);
+    const auditEvent = { action: 'txn.discard', subject: gid, before: { keyCount: keys.length } };
+    return { kind: 'done', answer: keys.length, auditEvent };
+  },
+});
 
 export function objectionToDiscard(
-  state: Pick<DirectiveContext['state'], 'get'>,
+  state: Pick<AdminContext['state'], 'get'>,
   { gid, keys }: Remains,
-): DirectiveOutcome<never> | undefined {
+): AdminOutcome<never> | undefined {
   const shown = JSON.stringify(gid);
   try {
     if (readNow(state, gid, 'withPayloads') !== undefined) {

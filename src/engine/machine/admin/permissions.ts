@@ -1,5 +1,6 @@
 // What each role may do (docs/security.md). The node at which a request arrives asks this, and so does the leader.
 
+import type { Permission } from '../../../contract/index.ts';
 import type { Actor, Role } from './types.ts';
 
 const READERS = ['viewer', 'operator', 'admin'] as const;
@@ -19,9 +20,7 @@ const HOLDERS = {
   'backup:read': ['admin'],
   'cluster:admin': ['admin'],
   'security:admin': ['admin'],
-} as const satisfies Readonly<Record<string, readonly Role[]>>;
-
-export type Permission = keyof typeof HOLDERS;
+} as const satisfies Readonly<Record<Permission, readonly Role[]>>;
 
 export const PERMISSIONS = Object.keys(HOLDERS) as readonly Permission[];
 

@@ -1,13 +1,15 @@
-// The directives that repair one transaction, and that hold inherited ones. What a repair does is in machine/repairs.
+// The admin commands that repair one transaction, and that hold inherited ones. What a repair does is in machine/repairs.
 
+import type { Permission } from '../../../contract/index.ts';
 import { originOf } from '../../state/index.ts';
 import { isFinal, type Transaction, targetNameOf } from '../../transaction/index.ts';
-import { type DirectiveContext, load } from '../creation.ts';
+import { type AdminContext, load } from '../creation.ts';
 import type { RepairRequest } from '../repairs/plan.ts';
 import { planMismatch, planRepair, type RepairReport, repairReport } from '../repairs/repair.ts';
 import { held, isHeld, isUncertain, mayBeUncommitted } from '../uncertain.ts';
-import { lackOf, type Permission } from './permissions.ts';
-import { type DirectiveOutcome, refuse } from './types.ts';
+import { adminCommand } from './command.ts';
+import { lackOf } from './permissions.ts';
+import { type AdminOutcome, refuse } from './types.ts';
 
 const FURTHER_NEEDS: Partial<Record<RepairRequest['action'], Permission>> = {
   'edit-branch': 'payload:read',
@@ -20,64 +22,69 @@ const FURTHER_NEEDS: Partial<Record<RepairRequest['action'], Permission>> = {
 export const STEP_BYTES_MAX = 256 * 1024;
 const ITEM_BYTES = 64;
 
-export function repairTransaction(
-  context: DirectiveContext,
-  request: RepairRequest & { readonly gid: string; readonly planHash?: string | undefined },
-): DirectiveOutcome<RepairReport> {
-  const { state, timeMs, actor, reason } = context;
-  const { gid, action } = request;
-  const lack = lackOf(actor, FURTHER_NEEDS[action] ?? 'txn:operate');
-  if (lack !== undefined) return refuse('FORBIDDEN', lack);
-  const stored = load(context, gid);
-  if (stored === undefined)
-    return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
-  const occasion = { state, timeMs, by: actor.name, reason };
-  const plan = planRepair(stored, request, occasion);
-  if (plan.kind === 'refused') return plan;
-  const answer = repairReport(stored, request, plan, occasion);
-  const mismatch = planMismatch(answer, request.planHash);
-  if (mismatch !== undefined) return mismatch;
-  if (!answer.changed) return { kind: 'done', answer };
-  saveRepaired(context, stored, plan.after);
-  const { compensated, notUndone } = answer;
-  const deed = {
-    action: `txn.${action}`,
-    subject: gid,
-    before: audited(stored, plan.row),
-    after: {
-      ...audited(plan.after, plan.row),
-      ...(request.action === 'add-branch' ? { branchId: request.branchId } : {}),
-      ...(request.action === 'edit-branch' && request.force === true ? { force: true } : {}),
-      ...(compensated.count + notUndone.count > 0 ? { compensated, notUndone } : {}),
-    },
-  };
-  return { kind: 'done', answer, deed };
-}
+export const repairTransaction = adminCommand({
+  name: 'repairTransaction',
+  needs: 'txn:operate',
+  run(
+    context: AdminContext,
+    request: RepairRequest & { readonly gid: string; readonly planHash?: string | undefined },
+  ): AdminOutcome<RepairReport> {
+    const { state, timeMs, actor, reason } = context;
+    const { gid, action } = request;
+    const lack = lackOf(actor, FURTHER_NEEDS[action] ?? 'txn:operate');
+    if (lack !== undefined) return refuse('FORBIDDEN', lack);
+    const stored = load(context, gid);
+    if (stored === undefined)
+      return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
+    const occasion = { state, timeMs, by: actor.name, reason };
+    const plan = planRepair(stored, request, occasion);
+    if (plan.kind === 'refused') return plan;
+    const answer = repairReport(stored, request, plan, occasion);
+    const mismatch = planMismatch(answer, request.planHash);
+    if (mismatch !== undefined) return mismatch;
+    if (!answer.changed) return { kind: 'done', answer };
+    saveRepaired(context, stored, plan.after);
+    const { compensated, notUndone } = answer;
+    const auditEvent = {
+      action: `txn.${action}`,
+      subject: gid,
+      before: audited(stored, plan.row),
+      after: {
+        ...audited(plan.after, plan.row),
+        ...(request.action === 'add-branch' ? { branchId: request.branchId } : {}),
+        ...(request.action === 'edit-branch' && request.force === true ? { force: true } : {}),
+        ...(compensated.count + notUndone.count > 0 ? { compensated, notUndone } : {}),
+      },
+    };
+    return { kind: 'done', answer, auditEvent };
+  },
+});
 
 /** Answers with the number of gids that it has looked at (uncertain.ts U1). */
-export function holdInherited(
-  context: DirectiveContext,
-  { gids }: { readonly gids: readonly string[] },
-): DirectiveOutcome<number> {
-  const { state, table, timeMs } = context;
-  const origin = originOf(state);
-  let count = 0;
-  let bytes = 0;
-  for (const gid of gids) {
-    if (bytes >= STEP_BYTES_MAX) break;
-    count += 1;
-    const stored = load(context, gid);
-    if (stored === undefined) continue;
-    bytes += stateBytesOf(stored) + stored.definition.customData.length;
-    if (isUncertain(origin, stored) && !isHeld(stored))
-      table.save(stored, held(stored, mayBeUncommitted(origin, stored), timeMs));
-  }
-  return { kind: 'done', answer: count };
-}
+export const holdInherited = adminCommand({
+  name: 'holdInherited',
+  needs: 'cluster:admin',
+  run(context: AdminContext, { gids }: { readonly gids: readonly string[] }): AdminOutcome<number> {
+    const { state, table, timeMs } = context;
+    const origin = originOf(state);
+    let count = 0;
+    let bytes = 0;
+    for (const gid of gids) {
+      if (bytes >= STEP_BYTES_MAX) break;
+      count += 1;
+      const stored = load(context, gid);
+      if (stored === undefined) continue;
+      bytes += stateBytesOf(stored) + stored.definition.customData.length;
+      if (isUncertain(origin, stored) && !isHeld(stored))
+        table.save(stored, held(stored, mayBeUncommitted(origin, stored), timeMs));
+    }
+    return { kind: 'done', answer: count };
+  },
+});
 
 /** It is due at once, because the scheduler would not look at a prepared one otherwise. */
 export function saveRepaired(
-  { table, opId, timeMs }: DirectiveContext,
+  { table, opId, timeMs }: AdminContext,
   stored: Transaction,
   after: Transaction,
 ): void {

@@ -3,10 +3,11 @@
 // What a setting means, and which values it may have, only the server knows. It checks all values together, on the
 // version that it has read. So a change counts only if this version is still the newest one.
 
-import { Journal } from '../../state/index.ts';
-import type { DirectiveContext } from '../creation.ts';
+import { Journal, type ReadableState } from '../../state/index.ts';
+import type { AdminContext } from '../creation.ts';
+import { adminCommand } from './command.ts';
 import { lackForSettings } from './permissions.ts';
-import { type DirectiveOutcome, refuse } from './types.ts';
+import { type AdminOutcome, refuse } from './types.ts';
 
 /** By the path of the setting. */
 export type SettingValues = Readonly<Record<string, string | number | boolean>>;
@@ -41,28 +42,37 @@ export function settingChanges(
 }
 
 /** Answers with the version that the settings have afterwards. */
-export function changeSettings(
-  { state, timeMs, actor, reason }: DirectiveContext,
-  { basedOn, values }: { readonly basedOn: number; readonly values: SettingValues },
-): DirectiveOutcome<number> {
-  const newest = SETTINGS_HISTORY.newest(state) ?? { version: 0, values: {} };
-  if (newest.version !== basedOn) {
-    return refuse(
-      'NOT_POSSIBLE',
-      `the change was made for version ${basedOn} of the settings, but they have version ${newest.version}; look at them, and repeat it`,
-    );
-  }
-  const changes = settingChanges(newest.values, values);
-  if (changes.length === 0) return { kind: 'done', answer: basedOn };
-  const lack = lackForSettings(actor, changes);
-  if (lack !== undefined) return refuse('FORBIDDEN', lack);
-  const fields = { timeMs, by: actor.name, reason, values, changes };
-  const { version } = SETTINGS_HISTORY.append(state, (seq) => ({ version: seq, ...fields }));
-  const deed = {
-    action: 'settings.change',
-    subject: changes.map(({ name }) => name).join(', '),
-    before: Object.fromEntries(changes.map(({ name, before }) => [name, before])),
-    after: Object.fromEntries(changes.map(({ name, after }) => [name, after])),
-  };
-  return { kind: 'done', answer: version, deed };
+export const changeSettings = adminCommand({
+  name: 'changeSettings',
+  needs: 'settings:write',
+  run(
+    { state, timeMs, actor, reason }: AdminContext,
+    { basedOn, values }: { readonly basedOn: number; readonly values: SettingValues },
+  ): AdminOutcome<number> {
+    const newest = SETTINGS_HISTORY.newest(state) ?? { version: 0, values: {} };
+    if (newest.version !== basedOn) {
+      return refuse(
+        'NOT_POSSIBLE',
+        `the change was made for version ${basedOn} of the settings, but they have version ${newest.version}; look at them, and repeat it`,
+      );
+    }
+    const changes = settingChanges(newest.values, values);
+    if (changes.length === 0) return { kind: 'done', answer: basedOn };
+    const lack = lackForSettings(actor, changes);
+    if (lack !== undefined) return refuse('FORBIDDEN', lack);
+    const fields = { timeMs, by: actor.name, reason, values, changes };
+    const { version } = SETTINGS_HISTORY.append(state, (seq) => ({ version: seq, ...fields }));
+    const auditEvent = {
+      action: 'settings.change',
+      subject: changes.map(({ name }) => name).join(', '),
+      before: Object.fromEntries(changes.map(({ name, before }) => [name, before])),
+      after: Object.fromEntries(changes.map(({ name, after }) => [name, after])),
+    };
+    return { kind: 'done', answer: version, auditEvent };
+  },
+});
+
+/** While this holds, retention deletes nothing: the archive deletes what it has written. */
+export function hasArchive(state: ReadableState): boolean {
+  return (SETTINGS_HISTORY.newest(state)?.values['archive.destination'] ?? '') !== '';
 }

@@ -6,8 +6,9 @@
 //   TR2. A pause ends at its time without a command. Whoever reads a record looks at it through `targetAsOf`.
 
 import { Catalog, type ReadableState } from '../../state/index.ts';
-import type { DirectiveContext } from '../creation.ts';
-import { CLUSTER_ACTOR, type DirectiveOutcome, refuse } from './types.ts';
+import type { AdminContext } from '../creation.ts';
+import { adminCommand } from './command.ts';
+import { type AdminOutcome, CLUSTER_ACTOR, refuse } from './types.ts';
 
 interface TargetPause {
   readonly by: string;
@@ -56,7 +57,7 @@ const HISTORIES = new Catalog<readonly TargetEvent[]>('target-histories', TARGET
 const EVENTS_MAX = 50;
 const EVENT_OF_CHANGE = { pause: 'paused', resume: 'resumed', limits: 'limited' } as const;
 
-type Writing = Pick<DirectiveContext, 'state' | 'timeMs'>;
+type Writing = Pick<AdminContext, 'state' | 'timeMs'>;
 
 export function plainTarget(target: string): TargetRecord {
   const limits = { callsPerSecond: null, concurrency: null, releasePerSecond: null };
@@ -85,7 +86,7 @@ export function targetHistory(
 export function changedTarget(
   before: TargetRecord,
   change: TargetChange,
-  { timeMs, actor, reason }: Pick<DirectiveContext, 'timeMs' | 'actor' | 'reason'>,
+  { timeMs, actor, reason }: Pick<AdminContext, 'timeMs' | 'actor' | 'reason'>,
 ): TargetRecord {
   const { pause, limits } = before;
   switch (change.kind) {
@@ -107,31 +108,35 @@ export function changedTarget(
   }
 }
 
-export function changeTarget(
-  context: DirectiveContext,
-  { target, change }: { readonly target: string; readonly change: TargetChange },
-): DirectiveOutcome<{ readonly record: TargetRecord; readonly changed: boolean }> {
-  const before = load(context, target);
-  const record = changedTarget(before, change, context);
-  if (record === before) return { kind: 'done', answer: { record, changed: false } };
-  const { kind } = change;
-  const detail = `${kind === 'limits' ? limitsText(record.limits) : ''} ${context.reason}`.trim();
-  const event = { event: EVENT_OF_CHANGE[kind], by: context.actor.name, detail };
-  if (!save(context, { ...record, wasDirected: true }, event)) {
-    return refuse(
-      'NOT_POSSIBLE',
-      `${TARGETS.countMax} targets have a pause or limits, which is the most; resume one, or take its limits away`,
-    );
-  }
-  const part = kind === 'limits' ? 'limits' : 'pause';
-  const deed = {
-    action: `target.${kind}`,
-    subject: target,
-    before: before[part],
-    after: record[part],
-  };
-  return { kind: 'done', answer: { record, changed: true }, deed };
-}
+export const changeTarget = adminCommand({
+  name: 'changeTarget',
+  needs: 'txn:operate',
+  run(
+    context: AdminContext,
+    { target, change }: { readonly target: string; readonly change: TargetChange },
+  ): AdminOutcome<{ readonly record: TargetRecord; readonly changed: boolean }> {
+    const before = load(context, target);
+    const record = changedTarget(before, change, context);
+    if (record === before) return { kind: 'done', answer: { record, changed: false } };
+    const { kind } = change;
+    const detail = `${kind === 'limits' ? limitsText(record.limits) : ''} ${context.reason}`.trim();
+    const event = { event: EVENT_OF_CHANGE[kind], by: context.actor.name, detail };
+    if (!save(context, { ...record, wasDirected: true }, event)) {
+      return refuse(
+        'NOT_POSSIBLE',
+        `${TARGETS.countMax} targets have a pause or limits, which is the most; resume one, or take its limits away`,
+      );
+    }
+    const part = kind === 'limits' ? 'limits' : 'pause';
+    const auditEvent = {
+      action: `target.${kind}`,
+      subject: target,
+      before: before[part],
+      after: record[part],
+    };
+    return { kind: 'done', answer: { record, changed: true }, auditEvent };
+  },
+});
 
 /** A target has gone down, or has come back. */
 export interface Reach {
@@ -140,28 +145,32 @@ export interface Reach {
   readonly sinceMs: number;
 }
 
-/** A directive is repeated to the next leader, but what a leader has observed counts only in its own term. */
+/** An admin command is repeated to the next leader, but what a leader has observed counts only in its own term. */
 export const OTHER_TERM = refuse('NOT_POSSIBLE', 'another leader has taken over');
 
-export function recordReaches(
-  context: DirectiveContext,
-  { term, reaches }: { readonly term: number; readonly reaches: readonly Reach[] },
-): DirectiveOutcome<null> {
-  if (term !== context.term) return OTHER_TERM;
-  const by = CLUSTER_ACTOR.name;
-  for (const { target, isDown, sinceMs } of reaches) {
-    const before = load(context, target);
-    if (isDown === (before.downSinceMs !== null)) continue;
-    if (isDown) {
-      const detail = 'No connection could be made, so its circuit opened.';
-      save(context, { ...before, downSinceMs: sinceMs }, { event: 'down', by, detail });
-    } else {
-      const record = { ...before, downSinceMs: null, backMs: Math.max(before.backMs, sinceMs) };
-      save(context, record, { event: 'up', by, detail: 'Its circuit closed.' });
+export const recordReaches = adminCommand({
+  name: 'recordReaches',
+  needs: 'cluster:admin',
+  run(
+    context: AdminContext,
+    { term, reaches }: { readonly term: number; readonly reaches: readonly Reach[] },
+  ): AdminOutcome<null> {
+    if (term !== context.term) return OTHER_TERM;
+    const by = CLUSTER_ACTOR.name;
+    for (const { target, isDown, sinceMs } of reaches) {
+      const before = load(context, target);
+      if (isDown === (before.downSinceMs !== null)) continue;
+      if (isDown) {
+        const detail = 'No connection could be made, so its circuit opened.';
+        save(context, { ...before, downSinceMs: sinceMs }, { event: 'down', by, detail });
+      } else {
+        const record = { ...before, downSinceMs: null, backMs: Math.max(before.backMs, sinceMs) };
+        save(context, record, { event: 'up', by, detail: 'Its circuit closed.' });
+      }
     }
-  }
-  return { kind: 'done', answer: null };
-}
+    return { kind: 'done', answer: null };
+  },
+});
 
 export function addTargetEvent(
   context: Writing,

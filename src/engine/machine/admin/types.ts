@@ -1,7 +1,7 @@
-// A directive is what an operator tells the cluster to do. These are the types that all directives share.
+// The types that admin commands share (command.ts).
 
-/** From this cluster version on there are directives, documents, and requests that name their actor. */
-export const DIRECTIVES_VERSION = 3;
+/** From this cluster version on there are admin commands, documents, and requests that name their actor. */
+export const ADMIN_VERSION = 3;
 /** From this cluster version on, what 0.8 has added may be stored, such as the trace of a transaction. */
 export const PLATFORM_VERSION = 4;
 /** From this cluster version on, what 0.9 has added may be stored and replicated. */
@@ -36,7 +36,7 @@ export interface Asker {
 export const CLUSTER_ACTOR: Actor = { method: 'cluster', name: 'cluster', roles: [], address: '' };
 
 /** What the audit log says of a change. It must have no payload and no secret, and must be short. */
-export interface Deed {
+export interface AuditEvent {
   /** Such as `target.pause`. */
   readonly action: string;
   /** The gid, target, setting or the like. */
@@ -47,19 +47,19 @@ export interface Deed {
   readonly outcome?: 'denied' | 'begun' | 'failed';
 }
 
-export type DirectiveRefusal =
+export type AdminRefusal =
   | 'BAD_REQUEST'
   | 'NO_SUCH_THING'
   | 'NOT_POSSIBLE'
   | 'FORBIDDEN'
   | 'UNAUTHENTICATED';
 
-export type DirectiveOutcome<Answer> =
-  /** Without a deed, nothing goes into the audit log. As JSON, the answer has at most 32 KiB. */
-  | { readonly kind: 'done'; readonly answer: Answer; readonly deed?: Deed }
+export type AdminOutcome<Answer> =
+  /** Without an audit event, nothing goes into the audit log. As JSON, the answer has at most 32 KiB. */
+  | { readonly kind: 'done'; readonly answer: Answer; readonly auditEvent?: AuditEvent }
   /** Nothing has been written. */
-  | { readonly kind: 'refused'; readonly code: DirectiveRefusal; readonly message: string };
+  | { readonly kind: 'refused'; readonly code: AdminRefusal; readonly message: string };
 
-export function refuse(code: DirectiveRefusal, message: string): DirectiveOutcome<never> {
+export function refuse(code: AdminRefusal, message: string): AdminOutcome<never> {
   return { kind: 'refused', code, message };
 }

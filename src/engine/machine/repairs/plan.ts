@@ -1,9 +1,9 @@
 // The plan of a repair: what becomes of a transaction, and the words that tell a person so. A dry run shows a plan,
-// and a directive carries one out. So the two cannot follow different rules.
+// and an admin command carries one out. So the two cannot follow different rules.
 
 import type { ReadableState } from '../../state/index.ts';
 import { type Registration, type Transaction, truncateText } from '../../transaction/index.ts';
-import type { DirectiveRefusal } from '../admin/types.ts';
+import type { AdminRefusal } from '../admin/types.ts';
 
 export interface NamedRow {
   readonly branchId: string;
@@ -54,14 +54,14 @@ export interface Planned {
 
 export interface Refused {
   readonly kind: 'refused';
-  readonly code: DirectiveRefusal;
+  readonly code: AdminRefusal;
   readonly message: string;
 }
 
 export type Plan = Planned | Refused;
 
 const NAMED_BRANCHES_MAX = 10;
-/** Clients choose the ids. Forty of them must fit into the answer of a directive, where JSON can make six bytes of one. */
+/** Clients choose the ids. Forty of them must fit into the answer of an admin command, where JSON can make six bytes of one. */
 const NAMED_ID_BYTES_MAX = 100;
 
 export function impossible(message: string): Refused {

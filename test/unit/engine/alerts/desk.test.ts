@@ -7,6 +7,7 @@ import {
   type Alert,
   CLUSTER_ACTOR,
   type OperationRequest,
+  recordAlerts,
   targetHistory,
 } from '../../../../src/engine/machine/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
@@ -194,8 +195,8 @@ describe('alerts of the leader', () => {
 
   it('what a former leader wants to record is refused', async () => {
     const { node } = new Watched();
-    const given = node.directives.give(
-      'recordAlerts',
+    const given = node.admin.propose(
+      recordAlerts,
       { term: 0, alerts: [ALERT] },
       { actor: CLUSTER_ACTOR },
     );

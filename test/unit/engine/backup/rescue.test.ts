@@ -8,9 +8,12 @@ import {
   INTEGRITY_VERSION,
   type OperationRequest,
   type RepairRequest,
+  repairTransaction,
 } from '../../../../src/engine/machine/index.ts';
 import { LocalReplica } from '../../../../src/engine/replica/index.ts';
 import type { BranchCall } from '../../../../src/engine/targets/index.ts';
+import { startJob } from '../../../../src/features/jobs/commands.ts';
+import { JOBS_ENGINE } from '../../../../src/features/jobs/engine.ts';
 import { replicaConfig } from '../../../../src/server/node/engine-config.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 import { SeededRandom, SILENT } from '../../../helpers/raft-memory.ts';
@@ -92,6 +95,7 @@ describe('a node that was restored from a backup of last week', () => {
           random: new SeededRandom(2),
           logger: SILENT,
           connect: () => ALONE,
+          features: [JOBS_ENGINE],
         },
         { ...CONFIG, outageProbationMs: 1_000 },
       ),
@@ -140,7 +144,7 @@ describe('a node that was restored from a backup of last week', () => {
     await pass(1_000);
     expect(await statusOf('late')).toBe('succeed');
     // Below cluster version 3, nothing is written that an older node would not know.
-    expect(AUDIT_LOG.newest(replica.directives.state)).toBeUndefined();
+    expect(AUDIT_LOG.newest(replica.admin.state)).toBeUndefined();
   });
 
   it('lets an operator abort a prepared TCC, so that no repeated submit confirms it', async () => {
@@ -175,7 +179,7 @@ describe('a node that was restored from a backup of last week', () => {
   it('audits who has released it', async () => {
     await startAtVersion3();
     await of(rescue.release(5_000, ASKER));
-    expect(AUDIT_LOG.newest(replica.directives.state)).toMatchObject({
+    expect(AUDIT_LOG.newest(replica.admin.state)).toMatchObject({
       ...ASKER,
       action: 'quarantine.release',
       before: { quarantined: true },
@@ -187,7 +191,7 @@ describe('a node that was restored from a backup of last week', () => {
     await startAtVersion3();
     await pass(10);
     const by = { actor: CLUSTER_ACTOR };
-    await of(replica.directives.give('repairTransaction', { action: 'abort', gid: 'running' }, by));
+    await of(replica.admin.propose(repairTransaction, { action: 'abort', gid: 'running' }, by));
     expect(await statusOf('running')).toBe('aborting');
     const order = {
       id: 'j',
@@ -198,7 +202,7 @@ describe('a node that was restored from a backup of last week', () => {
       countMax: 1,
       notUndoneMax: 0,
     };
-    await of(replica.directives.give('startJob', { ...order, action: 'force-stop' }, by));
+    await of(replica.admin.propose(startJob, { ...order, action: 'force-stop' }, by));
     await pass(300);
     expect([callCount, await statusOf('running')]).toEqual([0, 'failed']);
   });
@@ -243,7 +247,7 @@ describe('a node that was restored from a backup of last week', () => {
       ({ kind: 'abort', gid, type: 'tcc', rollbackReason: '' }) as const;
     const ask = (request: OperationRequest) => of(replica.coordinator.execute(request, 5_000));
     const repair = (gid: string, request: RepairRequest) =>
-      of(replica.directives.give('repairTransaction', { gid, ...request }, ASKER));
+      of(replica.admin.propose(repairTransaction, { gid, ...request }, ASKER));
     const report = async () => {
       const read = await of(rescue.report('', 1_000, async () => undefined));
       return read.kind === 'value' ? read.value.unfinished : [];

@@ -1,4 +1,4 @@
-// Directives, the audit log that they write, and the collections in which such things are kept.
+// Admin commands, the audit log that they write, and the collections in which such things are kept.
 
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
@@ -15,7 +15,7 @@ function directive(name: string, input: unknown) {
 
 const DEBUG = directive('changeSettings', { basedOn: 0, values: { 'logging.level': 'debug' } });
 
-describe('a directive', () => {
+describe('an admin command', () => {
   it('leaves a record whose hash covers who, what, when, from where, before and after', () => {
     const replica = new Replica();
     replica.operate(DEBUG);

@@ -1,13 +1,17 @@
 // The leader's own check of work that happens outside of the state.
 
 import { expect, it } from 'vitest';
+import { commandsByName } from '../../../../src/engine/machine/admin/commands.ts';
+import { objectionToCommand } from '../../../../src/engine/machine/authority.ts';
 import type { Role } from '../../../../src/engine/machine/index.ts';
-import { objectionTo } from '../../../../src/engine/machine/index.ts';
 
 function objection(action: string, role: Role, outcome = 'begun'): string | undefined {
   const actor = { method: 'token', name: 'ada', roles: [role], address: '' } as const;
   const input = JSON.stringify({ action, subject: 'cluster', outcome });
-  return objectionTo({ kind: 'directive', name: 'note', input, actor, reason: '' }, actor);
+  return objectionToCommand(
+    { kind: 'directive', name: 'note', input, actor, reason: '' },
+    commandsByName([]),
+  );
 }
 
 it.each(['member.add', 'upgrade.finalize', 'backup.save'])(

@@ -1,12 +1,13 @@
 import { expect, it } from 'vitest';
+import { repairTransaction } from '../../../../src/engine/machine/index.ts';
 import { isUncertain } from '../../../../src/engine/machine/uncertain.ts';
-import { direct } from '../repairs/operated-replica.ts';
+import { propose } from '../repairs/operated-replica.ts';
 import { Replica, sagaInput } from './fixtures.ts';
 
 it('U1: a decision that an operator took in the old cluster is no release in the restored one', () => {
   const replica = new Replica();
   replica.submit(sagaInput('g', 2));
-  direct(replica, 'repairTransaction', { action: 'abort', gid: 'g' });
+  propose(replica, repairTransaction, { action: 'abort', gid: 'g' });
   const aborted = replica.get('g');
   const { atMs } = aborted.state.repairs![0]!;
   const isUncertainAfterBackupAt = (timeMs: number) =>

@@ -1,12 +1,11 @@
-// A leader without a cluster, to which an operator gives directives.
+// A leader without a cluster, to which an operator gives admin commands.
 
-import type {
-  Actor,
-  DirectiveAnswer,
-  DirectiveInput,
-  DirectiveName,
-  OperationRequest,
-  RepairRequest,
+import {
+  type Actor,
+  type AdminCommand,
+  type OperationRequest,
+  type RepairRequest,
+  repairTransaction,
 } from '../../../../src/engine/machine/index.ts';
 import { SchedulerNode } from '../../../helpers/scheduler-node.ts';
 
@@ -17,10 +16,10 @@ export class OperatedNode extends SchedulerNode {
     return this.applyNow(this.request(request)).operations[0]!.result;
   }
 
-  directive<N extends DirectiveName>(name: N, input: DirectiveInput<N>): OperationRequest {
+  directive<Input, Answer>(command: AdminCommand<Input, Answer>, input: Input): OperationRequest {
     return {
       kind: 'directive',
-      name,
+      name: command.name,
       input: JSON.stringify(input),
       actor: this.actor,
       reason: 'why',
@@ -28,14 +27,14 @@ export class OperatedNode extends SchedulerNode {
   }
 
   /** @throws the message of a refusal. */
-  direct<N extends DirectiveName>(name: N, input: DirectiveInput<N>): DirectiveAnswer<N> {
-    const result = this.ask(this.directive(name, input));
+  propose<Input, Answer>(command: AdminCommand<Input, Answer>, input: Input): Answer {
+    const result = this.ask(this.directive(command, input));
     if (result.kind !== 'success') throw new Error(result.message);
-    return (JSON.parse(result.answer!) as { answer: DirectiveAnswer<N> }).answer;
+    return (JSON.parse(result.answer!) as { answer: Answer }).answer;
   }
 
   repair(request: RepairRequest, gid = 'g') {
-    return this.direct('repairTransaction', { ...request, gid });
+    return this.propose(repairTransaction, { ...request, gid });
   }
 
   async status(gid = 'g'): Promise<string | undefined> {

@@ -1,11 +1,6 @@
 // An operator at a bare state machine, where nothing is called unless the test records it.
 
-import type {
-  DirectiveAnswer,
-  DirectiveInput,
-  DirectiveName,
-  Occasion,
-} from '../../../../src/engine/machine/index.ts';
+import type { AdminCommand, Occasion } from '../../../../src/engine/machine/index.ts';
 import type { Replica } from '../machine/fixtures.ts';
 
 export const occasionOf = ({ state, nowMs }: Replica): Occasion => ({
@@ -16,19 +11,19 @@ export const occasionOf = ({ state, nowMs }: Replica): Occasion => ({
 });
 
 /** @throws the message of a refusal. */
-export function direct<N extends DirectiveName>(
+export function propose<Input, Answer>(
   replica: Replica,
-  name: N,
-  input: DirectiveInput<N>,
-): DirectiveAnswer<N> {
+  command: AdminCommand<Input, Answer>,
+  input: Input,
+): Answer {
   const actor = { method: 'local', name: 'ann', roles: ['admin'], address: '' } as const;
   const result = replica.operate({
     kind: 'directive',
-    name,
+    name: command.name,
     input: JSON.stringify(input),
     actor,
     reason: 'why',
   });
   if (result.kind !== 'success') throw new Error(result.message);
-  return (JSON.parse(result.answer!) as { answer: DirectiveAnswer<N> }).answer;
+  return (JSON.parse(result.answer!) as { answer: Answer }).answer;
 }

@@ -5,11 +5,18 @@ import {
   planRepair,
   type RepairRequest,
   repairReport,
+  repairTransaction,
 } from '../../../../src/engine/machine/index.ts';
-import { JOB_FAILURES, jobOf } from '../../../../src/features/jobs/commands.ts';
-import { previewJob } from '../../../../src/features/jobs/index.ts';
+import {
+  advanceJob,
+  JOB_FAILURES,
+  jobOf,
+  startJob,
+} from '../../../../src/features/jobs/commands.ts';
+import { JOBS_ENGINE } from '../../../../src/features/jobs/engine.ts';
+import { previewJob } from '../../../../src/features/jobs/preview.ts';
 import { bytes, Replica, result, sagaInput } from '../machine/fixtures.ts';
-import { direct, occasionOf } from './operated-replica.ts';
+import { occasionOf, propose } from './operated-replica.ts';
 
 const STEPS = [0, 1, 2].map((at) => ({
   action: `http://s${at}/do`,
@@ -32,7 +39,7 @@ describe('the hash of a dry run', () => {
       const { planHash } = dryRun(replica, { action });
       replica.advance('g', 'submitted', [result(1, 'success')]);
       const repair = (hash: string) =>
-        direct(replica, 'repairTransaction', { action, gid: 'g', planHash: hash });
+        propose(replica, repairTransaction, { action, gid: 'g', planHash: hash });
       expect(() => repair(planHash)).toThrow(/changed since the dry run.*NOT undone/);
       expect(replica.get('g').state.status).toBe('submitted');
       const fresh = dryRun(replica, { action }).planHash;
@@ -44,7 +51,7 @@ describe('the hash of a dry run', () => {
     const replica = new Replica();
     replica.submit(sagaInput('g', 3));
     const { planHash } = dryRun(replica, { action: 'abort' });
-    direct(replica, 'repairTransaction', {
+    propose(replica, repairTransaction, {
       gid: 'g',
       action: 'edit-branch',
       branchId: '01',
@@ -52,7 +59,7 @@ describe('the hash of a dry run', () => {
       url: 'http://other/undo',
     });
     expect(() =>
-      direct(replica, 'repairTransaction', { action: 'abort', gid: 'g', planHash }),
+      propose(replica, repairTransaction, { action: 'abort', gid: 'g', planHash }),
     ).toThrow('changed since the dry run');
     expect(replica.get('g').state.status).toBe('submitted');
   });
@@ -64,7 +71,7 @@ describe('the hash of a dry run', () => {
     replica.nowMs += 5_000;
     replica.advance('g', 'submitted', [result(1, 'unknown')]);
     expect(
-      direct(replica, 'repairTransaction', { action: 'abort', gid: 'g', planHash }).changed,
+      propose(replica, repairTransaction, { action: 'abort', gid: 'g', planHash }).changed,
     ).toBe(true);
   });
 });
@@ -80,7 +87,7 @@ describe('a corrected payload', () => {
     for (const [at, detail] of details.entries())
       replica.advance('g', 'submitted', [result(1, 'unknown', { attempt: at + 1, detail })]);
     const edit = (more = {}) =>
-      direct(replica, 'repairTransaction', {
+      propose(replica, repairTransaction, {
         gid: 'g',
         action: 'edit-branch',
         branchId: '01',
@@ -95,7 +102,7 @@ describe('a corrected payload', () => {
     const { replica, edit } = attempted([]);
     edit({ force: true });
     replica.advance('g', 'submitted', [result(3, 'unknown')]);
-    direct(replica, 'repairTransaction', { action: 'abort', gid: 'g' });
+    propose(replica, repairTransaction, { action: 'abort', gid: 'g' });
     replica.advance('g', 'aborting', [result(0, 'success', { repairSeq: 2 })]);
     replica.advance('g', 'aborting', [result(1, 'success')]);
     expect(replica.get('g').state.branches[1]?.status).toBe('succeed');
@@ -143,7 +150,7 @@ describe('a job with the members of its preview', () => {
     );
     const { count, newestMs, notUndoneCount: notUndoneMax, members } = preview!;
     return (gids: string[]) => {
-      const { index } = direct(replica, 'startJob', {
+      const { index } = propose(replica, startJob, {
         ...order,
         total: count,
         countMax: count,
@@ -151,13 +158,13 @@ describe('a job with the members of its preview', () => {
         notUndoneMax,
         members,
       });
-      direct(replica, 'advanceJob', { id: 'j', index, from: '', gids, to: null });
+      propose(replica, advanceJob, { id: 'j', index, from: '', gids, to: null });
       return jobOf(state, 'j');
     };
   }
 
   it('leaves one alone that has taken the place of another', async () => {
-    const replica = new Replica();
+    const replica = new Replica({ features: [JOBS_ENGINE] });
     for (const gid of ['older', 'seen', 'healed']) replica.submit(sagaInput(gid, 1));
     for (const gid of ['seen', 'healed']) replica.advance(gid, 'submitted', [result(1, 'unknown')]);
     const run = await previewed(replica, { attemptsMin: 1 });
@@ -177,7 +184,7 @@ describe('a job with the members of its preview', () => {
   });
 
   it('does not apply the warning for one saga to another', async () => {
-    const replica = new Replica();
+    const replica = new Replica({ features: [JOBS_ENGINE] });
     for (const gid of ['warned', 'other']) replica.submit(sagaInput(gid, 3, { steps: STEPS }));
     replica.advance('warned', 'submitted', [result(1, 'success')]);
     const run = await previewed(replica, {});

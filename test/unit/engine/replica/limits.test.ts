@@ -2,12 +2,17 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { takeCensus } from '../../../../src/engine/backup/index.ts';
-import { CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
+import {
+  CLUSTER_ACTOR,
+  changeTarget,
+  discardTransaction,
+} from '../../../../src/engine/machine/index.ts';
 import { findRemains } from '../../../../src/engine/queries/index.ts';
 import { definitionKey, payloadKey, stateKey } from '../../../../src/engine/state/index.ts';
 import { progressKey } from '../../../../src/engine/state/keyspace.ts';
 import { DEFAULT_STORE_CONFIG } from '../../../../src/engine/store/index.ts';
 import { hashPayload } from '../../../../src/engine/transaction/index.ts';
+import { ARCHIVE_MACHINE } from '../../../../src/features/archive/engine.ts';
 import { InvariantViolated } from '../../../simulation/violation.ts';
 import { bareInput, DAY_MS, DEFAULTS, Replica, sagaInput } from '../machine/fixtures.ts';
 import { applyEntry, StoreFixture } from '../store/harness.ts';
@@ -37,7 +42,7 @@ describe('P8: a command reads about two MiB, however many large transactions it 
       },
     ],
   ])('%s', (_name, commandFor) => {
-    const replica = new Replica();
+    const replica = new Replica({ features: [ARCHIVE_MACHINE] });
     for (const gid of gids) {
       replica.prepare(bareInput(gid, { type: 'workflow', customData: 'x'.repeat(MIB) }));
       replica.operate({ kind: 'forceStop', gid, by: 'test', reason: '' });
@@ -103,7 +108,7 @@ describe.each([
     expect(await cluster.run(1_000)).toEqual([false, false, false]);
     expect(await cluster.statusOf(0, 'other')).toBe('succeed');
     await expect(cluster.statusOf(0, 'big')).rejects.toThrow('assent txn discard');
-    const { store, directives } = cluster.replica(0);
+    const { store, admin } = cluster.replica(0);
     const problems = async () => {
       const image = await cluster.settled(store.snapshot());
       return (await cluster.settled(takeCensus(image).finally(() => image.close()))).problems;
@@ -112,7 +117,7 @@ describe.each([
     const discard = async (gid: string) => {
       const keys = await cluster.settled(findRemains(store.reader, gid));
       return cluster.settled(
-        directives.give('discardTransaction', { gid, keys }, { actor: CLUSTER_ACTOR }),
+        admin.propose(discardTransaction, { gid, keys }, { actor: CLUSTER_ACTOR }),
       );
     };
     expect(await discard('g7')).toMatchObject({ code: 'NOT_POSSIBLE' });
@@ -152,7 +157,7 @@ it.each([
     } as const;
     expect(
       await cluster.settled(
-        cluster.replica(0).directives.give('changeTarget', pause, { actor: CLUSTER_ACTOR }),
+        cluster.replica(0).admin.propose(changeTarget, pause, { actor: CLUSTER_ACTOR }),
       ),
     ).toMatchObject({ kind: 'done' });
     for (const gid of ['a', 'b', 'c']) expect(await submit(gid)).toBe('applied');

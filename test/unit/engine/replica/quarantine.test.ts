@@ -2,24 +2,34 @@
 
 import { describe, expect, it } from 'vitest';
 import { foundCluster } from '../../../../src/engine/backup/index.ts';
+import { type Leader, LeaderTasks } from '../../../../src/engine/replica/leader-tasks.ts';
 import { Quarantine } from '../../../../src/engine/replica/quarantine.ts';
 import { encodeOrigin, ORIGIN_KEY, originOf } from '../../../../src/engine/state/index.ts';
 import { SILENT } from '../../../helpers/raft-memory.ts';
 import { Disk, sourceOf, TARGET, withSagas } from '../backup/fixture.ts';
 
 /** The terms for which the scheduler begins, if the quarantine is released after `events`. */
-async function termsBegun(events: (quarantine: Quarantine) => void): Promise<readonly number[]> {
+async function termsBegun(events: (tasks: LeaderTasks) => void): Promise<readonly number[]> {
   const disk = new Disk();
   const source = sourceOf(withSagas('a'));
   await foundCluster(disk, source, TARGET);
   return disk.asNode(async ({ store }) => {
     const terms: number[] = [];
-    const scheduler = { becomeLeader: (term: number) => void terms.push(term) };
+    const task = {
+      start: ({ term }: Leader) => {
+        terms.push(term);
+        return { stop: () => undefined };
+      },
+    };
     const fatal = (error: Error): void => {
       throw error;
     };
-    const quarantine = new Quarantine({ store, scheduler, logger: SILENT, fatal });
-    events(quarantine);
+    const released = () => tasks.startWaiting();
+    const quarantine = new Quarantine({ store, released, logger: SILENT, fatal });
+    const tasks = new LeaderTasks([task], { isQuarantined: () => quarantine.isActive } as never);
+    quarantine.look();
+    events(tasks);
+    expect(terms).toEqual([]);
     store.apply.put(ORIGIN_KEY, encodeOrigin({ ...originOf(store.apply)!, isQuarantined: false }));
     store.apply.commitBatch({ index: source.meta.index + 1, term: 9, timeMs: source.meta.timeMs });
     quarantine.look();
@@ -29,18 +39,18 @@ async function termsBegun(events: (quarantine: Quarantine) => void): Promise<rea
 
 describe('the release of a quarantine', () => {
   it('does not start the scheduler of a node that has stopped leading', async () => {
-    const terms = await termsBegun((quarantine) => {
-      quarantine.lead(8);
-      quarantine.stopLeading();
+    const terms = await termsBegun((tasks) => {
+      tasks.lead(8);
+      tasks.stopLeading();
     });
     expect(terms).toEqual([]);
   });
 
   it('starts that of a node that leads again, for its new term', async () => {
-    const terms = await termsBegun((quarantine) => {
-      quarantine.lead(8);
-      quarantine.stopLeading();
-      quarantine.lead(9);
+    const terms = await termsBegun((tasks) => {
+      tasks.lead(8);
+      tasks.stopLeading();
+      tasks.lead(9);
     });
     expect(terms).toEqual([9]);
   });

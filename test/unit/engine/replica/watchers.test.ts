@@ -1,7 +1,11 @@
 // Settings, tokens and pauses are kept in memory by watchers, which must not miss what comes in a snapshot.
 
 import { expect, it } from 'vitest';
-import { CLUSTER_ACTOR, SETTINGS_HISTORY } from '../../../../src/engine/machine/index.ts';
+import {
+  CLUSTER_ACTOR,
+  changeSettings,
+  SETTINGS_HISTORY,
+} from '../../../../src/engine/machine/index.ts';
 import { DEFAULTS, sagaInput } from '../machine/fixtures.ts';
 import { Cluster } from './simulated-cluster.ts';
 
@@ -10,7 +14,7 @@ it('a watcher hears of a change that reaches its node only in a snapshot', async
   const [leader, behind] = [cluster.replica(0), cluster.replica(2)];
   const { generation } = behind.store;
   let heard: unknown;
-  behind.directives.watch(SETTINGS_HISTORY, (state) => {
+  behind.admin.watch(SETTINGS_HISTORY, (state) => {
     heard = SETTINGS_HISTORY.newest(state)?.values;
   });
   for (const { nodeId } of cluster.hosts) {
@@ -18,8 +22,8 @@ it('a watcher hears of a change that reaches its node only in a snapshot', async
     cluster.network.cut(behind.identity.nodeId, nodeId);
   }
   const values = { 'logging.level': 'debug' };
-  const given = leader.directives.give(
-    'changeSettings',
+  const given = leader.admin.propose(
+    changeSettings,
     { basedOn: 0, values },
     { actor: CLUSTER_ACTOR },
   );

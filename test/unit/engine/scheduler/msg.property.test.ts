@@ -63,7 +63,7 @@ class World {
       this.node.deliverForwarded = this.#chance(0.5);
       if (this.#chance(0.2)) {
         this.#leading = false;
-        this.node.scheduler.stopLeading();
+        this.node.stopLeading();
         await this.node.clock.advance(Math.floor(this.#random() * 100));
         this.#lead();
       }

@@ -1,7 +1,11 @@
 // Random sagas, answers, changes of leader, pauses and limits of targets, lost leases and refused proposals:
 // nothing runs before it is recorded (P2), everything ends (P4), and what ran in a saga that failed is compensated.
 
-import { CLUSTER_ACTOR, type TargetChange } from '../../../../src/engine/machine/index.ts';
+import {
+  CLUSTER_ACTOR,
+  changeTarget,
+  type TargetChange,
+} from '../../../../src/engine/machine/index.ts';
 import type { SchedulerConfig } from '../../../../src/engine/scheduler/index.ts';
 import type { BranchCall } from '../../../../src/engine/targets/index.ts';
 import { targetNameOf } from '../../../../src/engine/transaction/index.ts';
@@ -93,14 +97,14 @@ async function run(random: () => number): Promise<Ran> {
     if (random() < changeShare) {
       const change = TARGET_CHANGES[Math.floor(random() * TARGET_CHANGES.length)]!;
       const target = `http://s${1 + Math.floor(random() * 3)}:80`;
-      void node.directives.give('changeTarget', { target, change }, { actor: CLUSTER_ACTOR });
+      void node.admin.propose(changeTarget, { target, change }, { actor: CLUSTER_ACTOR });
     }
     node.lease = random() < 0.85;
     node.refusing = random() < 0.1;
     node.deliverForwarded = random() < 0.5;
     if (random() < 0.2) {
       leading = false;
-      node.scheduler.stopLeading();
+      node.stopLeading();
       await node.clock.advance(Math.floor(random() * 100));
       lead();
     }

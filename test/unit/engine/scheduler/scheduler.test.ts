@@ -353,7 +353,7 @@ describe('a change of leader', () => {
     });
     await node.submit(saga('g', 2));
     await node.clock.advance(10);
-    node.scheduler.stopLeading();
+    node.stopLeading();
     expect(node.forwarded).toEqual([{ gid: 'g', outcome: 'success' }]);
     await node.clock.advance(400);
     expect(node.forwarded).toHaveLength(2);
@@ -366,7 +366,7 @@ describe('a change of leader', () => {
     const node = leading();
     node.caller.answer = () => ({ kind: 'success', queueMs: 100 });
     await node.submit(saga('g', 1));
-    node.scheduler.stopLeading();
+    node.stopLeading();
     await node.clock.advance(500);
     expect(node.caller.written).toHaveLength(0);
   });
@@ -382,7 +382,7 @@ describe('a change of leader', () => {
       await node.clock.advance(100);
     }
     expect(node.scheduler.stats()).toMatchObject({ runningCount: 1, memoryBytes });
-    node.scheduler.stopLeading();
+    node.stopLeading();
     expect(node.scheduler.stats().memoryBytes).toBe(0);
   });
 

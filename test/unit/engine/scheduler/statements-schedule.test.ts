@@ -174,7 +174,7 @@ describe('12.18: many transactions', () => {
       await node.submit(saga(gid, 1));
       await node.clock.advance(3000);
     }
-    node.scheduler.stopLeading();
+    node.stopLeading();
     await node.clock.advance(60_000);
     node.caller.written.splice(0);
     node.caller.answer = () => ({ kind: 'success', afterMs: 50 });

@@ -57,7 +57,7 @@ class World {
       this.node.lease = this.#chance(0.85);
       this.node.refusing = this.#chance(0.1);
       if (this.#chance(0.2)) {
-        this.node.scheduler.stopLeading();
+        this.node.stopLeading();
         await this.node.clock.advance(Math.floor(this.#random() * 100));
         this.node.leadAgain();
       }

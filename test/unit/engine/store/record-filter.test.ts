@@ -95,13 +95,13 @@ describe('the records of a store', () => {
     const lease = { use: async (run: (from: typeof kv) => unknown) => run(kv) };
     const parts = { lease, reader: {} } as unknown as ConstructorParameters<typeof RecordFilter>[1];
     const filter = new RecordFilter(clock, parts, { pageKeysMax: 3, pageBytesMax: 1_000 });
-    const areKnown = (): boolean => gids(0, 3).every((key) => filter.mayHave(key));
+    const isAvailable = (): boolean => gids(0, 3).every((key) => filter.mayHave(key));
     filter.fill();
     await clock.advance(100);
-    expect([areKnown(), filter.mayHave('\x02new')]).toEqual([true, false]);
+    expect([isAvailable(), filter.mayHave('\x02new')]).toEqual([true, false]);
     filter.fill();
-    expect(areKnown()).toBe(true);
+    expect(isAvailable()).toBe(true);
     await clock.advance(100);
-    expect([areKnown(), filter.mayHave('\x02new')]).toEqual([true, false]);
+    expect([isAvailable(), filter.mayHave('\x02new')]).toEqual([true, false]);
   });
 });

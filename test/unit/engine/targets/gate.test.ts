@@ -1,7 +1,12 @@
 // Pauses, limits and the release of a backlog, in the real scheduler on a manual clock.
 
 import { describe, expect, it } from 'vitest';
-import { CLUSTER_ACTOR, TARGETS, targetHistory } from '../../../../src/engine/machine/index.ts';
+import {
+  CLUSTER_ACTOR,
+  recordReaches,
+  TARGETS,
+  targetHistory,
+} from '../../../../src/engine/machine/index.ts';
 import type { TransactionInput } from '../../../../src/engine/transaction/index.ts';
 import {
   NODE_DEFAULTS,
@@ -208,7 +213,7 @@ describe('the limits of a target', () => {
   it('hold the rate from the first call of a new leader', async () => {
     const node = new Leader();
     node.changeTarget(S1, { kind: 'limits', limits: { callsPerSecond: 40 } });
-    node.scheduler.stopLeading();
+    node.stopLeading();
     node.sagas('g', 120);
     node.leadAgain();
     await node.clock.advance(3_000);
@@ -251,7 +256,7 @@ describe('any number of targets', () => {
     node.changeTarget(S1, PAUSE);
     node.sagas('g', 1);
     TARGETS.delete(node.state, S1);
-    node.directives.changed();
+    node.admin.changed();
     await node.clock.advance(100);
     expect(node.called).toEqual(['g0']);
   });
@@ -266,7 +271,7 @@ describe('any number of targets', () => {
       isDown: true,
       sinceMs: 1,
     }));
-    void node.directives.give('recordReaches', { term: 1, reaches }, { actor: CLUSTER_ACTOR });
+    void node.admin.propose(recordReaches, { term: 1, reaches }, { actor: CLUSTER_ACTOR });
     await node.clock.advance(10);
     node.changeTarget('http://other:80', PAUSE);
     node.sagas('g', 1);

@@ -1,15 +1,15 @@
 // Which record of a target goes when operators have filled the catalog.
 
 import { expect, it } from 'vitest';
-import { TARGETS } from '../../../../src/engine/machine/index.ts';
+import { changeTarget, TARGETS } from '../../../../src/engine/machine/index.ts';
 import { OperatedNode } from '../repairs/operated-node.ts';
 
 it('a new pause takes the place of a resumed target, and never that of a pause or a limit', () => {
   const node = new OperatedNode();
   const pause = (target: string) =>
-    node.direct('changeTarget', { target, change: { kind: 'pause', forMs: null } });
+    node.propose(changeTarget, { target, change: { kind: 'pause', forMs: null } });
   const change = { kind: 'limits', limits: { concurrency: 1 } } as const;
-  node.direct('changeTarget', { target: 'limited:1', change });
+  node.propose(changeTarget, { target: 'limited:1', change });
   const { record } = pause('h1:1');
   for (let at = 2; at < TARGETS.countMax; at += 1) {
     const target = `h${at}:1`;
@@ -17,7 +17,7 @@ it('a new pause takes the place of a resumed target, and never that of a pause o
   }
   const before = TARGETS.names(node.state);
   expect(() => pause('new:1')).toThrow('have a pause or limits');
-  node.direct('changeTarget', { target: 'h7:1', change: { kind: 'resume' } });
+  node.propose(changeTarget, { target: 'h7:1', change: { kind: 'resume' } });
   pause('new:1');
   expect(TARGETS.names(node.state)).toEqual([...before.filter((one) => one !== 'h7:1'), 'new:1']);
 });

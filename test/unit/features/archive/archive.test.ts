@@ -2,7 +2,7 @@
 
 import { buffer } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
-import { CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
+import { type AdminCommand, CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
 import type { StateReader } from '../../../../src/engine/state/index.ts';
 import {
   definitionKey,
@@ -11,14 +11,21 @@ import {
   stateKey,
 } from '../../../../src/engine/state/keyspace.ts';
 import { archiveIfDue } from '../../../../src/features/archive/archive.ts';
-import type { Shift } from '../../../../src/features/archive/context.ts';
+import type { ExportContext } from '../../../../src/features/archive/context.ts';
+import { ARCHIVE_MACHINE } from '../../../../src/features/archive/engine.ts';
+import { systemIo } from '../../../../src/features/archive/io.ts';
+import { LiveSettings } from '../../../../src/server/config/index.ts';
 import { type ArchiveLine, linesOf } from '../../../helpers/safekeeping.ts';
 import { DAY_MS, Replica, result, sagaInput } from '../../engine/machine/fixtures.ts';
-import { configWith } from '../../server/fakes.ts';
+import { configWith, testEgress } from '../../server/fakes.ts';
 
 /** A machine with an archive in memory. */
 class Archiving extends Replica {
   readonly lines: ArchiveLine[] = [];
+
+  constructor() {
+    super({ features: [ARCHIVE_MACHINE] });
+  }
 
   finish(gid: string, more = {}): void {
     this.submit(sagaInput(gid, 1, more));
@@ -36,19 +43,23 @@ class Archiving extends Replica {
       raft: { logTimeNowMs: () => this.nowMs },
       expiryHorizonMs: async () => this.nowMs,
     };
-    const shift = {
-      parts: { replica, config: configWith({}) },
+    const context = {
+      deps: {
+        replica,
+        config: configWith({}),
+        io: systemIo(new LiveSettings(configWith({})), testEgress()),
+      },
       breathe: async () => undefined,
       succeeded: async () => undefined,
       write: async (_name: string, content: AsyncIterable<Uint8Array>) =>
         this.lines.push(...linesOf(await buffer(content))),
-      give: async (name: string, given: { archived: unknown[] }) => {
+      propose: async ({ name }: AdminCommand, given: { archived: unknown[] }) => {
         const input = JSON.stringify(given);
         this.operate({ kind: 'directive', name, input, actor: CLUSTER_ACTOR, reason: '' });
         return given.archived.length;
       },
     };
-    return archiveIfDue(shift as unknown as Shift, false);
+    return archiveIfDue(context as unknown as ExportContext, false);
   }
 }
 

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { type Actor, CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
 import { stateKey } from '../../../../src/engine/state/index.ts';
 import { hashPayload } from '../../../../src/engine/transaction/index.ts';
+import { ARCHIVE_MACHINE } from '../../../../src/features/archive/engine.ts';
 import { DAY_MS, Replica, result, sagaInput } from '../../engine/machine/fixtures.ts';
 
 const ARCHIVE_ON = { basedOn: 0, values: { 'archive.destination': '/a' } };
@@ -26,7 +27,7 @@ function expire(replica: Replica) {
 }
 
 it('retention deletes nothing while the cluster has an archive', () => {
-  const replica = new Replica();
+  const replica = new Replica({ features: [ARCHIVE_MACHINE] });
   expire(replica);
   give(replica, 'changeSettings', ARCHIVE_ON);
   replica.apply({ kind: 'purge', gids: ['g'] });
@@ -37,7 +38,7 @@ it('retention deletes nothing while the cluster has an archive', () => {
 });
 
 it('a gid that was used again is not deleted for the file of its first use', () => {
-  const replica = new Replica();
+  const replica = new Replica({ features: [ARCHIVE_MACHINE] });
   give(replica, 'changeSettings', ARCHIVE_ON);
   const first = expire(replica);
   give(replica, 'purgeArchived', first);
@@ -52,7 +53,9 @@ it.each(['archive.destination', 'backup.destination'])(
   (name) => {
     const operator: Actor = { method: 'jwt', name: 'o', roles: ['operator'], address: '' };
     const change = { basedOn: 0, values: { [name]: '/a' } };
-    expect(give(new Replica(), 'changeSettings', change, operator)).toMatchObject({
+    expect(
+      give(new Replica({ features: [ARCHIVE_MACHINE] }), 'changeSettings', change, operator),
+    ).toMatchObject({
       code: 'FORBIDDEN',
     });
   },

@@ -14,7 +14,7 @@ import {
   RECORD_BYTES_MAX,
   writeImage,
 } from '../../../../src/engine/store/index.ts';
-import type { Shift } from '../../../../src/features/archive/context.ts';
+import type { ExportContext } from '../../../../src/features/archive/context.ts';
 import { Folder } from '../../../../src/features/archive/folder.ts';
 import { readBack } from '../../../../src/features/archive/read-back.ts';
 import { DEFAULT_PEER_LIMITS } from '../../../../src/server/peer/index.ts';
@@ -46,17 +46,17 @@ it('P8: the largest record that the settings allow passes a backup, its check, a
 }, 180_000);
 
 it('a scheduled backup that cannot be read back does not count, and is removed', async () => {
-  const shift = {
+  const context = {
     destination: folder,
-    parts: {},
+    deps: {},
     breathe: async () => undefined,
-  } as unknown as Shift;
+  } as unknown as ExportContext;
   const replica = withSagas('a');
   replica.state.put('\x09topic', new Uint8Array(5_000_000).fill(7));
   const file = { name: 'b', bytes: await folder.put('b', encodeBackup(sourceOf(replica))) };
-  await readBack(shift, file);
+  await readBack(context, file);
   writeFileSync(`${folder.place}b`, readFileSync(`${folder.place}b`).fill(0, 4_500_000, 4_500_001));
-  await expect(readBack(shift, file)).rejects.toMatchObject({ code: 'BACKUP_DAMAGED' });
+  await expect(readBack(context, file)).rejects.toMatchObject({ code: 'BACKUP_DAMAGED' });
   expect(await folder.list()).toEqual([]);
 });
 

@@ -86,7 +86,7 @@ function shared(run: () => Promise<void>) {
 const FILES = shared(writesFiles);
 const REQUESTS = shared(signsRequests);
 
-export const SAFEKEEPING_PROOFS = {
+export const ARCHIVE_PROOFS = {
   'archive.destination': FILES,
   'archive.intervalMs': FILES,
   'archive.keptHeaders': FILES,

@@ -5,7 +5,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
-import { Etcd } from '../../../../src/features/etcd/index.ts';
+import { Etcd } from '../../../../src/features/etcd/etcd.ts';
+import { EtcdMetrics } from '../../../../src/features/etcd/metrics.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
 import { Certificates } from '../../../../src/server/tls/index.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
@@ -26,14 +27,16 @@ export function testEtcd(
   const config = configWith(flags);
   // Certificates must be valid by this clock.
   clock.wallOffsetMs = Date.now();
+  const metrics = new Metrics('v0');
   const parts = {
     clock,
     logger: new RecordingLog(),
-    metrics: new Metrics('v0'),
+    metrics,
     egress: testEgress(flags, readingClock),
   };
   const etcd = new Etcd(config, {
     ...parts,
+    metrics: new EtcdMetrics(metrics.registry),
     certificates: new Certificates(config, parts),
     dockerHost: false,
   });

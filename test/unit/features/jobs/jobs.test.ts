@@ -1,9 +1,17 @@
-// Jobs: their directives, and the leader's work on them.
+// Jobs: their admin commands, and the leader's work on them.
 
 import { expect, it } from 'vitest';
 import { encodeOrigin, ORIGIN_KEY } from '../../../../src/engine/state/index.ts';
-import { JOB_FAILURES, type JobOrder, jobOf } from '../../../../src/features/jobs/commands.ts';
-import { JobRunner } from '../../../../src/features/jobs/index.ts';
+import {
+  advanceJob,
+  JOB_FAILURES,
+  type JobOrder,
+  jobOf,
+  startJob,
+  stopJob,
+} from '../../../../src/features/jobs/commands.ts';
+import { JOBS_ENGINE } from '../../../../src/features/jobs/engine.ts';
+import { JobRunner } from '../../../../src/features/jobs/runner.ts';
 import { NODE_DEFAULTS as defaults, saga } from '../../../helpers/scheduler-node.ts';
 import { failingAt, OperatedNode } from '../../engine/repairs/operated-node.ts';
 import { RecordingLog } from '../../server/fakes.ts';
@@ -20,13 +28,13 @@ const ORDER: JobOrder = {
 };
 
 async function started(count: number, order: Partial<JobOrder> = {}, stepCount = 1) {
-  const node = new OperatedNode();
+  const node = new OperatedNode({ features: [JOBS_ENGINE] });
   const gids = Array.from({ length: count }, (_, at) => `g${at}`);
   for (const gid of gids) node.ask({ kind: 'submit', transaction: saga(gid, stepCount), defaults });
   await node.clock.advance(1);
-  const { id, index } = node.direct('startJob', { ...ORDER, ...order });
+  const { id, index } = node.propose(startJob, { ...ORDER, ...order });
   const step = (some: readonly string[], to: string | null = null) =>
-    node.direct('advanceJob', { id, index, from: '', gids: some, to });
+    node.propose(advanceJob, { id, index, from: '', gids: some, to });
   return { node, gids, step, job: () => jobOf(node.state, id)! };
 }
 
@@ -36,23 +44,24 @@ function runnerOf(node: OperatedNode, read: string[] = []): JobRunner {
     read.push(key);
     return state.get(key);
   };
-  const runner = new JobRunner({
-    directives: {
+  return new JobRunner({
+    term: 1,
+    watch: (_collection, listener) => listener(),
+    loggerOf: () => new RecordingLog(),
+    fatal: (error) => expect.fail(error.stack),
+    admin: {
       state,
-      areKnown: true,
-      watch: () => undefined,
-      give: async (name, input) => ({ kind: 'done', index: 0, answer: node.direct(name, input) }),
+      isAvailable: true,
+      propose: async (command, input) => ({
+        kind: 'done',
+        index: 0,
+        answer: node.propose(command, input),
+      }),
     },
     reader: () => ({ get, range: (range) => state.range(range) }),
     clock,
     nowMs: () => clock.nowMs,
-    logger: new RecordingLog(),
-    fatal: (error) => {
-      throw error;
-    },
   });
-  runner.lead();
-  return runner;
 }
 
 it('a job keeps its rate, goes on under the next leader, and reads no finished transaction', async () => {
@@ -64,7 +73,7 @@ it('a job keeps its rate, goes on under the next leader, and reads no finished t
   node.repair({ action: 'force-stop' }, 'g7');
   const first = runnerOf(node);
   await node.clock.advance(350);
-  first.stopLeading();
+  first.stop();
   await node.clock.advance(1000);
   expect(job().done).toBe(4);
   const read: string[] = [];
@@ -78,7 +87,7 @@ it('a step counts neither a second time nor after a stop', async () => {
   const { step, gids } = await started(2);
   expect([step(gids, 'next'), step(gids, 'next')]).toEqual([2, 0]);
   const other = await started(2);
-  other.node.direct('stopJob', { id: 'j' });
+  other.node.propose(stopJob, { id: 'j' });
   expect(other.step(gids)).toBe(0);
 });
 
@@ -110,10 +119,10 @@ it('a step ends early among wide transactions, and the next one goes on behind i
 });
 
 it('a job drops no prepared message, because its sender may have committed', async () => {
-  const node = new OperatedNode();
+  const node = new OperatedNode({ features: [JOBS_ENGINE] });
   node.ask({ kind: 'prepare', transaction: saga('g', 1, { type: 'msg' }), defaults });
   await node.clock.advance(1);
-  node.direct('startJob', { ...ORDER, action: 'abort' });
+  node.propose(startJob, { ...ORDER, action: 'abort' });
   runnerOf(node);
   await node.clock.advance(500);
   expect(await node.status()).toBe('prepared');
@@ -122,12 +131,12 @@ it('a job drops no prepared message, because its sender may have committed', asy
 
 it('four jobs can run, a hundred others are kept, and an id names one job', async () => {
   const { node } = await started(0);
-  expect(() => node.direct('startJob', { ...ORDER, action: 'abort' })).toThrow('another action');
+  expect(() => node.propose(startJob, { ...ORDER, action: 'abort' })).toThrow('another action');
   for (let at = 0; at < 104; at++) {
-    const { id } = node.direct('startJob', { ...ORDER, id: `j${at}` });
-    if (at <= 100) node.direct('stopJob', { id });
+    const { id } = node.propose(startJob, { ...ORDER, id: `j${at}` });
+    if (at <= 100) node.propose(stopJob, { id });
   }
-  expect(() => node.direct('startJob', { ...ORDER, id: 'more' })).toThrow('at most 4');
+  expect(() => node.propose(startJob, { ...ORDER, id: 'more' })).toThrow('at most 4');
   expect(['j0', 'j1', 'j100'].map((id) => jobOf(node.state, id)?.status)).toEqual([
     undefined,
     'stopped',
@@ -161,9 +170,9 @@ it.each([
     const gids = ['g', 'h'];
     for (const gid of gids) await node.submit(saga(gid, 3, { steps }));
     await node.clock.advance(1);
-    const { id, index } = node.direct('startJob', { ...ORDER, action: 'abort', notUndoneMax });
+    const { id, index } = node.propose(startJob, { ...ORDER, action: 'abort', notUndoneMax });
     await node.clock.advance(100);
-    node.direct('advanceJob', { id, index, from: '', gids, to: null });
+    node.propose(advanceJob, { id, index, from: '', gids, to: null });
     expect(gids.map((gid) => node.committedNow(gid)?.state.status)).toEqual([status, 'submitted']);
     expect(JOB_FAILURES.newest(node.state)?.message).toContain('branch 03');
   },

@@ -1,14 +1,16 @@
 // Outboxes and their delivery, on the real machine and a clock that the test moves.
 
 import { describe, expect, it } from 'vitest';
+import { type AdminCommand, CLUSTER_ACTOR, Machine } from '../../../../src/engine/machine/index.ts';
+import { LeaderTasks } from '../../../../src/engine/replica/leader-tasks.ts';
 import {
-  CLUSTER_ACTOR,
-  type DirectiveInput,
-  type DirectiveName,
-  Machine,
-} from '../../../../src/engine/machine/index.ts';
-import { shownWebhook } from '../../../../src/features/webhooks/commands.ts';
-import { WebhookDispatcher } from '../../../../src/features/webhooks/index.ts';
+  addWebhook,
+  recordDeliveries,
+  removeWebhook,
+  settleDeadLetters,
+  shownWebhook,
+} from '../../../../src/features/webhooks/commands.ts';
+import { WEBHOOKS_MACHINE, webhooksEngine } from '../../../../src/features/webhooks/engine.ts';
 import {
   DEAD_QUEUE,
   Outbox,
@@ -26,60 +28,66 @@ class Leader extends Replica {
   readonly clock = new ManualClock();
   readonly sent: (StatusEvent & { readonly atMs: number })[] = [];
   answer: (event: StatusEvent, hook: Webhook) => 'takes' | 'fails' | 'hangs' = () => 'takes';
-  isQuarantined = false;
   readonly warnings: object[] = [];
-  readonly #watchers: (() => void)[] = [];
-  readonly dispatcher = new WebhookDispatcher({
+  isQuarantined = false;
+  readonly #watchers = new Set<() => void>();
+  readonly #feature = webhooksEngine(() => ({
+    close: () => undefined,
+    send: (hook, event, done) => {
+      this.sent.push({ ...event, atMs: this.clock.monotonicMs() });
+      const answer = this.answer(event, hook);
+      if (answer !== 'hangs')
+        this.clock.after(1, () => done(answer === 'fails' ? 'status 500' : undefined));
+    },
+  }));
+  readonly tasks = new LeaderTasks(this.#feature.leaderTasks!, {
     clock: this.clock,
     nowMs: () => START_MS + this.clock.monotonicMs(),
-    logger: { ...SILENT, warn: (fields) => void this.warnings.push(fields) },
+    reader: () => expect.fail('it reads no ranges'),
+    loggerOf: () => ({ ...SILENT, warn: (fields) => void this.warnings.push(fields) }),
     fatal: (error) => expect.fail(error.stack),
     isQuarantined: () => this.isQuarantined,
-    directives: {
+    admin: {
       state: this.state,
-      areKnown: true,
-      watch: (_catalog, listener) => void this.#watchers.push(() => listener(this.state)),
-      give: async (name, input) => ({
+      isAvailable: true,
+      watch: (_catalog, listener) => {
+        const watcher = () => listener(this.state);
+        this.#watchers.add(watcher);
+        watcher();
+        return () => void this.#watchers.delete(watcher);
+      },
+      propose: async (command, input) => ({
         kind: 'done',
         index: 0,
-        answer: this.direct(name, input) as never,
+        answer: this.propose(command, input) as never,
       }),
     },
-    receiverOf: () => ({
-      close: () => undefined,
-      send: (hook, event, done) => {
-        this.sent.push({ ...event, atMs: this.clock.monotonicMs() });
-        const answer = this.answer(event, hook);
-        if (answer !== 'hangs')
-          this.clock.after(1, () => done(answer === 'fails' ? 'status 500' : undefined));
-      },
-    }),
   });
 
   constructor(hook: Partial<Webhook> = {}) {
-    super();
-    this.direct('addWebhook', { ...WEBHOOK, ...hook });
-    this.dispatcher.lead();
+    super({ features: [WEBHOOKS_MACHINE] });
+    this.propose(addWebhook, { ...WEBHOOK, ...hook });
+    this.tasks.lead(1);
   }
 
-  direct<N extends DirectiveName>(name: N, input: DirectiveInput<N>): unknown {
+  propose<Input>(command: AdminCommand<Input>, input: Input): unknown {
     this.nowMs = START_MS + this.clock.monotonicMs();
     const result = this.operate({
       kind: 'directive',
-      name,
+      name: command.name,
       input: JSON.stringify(input),
       actor: CLUSTER_ACTOR,
       reason: '',
     });
     if (result.kind !== 'success') throw new Error(result.message);
     for (const watcher of this.#watchers) watcher();
-    this.dispatcher.look();
+    this.tasks.applied();
     return (JSON.parse(result.answer!) as { answer: unknown }).answer;
   }
 
   sagas(prefix: string, count: number): void {
     for (let at = 0; at < count; at += 1) this.submit(sagaInput(`${prefix}${at}`, 1));
-    this.dispatcher.look();
+    this.tasks.applied();
   }
 
   async after(durationMs: number) {
@@ -112,8 +120,8 @@ describe('an outbox', () => {
     leader.sagas('a', 1);
     const [former, other] = [leader.machine, { ...WEBHOOK, id: 'other', name: 'other' }];
     former.forget();
-    leader.machine = new Machine();
-    leader.direct('addWebhook', other);
+    leader.machine = new Machine({ features: [WEBHOOKS_MACHINE] });
+    leader.propose(addWebhook, other);
     leader.machine = former;
     leader.sagas('b', 1);
     expect(shownWebhook(leader.state, other).waiting).toBe(1);
@@ -126,7 +134,7 @@ describe('an outbox', () => {
     expect(leader.get('a2').state.status).toBe('submitted');
     expect(await leader.after(100)).toMatchObject({ waiting: 0, deadLetters: 2, dropped: 1 });
     leader.sagas('b', 2);
-    expect(() => leader.direct('settleDeadLetters', { ...NAMED, action: 'redeliver' })).toThrow(
+    expect(() => leader.propose(settleDeadLetters, { ...NAMED, action: 'redeliver' })).toThrow(
       'room for only 0',
     );
     expect(await leader.after(100)).toMatchObject({ waiting: 0, deadLetters: 2, dropped: 3 });
@@ -138,7 +146,7 @@ describe('an outbox', () => {
     leader.sagas('a', 6);
     await leader.after(100);
     const firsts = [[2], [1, 4], [3]].map((numbers) => {
-      leader.direct('settleDeadLetters', { ...NAMED, action: 'discard', numbers });
+      leader.propose(settleDeadLetters, { ...NAMED, action: 'discard', numbers });
       return new Outbox(leader.state, WEBHOOK.id).bounds(DEAD_QUEUE).first;
     });
     expect(firsts).toEqual([1, 3, 5]);
@@ -148,18 +156,18 @@ describe('an outbox', () => {
     const leader = new Leader({ attemptsMax: 1 });
     leader.sagas('a', 1_003);
     const results = Array.from({ length: 1_003 }, (_, at) => [1, at + 1, 'no'] as const);
-    leader.direct('recordDeliveries', { ...NAMED, results, firsts: [], isFailing: false });
+    leader.propose(recordDeliveries, { ...NAMED, results, firsts: [], isFailing: false });
     const choice = { ...NAMED, action: 'redeliver', through: 1_002 } as const;
-    expect(leader.direct('settleDeadLetters', { ...choice, numbers: [5, 5] })).toMatchObject({
+    expect(leader.propose(settleDeadLetters, { ...choice, numbers: [5, 5] })).toMatchObject({
       count: 1,
     });
-    expect(leader.direct('settleDeadLetters', choice)).toMatchObject({ count: 999, more: true });
-    expect(leader.direct('settleDeadLetters', choice)).toMatchObject({
+    expect(leader.propose(settleDeadLetters, choice)).toMatchObject({ count: 999, more: true });
+    expect(leader.propose(settleDeadLetters, choice)).toMatchObject({
       count: 2,
       left: 1,
       more: false,
     });
-    leader.direct('removeWebhook', NAMED);
+    leader.propose(removeWebhook, NAMED);
     leader.sagas('b', 1);
     await leader.after(1_000);
     expect(leader.state.keys({ gte: '\x10', lt: '\x11' })).toEqual([]);
@@ -177,8 +185,8 @@ describe('the delivery', () => {
       waiting: 1,
       oldestMs: START_MS,
     });
-    leader.dispatcher.stopLeading();
-    leader.dispatcher.lead();
+    leader.tasks.stopLeading();
+    leader.tasks.lead(2);
     expect(await leader.after(60_000)).toMatchObject({ waiting: 0, deadLetters: 1 });
     expect(
       leader.sent.filter(({ gid }) => gid === 'a0').map(({ atMs }) => Math.round(atMs / 1_000)),
@@ -209,7 +217,7 @@ describe('the delivery', () => {
 
   it('gives a receiver that hangs no more than its places, and goes on with the other hooks', async () => {
     const leader = new Leader();
-    leader.direct('addWebhook', { ...WEBHOOK, id: 'slow', name: 'slow' });
+    leader.propose(addWebhook, { ...WEBHOOK, id: 'slow', name: 'slow' });
     leader.answer = (_event, { name }) => (name === 'slow' ? 'hangs' : 'takes');
     leader.sagas('a', 20);
     expect(await leader.after(200)).toMatchObject({ delivered: 20 });
@@ -229,14 +237,14 @@ describe('the delivery', () => {
 
   it('waits for the end of a quarantine', async () => {
     const leader = new Leader();
-    leader.dispatcher.stopLeading();
+    leader.tasks.stopLeading();
     leader.isQuarantined = true;
-    leader.dispatcher.lead();
+    leader.tasks.lead(2);
     leader.sagas('a', 1);
     await leader.after(60_000);
     expect(leader.sent).toEqual([]);
     leader.isQuarantined = false;
-    leader.dispatcher.look();
+    leader.tasks.startWaiting();
     expect(await leader.after(100)).toMatchObject({ delivered: 1 });
   });
 });

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { Recent } from '../../../../src/base/token-buckets.ts';
-import type { Actor, Deed } from '../../../../src/engine/machine/index.ts';
+import type { Actor, AuditEvent } from '../../../../src/engine/machine/index.ts';
 import { shownUrl } from '../../../../src/engine/transaction/index.ts';
 import { ruleOf } from '../../../../src/server/access/index.ts';
 import { Witness } from '../../../../src/server/access/witness.ts';
@@ -101,24 +101,24 @@ describe('a rate limit', () => {
 });
 
 it('a flood of denials leaves few records, is counted, and hides no login', () => {
-  const deeds: Deed[] = [];
+  const auditEvents: AuditEvent[] = [];
   let nowMs = 0;
   const witness = new Witness({
     logger: new RecordingLog(),
     nowMs: () => nowMs,
-    record: async (_actor, deed) => deeds.push(deed) > 0,
+    record: async (_actor, auditEvent) => auditEvents.push(auditEvent) > 0,
   });
   const denial = { action: 'access.deny', subject: SUBMIT } as const;
   for (let at = 0; at < 1_000; at += 1)
     witness.saw({ ...STRANGER, address: `10.1.${at >> 8}.${at & 255}` }, denial);
-  expect(deeds).toHaveLength(240);
+  expect(auditEvents).toHaveLength(240);
   witness.saw(
     { ...STRANGER, method: 'jwt', roles: ['viewer'] },
     { action: 'login.begin', subject: 'ada' },
   );
   nowMs += 180_000;
   witness.saw(STRANGER, denial);
-  expect(deeds.slice(240)).toMatchObject([
+  expect(auditEvents.slice(240)).toMatchObject([
     { action: 'login.begin' },
     { outcome: 'denied', after: { omitted: 760 } },
   ]);

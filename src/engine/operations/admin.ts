@@ -1,17 +1,16 @@
-// How a node gives a directive to the cluster, and how its parts hear that documents have changed.
+// Proposes admin commands from any node, and tells watchers when a catalog or journal has changed.
 //
-// Owns: that no directive leaves before every member knows what one is. Does not own: what a directive does
+// Owns: that no command is proposed before every member knows it. Does not own: what a command does
 // (machine/admin).
 
+import type { Cancel } from '../../base/ports.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import {
   type Actor,
+  ADMIN_VERSION,
+  type AdminCommand,
+  type AdminRefusal,
   type Asker,
-  DIRECTIVES_VERSION,
-  type DirectiveAnswer,
-  type DirectiveInput,
-  type DirectiveName,
-  type DirectiveRefusal,
   type OperationRequest,
 } from '../machine/index.ts';
 import type { ReadableState } from '../state/index.ts';
@@ -19,37 +18,41 @@ import type { Store } from '../store/index.ts';
 import type { LocalCoordinator } from './coordinator.ts';
 import type { RefusalCode } from './types.ts';
 
-export type Directed<Answer> =
+export type Proposed<Answer> =
   /** It has been applied on this node, at this index of the log. */
   | { readonly kind: 'done'; readonly index: number; readonly answer: Answer }
   | {
       readonly kind: 'failed';
-      readonly code: DirectiveRefusal | RefusalCode | 'OUTCOME_UNKNOWN' | 'INTERNAL';
+      readonly code: AdminRefusal | RefusalCode | 'OUTCOME_UNKNOWN' | 'INTERNAL';
       readonly message: string;
     };
 
-interface DirectivesDeps {
+interface AdminDeps {
   readonly store: Pick<Store, 'apply'>;
   readonly coordinator: () => Pick<LocalCoordinator, 'repair' | 'readNewest'>;
   readonly timeoutMs: number;
 }
 
-export const NOT_FINALIZED = `this needs cluster version ${DIRECTIVES_VERSION}; upgrade all nodes, and then run "assent upgrade finalize"`;
+export function notFinalized(version: number): string {
+  return `this needs cluster version ${version}; upgrade all nodes, and then run "assent upgrade finalize"`;
+}
 
-export class Directives {
-  readonly #deps: DirectivesDeps;
-  readonly #watchers: {
-    readonly name: string;
-    readonly listener: (state: ReadableState) => void;
-  }[] = [];
+interface Watcher {
+  readonly name: string;
+  readonly listener: (state: ReadableState) => void;
+}
 
-  constructor(deps: DirectivesDeps) {
+export class Admin {
+  readonly #deps: AdminDeps;
+  #watchers: readonly Watcher[] = [];
+
+  constructor(deps: AdminDeps) {
     this.#deps = deps;
   }
 
   /** False until this node has applied the end of an upgrade. */
-  get areKnown(): boolean {
-    return this.isAtLeast(DIRECTIVES_VERSION);
+  get isAvailable(): boolean {
+    return this.isAtLeast(ADMIN_VERSION);
   }
 
   /** Whether this node has applied that cluster version, which never goes back. */
@@ -64,21 +67,23 @@ export class Directives {
 
   /** The request in the name of the asker, so that the leader checks and audits it, if the cluster knows how. */
   signed(request: OperationRequest, asker: Asker): OperationRequest {
-    return this.areKnown ? { asker, ...request } : request;
+    return this.isAvailable ? { asker, ...request } : request;
   }
 
-  /** A quarantine does not hold it back. */
-  async give<N extends DirectiveName>(
-    name: N,
-    input: DirectiveInput<N>,
+  /** Resolves when the command is applied on this node. A quarantine does not hold it back. */
+  async propose<Input, Answer>(
+    command: AdminCommand<Input, Answer>,
+    input: Input,
     { actor, reason = '' }: { readonly actor: Actor; readonly reason?: string | undefined },
-  ): Promise<Directed<DirectiveAnswer<N>>> {
+  ): Promise<Proposed<Answer>> {
     const coordinator = this.#deps.coordinator();
-    if (!this.areKnown) {
-      const read = await coordinator.readNewest(() => Promise.resolve(this.areKnown));
+    const { name, since = ADMIN_VERSION } = command;
+    if (!this.isAtLeast(since)) {
+      const read = await coordinator.readNewest(() => Promise.resolve(this.isAtLeast(since)));
       if (read.kind === 'refused')
         return { kind: 'failed', code: read.code, message: read.message };
-      if (!read.value) return { kind: 'failed', code: 'NOT_POSSIBLE', message: NOT_FINALIZED };
+      if (!read.value)
+        return { kind: 'failed', code: 'NOT_POSSIBLE', message: notFinalized(since) };
     }
     const request = {
       kind: 'directive',
@@ -94,11 +99,10 @@ export class Directives {
     }
     const { result } = outcome;
     if (result.kind === 'success') {
-      const done = JSON.parse(result.answer ?? '') as { index: number; answer: DirectiveAnswer<N> };
+      const done = JSON.parse(result.answer ?? '') as { index: number; answer: Answer };
       return { kind: 'done', ...done };
     }
-    const code =
-      result.kind === 'error' ? (result.code as DirectiveRefusal | undefined) : undefined;
+    const code = result.kind === 'error' ? (result.code as AdminRefusal | undefined) : undefined;
     return { kind: 'failed', code: code ?? 'INTERNAL', message: result.message };
   }
 
@@ -106,9 +110,13 @@ export class Directives {
    * Calls `listener` at once, after every entry that changes the catalog or journal, and after a snapshot. It hears of an
    * entry before the scheduler and the clients do.
    */
-  watch({ name }: { readonly name: string }, listener: (state: ReadableState) => void): void {
-    this.#watchers.push({ name, listener });
+  watch({ name }: { readonly name: string }, listener: (state: ReadableState) => void): Cancel {
+    const watcher = { name, listener };
+    this.#watchers = [...this.#watchers, watcher];
     listener(this.state);
+    return () => {
+      this.#watchers = this.#watchers.filter((other) => other !== watcher);
+    };
   }
 
   /** Without names: any collection may have changed. */

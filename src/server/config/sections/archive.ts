@@ -2,7 +2,7 @@
 
 import { count, DAY_MS, live, ms, secret, text } from '../values.ts';
 
-export const SAFEKEEPING_SECTIONS = {
+export const ARCHIVE_SECTIONS = {
   archive: {
     destination: live(
       text(

@@ -56,7 +56,7 @@ export function s3Problems(s3: Config['s3']): readonly string[] {
   return problems;
 }
 
-export function safekeepingProblems({ archive, backup, s3 }: Config): readonly string[] {
+export function archiveProblems({ archive, backup, s3 }: Config): readonly string[] {
   const problems = Object.entries({ archive, backup }).flatMap(([use, { destination }]) => {
     if (destination.length <= DESTINATION_LENGTH_MAX) {
       if (destination === '' || isAbsolute(destination)) return [];

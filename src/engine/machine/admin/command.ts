@@ -1,0 +1,31 @@
+// An admin command is a replicated change of anything but dtm's transactions and topics. It comes
+// from an operator or from a leader task.
+//
+// It travels as an operation, so it runs exactly once across leader changes. Input and answer
+// travel as JSON. The node that received the request has validated the input.
+
+import type { Permission } from '../../../contract/index.ts';
+import type { AdminContext } from '../creation.ts';
+import type { AdminOutcome } from './types.ts';
+
+export interface AdminCommand<Input = never, Answer = unknown> {
+  /** Nodes of different versions exchange it, so it never changes. */
+  readonly name: string;
+  /** The leader checks it again. Null: no permission is needed. */
+  readonly needs: Permission | null;
+  /** The first cluster version in which it may be proposed. Default: `ADMIN_VERSION`. */
+  readonly since?: number;
+  /** Deterministic and synchronous. It must write nothing before it refuses. */
+  readonly run: (context: AdminContext, input: Input) => AdminOutcome<Answer>;
+}
+
+export type AdminCommands = ReadonlyMap<string, AdminCommand>;
+
+export type AdminInput<Command extends AdminCommand> = Parameters<Command['run']>[1];
+
+/** Infers the types of input and answer from `run`. */
+export function adminCommand<Input, Answer>(
+  command: AdminCommand<Input, Answer>,
+): AdminCommand<Input, Answer> {
+  return command;
+}

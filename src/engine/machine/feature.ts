@@ -1,0 +1,10 @@
+// What a feature adds to the state machine. All of it is deterministic (machine.ts M1).
+
+import type { AdminCommand } from './admin/command.ts';
+import type { StatusListener } from './types.ts';
+
+export interface MachineFeature {
+  readonly commands?: readonly AdminCommand[];
+  /** Called once for each machine. */
+  readonly statusListener?: () => StatusListener;
+}

@@ -1,0 +1,33 @@
+// The engine's own leader tasks. Those of features start after them.
+
+import type { AlertDesk } from '../alerts/index.ts';
+import type { Scheduler } from '../scheduler/index.ts';
+import type { Targets } from '../targets/index.ts';
+import type { LeaderTask } from './leader-tasks.ts';
+
+interface EngineParts {
+  readonly scheduler: Scheduler;
+  readonly retention: LeaderTask;
+  readonly targets: Targets;
+  readonly alerts: AlertDesk | undefined;
+}
+
+/** Targets and alerts start after the scheduler, because they read its throttle. */
+export function engineTasks({
+  scheduler,
+  retention,
+  targets,
+  alerts,
+}: EngineParts): readonly LeaderTask[] {
+  return [taskOf(scheduler), retention, taskOf(targets), ...(alerts ? [taskOf(alerts)] : [])];
+}
+
+/** For a part that outlives terms, because it also answers on followers. */
+function taskOf(part: Pick<Scheduler, 'becomeLeader' | 'stopLeading'>): LeaderTask {
+  return {
+    start({ term }) {
+      part.becomeLeader(term);
+      return { stop: () => part.stopLeading() };
+    },
+  };
+}

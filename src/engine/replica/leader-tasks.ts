@@ -1,0 +1,106 @@
+// Starts and stops the background work that only the leader does.
+//
+// Invariants
+//   LT1. A task runs from the moment the no-op entry of this node's term is applied until the node stops
+//        leading. So it sees everything that earlier leaders committed.
+//   LT2. During a quarantine, only tasks that ask for it run. The others start at the release.
+//   LT3. Tasks start in the order of their list, and stop in the order in which they started.
+
+import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
+import type { Term } from '../../raft/index.ts';
+import type { Admin } from '../operations/index.ts';
+import type { StateReader } from '../state/index.ts';
+
+export type LoggingPart = 'raft' | 'txn' | 'jobs' | 'alerts' | 'webhooks';
+
+/** What a task is given for one term. */
+export interface Leader {
+  readonly term: Term;
+  readonly clock: Clock;
+  /** Cluster time. */
+  readonly nowMs: () => number;
+  readonly admin: Pick<Admin, 'state' | 'isAvailable' | 'propose'>;
+  /** As `Admin.watch`, until the term ends. */
+  readonly watch: (collection: { readonly name: string }, listener: () => void) => void;
+  /** For range reads. A snapshot replaces it, so it must not be kept. */
+  readonly reader: () => StateReader;
+  readonly loggerOf: (part: LoggingPart) => Logger;
+  /** Ends the process. For a state that cannot be read, never for a failure that each next leader would meet. */
+  readonly fatal: Fatal;
+}
+
+export interface LeaderTask {
+  readonly runsInQuarantine?: boolean;
+  start(leader: Leader): RunningTask;
+}
+
+export interface RunningTask {
+  /** After each applied entry. On the hot path. */
+  applied?(): void;
+  /** Must cancel its timers, and propose nothing more. */
+  stop(): void;
+  /** Called after `stop`. The store stays open until this resolves. */
+  stopped?(): Promise<void>;
+}
+
+interface LeaderTasksDeps extends Omit<Leader, 'term' | 'watch' | 'admin'> {
+  readonly admin: Leader['admin'] & Pick<Admin, 'watch'>;
+  readonly isQuarantined: () => boolean;
+}
+
+export class LeaderTasks {
+  readonly #tasks: readonly LeaderTask[];
+  readonly #deps: LeaderTasksDeps;
+  #leader: Leader | undefined;
+  #waiting: readonly LeaderTask[] = [];
+  readonly #running: RunningTask[] = [];
+  readonly #watches: Cancel[] = [];
+  #stopped: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(tasks: readonly LeaderTask[], deps: LeaderTasksDeps) {
+    this.#tasks = tasks;
+    this.#deps = deps;
+  }
+
+  lead(term: Term): void {
+    this.stopLeading();
+    if (this.#isClosed) return;
+    const watch: Leader['watch'] = (collection, listener) =>
+      void this.#watches.push(this.#deps.admin.watch(collection, listener));
+    this.#leader = { ...this.#deps, term, watch };
+    this.#waiting = this.#tasks;
+    this.startWaiting();
+  }
+
+  /** To be called when a quarantine is released. */
+  startWaiting(): void {
+    const leader = this.#leader;
+    if (leader === undefined) return;
+    const isQuarantined = this.#deps.isQuarantined();
+    const due = this.#waiting.filter((task) => !isQuarantined || task.runsInQuarantine === true);
+    this.#waiting = this.#waiting.filter((task) => !due.includes(task));
+    for (const task of due) this.#running.push(task.start(leader));
+  }
+
+  applied(): void {
+    for (const task of this.#running) task.applied?.();
+  }
+
+  stopLeading(): void {
+    this.#leader = undefined;
+    for (const cancel of this.#watches.splice(0)) cancel();
+    for (const task of this.#running.splice(0)) {
+      task.stop();
+      const stopped = task.stopped?.();
+      if (stopped !== undefined) this.#stopped = this.#stopped.then(() => stopped);
+    }
+  }
+
+  /** Resolves when the tasks of all terms have stopped. None starts afterwards. */
+  close(): Promise<unknown> {
+    this.#isClosed = true;
+    this.stopLeading();
+    return this.#stopped;
+  }
+}

@@ -1,0 +1,9 @@
+// The features of a node, one line each. Only server/node imports this list.
+//
+// They start in the alphabetical order of their names, and none imports another.
+
+export { archive } from './archive/index.ts';
+export { etcd } from './etcd/index.ts';
+export { jobs } from './jobs/index.ts';
+export { tracing } from './tracing/index.ts';
+export { webhooks } from './webhooks/index.ts';

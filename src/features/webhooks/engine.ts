@@ -1,0 +1,33 @@
+// The half of webhooks that runs in the engine, and so in the simulator.
+
+import type { MachineFeature } from '../../engine/machine/index.ts';
+import type { EngineFeature } from '../../engine/replica/index.ts';
+import {
+  addWebhook,
+  recordDeliveries,
+  removeWebhook,
+  rotateWebhook,
+  settleDeadLetters,
+  sweepOutbox,
+} from './commands.ts';
+import { type ReceiverOf, WebhookDispatcher } from './dispatcher.ts';
+import { OutboxWriter } from './outbox.ts';
+
+export const WEBHOOKS_MACHINE: MachineFeature = {
+  commands: [
+    addWebhook,
+    rotateWebhook,
+    removeWebhook,
+    settleDeadLetters,
+    recordDeliveries,
+    sweepOutbox,
+  ],
+  statusListener: () => new OutboxWriter(),
+};
+
+export function webhooksEngine(receiverOf: ReceiverOf): EngineFeature {
+  return {
+    ...WEBHOOKS_MACHINE,
+    leaderTasks: [{ start: (leader) => new WebhookDispatcher(leader, receiverOf) }],
+  };
+}

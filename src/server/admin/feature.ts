@@ -1,0 +1,46 @@
+// The seam between a node and its features (src/features). CONTRIBUTING.md shows how to add one.
+
+import type { Registry } from 'prom-client';
+import type { Rescue } from '../../engine/backup/index.ts';
+import type { EngineFeature, LocalReplica } from '../../engine/replica/index.ts';
+import type { LiveSettings } from '../config/index.ts';
+import type { Egress } from '../egress/index.ts';
+import type { RequestWrapper } from '../listener/request-wrapper.ts';
+import type { NodeLog } from '../logging/logger.ts';
+import type { Directory } from '../participants/discovery/directory.ts';
+import type { Certificates } from '../tls/index.ts';
+import type { Handlers } from './call.ts';
+
+/** The node's services. A feature is made before the replica opens, so it must not call the functions at once. */
+export interface FeatureDeps {
+  readonly settings: LiveSettings;
+  readonly egress: Egress;
+  readonly certificates: Certificates;
+  readonly logger: NodeLog;
+  /** A feature registers its own metrics here. */
+  readonly registry: Registry;
+  readonly version: string;
+  /** Whether the node runs in a container, where `localhost` means the host. */
+  readonly dockerHost: boolean;
+  /** Undefined until the replica is open. */
+  readonly replica: () => LocalReplica | undefined;
+  readonly rescue: () => Rescue | undefined;
+  readonly isReady: () => boolean;
+}
+
+export interface Feature extends EngineFeature {
+  /** Handlers for endpoints of the contract. */
+  readonly routes?: Partial<Handlers>;
+  /** At most one feature has this. */
+  readonly wrapRequest?: RequestWrapper;
+  /** Service discovery for the URLs of branches. */
+  readonly directory?: Directory;
+  /** Before the replica opens. */
+  start?(): Promise<void>;
+  /** When the replica is open. */
+  opened?(): Promise<void>;
+  /** When a graceful shutdown begins. The node still serves requests. */
+  drain?(): Promise<void>;
+  /** When the replica has stopped. */
+  close?(): Promise<void>;
+}

@@ -1,0 +1,30 @@
+// Counts and times calls of services, and changes of transactions.
+
+import type { TransactionObserver } from '../../engine/scheduler/index.ts';
+import { awaitsOperator, transportOf } from '../../engine/transaction/index.ts';
+import type { Metrics } from './index.ts';
+
+export function metricsObserver(metrics: Metrics, isLeader: () => boolean): TransactionObserver {
+  return {
+    callEnded({ call, end }) {
+      const { type, branchId } = call;
+      const { kind, durationMs } = end;
+      // The op of a workflow is its name, which the client chooses: unbounded as a label.
+      const op = type === 'workflow' ? 'callback' : call.op;
+      const protocol = transportOf(call.protocol, call.url);
+      metrics.branchCalled({ type, branchId, op, protocol, outcome: kind, durationMs });
+      metrics.targets.called(call.url, end);
+    },
+    applied({ changes, timeMs }) {
+      // Every node applies, but only the leader has processed.
+      if (!isLeader()) return;
+      for (const { after } of changes) {
+        if (after === undefined) continue;
+        const { type, status, createTimeMs, parked } = after.state;
+        metrics.transactionProcessed(type, status !== 'failed', timeMs - createTimeMs);
+        if (parked?.atMs === timeMs && !awaitsOperator(after.state))
+          metrics.transactionParked(type);
+      }
+    },
+  };
+}

@@ -1,0 +1,15 @@
+// Makes the features of a node from their list.
+
+import * as FEATURES from '../../features/index.ts';
+import type { Feature, FeatureDeps } from '../admin/feature.ts';
+import type { RequestWrapper } from '../listener/request-wrapper.ts';
+
+export function createFeatures(deps: FeatureDeps): readonly Feature[] {
+  return Object.values<(deps: FeatureDeps) => Feature>(FEATURES).map((create) => create(deps));
+}
+
+export function requestWrapperOf(features: readonly Feature[]): RequestWrapper | undefined {
+  const [wrapper, second] = features.flatMap(({ wrapRequest }) => wrapRequest ?? []);
+  if (second !== undefined) throw new Error('only one feature can wrap requests');
+  return wrapper;
+}

@@ -1,0 +1,19 @@
+// Mutants by which the archive would lose a transaction.
+
+import type { Mistake } from './types.ts';
+
+export const ARCHIVE_MISTAKES: readonly Mistake[] = [
+  {
+    name: 'archiveIgnoresFailedWrite',
+    level: 'archive',
+    what: 'transactions are deleted although their file could not be written',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'features/archive/context.ts',
+        replace: 'await destination.put(name, content)',
+        by: 'await destination.put(name, content).catch(() => 0)',
+      },
+    ],
+  },
+];
