@@ -1,24 +1,85 @@
-// Imports run one way: server → engine → raft. Each module has one door. Pure folders stay pure.
-const pure = '^src/(raft/core|engine/transaction|engine/patterns|engine/state|engine/machine)/';
+// The import rules. They hold for types too. docs/architecture.md explains the order.
+
+/** A folder imports only folders that come before it. */
+const ORDER = [
+  'base',
+  'contract',
+  'raft',
+  'engine/transaction',
+  'engine/patterns',
+  'engine/state',
+  'engine/machine',
+  'engine/log',
+  'engine/store',
+  'engine/operations',
+  'engine/targets',
+  'engine/queries',
+  'engine/alerts',
+  'engine/scheduler',
+  'engine/members',
+  'engine/replica',
+  'engine/backup',
+  'server/config',
+  'server/logging',
+  'server/metrics',
+  'server/listener',
+  'server/tls',
+  'server/participants',
+  'server/peer',
+  'server/egress',
+  'server/access',
+  'server/cluster',
+  'server/http',
+  'server/grpc',
+  'server/dtm',
+  'server/admin',
+  'features',
+  'server/node',
+];
+const anyOf = (folders) => `^src/(${folders.join('|')})/`;
+const pure = [
+  anyOf(['raft/core', 'engine/transaction', 'engine/patterns', 'engine/state', 'engine/machine']),
+  '^src/features/[^/]+/commands[.]ts$',
+];
+
 module.exports = {
   forbidden: [
     {
+      // The order below excludes cycles between folders. Within one, only types may refer to each other.
       name: 'no-circular',
       severity: 'error',
       from: {},
       to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
     },
-    {
-      name: 'raft-below-engine',
+    ...ORDER.map((folder, at) => ({
+      name: `order-${folder.replace('/', '-')}`,
       severity: 'error',
-      from: { path: '^src/raft/' },
-      to: { path: '^src/(engine|server|client|cli)/' },
+      from: { path: anyOf([folder]) },
+      to: { path: '^src/', pathNot: anyOf(ORDER.slice(0, at + 1)) },
+    })),
+    {
+      name: 'every-folder-has-its-place-in-the-order',
+      severity: 'error',
+      from: { path: '^src/', pathNot: [anyOf([...ORDER, 'cli', 'client']), '^src/server/[^/]+$'] },
+      to: {},
     },
     {
-      name: 'engine-below-server',
+      name: 'features-are-independent',
       severity: 'error',
-      from: { path: '^src/engine/' },
-      to: { path: '^src/(server|client|cli)/' },
+      from: { path: '^src/features/([^/]+)/' },
+      to: { path: '^src/features/', pathNot: '^src/features/$1/' },
+    },
+    {
+      name: 'features-only-through-their-list',
+      severity: 'error',
+      from: { path: '^src/server/' },
+      to: { path: '^src/features/', pathNot: '^src/features/index[.]ts$' },
+    },
+    {
+      name: 'engine-has-no-sockets',
+      severity: 'error',
+      from: { path: '^src/(raft|engine)/' },
+      to: { path: '^(node:)?(net|tls|dns|dgram|https?|http2)(/|$)|node_modules/(undici|fastify|@grpc)/' },
     },
     {
       name: 'core-knows-only-itself',
@@ -33,9 +94,9 @@ module.exports = {
       to: { dependencyTypes: ['core'] },
     },
     {
-      name: 'raft-door-only',
+      name: 'raft-through-its-index',
       severity: 'error',
-      from: { path: '^src/(engine|server)/' },
+      from: { path: '^src/(engine|server|features)/' },
       to: { path: '^src/raft/', pathNot: '^src/raft/index[.]ts$' },
     },
     {
@@ -46,9 +107,9 @@ module.exports = {
       to: { path: '^src/engine/', pathNot: '^src/engine/log/index[.]ts$' },
     },
     {
-      name: 'engine-modules-by-their-doors',
+      name: 'engine-parts-through-their-index',
       severity: 'error',
-      from: { path: '^src/(?:engine|server)/([^/]+)/' },
+      from: { path: '^src/(?:engine|server|features)/([^/]+)/' },
       to: {
         path: '^src/engine/[^/]+/',
         pathNot: ['^src/engine/$1/', '^src/engine/[^/]+/index[.]ts$'],
