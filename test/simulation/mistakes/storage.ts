@@ -143,7 +143,7 @@ export const STORAGE_MISTAKES: readonly Mistake[] = [
     edits: [
       {
         file: 'engine/store/state-layers.ts',
-        replace: '    if (value !== undefined) this.#records.add(key);\n',
+        replace: '    else this.#records.add(key);\n',
         by: '',
       },
     ],
