@@ -4,7 +4,7 @@ import { createServer, type RequestListener, request } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import { connect, createServer as createTcpServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { guardedFetch } from '../../src/server/egress/index.ts';
+import { guardedRequest } from '../../src/server/egress/index.ts';
 import { answerOk, startGrpcService } from '../helpers/grpc-service.ts';
 import {
   byEveryTransport,
@@ -92,9 +92,10 @@ it('what a node fetches for itself obeys the policy, follows no redirect, and is
   );
   const { egress, names, settings } = policyWith();
   names.set('login.test', ['127.0.0.1']);
-  const fetch = guardedFetch(egress);
+  const fetch = (address: string, request = {}) =>
+    guardedRequest(egress, new URL(address), request);
   const named = `http://login.test:${port}/echo`;
-  expect(await (await fetch(named, { method: 'POST', body: 'code=7' })).text()).toBe('code=7');
+  expect((await fetch(named, { method: 'POST', body: 'code=7' })).body.toString()).toBe('code=7');
   expect((await fetch(`${url}/away`)).status).toBe(302);
   await expect(fetch(`${url}/long`)).rejects.toThrow('exceeded max size');
   settings.adopt({ 'egress.deny': '127.0.0.1' });

@@ -5,19 +5,17 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import { AwsV4Signer } from 'aws4fetch';
-import { Client } from 'undici';
 import { s3Problems } from '../../server/config/archive.ts';
 import type { Config } from '../../server/config/index.ts';
-import { type Egress, guardedConnections, wholeBody } from '../../server/egress/index.ts';
+import { type Egress, guardedRequest } from '../../server/egress/index.ts';
 import { DestinationError } from './destination.ts';
 
-const CONNECT_TIMEOUT_MS = 10_000;
 const REQUEST_TIMEOUT_MS = 120_000;
 const RETRY_DELAYS_MS = [200, 1_000];
 const ANSWER_BYTES_MAX = 4 * 1_024 * 1_024;
 /** A page of a list has 1,000 files, and a store may send each by itself. */
 const ELEMENTS_MAX = 10_000;
-const PIECES_MAX = 16_384;
+const CHUNKS_MAX = 16_384;
 const HASHED_BYTES_MAX = 512 * 1_024;
 
 interface S3Request {
@@ -96,27 +94,24 @@ async function send(
   signal: AbortSignal,
 ): Promise<S3Answer | DestinationError> {
   signal.throwIfAborted();
-  const { method, headers = {}, body = null } = request;
-  const client = new Client(url.origin, {
-    ...guardedConnections(egress, url, CONNECT_TIMEOUT_MS),
-    maxResponseSize: ANSWER_BYTES_MAX,
-  });
-  const giveUp = (): void => void client.destroy(new Error('no answer came in time'));
-  const timer = setTimeout(giveUp, REQUEST_TIMEOUT_MS);
-  signal.addEventListener('abort', giveUp);
   try {
-    const sent = await client.request({ method, path: url.pathname + url.search, headers, body });
-    const bytes = await wholeBody(sent.body, PIECES_MAX);
-    const xml = sent.statusCode === 206 ? '' : bytes.toString();
-    const answer = { xml, bytes, etag: String(sent.headers['etag'] ?? '') };
-    return failureOf(request, sent.statusCode, answer) ?? answer;
+    const {
+      status,
+      headers,
+      body: bytes,
+    } = await guardedRequest(egress, url, {
+      ...request,
+      timeoutMs: REQUEST_TIMEOUT_MS,
+      bytesMax: ANSWER_BYTES_MAX,
+      chunksMax: CHUNKS_MAX,
+      signal,
+    });
+    const xml = status === 206 ? '' : bytes.toString();
+    const answer = { xml, bytes, etag: String(headers['etag'] ?? '') };
+    return failureOf(request, status, answer) ?? answer;
   } catch (error) {
     const { message, code = '' } = error as NodeJS.ErrnoException;
     return new DestinationError('UNAVAILABLE', `the store cannot be reached: ${message || code}`);
-  } finally {
-    clearTimeout(timer);
-    signal.removeEventListener('abort', giveUp);
-    await client.destroy();
   }
 }
 

@@ -3,13 +3,18 @@
 // Owns: going on to the next member, and signing in. Every request here may be made twice without harm.
 // Invariant: the password, the token and the certificate go to the given members only. No redirect is followed.
 
+import { setMaxListeners } from 'node:events';
 import type { ConnectionOptions } from 'node:tls';
-import { Client } from 'undici';
 import { messageOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { EGRESS_REFUSAL } from '../../engine/targets/index.ts';
 import type { EtcdSettings } from '../../server/config/index.ts';
-import { type Egress, guardedConnections, wholeBody } from '../../server/egress/index.ts';
+import {
+  type Egress,
+  guardedRequest,
+  RESPONSE_BYTES_MAX,
+  RequestTimeoutError,
+} from '../../server/egress/index.ts';
 import {
   type Entry,
   EtcdError,
@@ -35,7 +40,6 @@ const TIMEOUT_MS = 2_000;
 /** etcd checks a password slowly on purpose. */
 const SIGN_IN_TIMEOUT_MS = 5_000;
 const SIGN_IN = 'auth/authenticate';
-const ANSWER_BYTES_MAX = 1_024 * 1_024;
 const ENTRIES_MAX = 256;
 
 const encoded = (text: string): string => Buffer.from(text).toString('base64');
@@ -44,13 +48,14 @@ const encoded = (text: string): string => Buffer.from(text).toString('base64');
 export class EtcdClient {
   readonly #parts: ClientParts;
   readonly #tokens = new Map<string, Promise<string>>();
-  readonly #connections = new Set<Client>();
+  readonly #closed = new AbortController();
   /** The member that has answered last. */
   #firstAt = 0;
-  #isClosed = false;
 
   constructor(parts: ClientParts) {
     this.#parts = parts;
+    // Each request in flight listens.
+    setMaxListeners(0, this.#closed.signal);
   }
 
   hasMember(member: string): boolean {
@@ -93,8 +98,7 @@ export class EtcdClient {
 
   /** Requests that run are broken off. */
   close(): void {
-    this.#isClosed = true;
-    for (const connection of this.#connections) void connection.destroy();
+    this.#closed.abort();
   }
 
   async #ask(path: string, request: object): Promise<Fields> {
@@ -148,45 +152,36 @@ export class EtcdClient {
   }
 
   async #post(member: string, path: string, request: object, token: string): Promise<Fields> {
-    if (this.#isClosed) throw new EtcdError(`etcd at ${member} is not asked any more`);
+    const { signal } = this.#closed;
+    if (signal.aborted) throw new EtcdError(`etcd at ${member} is not asked any more`);
     const { egress, clock, tls } = this.#parts;
     const url = new URL(`${tls === undefined ? 'http' : 'https'}://${member}/v3/${path}`);
     const timeoutMs = path === SIGN_IN ? SIGN_IN_TIMEOUT_MS : TIMEOUT_MS;
-    const connection = new Client(url.origin, {
-      ...guardedConnections(egress, url, timeoutMs, tls?.()),
-      maxResponseSize: ANSWER_BYTES_MAX,
-    });
-    this.#connections.add(connection);
-    // A signal would not end a request that still waits for its connection.
-    const cancel = clock.after(timeoutMs, () => {
-      const silence = new EtcdError(`etcd at ${member} did not answer within ${timeoutMs} ms`);
-      void connection.destroy(silence);
-    });
     try {
-      const { statusCode, body } = await connection.request({
+      const { status, body } = await guardedRequest(egress, url, {
         method: 'POST',
-        path: url.pathname,
         headers: token === '' ? {} : { authorization: token },
         body: JSON.stringify(request),
+        timeoutMs,
+        tls: tls?.(),
+        signal,
+        clock,
       });
-      return readAnswer(member, statusCode, (await wholeBody(body)).toString());
+      return readAnswer(member, status, body.toString());
     } catch (error) {
       throw error instanceof EtcdError
         ? error
-        : new EtcdError(`etcd at ${member} ${wordsFor(error)}`);
-    } finally {
-      cancel();
-      this.#connections.delete(connection);
-      void connection.destroy();
+        : new EtcdError(`etcd at ${member} ${wordsFor(error, timeoutMs)}`);
     }
   }
 }
 
-function wordsFor(error: unknown): string {
+function wordsFor(error: unknown, timeoutMs: number): string {
+  if (error instanceof RequestTimeoutError) return `did not answer within ${timeoutMs} ms`;
   const message = messageOf(error);
   if (message.startsWith(EGRESS_REFUSAL)) return `is ${message}`;
   const code = textOf(fieldsOf(error)['code']);
-  if (code === 'UND_ERR_RES_EXCEEDED_MAX_SIZE') return `sent more than ${ANSWER_BYTES_MAX} bytes`;
+  if (code === 'UND_ERR_RES_EXCEEDED_MAX_SIZE') return `sent more than ${RESPONSE_BYTES_MAX} bytes`;
   if (code === 'UND_ERR_SOCKET') return 'closed the connection, as it does when it wants TLS';
   return `gave no answer (${code || message})`;
 }

@@ -5,13 +5,11 @@
 import { type HrTime, SpanKind, SpanStatusCode, TraceFlags } from '@opentelemetry/api';
 import { JsonTraceSerializer, ProtobufTraceSerializer } from '@opentelemetry/otlp-transformer';
 import { type Resource, resourceFromAttributes } from '@opentelemetry/resources';
-import { Client } from 'undici';
 import { type Config, readPairs } from '../../server/config/index.ts';
-import { type Egress, guardedConnections, wholeBody } from '../../server/egress/index.ts';
+import { type Egress, guardedRequest } from '../../server/egress/index.ts';
 import type { Attributes, Span } from './span.ts';
 import type { Collector } from './span-queue.ts';
 
-const TIMEOUT_MS = 10_000;
 const ANSWER_BYTES_MAX = 64 * 1_024;
 const TEXT_LENGTH_MAX = 512;
 /** As the specification of OTLP lists them. */
@@ -35,29 +33,24 @@ export function otlpCollector(
   const { serializer, type } = FORMS[config.protocol];
   const headers = { ...readPairs(config.headers), 'content-type': type };
   const attributes = readPairs(config.resourceAttributes);
-  const client = new Client(url.origin, {
-    ...guardedConnections(egress, url, TIMEOUT_MS),
-    maxResponseSize: ANSWER_BYTES_MAX,
-  });
+  const closed = new AbortController();
   return {
-    close: () => client.destroy(),
+    close: async () => closed.abort(),
     send: async (spans) => {
       try {
         const resource = resourceFromAttributes({ ...self(), ...attributes });
-        const { statusCode, body } = await client.request({
+        const { status, body } = await guardedRequest(egress, url, {
           method: 'POST',
-          path: url.pathname + url.search,
           headers,
-          body: serializer.serializeRequest(spans.map((span) => readable(span, resource))) ?? null,
-          signal: AbortSignal.timeout(TIMEOUT_MS),
+          body: serializer.serializeRequest(spans.map((span) => readable(span, resource))),
+          bytesMax: ANSWER_BYTES_MAX,
+          isBodyOptional: true,
+          signal: closed.signal,
         });
-        // The status counts, also if the rest of the answer is too long or never comes.
-        const answer = await wholeBody(body).catch(() => new Uint8Array());
-        if (statusCode < 300)
-          return { kind: 'taken', rejectedCount: rejectedIn(answer, serializer) };
+        if (status < 300) return { kind: 'taken', rejectedCount: rejectedIn(body, serializer) };
         return {
-          kind: RETRYABLE.has(statusCode) ? 'unavailable' : 'refused',
-          reason: `status ${statusCode}`,
+          kind: RETRYABLE.has(status) ? 'unavailable' : 'refused',
+          reason: `status ${status}`,
         };
       } catch (error) {
         return { kind: 'unavailable', reason: String(error) };

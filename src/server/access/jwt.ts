@@ -120,7 +120,7 @@ export class Jwts {
   /** Returns the ID token. */
   async #redeem(code: string, secret: string): Promise<string | Refusal> {
     const { oidcClientId, oidcClientSecret, oidcRedirectUrl } = this.#security;
-    const { fetch, logger } = this.#ports;
+    const { request, logger } = this.#ports;
     const url = await this.#provider.urlOf('token_endpoint');
     if (url === undefined) return PROVIDER_DOWN;
     const form = new URLSearchParams({
@@ -136,9 +136,12 @@ export class Jwts {
       ...(oidcClientSecret === '' ? {} : { authorization: `Basic ${basic}` }),
     };
     try {
-      const answer = await fetch(url, { method: 'POST', body: form.toString(), headers });
-      const { status } = answer;
-      const { id_token: jwt, error } = documentOf(await answer.text());
+      const { status, body } = await request(new URL(url), {
+        method: 'POST',
+        body: form.toString(),
+        headers,
+      });
+      const { id_token: jwt, error } = documentOf(body);
       if (status === 200 && typeof jwt === 'string') return jwt;
       const reason = typeof error === 'string' && /^[a-z_]{1,30}$/.test(error) ? error : '';
       logger.warn({ status, reason }, 'the identity provider gave no ID token for a login');

@@ -9,12 +9,12 @@ import { createLocalJWKSet } from 'jose/jwks/local';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { isSafeUrl } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';
-import type { guardedFetch } from '../egress/index.ts';
+import type { GuardedRequest, GuardedResponse } from '../egress/index.ts';
 import type { Refusal } from './arrival.ts';
 
 export interface ProviderPorts {
   /** It keeps to the egress policy, follows no redirect, and bounds the time and the length of an answer. */
-  readonly fetch: ReturnType<typeof guardedFetch>;
+  readonly request: (url: URL, request?: GuardedRequest) => Promise<GuardedResponse>;
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
   readonly logger: Logger;
 }
@@ -73,10 +73,10 @@ class Kept<T> {
 type Document = Readonly<Record<string, unknown>>;
 type KeySet = ReturnType<typeof createLocalJWKSet>;
 
-/** Empty if the text is no JSON object. The error of the parser is dropped, because it quotes the text. */
-export function documentOf(text: string): Document {
+/** Empty if the body is no JSON object. The error of the parser is dropped, because it quotes the text. */
+export function documentOf(body: Uint8Array): Document {
   try {
-    const value: unknown = JSON.parse(text);
+    const value: unknown = JSON.parse(new TextDecoder().decode(body));
     return typeof value === 'object' && value !== null ? (value as Document) : {};
   } catch {
     return {};
@@ -121,9 +121,8 @@ export class Provider {
   }
 
   async #get(url: string): Promise<Document> {
-    const answer = await this.#ports.fetch(url);
-    const { status } = answer;
+    const { status, body } = await this.#ports.request(new URL(url));
     if (status !== 200) throw new Error(`it answered ${status} for ${new URL(url).pathname}`);
-    return documentOf(await answer.text());
+    return documentOf(body);
   }
 }

@@ -2,4 +2,10 @@
 
 export { listenersOf } from './cluster-ports.ts';
 export { Egress } from './egress.ts';
-export { guardedConnections, guardedFetch, wholeBody } from './guarded-http.ts';
+export {
+  type GuardedRequest,
+  type GuardedResponse,
+  guardedRequest,
+  RESPONSE_BYTES_MAX,
+  RequestTimeoutError,
+} from './guarded-http.ts';

@@ -6,7 +6,8 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { type Dispatcher, Pool } from 'undici';
-import { type Egress, guardedConnections } from './index.ts';
+import type { Egress } from './egress.ts';
+import { guardedConnections } from './guarded-http.ts';
 
 const SECRET_PREFIX = 'whsec_';
 const ANSWER_BYTES_MAX = 64 * 1024;

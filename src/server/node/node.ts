@@ -15,7 +15,7 @@ import { Gate, SocketOwners } from '../access/index.ts';
 import { answerDebugging } from '../admin/debugging-answers.ts';
 import type { Feature } from '../admin/feature.ts';
 import { type Config, LiveSettings, type LoadedConfig } from '../config/index.ts';
-import { Egress, guardedFetch } from '../egress/index.ts';
+import { Egress, guardedRequest } from '../egress/index.ts';
 import type { GrpcServer } from '../grpc/grpc-server.ts';
 import type { ApiServer } from '../http/api-server.ts';
 import { createMonitoringServer, type MonitoringServer } from '../http/monitoring-server.ts';
@@ -109,7 +109,7 @@ export class Node {
     metrics.observeNode(status);
     this.#health = new Health(status, config.raft.electionTimeoutMs);
     this.#gate = new Gate(settings, {
-      fetch: guardedFetch(egress),
+      request: (url, request) => guardedRequest(egress, url, request),
       checkOwner: new SocketOwners().check,
       clock: systemClock,
       logger: logger.of('access'),

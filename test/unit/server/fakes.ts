@@ -1,7 +1,8 @@
 // What the tests of the server stand on: a coordinator that answers as told, a status that is a
 // table, and a whole API over them that needs no socket.
 
-import { lookup } from 'node:dns';
+import { lookup as systemLookup } from 'node:dns';
+import type { LookupFunction } from 'node:net';
 import type { InjectOptions } from 'fastify';
 import { systemClock } from '../../../src/base/system.ts';
 import type { OperationRequest } from '../../../src/engine/machine/index.ts';
@@ -21,7 +22,7 @@ import type {
 import type { RaftStatus } from '../../../src/raft/index.ts';
 import { Gate } from '../../../src/server/access/index.ts';
 import { type Config, LiveSettings, loadConfig } from '../../../src/server/config/index.ts';
-import { Egress, guardedFetch } from '../../../src/server/egress/index.ts';
+import { Egress, guardedRequest } from '../../../src/server/egress/index.ts';
 import type { ApiServer } from '../../../src/server/http/api-server.ts';
 import { NodeLog } from '../../../src/server/logging/logger.ts';
 import { Health } from '../../../src/server/metrics/health.ts';
@@ -253,6 +254,7 @@ export function configWith(flags: Readonly<Record<string, string>> = {}): Config
 export function testEgress(
   flags: Readonly<Record<string, string>> = {},
   clock = REAL_CLOCK,
+  lookup: LookupFunction = systemLookup,
 ): Egress {
   // Without ports of its own, because the system may give the default ones to a service of a test.
   const ports = { 'listen.httpPort': '0', 'listen.grpcPort': '0', 'listen.peerPort': '0' };
@@ -272,10 +274,8 @@ export function testGate(
   clock = REAL_CLOCK,
   ownerObjection?: string,
 ): Gate {
-  const fetch: ReturnType<typeof guardedFetch> = (url, init) =>
-    guardedFetch(testEgress(flags))(url, init);
   return new Gate(new LiveSettings(configWith(flags)), {
-    fetch,
+    request: (url, request) => guardedRequest(testEgress(flags), url, request),
     checkOwner: async () => ownerObjection,
     clock,
     logger: new RecordingLog(),

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { Bucket } from '../../../src/features/archive/s3.ts';
-import { guardedConnections, guardedFetch } from '../../../src/server/egress/index.ts';
+import { guardedConnections, guardedRequest } from '../../../src/server/egress/guarded-http.ts';
 import { configWith, testEgress } from './fakes.ts';
 
 const OK = 'HTTP/1.1 200 OK\r\n';
@@ -46,7 +46,7 @@ it('a guarded connection hands a flood of headers to the parser in small pieces'
 
 it('an answer of an identity provider that comes byte by byte is given up', async () => {
   const url = await answering(crumbs(5_000));
-  await expect(guardedFetch(testEgress())(url)).rejects.toThrow('more than 4096 pieces');
+  await expect(guardedRequest(testEgress(), url)).rejects.toThrow('more than 4096 chunks');
 });
 
 it('an answer of S3 that comes byte by byte is given up, and asked for again', async () => {

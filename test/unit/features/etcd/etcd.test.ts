@@ -139,7 +139,7 @@ describe('a lookup', () => {
     ['not as the JSON gateway', '{"message":"canary"}'],
     ['sent more than', 'canary'.repeat(200_000)],
     ['answered 200, and not as', `{"header":${'['.repeat(5_000)}${']'.repeat(5_000)}}`],
-    ['4096 pieces', '{"header":{}}'.padEnd(5_000).split('')],
+    ['4096 chunks', '{"header":{}}'.padEnd(5_000).split('')],
   ])('at another server says "%s", and quotes nothing', async (words, answer) => {
     const { address } = await webServer(() => answer);
     const found = testEtcd('').etcd.find(`etcd://${address}/k`);

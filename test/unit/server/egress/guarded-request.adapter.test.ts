@@ -1,0 +1,79 @@
+import { getEventListeners, once } from 'node:events';
+import { createServer, type RequestListener } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, it, onTestFinished } from 'vitest';
+import { guardedRequest, RequestTimeoutError } from '../../../../src/server/egress/index.ts';
+import { ManualClock } from '../../../helpers/manual-clock.ts';
+import { testEgress } from '../fakes.ts';
+
+async function serve(listener: RequestListener) {
+  const server = createServer(listener).listen(0, '127.0.0.1');
+  onTestFinished(() => server.close().closeAllConnections());
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  return { server, url: new URL(`http://127.0.0.1:${port}/path?a=1`) };
+}
+
+it('returns the response, follows no redirect, and leaves no listener on the signal', async () => {
+  const { url } = await serve((request, response) => {
+    response.writeHead(302, { location: `${request.method} ${request.url}` });
+    request.pipe(response);
+  });
+  const { signal } = new AbortController();
+  const response = await guardedRequest(testEgress(), url, { method: 'PUT', body: 'x', signal });
+  expect(response).toMatchObject({ status: 302, headers: { location: 'PUT /path?a=1' } });
+  expect(response.body.toString()).toBe('x');
+  expect(getEventListeners(signal, 'abort')).toEqual([]);
+});
+
+it('does not connect to an address that the egress policy denies', async () => {
+  const { server, url } = await serve((_request, response) => response.end());
+  let connections = 0;
+  server.on('connection', () => (connections += 1));
+  const egress = testEgress({ 'egress.deny': '127.0.0.1' });
+  await expect(guardedRequest(egress, url)).rejects.toThrow('egress.deny');
+  await guardedRequest(testEgress(), url);
+  expect(connections).toBe(1);
+});
+
+it.each([
+  [{ bytesMax: 2 }, 'exceeded max size'],
+  [{ chunksMax: 2 }, 'more than 2 chunks'],
+])('a body beyond %o fails, or is empty if it is optional', async (limit, message) => {
+  const { url } = await serve((_request, response) => {
+    for (const chunk of 'abcdef') response.write(chunk);
+    response.end();
+  });
+  await expect(guardedRequest(testEgress(), url, limit)).rejects.toThrow(message);
+  const response = await guardedRequest(testEgress(), url, { ...limit, isBodyOptional: true });
+  expect([response.status, response.body.length]).toEqual([200, 0]);
+});
+
+it.each<[string, RequestListener]>([
+  ['headers', () => undefined],
+  ['end of the body', (_request, response) => response.write('a')],
+])('times out and closes the connection without the %s', async (_name, listener) => {
+  const { server, url } = await serve(listener);
+  const clock = new ManualClock();
+  const outcome = guardedRequest(testEgress(), url, { clock }).catch((error: unknown) => error);
+  const [, response] = await once(server, 'request');
+  const closed = once(response, 'close');
+  await clock.advance(10_000);
+  expect(await outcome).toBeInstanceOf(RequestTimeoutError);
+  await closed;
+});
+
+it('the timeout and the signal also end a request that waits for DNS', async () => {
+  const clock = new ManualClock();
+  const egress = testEgress({}, clock, () => undefined);
+  const url = new URL('http://silent.test/');
+  const timedOut = guardedRequest(egress, url, { clock }).catch((error: unknown) => error);
+  await clock.advance(10_000);
+  expect(await timedOut).toBeInstanceOf(RequestTimeoutError);
+
+  const stop = new AbortController();
+  const aborted = guardedRequest(egress, url, { signal: stop.signal });
+  stop.abort(new Error('stopped'));
+  await expect(aborted).rejects.toThrow('stopped');
+  await expect(guardedRequest(egress, url, { signal: stop.signal })).rejects.toThrow('stopped');
+});
