@@ -46,7 +46,7 @@ export default tseslint.config(
   {
     ignores: [
       '**/dist',
-      '.planted',
+      '.mutants',
       'coverage',
       '**/*.config.*',
       '.dependency-cruiser.cjs',

@@ -1,16 +1,16 @@
 // Runs seeds for a test: the first that fails ends it, with the whole report as the message.
 
-import { withPlanted } from './planting.ts';
+import { withMutant } from './mutate.ts';
 import { GATE_SEEDS, type Seeds, wordsFor } from './run-level.ts';
 import { LEVELS, type Level } from './run-result.ts';
 
-/** `variation`: one of mistakes/variations.ts. */
+/** `variation`: one of mutants/variations.ts. */
 export async function expectToPass(
   level: Level,
   ranges: readonly Seeds[],
   variation?: string,
 ): Promise<void> {
-  await withPlanted(variation, async (program) => {
+  await withMutant(variation, async (program) => {
     for (const seeds of ranges) {
       const { output, exitCode } = await program.run(wordsFor(level, seeds));
       const passed = /^seed \d+ {2}ok.*\n/gm;

@@ -1,4 +1,4 @@
-// The random tests of patterns, scheduler and consensus (test/unit) find mistakes that are planted in the
+// The random tests of patterns, scheduler and consensus (test/unit) find mutants of the
 // program: a test that cannot fail proves nothing. For the simulator, gate.test.ts shows the same.
 
 import fc from 'fast-check';
@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import type { Shape } from '../unit/engine/patterns/saga-driver.ts';
 import { sagaShape } from '../unit/engine/patterns/saga-shapes.ts';
 import type { Shape as TwoPhaseShape } from '../unit/engine/patterns/two-phase-driver.ts';
-import { withPlanted } from './planting.ts';
+import { withMutant } from './mutate.ts';
 
 interface Modules {
   readonly 'unit/engine/patterns/saga-driver.ts': typeof import('../unit/engine/patterns/saga-driver.ts');
@@ -15,12 +15,12 @@ interface Modules {
   readonly 'unit/raft/core/exploration.ts': typeof import('../unit/raft/core/exploration.ts');
 }
 
-function withMistake<Path extends keyof Modules>(
+function withMutantModule<Path extends keyof Modules>(
   name: string,
   path: Path,
   use: (loaded: Modules[Path]) => void | Promise<void>,
 ): Promise<void> {
-  return withPlanted(name, async (planted) => use(await planted.load<Modules[Path]>(path)));
+  return withMutant(name, async (mutated) => use(await mutated.load<Modules[Path]>(path)));
 }
 
 /** What the first of `count` runs that fails says. */
@@ -37,7 +37,7 @@ function firstFailure(count: number, run: (seed: number) => void): string {
 
 describe('random sagas', () => {
   test('find a step that starts after one of several predecessors in a fifth of their runs', async () => {
-    await withMistake(
+    await withMutantModule(
       'startAfterOnePredecessor',
       'unit/engine/patterns/saga-driver.ts',
       ({ SagaDriver }) => {
@@ -68,7 +68,7 @@ describe('random sagas', () => {
       retryLimit: 0,
       commitEachResult: false,
     };
-    await withMistake(name, 'unit/engine/patterns/saga-driver.ts', ({ SagaDriver }) => {
+    await withMutantModule(name, 'unit/engine/patterns/saga-driver.ts', ({ SagaDriver }) => {
       expect(firstFailure(200, (seed) => new SagaDriver(shape, seed).run())).toMatch(message);
     });
   });
@@ -87,7 +87,7 @@ test.each([
     repeats,
     commitEachResult: false,
   };
-  await withMistake(name, 'unit/engine/patterns/two-phase-driver.ts', ({ TwoPhaseDriver }) => {
+  await withMutantModule(name, 'unit/engine/patterns/two-phase-driver.ts', ({ TwoPhaseDriver }) => {
     expect(firstFailure(300, (seed) => new TwoPhaseDriver(shape, seed).run())).toMatch(message);
   });
 });
@@ -99,7 +99,7 @@ test.each([
   'dropHeldOnTimer',
   'ignoreLease',
 ])('the random test of the scheduler finds %s', async (name) => {
-  await withMistake(name, 'unit/engine/scheduler/random-sagas.ts', async ({ problemsOf }) => {
+  await withMutantModule(name, 'unit/engine/scheduler/random-sagas.ts', async ({ problemsOf }) => {
     let isFound = false;
     for (let seed = 1; seed <= 200 && !isFound; seed += 1) {
       isFound = (await problemsOf(seed)).length > 0;
@@ -111,7 +111,7 @@ test.each([
 test.each(['commitOldTermByCounting', 'ackBeforeFsync', 'countSelfBeforeFsync', 'truncateAlways'])(
   'the random test of consensus finds %s',
   async (name) => {
-    await withMistake(name, 'unit/raft/core/exploration.ts', ({ explore }) => {
+    await withMutantModule(name, 'unit/raft/core/exploration.ts', ({ explore }) => {
       expect(firstFailure(100, (seed) => explore(seed, 3))).not.toBe('none');
     });
   },

@@ -8,8 +8,8 @@ import type { Level, RunResult } from './run-result.ts';
 export interface Reproduction {
   readonly level: Level;
   readonly nodes: number | undefined;
-  /** A mistake that is planted in the program. */
-  readonly planted: string | undefined;
+  /** A mutants of the program. */
+  readonly mutated: string | undefined;
 }
 
 export function describeFailure(result: RunResult, run: Reproduction): string[] {
@@ -32,13 +32,13 @@ export function describeFailure(result: RunResult, run: Reproduction): string[] 
   ];
 }
 
-function reproduceLine(seed: string, { level, nodes, planted }: Reproduction): string {
+function reproduceLine(seed: string, { level, nodes, mutated }: Reproduction): string {
   const parts = [`npm run sim -- --level ${level} --seed ${seed}`];
   if (nodes !== undefined) {
     parts.push(`--nodes ${nodes}`);
   }
-  if (planted !== undefined) {
-    parts.push(`--plant ${planted}`);
+  if (mutated !== undefined) {
+    parts.push(`--mutant ${mutated}`);
   }
   return parts.join(' ');
 }

@@ -1,6 +1,6 @@
-// One run at any level, and the search for a seed that finds a planted mistake.
+// One run at any level, and the search for a seed that finds a mutant.
 
-import { withPlanted } from './planting.ts';
+import { withMutant } from './mutate.ts';
 import { runRaftSimulation } from './raft-sim.ts';
 import { runReplicaSimulation } from './replica-sim.ts';
 import type { Level, RunRequest, RunResult } from './run-result.ts';
@@ -16,7 +16,7 @@ export const GATE_SEEDS: Readonly<Record<Level, number>> = {
   targets: 16,
   archive: 12,
 };
-/** Every mistake must be found within this many seeds. */
+/** Every mutant must be found within this many seeds. */
 export const SEARCH_SEEDS = 200;
 
 export async function runLevel(level: Level, request: RunRequest): Promise<RunResult> {
@@ -37,21 +37,21 @@ export function wordsFor(level: Level, { first, count }: Seeds): string[] {
   return ['--level', level, '--seed', String(first), '--seeds', String(count)];
 }
 
-export interface MistakeFound {
-  /** Proves something only if it passes without the mistake. */
+export interface MutantFound {
+  /** Proves something only if it passes without the mutant. */
   readonly seed: number;
   readonly invariant: string;
 }
 
-/** The first seed of the first of `ranges` that fails with the mistake. */
-export async function findMistake(
+/** The first seed of the first of `ranges` that fails with the mutant. */
+export async function findMutant(
   level: Level,
   name: string,
   ranges: readonly Seeds[],
-): Promise<MistakeFound | undefined> {
-  return withPlanted(name, async (planted) => {
+): Promise<MutantFound | undefined> {
+  return withMutant(name, async (mutated) => {
     for (const seeds of ranges) {
-      const { output, exitCode } = await planted.run(wordsFor(level, seeds));
+      const { output, exitCode } = await mutated.run(wordsFor(level, seeds));
       const violated = /^violated (.+) by seed (\d+)$/m.exec(output);
       if (violated !== null) return { invariant: violated[1] ?? '', seed: Number(violated[2]) };
       // A program that cannot be run at all shows nothing.

@@ -1,12 +1,12 @@
 // The command line of the simulator; `--help` prints its usage.
 //
 // Owns: arguments and the progress of many runs. Exit code 1: a run failed, or no seed found the
-// planted mistake; 2: the arguments are wrong.
+// mutant; 2: the arguments are wrong.
 
 import { parseArgs } from 'node:util';
-import { withPlanted } from './planting.ts';
+import { withMutant } from './mutate.ts';
 import { describeFailure } from './report.ts';
-import { findMistake, requestOf, runLevel, SEARCH_SEEDS, seedRange } from './run-level.ts';
+import { findMutant, requestOf, runLevel, SEARCH_SEEDS, seedRange } from './run-level.ts';
 import { LEVELS, type Level, type RunResult } from './run-result.ts';
 
 const USAGE = `Runs a cluster in a simulated world, from a seed.
@@ -14,7 +14,7 @@ const USAGE = `Runs a cluster in a simulated world, from a seed.
   npm run sim -- [options]
 
   --seed N          the seed; the same seed gives the same trace hash        (1)
-  --seeds K         seeds N … N+K−1                                          (1; with --plant ${SEARCH_SEEDS})
+  --seeds K         seeds N … N+K−1                                          (1; with --mutant ${SEARCH_SEEDS})
   --seconds S       begins no new seed after this time                       (no limit)
   --level LEVEL     replica: whole nodes; raft: cores of consensus alone;    (replica)
                     cluster: whole nodes that are added, removed, wiped and upgraded
@@ -24,7 +24,7 @@ const USAGE = `Runs a cluster in a simulated world, from a seed.
                     targets: whole nodes with paused and dead services, alerts, and rival workflow runs
                     archive: whole nodes with an archive and scheduled backups whose destination fails
   --nodes N         instead of the number that the seed would draw
-  --plant NAME      with a mistake planted in a copy of the program: reports the first seed that
+  --mutant NAME     runs a mutated copy of the source: reports the first seed that
                     finds it; with --seed, that one run in full
   --keep-going      do not stop at the first failure; ends with the list of failed seeds
   --trace           print every event
@@ -32,16 +32,16 @@ const USAGE = `Runs a cluster in a simulated world, from a seed.
   --help            this text
 
 A failure prints its last events, the options, the nodes, the invariant, and the line that repeats
-it. Exit code 0: all runs passed, or the planted mistake was found.
+it. Exit code 0: all runs passed, or the mutant was found.
 `;
 
 interface Arguments {
   readonly seeds: readonly number[];
   readonly secondsMax: number;
   readonly nodes: number | undefined;
-  readonly plant: string | undefined;
-  /** This is a copy of the program with this mistake in it. */
-  readonly planted: string | undefined;
+  readonly mutant: string | undefined;
+  /** This is a copy of the program with this mutant in it. */
+  readonly mutated: string | undefined;
   readonly isSearch: boolean;
   readonly keepGoing: boolean;
   readonly trace: boolean;
@@ -57,8 +57,10 @@ function readArguments(): Arguments | undefined {
       seeds: { type: 'string' },
       seconds: { type: 'string' },
       nodes: { type: 'string' },
+      mutant: { type: 'string' },
+      // Deprecated alias of --mutant.
       plant: { type: 'string' },
-      planted: { type: 'string' },
+      mutated: { type: 'string' },
       level: { type: 'string', default: 'replica' },
       'keep-going': { type: 'boolean', default: false },
       trace: { type: 'boolean', default: false },
@@ -74,7 +76,8 @@ function readArguments(): Arguments | undefined {
     throw new Error(`--level is one of ${LEVELS.join(', ')}, not ${values.level}`);
   }
   const count = values.seeds === undefined ? undefined : readCount('seeds', values.seeds);
-  const isSearch = values.plant !== undefined && (count !== undefined || !wasGiven('--seed'));
+  const mutant = values.mutant ?? values.plant;
+  const isSearch = mutant !== undefined && (count !== undefined || !wasGiven('--seed'));
   return {
     seeds: seedRange(readCount('seed', values.seed), count ?? (isSearch ? SEARCH_SEEDS : 1)),
     secondsMax:
@@ -82,8 +85,8 @@ function readArguments(): Arguments | undefined {
         ? Number.POSITIVE_INFINITY
         : readCount('seconds', values.seconds),
     nodes: values.nodes === undefined ? undefined : readCount('nodes', values.nodes),
-    plant: values.plant,
-    planted: values.planted,
+    mutant,
+    mutated: values.mutated,
     isSearch,
     keepGoing: values['keep-going'],
     trace: values.trace,
@@ -126,7 +129,7 @@ function reportRun(args: Arguments, result: RunResult, elapsedMs: number): void 
 
 async function search(args: Arguments, name: string): Promise<number> {
   const first = args.seeds[0] ?? 1;
-  const found = await findMistake(args.level, name, [{ first, count: args.seeds.length }]);
+  const found = await findMutant(args.level, name, [{ first, count: args.seeds.length }]);
   if (found === undefined) {
     write(`${name}: NOT found in ${args.seeds.length} seeds`);
     return 1;
@@ -139,12 +142,12 @@ async function search(args: Arguments, name: string): Promise<number> {
   return 1;
 }
 
-/** One run in full, in the copy with the mistake. */
-async function runPlanted(name: string): Promise<number> {
+/** One run in full, in the copy with the mutant. */
+async function runMutant(name: string): Promise<number> {
   const words = process.argv.slice(2).filter((word, at, all) => {
-    return !word.startsWith('--plant') && all[at - 1] !== '--plant';
+    return !/^--(mutant|plant)(=|$)/.test(word) && !/^--(mutant|plant)$/.test(all[at - 1] ?? '');
   });
-  const { output, exitCode } = await withPlanted(name, (planted) => planted.run(words));
+  const { output, exitCode } = await withMutant(name, (mutated) => mutated.run(words));
   process.stdout.write(output);
   return exitCode === 0 ? 1 : 0;
 }
@@ -200,8 +203,8 @@ async function main(): Promise<number> {
     process.stdout.write(USAGE);
     return 0;
   }
-  if (args.plant === undefined) return runAll(args);
-  return args.isSearch ? search(args, args.plant) : runPlanted(args.plant);
+  if (args.mutant === undefined) return runAll(args);
+  return args.isSearch ? search(args, args.mutant) : runMutant(args.mutant);
 }
 
 process.exitCode = await main();

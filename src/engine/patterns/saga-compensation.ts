@@ -9,7 +9,7 @@
 //       could start directly after these. It cannot have started more. All of them are compensated. A saga
 //       that was submitted with `commitEachResult` binds every leader, so there only the first of the two sets counts.
 //
-// Without S3, money would be lost after a change of leader. The simulator has a planted mistake that proves
+// Without S3, money would be lost after a change of leader. The simulator has a mutant that proves
 // it.
 
 import type { Transaction } from '../transaction/index.ts';

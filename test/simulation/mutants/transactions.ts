@@ -1,10 +1,10 @@
-// Mistakes in how transactions are driven, and in the rules of their patterns.
+// Mutants in how transactions are driven, and in the rules of their patterns.
 
-import type { Mistake } from './types.ts';
+import type { Mutant } from './types.ts';
 
-const CALLS_TOO_EARLY = "from '../../../test/simulation/mistakes/calls-too-early.ts';\n";
+const CALLS_TOO_EARLY = "from './calls-too-early.ts';\n";
 
-export const TRANSACTION_MISTAKES: readonly Mistake[] = [
+export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'callBeforeCommit',
     level: 'replica',

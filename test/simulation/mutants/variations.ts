@@ -1,4 +1,4 @@
-// No mistakes, but let the simulator reach code that its small transactions would not.
+// No mutants, but let the simulator reach code that its small transactions would not.
 
 import type { Variation } from './types.ts';
 
@@ -43,7 +43,7 @@ export const VARIATIONS: readonly Variation[] = [
       {
         file: 'engine/replica/replica.ts',
         replace: 'import { createPatterns }',
-        by: "import { failingPatterns } from '../../../test/simulation/mistakes/failing-patterns.ts';\nimport { createPatterns }",
+        by: "import { failingPatterns } from './failing-patterns.ts';\nimport { createPatterns }",
       },
       {
         file: 'engine/replica/replica.ts',

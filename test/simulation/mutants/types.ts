@@ -1,4 +1,4 @@
-// What a planted mistake is: a name, and the text of the program that it changes.
+// What a mutant is: a name, and the text of the program that it changes.
 
 import type { Level } from '../run-result.ts';
 
@@ -16,8 +16,8 @@ export interface Variation {
   readonly edits: readonly Edit[];
 }
 
-/** A mistake that the simulator must find. */
-export interface Mistake extends Variation {
+/** A mutant that the simulator must find. */
+export interface Mutant extends Variation {
   readonly level: Level;
   /** What is wrong then. */
   readonly what: string;

@@ -1,42 +1,42 @@
-// Runs the simulator on a copy of the program with a mistake planted in it.
+// Runs the simulator on a copy of the program with a mutant applied.
 //
 // A copy is one bundled file. That starts and runs much faster than modules which tsx or Vitest load, so the
-// seeds of the gate run in such a copy too, with nothing planted.
+// seeds of the gate run in such a copy too, without a mutant.
 //
-// Owns: the copies, below .planted/ where git does not look, and their processes. Does not own: what the
-// mistakes are (mistakes/).
+// Owns: the copies, below .mutants/ where git does not look, and their processes. Does not own: what the
+// mutants are (mutants/).
 
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
-import { variationOf } from './mistakes/index.ts';
-import type { Edit } from './mistakes/types.ts';
+import { variationOf } from './mutants/index.ts';
+import type { Edit } from './mutants/types.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 
-export interface PlantedRun {
+export interface MutatedRun {
   /** What run.ts printed. */
   readonly output: string;
   readonly exitCode: number;
 }
 
 /** A copy of the program, with its tests. */
-export interface Planted {
+export interface MutatedBuild {
   /** `file` is below test/. */
   load<T>(file: string): Promise<T>;
   /** Runs its simulator. */
-  run(words: readonly string[]): Promise<PlantedRun>;
+  run(words: readonly string[]): Promise<MutatedRun>;
 }
 
-export async function withPlanted<T>(
+export async function withMutant<T>(
   name: string | undefined,
-  use: (planted: Planted) => Promise<T>,
+  use: (mutated: MutatedBuild) => Promise<T>,
 ): Promise<T> {
-  const plugin = await planter(name === undefined ? [] : variationOf(name).edits);
-  const parent = join(ROOT, '.planted');
+  const plugin = await mutator(name === undefined ? [] : variationOf(name).edits);
+  const parent = join(ROOT, '.mutants');
   await mkdir(parent, { recursive: true });
   const directory = await mkdtemp(join(parent, `${name ?? 'nothing'}-`));
   const bundle = async (file: string): Promise<string> => {
@@ -49,12 +49,12 @@ export async function withPlanted<T>(
       format: 'esm',
       platform: 'node',
       plugins: [plugin],
-      // A mistake may well look suspicious.
+      // A mutant may well look suspicious.
       logLevel: 'error',
     });
     return outfile;
   };
-  const named = name === undefined ? [] : ['--planted', name];
+  const named = name === undefined ? [] : ['--mutated', name];
   try {
     return await use({
       load: async <T>(file: string) => (await import(pathToFileURL(await bundle(file)).href)) as T,
@@ -65,14 +65,14 @@ export async function withPlanted<T>(
   }
 }
 
-async function planter(edits: readonly Edit[]): Promise<Plugin> {
+async function mutator(edits: readonly Edit[]): Promise<Plugin> {
   const texts = new Map<string, string>();
   for (const edit of edits) {
     const path = join(ROOT, 'src', edit.file);
-    texts.set(path, plantedIn(texts.get(path) ?? (await readFile(path, 'utf8')), edit));
+    texts.set(path, applyEdit(texts.get(path) ?? (await readFile(path, 'utf8')), edit));
   }
   return {
-    name: 'planter',
+    name: 'mutator',
     setup: (bundler) =>
       bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
         const contents = texts.get(path);
@@ -82,7 +82,7 @@ async function planter(edits: readonly Edit[]): Promise<Plugin> {
 }
 
 /** `text` with the edit. @throws when what it replaces does not stand there exactly once. */
-export function plantedIn(text: string, { file, replace, by }: Edit): string {
+export function applyEdit(text: string, { file, replace, by }: Edit): string {
   const [before = '', after, ...others] = text.split(replace);
   if (after === undefined || others.length > 0) {
     throw new Error(`src/${file} has ${text.split(replace).length - 1} times:\n${replace}`);
@@ -90,7 +90,7 @@ export function plantedIn(text: string, { file, replace, by }: Edit): string {
   return `${before}${by}${after}`;
 }
 
-function runSimulator(run: string, words: readonly string[]): Promise<PlantedRun> {
+function runSimulator(run: string, words: readonly string[]): Promise<MutatedRun> {
   return new Promise((resolve) => {
     const child = execFile(
       process.execPath,

@@ -1,14 +1,14 @@
-// The gate around the seeds: runs repeat exactly, planted mistakes are found, old failures stay fixed.
+// The gate around the seeds: runs repeat exactly, mutants are found, old failures stay fixed.
 //
-// A mistake is tried with the seed that is known to find it, which is over at once. When
+// A mutant is tried with the seed that is known to find it, which is over at once. When
 // the code has changed so much that this seed no longer does, the search goes through all.
 
 import { describe, expect, test } from 'vitest';
 import { expectToPass } from './expect-to-pass.ts';
-import { MISTAKES } from './mistakes/index.ts';
-import { withPlanted } from './planting.ts';
+import { MUTANTS } from './mutants/index.ts';
+import { withMutant } from './mutate.ts';
 import { REGRESSIONS } from './regressions.ts';
-import { findMistake, GATE_SEEDS, requestOf, runLevel, SEARCH_SEEDS } from './run-level.ts';
+import { findMutant, GATE_SEEDS, requestOf, runLevel, SEARCH_SEEDS } from './run-level.ts';
 import { LEVELS, type Level } from './run-result.ts';
 
 /** The other tests of the gate run the first ones anyway. */
@@ -16,16 +16,16 @@ function mustBeTried(level: Level, seed: number): boolean {
   return seed > GATE_SEEDS[level];
 }
 
-describe('planted mistakes', () => {
-  test.each(MISTAKES)('$name is found ($level)', async ({ name, level, knownSeed }) => {
-    const mistake = await findMistake(level, name, [
+describe('mutants', () => {
+  test.each(MUTANTS)('$name is found ($level)', async ({ name, level, knownSeed }) => {
+    const mutant = await findMutant(level, name, [
       { first: knownSeed, count: 1 },
       { first: 1, count: SEARCH_SEEDS },
     ]);
-    if (mistake === undefined) throw new Error(`no seed of ${SEARCH_SEEDS} finds ${name}`);
-    // It would prove nothing if it failed without the mistake, too.
-    if (mustBeTried(level, mistake.seed)) {
-      await expectToPass(level, [{ first: mistake.seed, count: 1 }]);
+    if (mutant === undefined) throw new Error(`no seed of ${SEARCH_SEEDS} finds ${name}`);
+    // It would prove nothing if it failed without the mutant, too.
+    if (mustBeTried(level, mutant.seed)) {
+      await expectToPass(level, [{ first: mutant.seed, count: 1 }]);
     }
   });
 });
@@ -38,7 +38,7 @@ describe('determinism', () => {
       const { hash } = await runLevel(level, requestOf(seed));
       expect((await runLevel(level, requestOf(seed))).hash).toBe(hash);
       const words = ['--level', level, '--seed', String(seed), '--hash'];
-      const { output } = await withPlanted(undefined, (program) => program.run(words));
+      const { output } = await withMutant(undefined, (program) => program.run(words));
       expect(output.trim()).toBe(`${seed} ${hash}`);
     },
   );

@@ -1,8 +1,8 @@
-// Mistakes by which a node trusts its store, its directory or the clocks, or reads without a bound.
+// Mutants by which a node trusts its store, its directory or the clocks, or reads without a bound.
 
-import type { Mistake } from './types.ts';
+import type { Mutant } from './types.ts';
 
-export const INTEGRITY_MISTAKES: readonly Mistake[] = [
+export const INTEGRITY_MUTANTS: readonly Mutant[] = [
   {
     name: 'ignoreShadowChecksum',
     level: 'integrity',

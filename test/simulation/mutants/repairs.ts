@@ -1,8 +1,8 @@
-// Mistakes that show only when an operator repairs transactions.
+// Mutants that show only when an operator repairs transactions.
 
-import type { Mistake } from './types.ts';
+import type { Mutant } from './types.ts';
 
-export const REPAIR_MISTAKES: readonly Mistake[] = [
+export const REPAIR_MUTANTS: readonly Mutant[] = [
   {
     name: 'cancelForgetsCallInFlight',
     level: 'repair',

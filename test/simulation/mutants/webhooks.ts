@@ -1,8 +1,8 @@
-// Mistakes by which a web hook would miss an event.
+// Mutants by which a web hook would miss an event.
 
-import type { Mistake } from './types.ts';
+import type { Mutant } from './types.ts';
 
-export const WEBHOOK_MISTAKES: readonly Mistake[] = [
+export const WEBHOOK_MUTANTS: readonly Mutant[] = [
   {
     name: 'outboxPassesEventInFlight',
     level: 'webhook',

@@ -1,8 +1,8 @@
-// Mistakes in consensus. All but the last are found by cores alone.
+// Mutants in consensus. All but the last are found by cores alone.
 
-import type { Mistake } from './types.ts';
+import type { Mutant } from './types.ts';
 
-export const CONSENSUS_MISTAKES: readonly Mistake[] = [
+export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   {
     name: 'forgetVote',
     level: 'raft',

@@ -1,8 +1,8 @@
 // Mutants by which the archive would lose a transaction.
 
-import type { Mistake } from './types.ts';
+import type { Mutant } from './types.ts';
 
-export const ARCHIVE_MISTAKES: readonly Mistake[] = [
+export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'archiveIgnoresFailedWrite',
     level: 'archive',

@@ -1,8 +1,8 @@
-// Mistakes in changing the members. Only the seeds in which the members change can find them.
+// Mutants in changing the members. Only the seeds in which the members change can find them.
 
-import type { Mistake } from './types.ts';
+import type { Mutant } from './types.ts';
 
-export const MEMBER_MISTAKES: readonly Mistake[] = [
+export const MEMBER_MUTANTS: readonly Mutant[] = [
   {
     name: 'commitByNewVotersAlone',
     level: 'raft',

@@ -1,5 +1,5 @@
 // What a leader would have to believe to call participants before a decision is committed: used by the
-// mistakes `callBeforeCommit` and `compensateBeforeDecision`.
+// mutants `callBeforeCommit` and `compensateBeforeDecision`.
 
 import type { Command } from '../../../src/engine/machine/index.ts';
 import type { Patterns } from '../../../src/engine/patterns/index.ts';

@@ -1,8 +1,8 @@
-// Mistakes in the log, in the store, and in how a leader executes above them.
+// Mutants in the log, in the store, and in how a leader executes above them.
 
-import type { Mistake } from './types.ts';
+import type { Mutant } from './types.ts';
 
-export const STORAGE_MISTAKES: readonly Mistake[] = [
+export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     name: 'doneBeforeSync',
     level: 'replica',

@@ -1,8 +1,8 @@
-// Mistakes that show only when a service is paused or dead, or two runs of a workflow compete.
+// Mutants that show only when a service is paused or dead, or two runs of a workflow compete.
 
-import type { Mistake } from './types.ts';
+import type { Mutant } from './types.ts';
 
-export const TARGET_MISTAKES: readonly Mistake[] = [
+export const TARGET_MUTANTS: readonly Mutant[] = [
   {
     name: 'failHeldWait',
     level: 'targets',

@@ -1,8 +1,8 @@
-// Mistakes that show only when whole nodes are added, removed or upgraded, or when a day has passed.
+// Mutants that show only when whole nodes are added, removed or upgraded, or when a day has passed.
 
-import type { Mistake } from './types.ts';
+import type { Mutant } from './types.ts';
 
-export const OPERATING_MISTAKES: readonly Mistake[] = [
+export const OPERATING_MUTANTS: readonly Mutant[] = [
   {
     name: 'doneWhileJoint',
     level: 'cluster',

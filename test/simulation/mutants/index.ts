@@ -1,0 +1,46 @@
+// The mutants that the simulator must find: a checker that never saw a violation proves nothing.
+//
+// A mutant is applied to a copy of the program, as text (simulation/mutate.ts), so that the program itself knows
+// nothing of it. `npm run sim:search` finds out which seeds belong here.
+
+import { ARCHIVE_MUTANTS } from './archive.ts';
+import { CONSENSUS_MUTANTS } from './consensus.ts';
+import { INTEGRITY_MUTANTS } from './integrity.ts';
+import { MEMBER_MUTANTS } from './members.ts';
+import { OPERATING_MUTANTS } from './operating.ts';
+import { REPAIR_MUTANTS } from './repairs.ts';
+import { STORAGE_MUTANTS } from './storage.ts';
+import { TARGET_MUTANTS } from './targets.ts';
+import { TRANSACTION_MUTANTS } from './transactions.ts';
+import type { Mutant, Variation } from './types.ts';
+import { VARIATIONS } from './variations.ts';
+import { WEBHOOK_MUTANTS } from './webhooks.ts';
+
+export type { Mutant } from './types.ts';
+
+export const MUTANTS: readonly Mutant[] = [
+  ...CONSENSUS_MUTANTS,
+  ...MEMBER_MUTANTS,
+  ...STORAGE_MUTANTS,
+  ...TRANSACTION_MUTANTS,
+  ...OPERATING_MUTANTS,
+  ...REPAIR_MUTANTS,
+  ...WEBHOOK_MUTANTS,
+  ...ARCHIVE_MUTANTS,
+  ...INTEGRITY_MUTANTS,
+  ...TARGET_MUTANTS,
+];
+
+export const ALL_PATCHES: readonly Variation[] = [...MUTANTS, ...VARIATIONS];
+
+/** @throws when there is none of this name. */
+export function variationOf(name: string): Variation {
+  const known = ALL_PATCHES;
+  const found = known.find((each) => each.name === name);
+  if (found === undefined) {
+    throw new Error(
+      `no mutant is called ${name}; there are ${known.map((each) => each.name).join(', ')}`,
+    );
+  }
+  return found;
+}
