@@ -75,7 +75,7 @@ export default defineConfig({
           include: ['test/simulation/**/*.test.ts'],
           ...STEADY,
           maxWorkers: 2,
-          // In the gate, other tests go first on the same cores, and a test has hundreds of seeds.
+          // In CI, other tests go first on the same cores, and a test has hundreds of seeds.
           testTimeout: 1_800_000,
         },
       },

@@ -1,6 +1,6 @@
 // Real processes, real signals, money at stake (P1–P6).
 //
-// ASSENT_CHAOS_KILLS (10) and ASSENT_CHAOS_CLIENTS (64) size the first test; the gate runs it whole.
+// ASSENT_CHAOS_KILLS (10) and ASSENT_CHAOS_CLIENTS (64) size the first test; CI runs it whole.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -21,7 +21,7 @@ test/hostile/abuse, unless --case is given.
 
   --list              names every case and says what it sends
   --case NAME         only this one; may be repeated
-  --all               also the cases that need a quiet machine; they are not part of the gate
+  --all               also the cases that need a quiet machine; they are not part of CI
   --minutes N         starts no further case after this time, and says which were left out (30)
   --wait-ms N         longest wait of an honest request (1000), beside the machine's own slowness: the longest
                       wait before any attack, or that of a like chain of requests without a node

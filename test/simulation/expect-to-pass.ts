@@ -1,7 +1,7 @@
 // Runs seeds for a test: the first that fails ends it, with the whole report as the message.
 
 import { withMutant } from './mutate.ts';
-import { GATE_SEEDS, type Seeds, wordsFor } from './run-level.ts';
+import { CI_SEEDS, type Seeds, wordsFor } from './run-level.ts';
 import { LEVELS, type Level } from './run-result.ts';
 
 /** `variation`: one of mutants/variations.ts. */
@@ -22,10 +22,10 @@ export async function expectToPass(
   });
 }
 
-/** One half of the gate's seeds of each level. */
+/** One half of CI's seeds of each level. */
 export function half(number: 1 | 2): (Seeds & { readonly level: Level })[] {
   return LEVELS.map((level) => {
-    const count = GATE_SEEDS[level] / 2;
+    const count = CI_SEEDS[level] / 2;
     return { level, first: 1 + (number - 1) * count, count };
   });
 }

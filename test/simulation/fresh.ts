@@ -1,10 +1,10 @@
-// `npm run sim:fresh`: seeds that nobody has run before, for as long as the gate can spare.
+// `npm run sim:fresh`: seeds that nobody has run before, for as long as CI can spare.
 //
 //   npm run sim:fresh -- --seconds 600 --commit 4537cf9 --report failures.txt
 //
-// The gate's own seeds are always the same, so what they cannot find stays hidden. These are drawn from
+// CI's own seeds are always the same, so what they cannot find stays hidden. These are drawn from
 // the commit: each commit tries others, and the same commit tries the same ones again. A failure is
-// told as loudly as possible, with the line that repeats it, and is no failure of the gate: it may be
+// told as loudly as possible, with the line that repeats it, and is no failure of CI: it may be
 // as old as the program, and has to be understood first. Then its seed joins regressions.ts.
 //
 // `npm run sim:forever` goes on, round after round, until it is interrupted. The time draws its seeds, so that
@@ -21,7 +21,7 @@ import { parseArgs } from 'node:util';
 import { LEVELS, type Level } from './run-result.ts';
 
 const RUN = fileURLToPath(new URL('run.ts', import.meta.url));
-/** Above every seed that the gate or a search runs. */
+/** Above every seed that CI or a search runs. */
 const FIRST_SEED = 1_000_000;
 const SEEDS_MAX = 1_000_000;
 /** Further failures are told by their line alone. */
@@ -99,7 +99,7 @@ function describe(tried: readonly Tried[]): string {
   const bar = '!'.repeat(100);
   return [
     bar,
-    `${failures.length} FRESH SEEDS FAIL (${counts} were tried). This does not fail the gate.`,
+    `${failures.length} FRESH SEEDS FAIL (${counts} were tried). This does not fail CI.`,
     'Repeat them, find the cause, and add each to test/simulation/regressions.ts:',
     ...failures.map((line) => `  ${line}`),
     bar,

@@ -1,7 +1,7 @@
 // Runs the simulator on a copy of the program with a mutant applied.
 //
 // A copy is one bundled file. That starts and runs much faster than modules which tsx or Vitest load, so the
-// seeds of the gate run in such a copy too, without a mutant.
+// seeds of CI run in such a copy too, without a mutant.
 //
 // Owns: the copies, below .mutants/ where git does not look, and their processes. Does not own: what the
 // mutants are (mutants/).

@@ -1,4 +1,4 @@
-// The gate around the seeds: runs repeat exactly, mutants are found, old failures stay fixed.
+// Checks of the simulator itself: runs repeat exactly, mutants are found, old failures stay fixed.
 //
 // A mutant is tried with the seed that is known to find it, which is over at once. When
 // the code has changed so much that this seed no longer does, the search goes through all.
@@ -8,12 +8,12 @@ import { expectToPass } from './expect-to-pass.ts';
 import { MUTANTS } from './mutants/index.ts';
 import { withMutant } from './mutate.ts';
 import { REGRESSIONS } from './regressions.ts';
-import { findMutant, GATE_SEEDS, requestOf, runLevel, SEARCH_SEEDS } from './run-level.ts';
+import { findMutant, CI_SEEDS, requestOf, runLevel, SEARCH_SEEDS } from './run-level.ts';
 import { LEVELS, type Level } from './run-result.ts';
 
-/** The other tests of the gate run the first ones anyway. */
+/** The other tests of CI run the first ones anyway. */
 function mustBeTried(level: Level, seed: number): boolean {
-  return seed > GATE_SEEDS[level];
+  return seed > CI_SEEDS[level];
 }
 
 describe('mutants', () => {

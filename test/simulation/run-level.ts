@@ -5,8 +5,8 @@ import { runRaftSimulation } from './raft-sim.ts';
 import { runReplicaSimulation } from './replica-sim.ts';
 import type { Level, RunRequest, RunResult } from './run-result.ts';
 
-/** The gate runs the seeds from 1 to this one, at each level. */
-export const GATE_SEEDS: Readonly<Record<Level, number>> = {
+/** CI runs the seeds from 1 to this one, at each level. */
+export const CI_SEEDS: Readonly<Record<Level, number>> = {
   raft: 500,
   replica: 500,
   cluster: 200,

@@ -1,4 +1,4 @@
-// The second half of the gate's seeds. Each half has a file of its own, so that two cores are used.
+// The second half of CI's seeds. Each half has a file of its own, so that two cores are used.
 
 import { test } from 'vitest';
 import { expectToPass, half } from './expect-to-pass.ts';
