@@ -3,7 +3,7 @@
 
 import { createRequire } from 'node:module';
 import type sortedBtree from 'sorted-btree';
-import { AlertDesk, type AlertSender, type AlertsConfig } from '../../src/engine/alerts/index.ts';
+import { AlertManager, type AlertSender, type AlertsConfig } from '../../src/engine/alerts/index.ts';
 import {
   ADMIN_VERSION,
   type AppliedEntry,
@@ -189,7 +189,7 @@ export class SchedulerNode {
   readonly state = new SortedState();
   readonly scheduler: Scheduler;
   readonly targets: Targets;
-  readonly alerts: AlertDesk | undefined;
+  readonly alerts: AlertManager | undefined;
   readonly configuration = { version: ADMIN_VERSION };
   readonly admin = this.#admin();
   /** Every command that was committed, in order, with the time of its apply. */
@@ -225,14 +225,14 @@ export class SchedulerNode {
     const shared = { clock, nowMs: () => clock.nowMs, admin, questions };
     this.targets = new Targets({ caller: {}, ...shared, gate: () => this.scheduler.gate });
     const { alerts: sender, alertsConfig } = options;
-    const desk = {
+    const manager = {
       ...shared,
       sender,
       logger: { debug: () => undefined, warn: () => undefined },
       scheduler: () => this.scheduler,
     };
     this.alerts =
-      (sender ?? alertsConfig) && new AlertDesk(desk, { ...ALERTS_CONFIG, ...alertsConfig });
+      (sender ?? alertsConfig) && new AlertManager(manager, { ...ALERTS_CONFIG, ...alertsConfig });
     const ports: SchedulerPorts = {
       clock: this.clock,
       random: seededRandom(7),

@@ -1,3 +1,3 @@
 // The door of the alerts.
-export { AlertDesk } from './desk.ts';
+export { AlertManager } from './manager.ts';
 export type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';

@@ -1,6 +1,6 @@
 // The engine's own leader tasks. Those of features start after them.
 
-import type { AlertDesk } from '../alerts/index.ts';
+import type { AlertManager } from '../alerts/index.ts';
 import type { Scheduler } from '../scheduler/index.ts';
 import type { Targets } from '../targets/index.ts';
 import type { LeaderTask } from './leader-tasks.ts';
@@ -9,7 +9,7 @@ interface EngineParts {
   readonly scheduler: Scheduler;
   readonly retention: LeaderTask;
   readonly targets: Targets;
-  readonly alerts: AlertDesk | undefined;
+  readonly alerts: AlertManager | undefined;
 }
 
 /** Targets and alerts start after the scheduler, because they read its throttle. */

@@ -21,7 +21,7 @@ import {
   type RoleChange,
   type Term,
 } from '../../raft/index.ts';
-import { AlertDesk } from '../alerts/index.ts';
+import { AlertManager } from '../alerts/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
 import {
   type Command,
@@ -79,7 +79,7 @@ export class LocalReplica {
   readonly scheduler: Scheduler;
   readonly questions: Questions;
   readonly targets: Targets;
-  readonly alerts: AlertDesk | undefined;
+  readonly alerts: AlertManager | undefined;
   readonly coordinator: LocalCoordinator;
   readonly admin: Admin;
   readonly insight: Insight;
@@ -173,7 +173,7 @@ export class LocalReplica {
     });
     const source = new StateTransactionSource(() => store.reader);
     this.targets = this.#makeTargets();
-    this.alerts = this.#makeAlertDesk();
+    this.alerts = this.#makeAlertManager();
     this.scheduler = this.#makeScheduler(source, forward);
     const released = (): void => this.#tasks.startWaiting();
     this.quarantine = new Quarantine({ store, released, logger, fatal });
@@ -444,7 +444,7 @@ export class LocalReplica {
     });
   }
 
-  #makeAlertDesk(): AlertDesk | undefined {
+  #makeAlertManager(): AlertManager | undefined {
     const { clock, alerts: sender } = this.#ports;
     const { admin, questions } = this;
     const nowMs = (): number => this.raft.logTimeNowMs();
@@ -458,7 +458,7 @@ export class LocalReplica {
       scheduler: () => this.scheduler,
     };
     const { alerts } = this.#config;
-    return alerts === undefined ? undefined : new AlertDesk(ports, alerts);
+    return alerts === undefined ? undefined : new AlertManager(ports, alerts);
   }
 
   #makeScheduler(source: TransactionSource, forward: ForwardTransport): Scheduler {

@@ -1,7 +1,7 @@
 // What the scheduler needs from outside. It is kept small, because tests and the simulator implement it, too.
 
 import type { Clock, Fatal, Random } from '../../base/ports.ts';
-import type { AlertDesk } from '../alerts/index.ts';
+import type { AlertManager } from '../alerts/index.ts';
 import type { Command } from '../machine/index.ts';
 import type { Patterns } from '../patterns/index.ts';
 import type { IncompleteTransactionError } from '../state/index.ts';
@@ -64,7 +64,7 @@ export interface SchedulerPorts {
   /** The result of a call that ended after this node stopped leading, for the new leader. */
   readonly forwardResult: (gid: string, result: BranchResult) => void;
   readonly targets: Targets;
-  readonly alerts: AlertDesk | undefined;
+  readonly alerts: AlertManager | undefined;
   /** Called when the work on a transaction has caused an error, and it is parked. Must not throw. */
   readonly drivingFailed?: (transaction: Transaction, error: Error) => void;
   /** Told of a transaction that lacks records, each time it is due. Must not throw. */

@@ -105,9 +105,9 @@ async function withStuckTargets(names: readonly string[], call: Call): Promise<s
 }
 
 function survey(call: Call): Promise<Survey> {
-  const { targets, alerts: desk } = call.replica;
+  const { targets, alerts: manager } = call.replica;
   return call.read(async () => {
-    const [figures, all = []] = await Promise.all([targets.live(), desk?.list()]);
+    const [figures, all = []] = await Promise.all([targets.live(), manager?.list()]);
     const names = [...new Set([...targets.records().keys(), ...(figures?.keys() ?? [])])].sort();
     return { names, figures, alerts: all.filter(({ endedMs }) => endedMs === null) };
   });

@@ -49,7 +49,7 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     knownSeed: 1,
     edits: [
       {
-        file: 'engine/alerts/desk.ts',
+        file: 'engine/alerts/manager.ts',
         replace: '!isAvailable || !this.#unrecorded.has(alert.id)',
         by: 'true',
       },
@@ -62,7 +62,7 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     knownSeed: 2,
     edits: [
       {
-        file: 'engine/alerts/desk.ts',
+        file: 'engine/alerts/manager.ts',
         replace: '      if (alert.endedMs === null)\n',
         by: '      if (false)\n',
       },

@@ -1,6 +1,6 @@
 // The alerts of a leader: it opens, updates and ends them, records this in the log, and has their messages delivered.
 //
-// Does not own: who is stuck (tally.ts), what an alert says (course.ts), the attempts of a delivery (courier.ts).
+// Does not own: who is stuck (tally.ts), what an alert says (lifecycle.ts), the attempts of a delivery (notifier.ts).
 //
 // What is promised
 //   L1. No transaction waits for an alert.
@@ -15,8 +15,8 @@ import { ALERTS, type Alert, CLUSTER_ACTOR, isUnreached, recordAlerts } from '..
 import type { Admin, Questions } from '../operations/index.ts';
 import type { TargetGate } from '../targets/index.ts';
 import type { Transaction } from '../transaction/index.ts';
-import { Courier } from './courier.ts';
-import { advancedAlert, openedAlert } from './course.ts';
+import { Notifier } from './notifier.ts';
+import { advancedAlert, openedAlert } from './lifecycle.ts';
 import { type Group, Tally } from './tally.ts';
 import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
 
@@ -25,7 +25,7 @@ const RECORDED_AT_ONCE_MAX = 16;
 /** Calls of a target that is down are held back, so none of them may ever reach the limit of errors. */
 const DOWN_MS_MAX = 60_000;
 
-interface AlertDeskPorts {
+interface AlertManagerPorts {
   readonly clock: Clock;
   readonly nowMs: () => number;
   readonly logger: Pick<Logger, 'debug' | 'warn'>;
@@ -36,11 +36,11 @@ interface AlertDeskPorts {
   readonly scheduler: () => { readonly gate: TargetGate; readonly hasSeenAll: boolean };
 }
 
-export class AlertDesk {
-  readonly #ports: AlertDeskPorts;
+export class AlertManager {
+  readonly #ports: AlertManagerPorts;
   readonly #config: AlertsConfig;
   readonly #tally: Tally;
-  readonly #courier: Courier | undefined;
+  readonly #notifier: Notifier | undefined;
   /** Those of this leader by their ids, the oldest first. */
   readonly #alerts = new Map<string, Alert>();
   readonly #unrecorded = new Set<string>();
@@ -51,14 +51,14 @@ export class AlertDesk {
   #isRecording = false;
   #cancelLook: Cancel | undefined;
 
-  constructor(ports: AlertDeskPorts, config: AlertsConfig) {
+  constructor(ports: AlertManagerPorts, config: AlertsConfig) {
     const { clock, sender } = ports;
     this.#ports = ports;
     this.#config = config;
     this.#tally = new Tally(config);
     const ended = (alert: Alert, outcome: AlertOutcome): void => this.#sent(alert, outcome);
-    this.#courier =
-      sender === undefined ? undefined : new Courier({ clock, sender, ended }, config);
+    this.#notifier =
+      sender === undefined ? undefined : new Notifier({ clock, sender, ended }, config);
     ports.questions.answerAsLeader('alerts', () => [...this.#alerts.values()]);
     ports.admin.watch(ALERTS, () => {
       this.#recorded = undefined;
@@ -78,7 +78,7 @@ export class AlertDesk {
       this.#alerts.set(alert.id, alert);
       if (alert.endedMs === null)
         this.#tally.groupOf(alert, alert.id).causeMs = this.#ports.nowMs();
-      if (alert.delivery === 'pending' && this.#courier === undefined) this.#put(alert);
+      if (alert.delivery === 'pending' && this.#notifier === undefined) this.#put(alert);
     }
     if (this.#alerts.size > 0) this.#lookSoon();
   }
@@ -105,7 +105,7 @@ export class AlertDesk {
       inflightCount: 0,
       sentCount: 0,
       failedCount: 0,
-      ...this.#courier?.stats(),
+      ...this.#notifier?.stats(),
     };
   }
 
@@ -155,7 +155,7 @@ export class AlertDesk {
   }
 
   #put(alert: Alert): void {
-    const isInVain = alert.delivery === 'pending' && this.#courier === undefined;
+    const isInVain = alert.delivery === 'pending' && this.#notifier === undefined;
     const delivery = isInVain ? 'noWebHook' : alert.delivery;
     this.#alerts.set(alert.id, { ...alert, revision: alert.revision + 1, delivery });
     this.#unrecorded.add(alert.id);
@@ -173,14 +173,14 @@ export class AlertDesk {
   #forget(id: string): void {
     this.#alerts.delete(id);
     this.#unrecorded.delete(id);
-    this.#courier?.forget(id);
+    this.#notifier?.forget(id);
   }
 
   #deliver(): void {
     const { isAvailable } = this.#ports.admin;
     for (const alert of this.#alerts.values()) {
       const mayLeave = !isAvailable || !this.#unrecorded.has(alert.id);
-      if (alert.delivery === 'pending' && mayLeave) this.#courier?.deliver(alert);
+      if (alert.delivery === 'pending' && mayLeave) this.#notifier?.deliver(alert);
     }
   }
 

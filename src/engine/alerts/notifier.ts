@@ -1,6 +1,6 @@
 // Delivers the messages of alerts: a few at a time, and each with a limited number of attempts.
 //
-// Does not own: which messages there are (desk.ts), and how one is sent (the AlertSender).
+// Does not own: which messages there are (manager.ts), and how one is sent (the AlertSender).
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock } from '../../base/ports.ts';
@@ -10,7 +10,7 @@ import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './type
 /** The pause stops doubling here. */
 const PAUSE_MS_MAX = 60_000;
 
-interface CourierPorts {
+interface NotifierPorts {
   readonly clock: Clock;
   readonly sender: AlertSender;
   /** It was delivered, or its last attempt has failed. */
@@ -24,8 +24,8 @@ interface Delivery {
   cancelPause?: Cancel;
 }
 
-export class Courier {
-  readonly #ports: CourierPorts;
+export class Notifier {
+  readonly #ports: NotifierPorts;
   readonly #config: AlertsConfig;
   /** By the id of the alert, in order of arrival. */
   readonly #deliveries = new Map<string, Delivery>();
@@ -33,7 +33,7 @@ export class Courier {
   #sentCount = 0;
   #failedCount = 0;
 
-  constructor(ports: CourierPorts, config: AlertsConfig) {
+  constructor(ports: NotifierPorts, config: AlertsConfig) {
     this.#ports = ports;
     this.#config = config;
   }

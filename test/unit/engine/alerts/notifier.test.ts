@@ -1,7 +1,7 @@
 // A node can lose and regain the leadership while a web hook takes its time.
 
 import { expect, it } from 'vitest';
-import { Courier } from '../../../../src/engine/alerts/courier.ts';
+import { Notifier } from '../../../../src/engine/alerts/notifier.ts';
 import type { AlertOutcome } from '../../../../src/engine/alerts/index.ts';
 import { ALERT } from '../../../helpers/alert.ts';
 import { ManualClock } from '../../../helpers/scheduler-clock.ts';
@@ -19,7 +19,7 @@ const CONFIG = {
 it('a late answer to a forgotten message does not count for the next one of that alert', () => {
   const answers: ((outcome: AlertOutcome) => void)[] = [];
   const ended: number[] = [];
-  const courier = new Courier(
+  const notifier = new Notifier(
     {
       clock: new ManualClock(0),
       sender: { send: (_alert, done) => void answers.push(done) },
@@ -27,9 +27,9 @@ it('a late answer to a forgotten message does not count for the next one of that
     },
     CONFIG,
   );
-  courier.deliver(ALERT);
-  courier.forget(ALERT.id);
-  courier.deliver({ ...ALERT, message: { ...ALERT.message, sequence: 2 } });
+  notifier.deliver(ALERT);
+  notifier.forget(ALERT.id);
+  notifier.deliver({ ...ALERT, message: { ...ALERT.message, sequence: 2 } });
   answers[0]!({ delivered: true });
   expect(ended).toEqual([]);
   answers[1]!({ delivered: true });
