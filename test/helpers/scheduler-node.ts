@@ -223,7 +223,7 @@ export class SchedulerNode {
     const { clock, admin } = this;
     const questions = { answerAsLeader: () => undefined, askLeader: async () => undefined };
     const shared = { clock, nowMs: () => clock.nowMs, admin, questions };
-    this.targets = new Targets({ caller: {}, ...shared, gate: () => this.scheduler.gate });
+    this.targets = new Targets({ caller: {}, ...shared, throttle: () => this.scheduler.throttle });
     const { alerts: sender, alertsConfig } = options;
     const manager = {
       ...shared,

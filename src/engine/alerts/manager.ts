@@ -13,7 +13,7 @@
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { ALERTS, type Alert, CLUSTER_ACTOR, isUnreached, recordAlerts } from '../machine/index.ts';
 import type { Admin, Questions } from '../operations/index.ts';
-import type { TargetGate } from '../targets/index.ts';
+import type { TargetThrottle } from '../targets/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import { Notifier } from './notifier.ts';
 import { advancedAlert, openedAlert } from './lifecycle.ts';
@@ -33,7 +33,7 @@ interface AlertManagerPorts {
   readonly sender: AlertSender | undefined;
   readonly admin: Pick<Admin, 'isAvailable' | 'state' | 'propose' | 'watch'>;
   readonly questions: Pick<Questions, 'answerAsLeader' | 'askLeader'>;
-  readonly scheduler: () => { readonly gate: TargetGate; readonly hasSeenAll: boolean };
+  readonly scheduler: () => { readonly throttle: TargetThrottle; readonly hasSeenAll: boolean };
 }
 
 export class AlertManager {
@@ -126,9 +126,9 @@ export class AlertManager {
   }
 
   #review(group: Group, nowMs: number): void {
-    const { gate, hasSeenAll } = this.#ports.scheduler();
+    const { throttle, hasSeenAll } = this.#ports.scheduler();
     const isOfConnection = isUnreached(group.errorKind) || group.errorKind === 'connection_lost';
-    const lane = isOfConnection ? gate.lanes.get(group.target) : undefined;
+    const lane = isOfConnection ? throttle.lanes.get(group.target) : undefined;
     const isDown = lane?.isDown === true;
     const count = Math.max(group.members.size, isDown ? lane.waitingCount : 0);
     const isDownForLong = isDown && count > 0 && nowMs - lane.reach.sinceMs >= DOWN_MS_MAX;

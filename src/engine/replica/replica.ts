@@ -440,7 +440,7 @@ export class LocalReplica {
       nowMs: () => this.raft.logTimeNowMs(),
       admin: this.admin,
       questions: this.questions,
-      gate: () => this.scheduler.gate,
+      throttle: () => this.scheduler.throttle,
     });
   }
 

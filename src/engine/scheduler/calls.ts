@@ -12,11 +12,11 @@
 //       target only while it has fewer calls there than it has places left. With a limit of 8, one target gets at most 4.
 //   C3. The same rule holds for the transactions in memory that call a target. A transaction that finds no
 //       place need not stay in memory: it is woken when a call to that target ends.
-//   C4. Every call passes the gate of its target (targets/gate.ts). One that is held back there is no attempt.
+//   C4. Every call passes the throttle of its target (targets/throttle.ts). One that is held back there is no attempt.
 
 import type { Cancel } from '../../base/ports.ts';
 import type { Pattern } from '../patterns/index.ts';
-import type { BranchCall, CallOutcome, TargetGate } from '../targets/index.ts';
+import type { BranchCall, CallOutcome, TargetThrottle } from '../targets/index.ts';
 import { type BranchResult, targetNameOf } from '../transaction/index.ts';
 import {
   branchCall,
@@ -50,7 +50,7 @@ export interface CallEvents {
   wake(gid: string): void;
 }
 
-/** A transaction for which the gate has no place comes again by itself, but no sooner than this. */
+/** A transaction for which the throttle has no place comes again by itself, but no sooner than this. */
 const NO_PLACE_DELAY_MS = 1_000;
 
 type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
@@ -59,7 +59,7 @@ export class Calls {
   readonly #ports: SchedulerPorts;
   readonly #config: SchedulerConfig;
   readonly #events: CallEvents;
-  readonly #gate: TargetGate;
+  readonly #throttle: TargetThrottle;
   #term = 0;
   /**
    * Changes when this node begins or stops leading, so that calls of an earlier leadership are recognised.
@@ -75,10 +75,10 @@ export class Calls {
   constructor(
     ports: SchedulerPorts,
     config: SchedulerConfig,
-    gate: TargetGate,
+    throttle: TargetThrottle,
     events: CallEvents,
   ) {
-    this.#gate = gate;
+    this.#throttle = throttle;
     this.#ports = ports;
     this.#config = config;
     this.#events = events;
@@ -167,7 +167,7 @@ export class Calls {
 
   #isAdmitted(run: Run, target: string, nowMs: number): boolean {
     if (run.heldBackAt?.has(target) === true) return false;
-    const verdict = this.#gate.admit(target, run.gid, run.stalledSinceMs, nowMs);
+    const verdict = this.#throttle.admit(target, run.gid, run.stalledSinceMs, nowMs);
     if (verdict === 'heldBack') run.heldBackAt = (run.heldBackAt ?? new Set<string>()).add(target);
     if (verdict === 'noPlace') this.#defer(run, target, NO_PLACE_DELAY_MS);
     if (verdict !== 'start') this.#ports.observer?.heldBack(run.gid, target);
@@ -188,9 +188,9 @@ export class Calls {
     const leadershipId = this.#leadershipId;
     const direction = run.transaction.state.status;
     const askedAtMs = progressOf(run.transaction, row).retryAtMs;
-    const { rulesVersion } = this.#gate;
+    const { rulesVersion } = this.#throttle;
     const isWanted = (): boolean => {
-      if (!this.#gate.mayWrite(target, rulesVersion)) return false;
+      if (!this.#throttle.mayWrite(target, rulesVersion)) return false;
       const wanted =
         leadershipId === this.#leadershipId && run.transaction.state.status === direction;
       const writtenMs = this.#ports.logTimeNowMs();
@@ -205,13 +205,13 @@ export class Calls {
     const mayWrite = (): boolean => this.#events.guard(run, isWanted) === true;
     run.started.add(row);
     this.#began(run, row, target);
-    const lane = this.#gate.began(target);
+    const lane = this.#throttle.began(target);
     let isUnderWay = true;
     const over = (outcome?: CallOutcome): void => {
       if (!isUnderWay) return;
       isUnderWay = false;
       this.#over(run, row, target, leadershipId === this.#leadershipId);
-      this.#gate.ended(lane, request.url, outcome);
+      this.#throttle.ended(lane, request.url, outcome);
     };
     try {
       this.#ports.observer?.callBegan(request);
@@ -283,8 +283,8 @@ export class Calls {
 
   /** Nothing was sent. The call is tried again, and does not count as an attempt. */
   #notSent(run: Run, target: string, { reason, retryAfterMs }: NotSent): undefined {
-    // The gate holds it back from now on.
-    if (reason === 'circuitOpen' && this.#gate.lanes.get(target)?.isDown === true) return;
+    // The throttle holds it back from now on.
+    if (reason === 'circuitOpen' && this.#throttle.lanes.get(target)?.isDown === true) return;
     // Without the lease, the transaction waits for the lease. All other reasons are about the target, and
     // hold for the other calls to it as well.
     if (reason !== 'lease') this.#defer(run, target, retryAfterMs ?? 0);

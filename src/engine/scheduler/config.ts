@@ -1,8 +1,8 @@
 // The limits of the scheduler. Every queue and cache in this folder has one.
 
-import type { BacklogConfig, GateConfig } from '../targets/index.ts';
+import type { BacklogConfig, ThrottleConfig } from '../targets/index.ts';
 
-export interface SchedulerConfig extends GateConfig, BacklogConfig {
+export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
   /** How many transactions are driven at once: with calls, held results or a proposal under way. */
   readonly transactionsInFlightMax: number;
   /** Calls of one transaction that are under way or wait in the queue of their target. */

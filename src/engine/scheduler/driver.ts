@@ -24,7 +24,7 @@ import {
   type Pattern,
   recordedResults,
 } from '../patterns/index.ts';
-import type { TargetGate } from '../targets/index.ts';
+import type { TargetThrottle } from '../targets/index.ts';
 import type { BranchResult, Transaction } from '../transaction/index.ts';
 import { emptyUrlResult } from './branch-call.ts';
 import { Calls } from './calls.ts';
@@ -62,7 +62,7 @@ export class Driver {
   readonly #ports: SchedulerPorts;
   readonly #config: SchedulerConfig;
   readonly #events: DriverEvents;
-  readonly #gate: TargetGate;
+  readonly #throttle: TargetThrottle;
   readonly #calls: Calls;
   readonly #wide: WideTurns<Run>;
 
@@ -80,15 +80,15 @@ export class Driver {
   constructor(
     ports: SchedulerPorts,
     config: SchedulerConfig,
-    gate: TargetGate,
+    throttle: TargetThrottle,
     events: DriverEvents,
   ) {
-    this.#gate = gate;
+    this.#throttle = throttle;
     this.#ports = ports;
     this.#config = config;
     this.#events = events;
     this.#wide = new WideTurns(ports.clock, (run) => this.#look(run));
-    this.#calls = new Calls(ports, config, gate, {
+    this.#calls = new Calls(ports, config, throttle, {
       ended: (run, result) => {
         if (result !== undefined) this.accept(run, result);
         this.drive(run);
@@ -174,7 +174,7 @@ export class Driver {
   #look(run: Run): void {
     run.heldBackAt = undefined;
     if (run.isFinal && run.isAtRest) {
-      this.#gate.looked(run.gid);
+      this.#throttle.looked(run.gid);
       this.#events.resting(run, undefined);
       return;
     }
@@ -184,7 +184,7 @@ export class Driver {
       lookMs = this.#park(run, run.fault, nowMs);
     }
     // Without the lease it keeps its turn. Otherwise the whole backlog would be read, one after the other.
-    if (!run.waitsForLease) this.#gate.looked(run.gid, run.heldBackAt);
+    if (!run.waitsForLease) this.#throttle.looked(run.gid, run.heldBackAt);
     if (run.isAtRest) {
       this.#postpone(run, lookMs, nowMs);
     }

@@ -15,7 +15,7 @@
 //       not here is due, whether it was dropped or had not been read yet.
 //   W3. Transactions that are being driven have entries of their own, which are never dropped, because
 //       nothing else would wake them. There are only as many as may be driven at once.
-//   W4. So have those that a target holds back, whose number the gate limits. They take no room from the others,
+//   W4. So have those that a target holds back, whose number the throttle limits. They take no room from the others,
 //       and a refill leaves them alone although they are overdue.
 
 import type { Cancel, Clock } from '../../base/ports.ts';

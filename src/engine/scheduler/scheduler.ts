@@ -16,7 +16,7 @@ import { SlotMap } from '../../base/slot-map.ts';
 import { GidQueue } from '../../base/unique-queue.ts';
 import type { AppliedEntry } from '../machine/index.ts';
 import { IncompleteTransactionError } from '../state/index.ts';
-import { TargetBacklog, TargetGate } from '../targets/index.ts';
+import { TargetBacklog, TargetThrottle } from '../targets/index.ts';
 import {
   type BranchResult,
   isWhole,
@@ -46,7 +46,7 @@ interface Loading {
 }
 
 export class Scheduler {
-  readonly gate: TargetGate;
+  readonly throttle: TargetThrottle;
   readonly backlog: TargetBacklog;
   readonly #ports: SchedulerPorts;
   readonly #config: SchedulerConfig;
@@ -81,7 +81,7 @@ export class Scheduler {
       countMax: config.readyMax,
       bytesMax: Math.floor(config.memoryBytesMax / 4),
     });
-    this.gate = new TargetGate(
+    this.throttle = new TargetThrottle(
       {
         clock: ports.clock,
         nowMs: ports.logTimeNowMs,
@@ -91,7 +91,7 @@ export class Scheduler {
       },
       config,
     );
-    this.#driver = new Driver(ports, config, this.gate, {
+    this.#driver = new Driver(ports, config, this.throttle, {
       busy: (run, lookMs) => this.#busy(run, lookMs),
       resting: (run, lookMs) => this.#resting(run, lookMs),
       waitingCount: () => this.#window.restingCount,
@@ -295,7 +295,7 @@ export class Scheduler {
   #changedOutsideRun(gid: string, after: Transaction | undefined): void {
     // Such a one is not looked at now, so it would keep its place at a target.
     if (after === undefined || isFinal(after) || after.state.status === 'prepared')
-      this.gate.looked(gid);
+      this.throttle.looked(gid);
     const loading = this.#loading.get(gid);
     if (loading !== undefined) {
       const { latest } = loading;

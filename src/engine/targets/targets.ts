@@ -1,7 +1,7 @@
 // The targets, as any node offers them: their replicated records, and the figures that only the leader has.
 //
 // Owns: the copy of the records in memory, the question to the leader, and that a leader records which targets are
-// down. Does not own: holding calls back (gate.ts), what an operator can change (machine/admin/targets.ts).
+// down. Does not own: holding calls back (throttle.ts), what an operator can change (machine/admin/targets.ts).
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import {
@@ -13,8 +13,8 @@ import {
 } from '../machine/index.ts';
 import type { Admin, Questions } from '../operations/index.ts';
 import type { ParticipantCaller, TargetAddresses } from './caller-port.ts';
-import type { TargetGate } from './gate.ts';
-import { type LiveTarget, STEADY_MS } from './lane.ts';
+import type { TargetThrottle } from './throttle.ts';
+import { type LiveTarget, STEADY_MS } from './queue.ts';
 
 const REACHES_AT_ONCE_MAX = 16;
 
@@ -24,7 +24,7 @@ interface TargetsDeps {
   readonly nowMs: () => number;
   readonly admin: Pick<Admin, 'isAvailable' | 'state' | 'propose' | 'watch'>;
   readonly questions: Pick<Questions, 'answerAsLeader' | 'askLeader'>;
-  readonly gate: () => TargetGate;
+  readonly throttle: () => TargetThrottle;
 }
 
 export interface TargetStats {
@@ -45,10 +45,10 @@ export class Targets {
     this.#deps = deps;
     deps.admin.watch(TARGETS, () => {
       this.#records = undefined;
-      if (this.#term !== undefined) deps.gate().readRecords();
+      if (this.#term !== undefined) deps.throttle().readRecords();
     });
     deps.questions.answerAsLeader('targets', ({ target }) =>
-      [...deps.gate().lanes]
+      [...deps.throttle().lanes]
         .filter(([name]) => target === undefined || name === target)
         .map(([name, lane]) => [
           name,
@@ -96,18 +96,18 @@ export class Targets {
       limitedCount: records.filter(
         ({ limits }) => (limits.callsPerSecond ?? limits.concurrency) !== null,
       ).length,
-      heldBackCount: this.#deps.gate().heldBackCount,
+      heldBackCount: this.#deps.throttle().heldBackCount,
     };
   }
 
   becomeLeader(term: number): void {
     this.#term = term;
-    this.#deps.gate().readRecords();
+    this.#deps.throttle().readRecords();
   }
 
   stopLeading(): void {
     this.#term = undefined;
-    this.#deps.gate().clear();
+    this.#deps.throttle().clear();
     this.#cancelRecording?.();
     this.#cancelRecording = undefined;
   }
@@ -120,9 +120,9 @@ export class Targets {
   }
 
   async #record(term: number): Promise<void> {
-    const { admin, gate, nowMs } = this.#deps;
+    const { admin, throttle, nowMs } = this.#deps;
     const unrecorded = () =>
-      [...gate().lanes.values()].filter((lane) => lane.isDown !== lane.isRecordedDown);
+      [...throttle().lanes.values()].filter((lane) => lane.isDown !== lane.isRecordedDown);
     const reaches = unrecorded()
       .map((lane) => lane.reach)
       .filter(({ sinceMs }) => nowMs() - sinceMs >= STEADY_MS / 2)
@@ -135,7 +135,7 @@ export class Targets {
       );
       if (term !== this.#term) return;
       for (const { target, isDown } of kind === 'done' ? reaches : []) {
-        const lane = gate().lanes.get(target);
+        const lane = throttle().lanes.get(target);
         if (lane !== undefined) lane.isRecordedDown = isDown;
       }
     }

@@ -3,7 +3,7 @@
 import type { Alert, TargetRecord } from '../machine/index.ts';
 import { INVALID_TARGET, targetNameOf } from '../transaction/index.ts';
 import { Health } from './health.ts';
-import type { LiveTarget } from './lane.ts';
+import type { LiveTarget } from './queue.ts';
 
 /** Those that need attention come first. */
 export const HEALTHS = [

@@ -34,7 +34,7 @@ import {
   onSnapshotInstalled,
   onSnapshotReceived,
 } from './follower.ts';
-import { admit } from './gate.ts';
+import { admit } from './term-check.ts';
 import { checkAll, checkAlways, type Marks } from './invariants.ts';
 import {
   leaseUntilMs,

@@ -114,7 +114,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     knownSeed: 6,
     edits: [
       {
-        file: 'raft/core/gate.ts',
+        file: 'raft/core/term-check.ts',
         replace: '  if (!noteBoot(state, message)) return false;\n',
         by: "  if (message.kind === 'appendEntriesResponse') return message.term <= state.term;\n  if (!noteBoot(state, message)) return false;\n",
       },

@@ -23,7 +23,7 @@ export const TARGET_MUTANTS: readonly Mutant[] = [
     knownSeed: 2,
     edits: [
       {
-        file: 'engine/targets/gate.ts',
+        file: 'engine/targets/throttle.ts',
         replace: 'if (rulesVersion === this.#rulesVersion) return true;',
         by: 'return true;',
       },

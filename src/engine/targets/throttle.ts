@@ -1,11 +1,11 @@
-// The gate through which the scheduler starts every call, whatever its protocol.
+// The throttle through which the scheduler starts every call, whatever its protocol.
 //
 // Owns: the lanes of a leader, their timers, and which transaction is held back at which of them. Does not own: whose
-// turn it is (lane.ts), and when a circuit opens (participants/target.ts).
+// turn it is (queue.ts), and when a circuit opens (participants/target.ts).
 //
 // Invariants
 //   G1. From the moment in which the leader has applied a pause or new limits, no request is written that was
-//       admitted before. Such a call comes to the gate again.
+//       admitted before. Such a call comes to the throttle again.
 //   G2. A transaction that is held back costs neither a command nor a read. It is woken when its turn has come.
 //   G3. A target may hold back one more transaction only while it has fewer than there are still places.
 //   G4. A target with a record always has a lane. When there is no room for others, they have no figures, and
@@ -14,7 +14,7 @@
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { errorKindOf, isUnreached, plainTarget, type TargetRecord } from '../machine/index.ts';
 import type { CallOutcome } from './caller-port.ts';
-import { Lane } from './lane.ts';
+import { Lane } from './queue.ts';
 
 const LANES_MAX = 2_000;
 /** So many lanes are looked at to find one that can be forgotten. */
@@ -26,14 +26,14 @@ const PROBE_GAP_MS_MIN = 250;
 /** All targets that are down are together tried no more often than this. */
 const PROBES_PER_SECOND_MAX = 500;
 
-export interface GateConfig {
+export interface ThrottleConfig {
   /** How fast the backlog of a target is released, unless the target has a rate of its own. */
   readonly releasePerSecond: number;
   /** Places for transactions that are held back (G3). */
   readonly heldBackMax: number;
 }
 
-interface GatePorts {
+interface ThrottlePorts {
   readonly clock: Clock;
   readonly nowMs: () => number;
   readonly records: () => ReadonlyMap<string, TargetRecord>;
@@ -43,9 +43,9 @@ interface GatePorts {
   readonly reachChanged: () => void;
 }
 
-export class TargetGate {
-  readonly #ports: GatePorts;
-  readonly #config: GateConfig;
+export class TargetThrottle {
+  readonly #ports: ThrottlePorts;
+  readonly #config: ThrottleConfig;
   readonly #lanes = new Map<string, Lane>();
   readonly #timers = new Map<Lane, { readonly atMs: number; readonly cancel: Cancel }>();
   readonly #lanesOfGid = new Map<string, readonly Lane[]>();
@@ -53,7 +53,7 @@ export class TargetGate {
   #heldBackCount = 0;
   #rulesVersion = 0;
 
-  constructor(ports: GatePorts, config: GateConfig) {
+  constructor(ports: ThrottlePorts, config: ThrottleConfig) {
     this.#ports = ports;
     this.#config = config;
   }

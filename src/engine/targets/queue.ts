@@ -36,7 +36,7 @@ export class Lane {
   readonly health = new Health();
   record: TargetRecord;
   inflight = 0;
-  /** The gate's `rulesVersion` when the pause or the limits last changed. */
+  /** The throttle's `rulesVersion` when the pause or the limits last changed. */
   rulesVersion = 0;
   /** What the cluster has been told. */
   isRecordedDown: boolean;

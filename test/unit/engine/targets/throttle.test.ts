@@ -263,9 +263,9 @@ describe('any number of targets', () => {
 
   it('G4: takes bounded room, and crowds out no pause', async () => {
     const node = new Leader();
-    const { gate } = node.scheduler;
+    const { throttle } = node.scheduler;
     node.changeTarget(S1, PAUSE);
-    for (let at = 0; at < 2_100; at += 1) gate.began(`h${at}:1`);
+    for (let at = 0; at < 2_100; at += 1) throttle.began(`h${at}:1`);
     const reaches = Array.from({ length: 505 }, (_, at) => ({
       target: `h${at}:1`,
       isDown: true,
@@ -277,6 +277,6 @@ describe('any number of targets', () => {
     node.sagas('g', 1);
     node.sagas('other', 1, ELSEWHERE);
     await node.clock.advance(10);
-    expect([node.called, node.targets.records().size, gate.lanes.size]).toEqual([[], 500, 2_001]);
+    expect([node.called, node.targets.records().size, throttle.lanes.size]).toEqual([[], 500, 2_001]);
   });
 });
