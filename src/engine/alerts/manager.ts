@@ -128,10 +128,10 @@ export class AlertManager {
   #review(group: Group, nowMs: number): void {
     const { throttle, hasSeenAll } = this.#ports.scheduler();
     const isOfConnection = isUnreached(group.errorKind) || group.errorKind === 'connection_lost';
-    const lane = isOfConnection ? throttle.lanes.get(group.target) : undefined;
-    const isDown = lane?.isDown === true;
-    const count = Math.max(group.members.size, isDown ? lane.waitingCount : 0);
-    const isDownForLong = isDown && count > 0 && nowMs - lane.reach.sinceMs >= DOWN_MS_MAX;
+    const queue = isOfConnection ? throttle.queues.get(group.target) : undefined;
+    const isDown = queue?.isDown === true;
+    const count = Math.max(group.members.size, isDown ? queue.waitingCount : 0);
+    const isDownForLong = isDown && count > 0 && nowMs - queue.reach.sinceMs >= DOWN_MS_MAX;
     const hasCause = group.persistent.size > 0 || isDownForLong;
     if (hasCause || !hasSeenAll) group.causeMs = nowMs;
     const before = this.#alerts.get(group.alertId ?? '');

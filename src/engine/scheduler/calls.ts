@@ -205,13 +205,13 @@ export class Calls {
     const mayWrite = (): boolean => this.#events.guard(run, isWanted) === true;
     run.started.add(row);
     this.#began(run, row, target);
-    const lane = this.#throttle.began(target);
+    const queue = this.#throttle.began(target);
     let isUnderWay = true;
     const over = (outcome?: CallOutcome): void => {
       if (!isUnderWay) return;
       isUnderWay = false;
       this.#over(run, row, target, leadershipId === this.#leadershipId);
-      this.#throttle.ended(lane, request.url, outcome);
+      this.#throttle.ended(queue, request.url, outcome);
     };
     try {
       this.#ports.observer?.callBegan(request);
@@ -284,7 +284,7 @@ export class Calls {
   /** Nothing was sent. The call is tried again, and does not count as an attempt. */
   #notSent(run: Run, target: string, { reason, retryAfterMs }: NotSent): undefined {
     // The throttle holds it back from now on.
-    if (reason === 'circuitOpen' && this.#throttle.lanes.get(target)?.isDown === true) return;
+    if (reason === 'circuitOpen' && this.#throttle.queues.get(target)?.isDown === true) return;
     // Without the lease, the transaction waits for the lease. All other reasons are about the target, and
     // hold for the other calls to it as well.
     if (reason !== 'lease') this.#defer(run, target, retryAfterMs ?? 0);

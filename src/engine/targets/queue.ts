@@ -26,13 +26,13 @@ export interface LiveTarget extends HealthFigures {
   readonly isReleasing: boolean;
 }
 
-interface LaneConfig {
+interface TargetQueueConfig {
   readonly releasePerSecond: () => number;
   /** How far apart the calls are that find out whether a target is back. */
   readonly probeGapMs: () => number;
 }
 
-export class Lane {
+export class TargetQueue {
   readonly health = new Health();
   record: TargetRecord;
   inflight = 0;
@@ -42,7 +42,7 @@ export class Lane {
   isRecordedDown: boolean;
   /** Of the last call that got a usable answer. */
   answeredUrl: string | undefined;
-  readonly #config: LaneConfig;
+  readonly #config: TargetQueueConfig;
   readonly #backlog = new GidQueue();
   readonly #line = new GidQueue();
   /** True for those to which the rate of release applies. */
@@ -54,7 +54,7 @@ export class Lane {
   #upMs = 0;
   #probeAtMs = 0;
 
-  constructor(record: TargetRecord, config: LaneConfig) {
+  constructor(record: TargetRecord, config: TargetQueueConfig) {
     this.record = record;
     this.#config = config;
     this.#isDown = record.downSinceMs !== null;

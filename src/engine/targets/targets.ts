@@ -48,11 +48,11 @@ export class Targets {
       if (this.#term !== undefined) deps.throttle().readRecords();
     });
     deps.questions.answerAsLeader('targets', ({ target }) =>
-      [...deps.throttle().lanes]
+      [...deps.throttle().queues]
         .filter(([name]) => target === undefined || name === target)
-        .map(([name, lane]) => [
+        .map(([name, queue]) => [
           name,
-          lane.live(deps.nowMs()),
+          queue.live(deps.nowMs()),
           (name === target ? deps.caller.addresses?.(name) : undefined) ?? null,
         ]),
     );
@@ -122,9 +122,9 @@ export class Targets {
   async #record(term: number): Promise<void> {
     const { admin, throttle, nowMs } = this.#deps;
     const unrecorded = () =>
-      [...throttle().lanes.values()].filter((lane) => lane.isDown !== lane.isRecordedDown);
+      [...throttle().queues.values()].filter((queue) => queue.isDown !== queue.isRecordedDown);
     const reaches = unrecorded()
-      .map((lane) => lane.reach)
+      .map((queue) => queue.reach)
       .filter(({ sinceMs }) => nowMs() - sinceMs >= STEADY_MS / 2)
       .slice(0, REACHES_AT_ONCE_MAX);
     if (reaches.length > 0 && admin.isAvailable) {
@@ -135,8 +135,8 @@ export class Targets {
       );
       if (term !== this.#term) return;
       for (const { target, isDown } of kind === 'done' ? reaches : []) {
-        const lane = throttle().lanes.get(target);
-        if (lane !== undefined) lane.isRecordedDown = isDown;
+        const queue = throttle().queues.get(target);
+        if (queue !== undefined) queue.isRecordedDown = isDown;
       }
     }
     this.#cancelRecording = undefined;
