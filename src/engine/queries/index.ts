@@ -9,7 +9,7 @@ export {
 } from './backlog.ts';
 export { type Circumstances, explain } from './explanation.ts';
 export { StateQueries } from './lists.ts';
-export { Insight } from './monitor.ts';
+export { Monitor } from './monitor.ts';
 export { findRemains } from './remains.ts';
 export { searchTransactions } from './search.ts';
 export type { Count } from './survey.ts';

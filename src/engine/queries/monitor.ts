@@ -11,7 +11,7 @@ import type { Circumstances, Hold } from './explanation.ts';
 import { Flow } from './flow.ts';
 import { type Count, Survey, type SurveyDeps } from './survey.ts';
 
-interface InsightDeps {
+interface MonitorDeps {
   readonly store: Store;
   readonly clock: SurveyDeps['clock'];
   readonly nowMs: () => number;
@@ -22,15 +22,15 @@ interface InsightDeps {
 /** If nobody has asked for so long, the survey is forgotten. */
 const IDLE_MS = 120_000;
 
-export class Insight {
-  readonly #deps: InsightDeps;
+export class Monitor {
+  readonly #deps: MonitorDeps;
   #flow: Flow;
   #survey: Survey | undefined;
   #askedMs = 0;
   /** By the entry that is being applied. Most transactions end between two counts, and so are never read. */
   readonly #ended = new Set<string>();
 
-  constructor(deps: InsightDeps) {
+  constructor(deps: MonitorDeps) {
     this.#deps = deps;
     this.#flow = new Flow(deps.store.apply.appliedTimeMs);
   }

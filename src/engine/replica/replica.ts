@@ -41,7 +41,7 @@ import {
   RemoteWaits,
 } from '../operations/index.ts';
 import { createPatterns } from '../patterns/index.ts';
-import { Insight, StateQueries } from '../queries/index.ts';
+import { Monitor, StateQueries } from '../queries/index.ts';
 import {
   combineObservers,
   type ProposeOutcome,
@@ -82,7 +82,7 @@ export class LocalReplica {
   readonly alerts: AlertManager | undefined;
   readonly coordinator: LocalCoordinator;
   readonly admin: Admin;
-  readonly insight: Insight;
+  readonly monitor: Monitor;
   readonly comparison: StateComparison;
   readonly members: Members;
   readonly quarantine: Quarantine;
@@ -177,7 +177,7 @@ export class LocalReplica {
     this.scheduler = this.#makeScheduler(source, forward);
     const released = (): void => this.#tasks.startWaiting();
     this.quarantine = new Quarantine({ store, released, logger, fatal });
-    this.insight = this.#makeInsight();
+    this.monitor = this.#makeMonitor();
     this.members = this.#makeMembers();
     this.coordinator = this.#makeCoordinator(forward);
     this.#tasks = this.#makeTasks(source, fatal);
@@ -283,14 +283,14 @@ export class LocalReplica {
         if (this.#leadingTerm !== undefined) this.#remoteWaits.applied(entry);
         this.scheduler.onApplied(entry);
         this.quarantine.look();
-        this.#observe(() => this.insight.applied(entry));
+        this.#observe(() => this.monitor.applied(entry));
         this.coordinator.applied(entry);
         this.comparison.applied(entry);
         this.#tasks.applied();
         this.#observe(() => this.#observer.applied(entry));
       },
       onReindexed: (name, before, after, timeMs) =>
-        this.#observe(() => this.insight.reindexed(name, before, after, timeMs)),
+        this.#observe(() => this.monitor.reindexed(name, before, after, timeMs)),
       onDocuments: (collections) => this.admin.changed(collections),
       onNoop: (term) => {
         if (term !== this.#leadingTerm) return;
@@ -321,7 +321,7 @@ export class LocalReplica {
     });
     this.raft.onInstalled(() => {
       this.admin.changed();
-      this.insight.snapshotInstalled();
+      this.monitor.snapshotInstalled();
       this.coordinator.snapshotInstalled();
     });
   }
@@ -378,8 +378,8 @@ export class LocalReplica {
     );
   }
 
-  #makeInsight(): Insight {
-    return new Insight({
+  #makeMonitor(): Monitor {
+    return new Monitor({
       store: this.store,
       clock: this.#ports.clock,
       nowMs: () => this.raft.logTimeNowMs(),

@@ -15,9 +15,9 @@ export function overviewHandlers() {
   let making: Promise<Overview> | undefined;
   return {
     'GET /v1/stuck': async ({ limit }, call) => {
-      const { insight } = call.replica;
-      const count = await call.read(() => insight.count());
-      const now = insight.circumstances();
+      const { monitor } = call.replica;
+      const count = await call.read(() => monitor.count());
+      const now = monitor.circumstances();
       return {
         ...stuckView(count, now, limit),
         complete: count.isComplete,
@@ -36,19 +36,19 @@ export function overviewHandlers() {
 }
 
 async function overview(replica: LocalReplica, timeoutMs: number): Promise<Overview> {
-  const { members, insight, coordinator, store } = replica;
+  const { members, monitor, coordinator, store } = replica;
   const [confirmed, description] = await Promise.all([
     members.configuration(timeoutMs),
     members.describe(),
   ]);
   const stale = confirmed === undefined;
-  const read = await coordinator.readHere(() => insight.count());
+  const read = await coordinator.readHere(() => monitor.count());
   if (read.kind === 'refused') throw new ApiError(read.code, read.message);
   const count = read.value;
-  const now = insight.circumstances();
+  const now = monitor.circumstances();
   const { nowMs } = now;
   const { prepared, submitted, aborting } = count.byStatus;
-  const history = insight.history(nowMs);
+  const history = monitor.history(nowMs);
   const recent = history.slice(-MEAN_SECONDS);
   const mean = (name: keyof Overview['perSecond']): number =>
     recent.reduce((sum, second) => sum + second[name], 0) / Math.max(1, recent.length);

@@ -19,9 +19,9 @@ export function transactionHandlers() {
     'GET /v1/transactions': async ({ cursor, limit, ...given }, call) => {
       const filter = await withTargetName(given, call);
       return inLine(lists, call, async () => {
-        const { store, insight } = call.replica;
+        const { store, monitor } = call.replica;
         const index = store.appliedIndex;
-        const circumstances = insight.circumstances();
+        const circumstances = monitor.circumstances();
         const { nowMs, isHeld } = circumstances;
         const pacing = new Pacing();
         const breathe = (): Promise<void> => pacing.breathe();
@@ -49,7 +49,7 @@ export function transactionHandlers() {
     },
 
     'GET /v1/transactions/{gid}': async ({ gid, payloads, fromRow, reason }, call) => {
-      const { store, insight } = call.replica;
+      const { store, monitor } = call.replica;
       const texts = call.may('payload:read');
       if (payloads && !texts)
         throw new ApiError('FORBIDDEN', 'payloads are shown only with the permission payload:read');
@@ -58,7 +58,7 @@ export function transactionHandlers() {
         const transaction = await load(call, gid, payloads);
         if (payloads) await call.auditReveal(gid, reason);
         return {
-          ...detailView(transaction, insight.circumstances(), { texts, payloads, fromRow }),
+          ...detailView(transaction, monitor.circumstances(), { texts, payloads, fromRow }),
           index,
         };
       });
@@ -71,7 +71,7 @@ export function transactionHandlers() {
 
 async function explained(call: Call, gid: string) {
   const transaction = await load(call, gid, false);
-  const now = call.replica.insight.circumstances();
+  const now = call.replica.monitor.circumstances();
   const { type, status, obstacle } = summaryView(transaction, now);
   const branch = transaction.definition.branches[obstacle?.row ?? -1];
   const url = branch === undefined ? null : shownUrl(branch.url);

@@ -18,7 +18,7 @@ const MEAN_SECONDS = 60;
 
 export class TransactionFigures {
   readonly #registry: Registry;
-  #insight: LocalReplica['insight'] | undefined;
+  #monitor: LocalReplica['insight'] | undefined;
   #unfinished: LastResult<readonly BacklogGroup[]> | undefined;
   #trouble: LastResult<Trouble> | undefined;
 
@@ -57,11 +57,11 @@ export class TransactionFigures {
     );
   }
 
-  opened({ store, insight, coordinator }: LocalReplica, clock: Clock, logger: Logger): void {
+  opened({ store, monitor, coordinator }: LocalReplica, clock: Clock, logger: Logger): void {
     const source = {
       reader: () => store.reader,
       clock,
-      circumstances: () => insight.circumstances(),
+      circumstances: () => monitor.circumstances(),
     };
     const lastOf = <T>(scan: (from: BacklogSource) => Promise<T>) =>
       new LastResult<T>(clock, async () => {
@@ -73,14 +73,14 @@ export class TransactionFigures {
           return undefined;
         }
       });
-    this.#insight = insight;
+    this.#monitor = monitor;
     this.#unfinished = lastOf(countUnfinished);
     this.#trouble = lastOf(findTrouble);
   }
 
   #flow(): readonly Sample[] {
     const recent =
-      this.#insight?.history(this.#insight.circumstances().nowMs).slice(-MEAN_SECONDS) ?? [];
+      this.#monitor?.history(this.#monitor.circumstances().nowMs).slice(-MEAN_SECONDS) ?? [];
     if (recent.length === 0) return [];
     return (['begun', 'succeeded', 'failed'] as const).map((event) => [
       { event },

@@ -180,8 +180,8 @@ it.each([
 
 it('an error in an observer of entries ends no node', async () => {
   const cluster = await new Cluster(1).start();
-  const { insight, coordinator, bootId } = cluster.replica(0);
-  insight.applied = () => {
+  const { monitor, coordinator, bootId } = cluster.replica(0);
+  monitor.applied = () => {
     throw new InvariantViolated('P8', 'on purpose');
   };
   const request = {
