@@ -2,7 +2,7 @@
 //
 // Owns: knowing whether the quarantine is active. Does not own: holding back calls, timeouts, alerts and
 // deletions (leader-tasks.ts), the record (state/origin.ts), the refusal of requests
-// (operations/coordinator.ts), what the person sees and does (backup/rescue.ts).
+// (operations/coordinator.ts), what the person sees and does (backup/recovery.ts).
 //
 // A quarantine never begins while a cluster runs. So once a state has none, it need not be asked again.
 

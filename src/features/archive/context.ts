@@ -1,7 +1,7 @@
 // What one run of the archive or of backups has at hand. A run lasts while this node leads and the settings stay the same.
 
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { Rescue } from '../../engine/backup/index.ts';
+import type { Recovery } from '../../engine/backup/index.ts';
 import { type AdminCommand, CLUSTER_ACTOR } from '../../engine/machine/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { type ExportRecord, type ExportUse, exportRecordOf, recordExport } from './commands.ts';
@@ -28,7 +28,7 @@ export interface ExportDeps {
   readonly signal: AbortSignal;
   readonly replica: LocalReplica;
   readonly clock: Clock;
-  readonly backup: Rescue['backup'];
+  readonly backup: Recovery['backup'];
   readonly io: ExportIo;
   readonly logger: Logger;
 }

@@ -9,7 +9,7 @@ import { registerExportMetrics } from './metrics.ts';
 import { exportStatus } from './status.ts';
 
 export function archive(deps: FeatureDeps): Feature {
-  const { settings, egress, registry, replica, rescue } = deps;
+  const { settings, egress, registry, replica, recovery } = deps;
   registerExportMetrics(registry, systemClock, async () => {
     const open = replica();
     const read = await open?.coordinator
@@ -21,7 +21,7 @@ export function archive(deps: FeatureDeps): Feature {
     ...archiveEngine({
       config: () => settings.current,
       replica: () => opened(replica()),
-      backup: () => opened(rescue()).backup(),
+      backup: () => opened(recovery()).backup(),
       logger: deps.logger.of('storage'),
       // Only a leader that has a destination loads the S3 client.
       loadIo: async () => (await import('./io.ts')).systemIo(settings, egress),

@@ -9,7 +9,7 @@ import type {
   Permission,
   StreamName,
 } from '../../contract/index.ts';
-import type { Rescue } from '../../engine/backup/index.ts';
+import type { Recovery } from '../../engine/backup/index.ts';
 import { type Actor, type AdminCommand, may, recordNote } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
@@ -39,7 +39,7 @@ export interface V1Parts {
   /** Undefined until it is open. */
   readonly replica: () => LocalReplica | undefined;
   readonly cluster: () => Cluster | undefined;
-  readonly rescue: () => Rescue | undefined;
+  readonly recovery: () => Recovery | undefined;
   readonly status: NodeStatusSource;
   readonly health: Health;
   readonly logger: Logger;

@@ -1,7 +1,7 @@
 // The seam between a node and its features (src/features). CONTRIBUTING.md shows how to add one.
 
 import type { Registry } from 'prom-client';
-import type { Rescue } from '../../engine/backup/index.ts';
+import type { Recovery } from '../../engine/backup/index.ts';
 import type { EngineFeature, LocalReplica } from '../../engine/replica/index.ts';
 import type { LiveSettings } from '../config/index.ts';
 import type { Egress } from '../egress/index.ts';
@@ -24,7 +24,7 @@ export interface FeatureDeps {
   readonly dockerHost: boolean;
   /** Undefined until the replica is open. */
   readonly replica: () => LocalReplica | undefined;
-  readonly rescue: () => Rescue | undefined;
+  readonly recovery: () => Recovery | undefined;
   readonly isReady: () => boolean;
 }
 

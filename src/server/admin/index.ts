@@ -19,7 +19,7 @@ import { loginHandlers } from './logins.ts';
 import { openApiHandlers } from './openapi.ts';
 import { overviewHandlers } from './overview.ts';
 import { repairHandlers } from './repairs.ts';
-import { rescueHandlers } from './rescue.ts';
+import { recoveryHandlers } from './recovery.ts';
 import { settingsHandlers } from './settings.ts';
 import { targetHandlers } from './targets.ts';
 import { tokenHandlers } from './tokens.ts';
@@ -52,7 +52,7 @@ export function v1Routes(
     eventHandlers(),
     topicHandlers(topics),
     openApiHandlers,
-    rescueHandlers,
+    recoveryHandlers,
     egressHandlers,
     certificatesHandlers,
     debuggingHandlers(),

@@ -1,6 +1,6 @@
 // Audit records for what is no admin command, and so cannot be recorded by the command that does it.
 //
-// One record says that it has begun, and a second one how it ended. These requests are also how a broken cluster is rescued. So they
+// One record says that it has begun, and a second one how it ended. These requests are also how a broken cluster is recovered. So they
 // go on if a record cannot be written, and the log of the node then has it instead.
 
 import { type AuditEvent, recordNote } from '../../engine/machine/index.ts';

@@ -129,7 +129,7 @@ export class Node {
       certificates,
       cluster: () => this.#replica.cluster,
       replica: () => this.#replica.engine,
-      rescue: () => this.#replica.rescue,
+      recovery: () => this.#replica.recovery,
       features,
       status,
       version,
@@ -182,7 +182,7 @@ export class Node {
       version,
       dockerHost: isDocker(),
       replica: () => this.#replica.engine,
-      rescue: () => this.#replica.rescue,
+      recovery: () => this.#replica.recovery,
       isReady: () => this.isReady,
     });
   }

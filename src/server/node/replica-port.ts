@@ -2,7 +2,7 @@
 // (node.ts) and that of the engine.
 
 import type { Fatal } from '../../base/ports.ts';
-import type { Rescue } from '../../engine/backup/index.ts';
+import type { Recovery } from '../../engine/backup/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { Cluster } from '../admin/call.ts';
@@ -36,7 +36,7 @@ export interface Replica {
   /** Undefined until it is open. */
   readonly cluster: Cluster | undefined;
   /** Absent until the replica is open. */
-  readonly rescue?: Rescue;
+  readonly recovery?: Recovery;
   /** Absent until the replica is open. */
   readonly engine?: LocalReplica;
   /** Rejects, before anything is opened or listens, where the data directory cannot be this node's. */

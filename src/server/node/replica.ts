@@ -5,7 +5,7 @@
 import { addressText } from '../../base/addresses.ts';
 import type { Cancel, Logger } from '../../base/ports.ts';
 import { systemClock, systemRandom } from '../../base/system.ts';
-import { Rescue } from '../../engine/backup/index.ts';
+import { Recovery } from '../../engine/backup/index.ts';
 import { type Identity, identityOf, LogError, NodeFiles } from '../../engine/log/index.ts';
 import { SETTINGS_HISTORY } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
@@ -66,7 +66,7 @@ import { ReplicaStatus } from './status.ts';
 class ProcessReplica implements Replica {
   readonly status: ReplicaStatus;
   cluster: Cluster | undefined;
-  rescue?: Rescue;
+  recovery?: Recovery;
   engine?: LocalReplica;
   readonly #ports: ReplicaPorts;
   readonly #dialing: DialDeps;
@@ -174,7 +174,7 @@ class ProcessReplica implements Replica {
 
   #started(replica: LocalReplica): void {
     this.engine = replica;
-    this.rescue = new Rescue(replica);
+    this.recovery = new Recovery(replica);
   }
 
   async #join(joining: Joining): Promise<void> {

@@ -3,7 +3,7 @@
 // While the cluster has an archive, a transaction is deleted only after a complete file has it. A backup is
 // deleted only when enough newer ones exist.
 
-import { Rescue } from '../../../src/engine/backup/index.ts';
+import { Recovery } from '../../../src/engine/backup/index.ts';
 import {
   type AppliedEntry,
   CLUSTER_ACTOR,
@@ -46,7 +46,7 @@ export class Exports implements Scenario {
   }
 
   featureAt(host: ReplicaHost): EngineFeature {
-    let rescue: Rescue | undefined;
+    let recovery: Recovery | undefined;
     return archiveEngine({
       config: () => {
         const { store } = host.replica ?? {};
@@ -56,8 +56,8 @@ export class Exports implements Scenario {
       },
       replica: () => host.replica!,
       backup: () => {
-        rescue ??= new Rescue(host.replica!);
-        return rescue.backup();
+        recovery ??= new Recovery(host.replica!);
+        return recovery.backup();
       },
       logger: SILENT,
       loadIo: async () => ({

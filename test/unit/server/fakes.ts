@@ -299,7 +299,7 @@ export function testApi(
   const services = {
     settings: new LiveSettings(config),
     replica: () => undefined,
-    rescue: () => undefined,
+    recovery: () => undefined,
     egress: testEgress(options.flags),
     certificates: new Certificates(config, { clock: systemClock, logger, metrics }),
     version: 'v0.1.0',

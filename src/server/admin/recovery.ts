@@ -1,8 +1,8 @@
 // Serves backups, shows a quarantine, and ends it (docs/operations/restore.md).
 //
-// Owns: the answers and the audit records. Does not own: what is done (engine/backup/rescue.ts).
+// Owns: the answers and the audit records. Does not own: what is done (engine/backup/recovery.ts).
 
-import type { Backup, Rescue } from '../../engine/backup/index.ts';
+import type { Backup, Recovery } from '../../engine/backup/index.ts';
 import type { OperationOutcome } from '../../engine/operations/index.ts';
 import { requestsOptionsOf } from '../dtm/input-defaults.ts';
 import { Pacing } from '../http/pacing.ts';
@@ -13,9 +13,9 @@ import { note } from './noted.ts';
 const PROGRESS_MS = 5_000;
 const SAVING = { action: 'backup.save', subject: 'cluster' };
 
-export const rescueHandlers = {
+export const recoveryHandlers = {
   'GET /v1/backup': async ({ reason }, call) => {
-    const begun = await opened(call.parts.rescue()).backup();
+    const begun = await opened(call.parts.recovery()).backup();
     if (begun.kind === 'refused') throw new ApiError(begun.code, begun.message);
     const backup = begun.value;
     try {
@@ -30,7 +30,7 @@ export const rescueHandlers = {
 
   'GET /v1/quarantine': async ({ position, limit }, { parts }) => {
     const pacing = new Pacing();
-    const read = await opened(parts.rescue()).report(position, limit, () => pacing.breathe());
+    const read = await opened(parts.recovery()).report(position, limit, () => pacing.breathe());
     if (read.kind === 'refused') throw new ApiError(read.code, read.message);
     const { origin, nowMs, unfinished, nextPosition } = read.value;
     return {
@@ -49,22 +49,22 @@ export const rescueHandlers = {
 
   'POST /v1/quarantine/submit': async ({ gid, reason = '' }, call) => {
     const { defaults } = requestsOptionsOf(call.parts.settings.current);
-    await carryOut(call, (rescue, timeoutMs) =>
-      rescue.submit(gid, defaults, timeoutMs, { actor: call.actor, reason }),
+    await carryOut(call, (recovery, timeoutMs) =>
+      recovery.submit(gid, defaults, timeoutMs, { actor: call.actor, reason }),
     );
     return { gid, status: 'submitted' };
   },
 
   'POST /v1/quarantine/abort': async ({ gid, reason = '' }, call) => {
-    await carryOut(call, (rescue, timeoutMs) =>
-      rescue.abort(gid, timeoutMs, { actor: call.actor, reason }),
+    await carryOut(call, (recovery, timeoutMs) =>
+      recovery.abort(gid, timeoutMs, { actor: call.actor, reason }),
     );
     return { gid, status: 'aborting' };
   },
 
   'POST /v1/quarantine/release': async ({ reason = '' }, call) => {
-    await carryOut(call, (rescue, timeoutMs) =>
-      rescue.release(timeoutMs, { actor: call.actor, reason }),
+    await carryOut(call, (recovery, timeoutMs) =>
+      recovery.release(timeoutMs, { actor: call.actor, reason }),
     );
     return { quarantined: false };
   },
@@ -72,10 +72,10 @@ export const rescueHandlers = {
 
 async function carryOut(
   { parts }: Call,
-  operation: (rescue: Rescue, timeoutMs: number) => Promise<OperationOutcome | undefined>,
+  operation: (recovery: Recovery, timeoutMs: number) => Promise<OperationOutcome | undefined>,
 ): Promise<void> {
   const { operationTimeoutMs } = parts.settings.current.api;
-  const outcome = await operation(opened(parts.rescue()), operationTimeoutMs);
+  const outcome = await operation(opened(parts.recovery()), operationTimeoutMs);
   if (outcome === undefined) return;
   if (outcome.kind === 'refused') throw new ApiError(outcome.code, outcome.message);
   if (outcome.kind === 'unknown') throw new ApiError('OUTCOME_UNKNOWN', outcome.message);

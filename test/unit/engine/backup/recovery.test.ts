@@ -1,7 +1,7 @@
 // A whole replica on a restored directory, with a clock that the test moves.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { foundCluster, Rescue } from '../../../../src/engine/backup/index.ts';
+import { foundCluster, Recovery } from '../../../../src/engine/backup/index.ts';
 import {
   AUDIT_LOG,
   CLUSTER_ACTOR,
@@ -56,7 +56,7 @@ describe('a node that was restored from a backup of last week', () => {
   let clock: ManualClock;
   let disk: Disk;
   let replica: LocalReplica;
-  let rescue: Rescue;
+  let recovery: Recovery;
   let callCount: number;
   let called: string[];
 
@@ -101,7 +101,7 @@ describe('a node that was restored from a backup of last week', () => {
       ),
     );
     replica.start();
-    rescue = new Rescue(replica);
+    recovery = new Recovery(replica);
     await clock.until(() => replica.coordinator.counts().sessionOpen);
   }
 
@@ -125,7 +125,7 @@ describe('a node that was restored from a backup of last week', () => {
     const seen = async () => [callCount, await statusOf('late'), await statusOf('expired')];
     await pass(3_000);
     expect(await seen()).toEqual([0, 'prepared', 'failed']);
-    expect(await of(rescue.report('', 10, async () => undefined))).toMatchObject({
+    expect(await of(recovery.report('', 10, async () => undefined))).toMatchObject({
       value: {
         unfinished: [
           { gid: 'running', onRelease: 'goOn' },
@@ -133,14 +133,14 @@ describe('a node that was restored from a backup of last week', () => {
         ],
       },
     });
-    await of(rescue.release(5_000, ASKER));
+    await of(recovery.release(5_000, ASKER));
     await pass(3_000);
     expect(await seen()).toEqual([1, 'failed', undefined]);
   });
 
   it('lets an operator submit a transaction whose time is up', async () => {
-    await of(rescue.submit('late', DEFAULTS, 5_000, ASKER));
-    await of(rescue.release(5_000, ASKER));
+    await of(recovery.submit('late', DEFAULTS, 5_000, ASKER));
+    await of(recovery.release(5_000, ASKER));
     await pass(1_000);
     expect(await statusOf('late')).toBe('succeed');
     // Below cluster version 3, nothing is written that an older node would not know.
@@ -148,12 +148,12 @@ describe('a node that was restored from a backup of last week', () => {
   });
 
   it('lets an operator abort a prepared TCC, so that no repeated submit confirms it', async () => {
-    const abort = (gid: string) => of(rescue.abort(gid, 5_000, ASKER));
+    const abort = (gid: string) => of(recovery.abort(gid, 5_000, ASKER));
     expect(await abort('running')).toMatchObject({ result: { kind: 'error' } });
     expect(await abort('late')).toMatchObject({ result: { kind: 'success' } });
     expect(await abort('late')).toMatchObject({ result: { kind: 'success' } });
     expect(await statusOf('late')).toBe('aborting');
-    await of(rescue.release(5_000, ASKER));
+    await of(recovery.release(5_000, ASKER));
     const transaction = bareInput('late', { type: 'tcc' });
     await of(
       replica.coordinator.execute({ kind: 'submit', transaction, defaults: DEFAULTS }, 5_000),
@@ -178,7 +178,7 @@ describe('a node that was restored from a backup of last week', () => {
 
   it('audits who has released it', async () => {
     await startAtVersion3();
-    await of(rescue.release(5_000, ASKER));
+    await of(recovery.release(5_000, ASKER));
     expect(AUDIT_LOG.newest(replica.admin.state)).toMatchObject({
       ...ASKER,
       action: 'quarantine.release',
@@ -208,7 +208,7 @@ describe('a node that was restored from a backup of last week', () => {
   });
 
   it('refuses the options that an older leader would ignore, because its cluster version is below 3', async () => {
-    await of(rescue.release(5_000, ASKER));
+    await of(recovery.release(5_000, ASKER));
     const transaction = sagaInput('new', 1, {
       options: { branchHeaders: { 'Assent-Park-After-Retries': '1' } },
     });
@@ -220,11 +220,11 @@ describe('a node that was restored from a backup of last week', () => {
   });
 
   it('stays released after a restart, and then proposes no further release', async () => {
-    await of(rescue.release(5_000, ASKER));
+    await of(recovery.release(5_000, ASKER));
     await of(replica.stop());
     await start();
     expect(replica.scheduler.stats().leading).toBe(true);
-    expect(await of(rescue.release(5_000, ASKER))).toBeUndefined();
+    expect(await of(recovery.release(5_000, ASKER))).toBeUndefined();
   });
 
   describe('with transactions that are uncertain', () => {
@@ -249,7 +249,7 @@ describe('a node that was restored from a backup of last week', () => {
     const repair = (gid: string, request: RepairRequest) =>
       of(replica.admin.propose(repairTransaction, { gid, ...request }, ASKER));
     const report = async () => {
-      const read = await of(rescue.report('', 1_000, async () => undefined));
+      const read = await of(recovery.report('', 1_000, async () => undefined));
       return read.kind === 'value' ? read.value.unfinished : [];
     };
 
@@ -274,7 +274,7 @@ describe('a node that was restored from a backup of last week', () => {
       });
       await repair('s0', { action: 'release' });
       expect((await report()).filter(({ uncertain }) => !uncertain)).toMatchObject([{ gid: 's0' }]);
-      await of(rescue.release(5_000, ASKER));
+      await of(recovery.release(5_000, ASKER));
       await of(replica.stop());
       await start();
       const prepare = { ...submitOf('open'), kind: 'prepare' } as const;
@@ -315,15 +315,15 @@ describe('a node that was restored from a backup of last week', () => {
       'takes a lost branch, which then follows the %s',
       async (verb) => {
         await recover(() => undefined);
-        await of(rescue.release(5_000, ASKER));
+        await of(recovery.release(5_000, ASKER));
         const lost = { action: 'add-branch', branchId: '02', registration } as const;
         expect(await repair('open', lost)).toMatchObject({ answer: { changed: true } });
         await pass(500);
         expect(called).toEqual([]);
         await of(
           verb === 'submit'
-            ? rescue.submit('open', DEFAULTS, 5_000, ASKER)
-            : rescue.abort('open', 5_000, ASKER),
+            ? recovery.submit('open', DEFAULTS, 5_000, ASKER)
+            : recovery.abort('open', 5_000, ASKER),
         );
         await pass(500);
         // Both go from the last branch to the first.
@@ -359,7 +359,7 @@ describe('a node that was restored from a backup of last week', () => {
       expect(await repair('aborted', { action: 'reverse' })).toMatchObject({
         answer: { changed: false },
       });
-      await of(rescue.release(5_000, ASKER));
+      await of(recovery.release(5_000, ASKER));
       expect(
         (await report()).filter(({ uncommitted }) => !uncommitted).map(({ gid }) => gid),
       ).toEqual(['committed', 'open']);
@@ -385,7 +385,7 @@ describe('a node that was restored from a backup of last week', () => {
       'refuses the bare submit of a %s whose prepare is lost',
       async (type) => {
         await recover(() => undefined);
-        await of(rescue.release(5_000, ASKER));
+        await of(recovery.release(5_000, ASKER));
         expect(await ask(submitOf('lost', type))).toMatchObject({ result: { kind: 'error' } });
         expect(await statusOf('lost')).toBeUndefined();
       },
@@ -395,11 +395,11 @@ describe('a node that was restored from a backup of last week', () => {
   it('B1: refuses a backup rather than give an older state when its disk is nearly full', async () => {
     disk.files.capacityBytes = 512 * 1024;
     await clock.until(() => replica.log.isSpaceLow());
-    await of(rescue.submit('late', DEFAULTS, 5_000, ASKER));
-    expect(await of(rescue.backup())).toMatchObject({ code: 'NO_SPACE' });
+    await of(recovery.submit('late', DEFAULTS, 5_000, ASKER));
+    expect(await of(recovery.backup())).toMatchObject({ code: 'NO_SPACE' });
     disk.files.capacityBytes = Number.POSITIVE_INFINITY;
     await clock.until(() => !replica.log.isSpaceLow());
-    const backup = await of(rescue.backup());
+    const backup = await of(recovery.backup());
     if (backup.kind === 'value') await backup.value.close();
     expect(backup).toMatchObject({ value: { index: replica.store.appliedIndex } });
   });

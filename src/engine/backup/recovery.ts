@@ -58,7 +58,7 @@ export interface QuarantineReport {
   readonly nextPosition: string;
 }
 
-export class Rescue {
+export class Recovery {
   readonly #replica: LocalReplica;
   #isBackingUp = false;
 
