@@ -14,7 +14,7 @@ import {
   filesIn,
   quickSaga,
   twoDaysAfter,
-} from '../../../helpers/safekeeping.ts';
+} from '../../../helpers/archive.ts';
 import { configWith, testEgress } from '../../server/fakes.ts';
 import { until } from '../../server/real-nodes.ts';
 

@@ -1,4 +1,4 @@
-// The archive and scheduled backups of whole nodes, in folders. test/platform/safekeeping has S3 and leaders that are killed.
+// The archive and scheduled backups of whole nodes, in folders. test/platform/archive has S3 and leaders that are killed.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
@@ -9,7 +9,7 @@ import {
   filesIn,
   quickSaga,
   twoDaysAfter,
-} from '../helpers/safekeeping.ts';
+} from '../helpers/archive.ts';
 import { type RealNode, startCluster, until } from '../unit/server/real-nodes.ts';
 import { Participant } from './lib/participant.ts';
 

@@ -8,7 +8,7 @@ import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Bucket } from '../../../src/features/archive/s3.ts';
 import { LocalCluster, type LocalNode, until } from '../../helpers/local-cluster.ts';
-import { linesOf, quickSaga, TWO_DAYS_MS } from '../../helpers/safekeeping.ts';
+import { linesOf, quickSaga, TWO_DAYS_MS } from '../../helpers/archive.ts';
 import { v1At } from '../../helpers/v1.ts';
 import { configWith, testEgress } from '../../unit/server/fakes.ts';
 import { type Store, startStore } from './store.ts';
