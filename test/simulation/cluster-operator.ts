@@ -9,7 +9,7 @@
 //   O2. No node goes back to the old program once somebody has asked to finalize the upgrade.
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Wish, WishOutcome } from '../../src/engine/members/index.ts';
+import type { MembershipRequest, MembershipOutcome } from '../../src/engine/members/index.ts';
 import type { LocalReplica } from '../../src/engine/replica/index.ts';
 import {
   CLUSTER_VERSION_MAX,
@@ -241,7 +241,7 @@ export class ClusterOperator {
   }
 
   /** One request to any node. */
-  async #ask(wish: Wish): Promise<WishOutcome> {
+  async #ask(wish: MembershipRequest): Promise<MembershipOutcome> {
     await this.#pause(this.#random.exponential(50));
     const host = this.#random.pick(this.#world.hosts);
     const { nodeId, replica } = host;

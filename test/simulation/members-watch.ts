@@ -4,7 +4,7 @@
 // seen (raft-member-checkers.ts).
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Wish } from '../../src/engine/members/index.ts';
+import type { MembershipRequest } from '../../src/engine/members/index.ts';
 import {
   type Configuration,
   clusterVersionOf,
@@ -55,7 +55,7 @@ export class MembersWatch {
   }
 
   /** Returns the check of the answer "done": it must have been true at some moment since the question. */
-  asked(wish: Wish): (id: number | undefined) => void {
+  asked(wish: MembershipRequest): (id: number | undefined) => void {
     if (wish.kind === 'remove') this.#mayLeave.add(wish.id);
     if (wish.kind === 'add' && wish.replaces !== undefined) this.#mayLeave.add(wish.replaces);
     const from = this.#history.length - 1;
@@ -79,7 +79,7 @@ export class MembersWatch {
   }
 }
 
-function fulfils(configuration: Configuration, wish: Wish, subject: Member | undefined): boolean {
+function fulfils(configuration: Configuration, wish: MembershipRequest, subject: Member | undefined): boolean {
   const { voters, learners } = configuration;
   switch (wish.kind) {
     case 'add':

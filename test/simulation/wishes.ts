@@ -2,7 +2,7 @@
 //
 // Invariant: at least `votersMin` voters stay, whichever wishes come true and however late.
 
-import type { Wish } from '../../src/engine/members/index.ts';
+import type { MembershipRequest } from '../../src/engine/members/index.ts';
 import { type Configuration, isMember, type Member, membersOf } from '../../src/raft/index.ts';
 import type { Prng } from './prng.ts';
 
@@ -37,7 +37,7 @@ export class Wishes {
   }
 
   /** It may well be one that is refused, or fulfilled already. */
-  draw(configuration: Configuration, leaderId: number | undefined): Wish {
+  draw(configuration: Configuration, leaderId: number | undefined): MembershipRequest {
     const random = this.#random;
     const members = membersOf(configuration);
     const leader = members.find(({ nodeId }) => nodeId === leaderId);
@@ -70,13 +70,13 @@ export class Wishes {
   }
 
   /** By a voter. */
-  replace(id: number, address?: string): Wish {
+  replace(id: number, address?: string): MembershipRequest {
     const wish = this.#add(false);
     this.#predecessors.set(wish.birthId, id);
     return { ...wish, address: address ?? wish.address, replaces: id };
   }
 
-  #add(asLearner: boolean): Extract<Wish, { kind: 'add' }> {
+  #add(asLearner: boolean): Extract<MembershipRequest, { kind: 'add' }> {
     const birthId = `new${++this.#nameCount}`;
     return { kind: 'add', birthId, address: `${birthId}:1`, asLearner };
   }

@@ -2,4 +2,4 @@
 
 export { Members } from './members.ts';
 export { noSuchMember } from './next-step.ts';
-export type { Wish, WishOutcome } from './types.ts';
+export type { MembershipRequest, MembershipOutcome } from './types.ts';

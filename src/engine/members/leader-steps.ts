@@ -1,9 +1,9 @@
-// The leader's part of a wish: it looks at what is missing, and begins the next step.
+// The leader's part of a request: it looks at what is missing, and begins the next step.
 //
 // It remembers nothing between two questions, so the next leader can go on from the configuration alone.
 //
 // Invariants
-//   L1. A wish is judged only against a configuration that is committed, by a leader that a majority has just confirmed.
+//   L1. A request is judged only against a configuration that is committed, by a leader that a majority has just confirmed.
 //   L2. The voters do not change while one that stays is recovering. It would be counted, but could not elect anybody.
 //   L3. The cluster version rises only when every member has just said that it knows the new one, or a majority has and the
 //       operator gives up the others.
@@ -27,7 +27,7 @@ import {
   subjectOf,
   uselessAddress,
 } from './next-step.ts';
-import type { Finalization, MemberDescription, Unfinished, Wish, WishOutcome } from './types.ts';
+import type { Finalization, MemberDescription, Unfinished, MembershipRequest, MembershipOutcome } from './types.ts';
 
 export type MembersConsensus = Pick<
   RaftNode,
@@ -45,7 +45,7 @@ export interface LeaderStepsDeps {
 }
 
 /**
- * For so many election timeouts the core waits for its roll call. Then the wish must be repeated, so that
+ * For so many election timeouts the core waits for its roll call. Then the request must be repeated, so that
  * nothing happens long after its time is up.
  */
 const CATCH_UP_TIMEOUTS = 3;
@@ -74,19 +74,19 @@ export class LeaderSteps {
     this.#deps = deps;
   }
 
-  async step(wish: Wish, leftMs: number): Promise<WishOutcome> {
+  async step(request: MembershipRequest, leftMs: number): Promise<MembershipOutcome> {
     const { raft, electionTimeoutMs } = this.#deps;
     const configuration = await confirmedConfiguration(raft, 2 * electionTimeoutMs);
     if (configuration === undefined || !raft.leadership().isLeader) return ELECTION;
     if (isJoint(configuration) || !this.#stillCounts(configuration)) return COMMIT;
-    const outcome = await this.#take(wish, configuration, leftMs);
+    const outcome = await this.#take(request, configuration, leftMs);
     if (outcome.kind === 'refused') return outcome;
-    return { ...outcome, id: subjectOf(wish, configuration) };
+    return { ...outcome, id: subjectOf(request, configuration) };
   }
 
-  async #take(wish: Wish, configuration: Configuration, leftMs: number): Promise<WishOutcome> {
+  async #take(request: MembershipRequest, configuration: Configuration, leftMs: number): Promise<MembershipOutcome> {
     const { raft, nodeId: leaderId } = this.#deps;
-    const step = nextStep(wish, configuration, leaderId);
+    const step = nextStep(request, configuration, leaderId);
     switch (step.kind) {
       case 'refused':
         return step;
@@ -111,7 +111,7 @@ export class LeaderSteps {
     roles: RolesChange,
     configuration: Configuration,
     leftMs: number,
-  ): Promise<WishOutcome> {
+  ): Promise<MembershipOutcome> {
     const { raft, nodeId, electionTimeoutMs, survey, handOver } = this.#deps;
     const catchUpMsMax = Math.ceil(Math.min(leftMs, CATCH_UP_TIMEOUTS * electionTimeoutMs));
     const change = { ...roles, catchUpMsMax };
@@ -145,7 +145,7 @@ export class LeaderSteps {
   async #finalize(
     { clusterVersion: version, acceptsUnreachable = false }: Finalization,
     configuration: Configuration,
-  ): Promise<WishOutcome> {
+  ): Promise<MembershipOutcome> {
     const addresses = new Map<NodeId, string>();
     const silent: NodeId[] = [];
     for (const member of await this.#deps.survey(memberIds(configuration))) {
@@ -171,7 +171,7 @@ export class LeaderSteps {
   }
 
   /** An attempt holds up all transactions for a moment. So none is made in vain, and one that fails is not repeated. */
-  async #handOver(to: NodeId | undefined, { voters }: Configuration): Promise<WishOutcome> {
+  async #handOver(to: NodeId | undefined, { voters }: Configuration): Promise<MembershipOutcome> {
     const { nodeId, survey, handOver } = this.#deps;
     const members = await survey(to === undefined ? voters.filter((id) => id !== nodeId) : [to]);
     const able = members.filter(canLead);

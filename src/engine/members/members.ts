@@ -1,6 +1,6 @@
-// The members of the cluster, as any node offers them to an operator: how they are, and wishes for a change.
+// The members of the cluster, as any node offers them to an operator: how they are, and requests for a change.
 //
-// Owns: repeating a wish to whoever leads, until it is fulfilled, refused, or its time is up.
+// Owns: repeating a request to whoever leads, until it is fulfilled, refused, or its time is up.
 // Does not own: what a leader does about it (leader-steps.ts).
 
 import type { Clock } from '../../base/ports.ts';
@@ -22,8 +22,8 @@ import type {
   MemberDescription,
   NodeFacts,
   SelfReport,
-  Wish,
-  WishOutcome,
+  MembershipRequest,
+  MembershipOutcome,
 } from './types.ts';
 
 export interface MembersDeps {
@@ -41,7 +41,7 @@ export interface MembersDeps {
   readonly handOver: (to: NodeId | undefined) => Promise<boolean>;
 }
 
-/** A wish is repeated so often within one election timeout. */
+/** A request is repeated so often within one election timeout. */
 const REPEATS_PER_TIMEOUT = 20;
 /** A step confirms the leader, asks the members, and may hand over. This takes at most so many election timeouts. */
 const STEP_TIMEOUTS = 6;
@@ -62,8 +62,8 @@ export class Members {
     });
     this.#questions = deps.questions;
     this.#questions.answer('report', () => this.#report());
-    this.#questions.answer('step', ({ wish, leftMs }) =>
-      isWish(wish) && typeof leftMs === 'number' ? steps.step(wish, leftMs) : undefined,
+    this.#questions.answer('step', ({ wish: request, leftMs }) =>
+      isMembershipRequest(request) && typeof leftMs === 'number' ? steps.step(request, leftMs) : undefined,
     );
   }
 
@@ -93,14 +93,14 @@ export class Members {
     };
   }
 
-  async change(first: Wish, timeoutMs: number): Promise<WishOutcome> {
+  async change(first: MembershipRequest, timeoutMs: number): Promise<MembershipOutcome> {
     const { clock, electionTimeoutMs } = this.#deps;
     const untilMs = clock.monotonicMs() + timeoutMs;
-    let wish = first;
+    let request = first;
     let tolerance: FailureTolerance | undefined;
     let unsafeSinceMs: number | undefined;
     for (;;) {
-      const outcome = await this.#askLeader(wish, Math.max(1, untilMs - clock.monotonicMs()));
+      const outcome = await this.#askLeader(request, Math.max(1, untilMs - clock.monotonicMs()));
       const nowMs = clock.monotonicMs();
       if (outcome.kind === 'done') return { ...outcome, tolerance };
       if (nowMs >= untilMs || this.#isStopped) return outcome;
@@ -112,7 +112,7 @@ export class Members {
       } else {
         unsafeSinceMs = undefined;
         tolerance = outcome.tolerance ?? tolerance;
-        if (wish.kind === 'add' && outcome.id !== undefined) wish = { ...wish, id: outcome.id };
+        if (request.kind === 'add' && outcome.id !== undefined) request = { ...request, id: outcome.id };
       }
       await new Promise<void>((resolve) => {
         clock.after(electionTimeoutMs / REPEATS_PER_TIMEOUT, resolve);
@@ -120,15 +120,15 @@ export class Members {
     }
   }
 
-  async #askLeader(wish: Wish, leftMs: number): Promise<WishOutcome> {
+  async #askLeader(request: MembershipRequest, leftMs: number): Promise<MembershipOutcome> {
     const { raft, electionTimeoutMs } = this.#deps;
     const { leaderId } = raft.leadership();
     if (leaderId === undefined) return { kind: 'unfinished', message: 'no leader is known' };
     if (this.#questions.isOlder(leaderId)) {
       const isFulfilled =
-        wish.kind === 'lead'
-          ? wish.id === leaderId
-          : wish.kind === 'resign' && wish.id !== leaderId;
+        request.kind === 'lead'
+          ? request.id === leaderId
+          : request.kind === 'resign' && request.id !== leaderId;
       if (!isFulfilled) {
         return refused(`node ${leaderId} leads, and its version cannot do this: upgrade it first`);
       }
@@ -136,9 +136,9 @@ export class Members {
       return { kind: 'done', leaderId, clusterVersion: 1, voters, learners };
     }
     const timeoutMs = STEP_TIMEOUTS * electionTimeoutMs;
-    const question = { kind: 'step', wish, leftMs };
+    const question = { kind: 'step', wish: request, leftMs };
     const outcome = (await this.#questions.ask(leaderId, question, timeoutMs)) as
-      | WishOutcome
+      | MembershipOutcome
       | undefined;
     return (
       outcome ?? { kind: 'unfinished', message: `node ${leaderId} leads, but does not answer` }
@@ -186,7 +186,7 @@ function stateOf(report: SelfReport | undefined, ownIndex: number): MemberDescri
   return hasNothing || ownIndex - report.appliedIndex > LAG_ENTRIES_MAX ? 'behind' : 'well';
 }
 
-const FIELD_TYPES: Readonly<Record<Wish['kind'], Readonly<Record<string, string>>>> = {
+const FIELD_TYPES: Readonly<Record<MembershipRequest['kind'], Readonly<Record<string, string>>>> = {
   add: { address: 'string', birthId: 'string' },
   promote: { id: 'number' },
   demote: { id: 'number' },
@@ -198,8 +198,8 @@ const FIELD_TYPES: Readonly<Record<Wish['kind'], Readonly<Record<string, string>
 };
 
 /** A newer node may ask for something that this one does not know. */
-function isWish(wish: unknown): wish is Wish {
-  const fields = (wish ?? {}) as Readonly<Record<string, unknown>>;
+function isMembershipRequest(request: unknown): request is MembershipRequest {
+  const fields = (request ?? {}) as Readonly<Record<string, unknown>>;
   return Object.entries(FIELD_TYPES).some(
     ([known, types]) =>
       fields['kind'] === known &&

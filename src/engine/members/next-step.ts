@@ -1,6 +1,6 @@
-// What is missing between a configuration and a wish. Pure.
+// What is missing between a configuration and a request. Pure.
 //
-// Owns: the next step towards a wish, and the words of refusals. Does not own: whether a change of the voters is
+// Owns: the next step towards a request, and the words of refusals. Does not own: whether a change of the voters is
 // safe at this moment (raft/core/members).
 
 import {
@@ -17,7 +17,7 @@ import {
   type NodeId,
   wasRemoved,
 } from '../../raft/index.ts';
-import type { Finalization, Refused, Wish } from './types.ts';
+import type { Finalization, Refused, MembershipRequest } from './types.ts';
 
 export type RolesChange = Omit<MembersChange, 'catchUpMsMax'>;
 
@@ -38,46 +38,46 @@ const LOOPBACK = /^(localhost|127[.][\d.]+|\[::1\]):/;
 const NONE: Step = { kind: 'none' };
 
 /** `configuration` is committed and not joint. */
-export function nextStep(wish: Wish, configuration: Configuration, leaderId: NodeId): Step {
+export function nextStep(request: MembershipRequest, configuration: Configuration, leaderId: NodeId): Step {
   const version = clusterVersionOf(configuration);
-  if (wish.kind === 'finalize') return version >= wish.clusterVersion ? NONE : wish;
-  if (wish.kind === 'lead' || wish.kind === 'resign') return lead(wish, configuration, leaderId);
+  if (request.kind === 'finalize') return version >= request.clusterVersion ? NONE : request;
+  if (request.kind === 'lead' || request.kind === 'resign') return lead(request, configuration, leaderId);
   if (version < MEMBERS_VERSION) {
     return refused(
       `the members cannot change while the cluster has version ${version}: upgrade all nodes, and then finalize the upgrade (POST /v1/upgrade/finalize)`,
     );
   }
-  if (wish.kind === 'add') return add(wish, configuration);
-  const { id } = wish;
-  if (wish.kind === 'remove' && wasRemoved(configuration, id)) return NONE;
+  if (request.kind === 'add') return add(request, configuration);
+  const { id } = request;
+  if (request.kind === 'remove' && wasRemoved(configuration, id)) return NONE;
   if (!isMember(configuration, id)) return noSuchMember(configuration, id);
   const isVoter = configuration.voters.includes(id);
-  switch (wish.kind) {
+  switch (request.kind) {
     case 'promote':
       return isVoter ? NONE : change({ promote: [id] });
     case 'demote':
-      return isVoter ? change({ demote: [id], acceptsNoTolerance: wish.acceptsNoTolerance }) : NONE;
+      return isVoter ? change({ demote: [id], acceptsNoTolerance: request.acceptsNoTolerance }) : NONE;
     case 'remove':
-      return change({ remove: [id], acceptsNoTolerance: wish.acceptsNoTolerance });
+      return change({ remove: [id], acceptsNoTolerance: request.acceptsNoTolerance });
     case 'move':
-      return move(id, wish.address, configuration);
+      return move(id, request.address, configuration);
   }
 }
 
-/** The node that a wish is about, if it has an id already. */
-export function subjectOf(wish: Wish, configuration: Configuration): NodeId | undefined {
-  if (wish.kind === 'finalize') return undefined;
-  if (wish.kind !== 'add') return wish.id;
+/** The node that a request is about, if it has an id already. */
+export function subjectOf(request: MembershipRequest, configuration: Configuration): NodeId | undefined {
+  if (request.kind === 'finalize') return undefined;
+  if (request.kind !== 'add') return request.id;
   const isIt = membersOf(configuration).find(
-    ({ birthId, address }) => birthId === wish.birthId && address === wish.address,
+    ({ birthId, address }) => birthId === request.birthId && address === request.address,
   );
-  return wish.id ?? isIt?.nodeId;
+  return request.id ?? isIt?.nodeId;
 }
 
-function add(wish: Extract<Wish, { readonly kind: 'add' }>, configuration: Configuration): Step {
-  const { address, birthId, replaces } = wish;
+function add(request: Extract<MembershipRequest, { readonly kind: 'add' }>, configuration: Configuration): Step {
+  const { address, birthId, replaces } = request;
   const { voters } = configuration;
-  const knownId = subjectOf(wish, configuration);
+  const knownId = subjectOf(request, configuration);
   if (knownId !== undefined && !isMember(configuration, knownId)) {
     return noSuchMember(configuration, knownId);
   }
@@ -85,7 +85,7 @@ function add(wish: Extract<Wish, { readonly kind: 'add' }>, configuration: Confi
     if (knownId === undefined || !wasRemoved(configuration, replaces)) {
       return noSuchMember(configuration, replaces);
     }
-    if (wish.asLearner || voters.includes(knownId)) return NONE;
+    if (request.asLearner || voters.includes(knownId)) return NONE;
     return refused(
       `node ${replaces} was removed already, and node ${knownId} is a learner; to give it a vote, promote it (POST /v1/members/${knownId}/promote)`,
     );
@@ -98,7 +98,7 @@ function add(wish: Extract<Wish, { readonly kind: 'add' }>, configuration: Confi
   if (useless !== undefined) {
     return refused(`${useless}; the address of a member is changed by POST /v1/members/ID/address`);
   }
-  const getsVote = !wish.asLearner;
+  const getsVote = !request.asLearner;
   if (voters.includes(id)) {
     const isDone = getsVote && replaces === undefined;
     return isDone ? NONE : refused(`node ${id} at ${address} is a voter already`);
@@ -119,7 +119,7 @@ function move(id: NodeId, address: string, configuration: Configuration): Step {
 }
 
 function lead(
-  { kind, id }: Extract<Wish, { readonly kind: 'lead' | 'resign' }>,
+  { kind, id }: Extract<MembershipRequest, { readonly kind: 'lead' | 'resign' }>,
   configuration: Configuration,
   leaderId: NodeId,
 ): Step {

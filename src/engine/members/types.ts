@@ -2,8 +2,8 @@
 
 import type { FailureTolerance, LogIndex, NodeId } from '../../raft/index.ts';
 
-/** A wish names the end that is wanted, and not the way to it. So it may be repeated, also to another leader. */
-export type Wish =
+/** A request names the end that is wanted, and not the way to it. So it may be repeated, also to another leader. */
+export type MembershipRequest =
   | {
       readonly kind: 'add';
       readonly address: string;
@@ -42,10 +42,10 @@ export interface Refused {
   readonly tolerance?: FailureTolerance | undefined;
 }
 
-/** The wish is fulfilled in a committed configuration. */
+/** The request is fulfilled in a committed configuration. */
 export interface Done {
   readonly kind: 'done';
-  /** The node that the wish was about. */
+  /** The node that the request was about. */
   readonly id?: NodeId | undefined;
   readonly leaderId: NodeId;
   readonly clusterVersion: number;
@@ -55,7 +55,7 @@ export interface Done {
   readonly tolerance?: FailureTolerance | undefined;
 }
 
-/** The wish is not fulfilled yet. A part of it may be, and a step that was begun may still end. */
+/** The request is not fulfilled yet. A part of it may be, and a step that was begun may still end. */
 export interface Unfinished {
   readonly kind: 'unfinished';
   /** What it waits for, in words. */
@@ -64,7 +64,7 @@ export interface Unfinished {
   readonly tolerance?: FailureTolerance | undefined;
 }
 
-export type WishOutcome = Done | Refused | Unfinished;
+export type MembershipOutcome = Done | Refused | Unfinished;
 
 interface DiskFigures {
   readonly freeBytes: number;

@@ -1,10 +1,10 @@
 // Shows this node and the members, and changes the members, the leader and the cluster version (docs/api.md).
 //
-// Owns: reading a request as a wish, and the answer. Does not own: fulfilling it (engine/members).
+// Owns: reading a request as a request, and the answer. Does not own: fulfilling it (engine/members).
 
 import { addressText, type HostPort, parseAddress } from '../../base/addresses.ts';
 import type { AnswerOf } from '../../contract/index.ts';
-import { noSuchMember, type Wish, type WishOutcome } from '../../engine/members/index.ts';
+import { noSuchMember, type MembershipRequest, type MembershipOutcome } from '../../engine/members/index.ts';
 import {
   CLUSTER_VERSION_MAX,
   type Configuration,
@@ -113,11 +113,11 @@ function few<Input, Answer>(handle: Handler<Input, Answer>): Handler<Input, Answ
 
 function changing<Input extends Change>(
   action: string,
-  wishOf: Handler<Input, Wish>,
+  requestOf: Handler<Input, MembershipRequest>,
 ): Handler<Input, Changed> {
   return few(async (input, call) => {
     const { replica, parts } = call;
-    const wish = await wishOf(input, call);
+    const request = await requestOf(input, call);
     const { timeoutMs, reason, ...after } = input;
     const { configuration, leaderId } = replica.raft.status();
     const { voters, learners } = configuration;
@@ -131,15 +131,15 @@ function changing<Input extends Change>(
     };
     const subject = String(input.id ?? input.address ?? 'cluster');
     return noted(call, { action, subject, before, after }, reason, async () => {
-      parts.logger.info({ wish }, 'an operator asks for a change of the cluster');
-      const outcome = await replica.members.change(wish, timeoutMs);
-      parts.logger.info({ wish, outcome }, 'the request for a change of the cluster has ended');
+      parts.logger.info({ wish: request }, 'an operator asks for a change of the cluster');
+      const outcome = await replica.members.change(request, timeoutMs);
+      parts.logger.info({ wish: request, outcome }, 'the request for a change of the cluster has ended');
       return answerOf(outcome);
     });
   });
 }
 
-function answerOf(outcome: WishOutcome): Changed {
+function answerOf(outcome: MembershipOutcome): Changed {
   const { tolerance } = outcome;
   switch (outcome.kind) {
     case 'done': {
@@ -179,7 +179,7 @@ async function checkMove({ replica, parts }: Call, id: NodeId, at: HostPort): Pr
   throw new ApiError('CHANGE_REFUSED', message);
 }
 
-async function resignation({ replica, parts }: Call): Promise<Wish> {
+async function resignation({ replica, parts }: Call): Promise<MembershipRequest> {
   await replica.members.configuration(parts.settings.current.api.operationTimeoutMs);
   const id = replica.raft.leadership().leaderId;
   if (id === undefined) throw new ApiError('NO_LEADER', NO_LEADER);
@@ -190,7 +190,7 @@ async function replacement(
   call: Call,
   replaces: NodeId,
   named: HostPort | undefined,
-): Promise<Wish> {
+): Promise<MembershipRequest> {
   const configuration = await confirmedConfiguration(call);
   const place = { asLearner: configuration.learners.includes(replaces), replaces };
   if (named !== undefined) return admission(call, named, place);
@@ -210,7 +210,7 @@ async function admission(
   call: Call,
   at: HostPort,
   place: { readonly asLearner: boolean; readonly replaces?: NodeId },
-): Promise<Wish> {
+): Promise<MembershipRequest> {
   const address = addressText(at);
   const found = await opened(call.parts.cluster()).probe(at);
   const configuration = await confirmedConfiguration(call);

@@ -1,12 +1,12 @@
 // Wishes on real Raft nodes in memory, with time in the hands of the test.
 
 import { afterEach, describe, expect, it } from 'vitest';
-import { Members, type Wish, type WishOutcome } from '../../../../src/engine/members/index.ts';
+import { Members, type MembershipRequest, type MembershipOutcome } from '../../../../src/engine/members/index.ts';
 import { type ForwardTransport, Questions } from '../../../../src/engine/operations/index.ts';
 import { MemoryCluster } from '../../../helpers/raft-memory.ts';
 
-const FINALIZE: Wish = { kind: 'finalize', clusterVersion: 2 };
-const remove = (id: number, acceptsNoTolerance = false): Wish => ({
+const FINALIZE: MembershipRequest = { kind: 'finalize', clusterVersion: 2 };
+const remove = (id: number, acceptsNoTolerance = false): MembershipRequest => ({
   kind: 'remove',
   id,
   acceptsNoTolerance,
@@ -64,7 +64,7 @@ class World {
     }
   }
 
-  ask(at: number, wish: Wish, timeoutMs = 15_000): Promise<WishOutcome> {
+  ask(at: number, wish: MembershipRequest, timeoutMs = 15_000): Promise<MembershipOutcome> {
     return this.end(this.members.get(at)!.change(wish, timeoutMs));
   }
 

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { nextStep } from '../../../../src/engine/members/next-step.ts';
-import type { Wish } from '../../../../src/engine/members/types.ts';
+import type { MembershipRequest } from '../../../../src/engine/members/types.ts';
 import type { Configuration } from '../../../../src/raft/index.ts';
 
 const at = (id: number) => ({ birthId: `b${id}`, address: `host${id}:1` });
-const add = (id: number, more: object = {}): Wish => ({
+const add = (id: number, more: object = {}): MembershipRequest => ({
   kind: 'add',
   ...at(id),
   asLearner: false,
@@ -24,7 +24,7 @@ const CLUSTER: Configuration = {
 describe('the next step towards a wish', () => {
   const seventh = [{ nodeId: 7, birthId: 'b9' }];
 
-  it.each<[string, Wish, object]>([
+  it.each<[string, MembershipRequest, object]>([
     ['gives a new node an id that nobody has had', add(9), { add: seventh, promote: [7] }],
     ['gives a learner no vote', add(9, { asLearner: true }), { add: seventh }],
     ['goes on with a node that was added', add(5), { promote: [5] }],
@@ -55,7 +55,7 @@ describe('the next step towards a wish', () => {
     expect(nextStep(wish, CLUSTER, 1)).toMatchObject({ kind: 'change', change });
   });
 
-  it.each<Wish>([
+  it.each<MembershipRequest>([
     add(4),
     add(4, { replaces: 2 }),
     add(5, { replaces: 2, asLearner: true }),
@@ -71,7 +71,7 @@ describe('the next step towards a wish', () => {
     expect(nextStep(wish, CLUSTER, 1)).toEqual({ kind: 'none' });
   });
 
-  it.each<[string, Wish]>([
+  it.each<[string, MembershipRequest]>([
     ['node 6 was removed', add(6, { id: 6 })],
     ['node 2 was removed', add(9, { replaces: 2 })],
     ['node 8 is not a member', add(4, { replaces: 8 })],
@@ -89,7 +89,7 @@ describe('the next step towards a wish', () => {
   });
 
   it('changes the leader, but no member, before an upgrade is finalized', () => {
-    const kindOf = (wish: Wish) => nextStep(wish, { ...CLUSTER, version: 1 }, 1).kind;
+    const kindOf = (wish: MembershipRequest) => nextStep(wish, { ...CLUSTER, version: 1 }, 1).kind;
     expect(kindOf(add(9))).toBe('refused');
     expect(kindOf({ kind: 'move', id: 3, address: 'new:1' })).toBe('refused');
     expect(kindOf({ kind: 'lead', id: 3 })).toBe('handOver');
