@@ -66,7 +66,7 @@ export interface Unfinished {
 
 export type MembershipOutcome = Done | Refused | Unfinished;
 
-interface DiskFigures {
+interface DiskStats {
   readonly freeBytes: number;
   readonly logBytes: number;
   readonly isLow: boolean;
@@ -75,7 +75,7 @@ interface DiskFigures {
 /** What only operators want to know of a node. Nodes of 0.6 and before do not tell it. */
 export interface NodeFacts {
   readonly version?: string | undefined;
-  readonly disk?: DiskFigures | undefined;
+  readonly disk?: DiskStats | undefined;
 }
 
 /** What a node says of itself when another one asks. */

@@ -21,7 +21,7 @@ interface OnDisk {
 }
 
 /** Undefined: the free space could never be measured. */
-export function diskFigures(log: SegmentedLog) {
+export function diskStats(log: SegmentedLog) {
   const { freeBytes } = log;
   if (!Number.isFinite(freeBytes)) return undefined;
   return { freeBytes, logBytes: log.stats().liveBytes, isLow: log.isSpaceLow() };

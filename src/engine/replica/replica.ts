@@ -54,7 +54,7 @@ import {
 } from '../scheduler/index.ts';
 import { isStateLost, type LostRecord, type Store, StoreError } from '../store/index.ts';
 import { Targets } from '../targets/index.ts';
-import { diskFigures, keepRoom } from './disk-room.ts';
+import { diskStats, keepRoom } from './disk-room.ts';
 import { engineTasks } from './engine-tasks.ts';
 import { expiryHorizonMs } from './expiry-horizon.ts';
 import { integrityChecks } from './integrity.ts';
@@ -397,7 +397,7 @@ export class LocalReplica {
       clock: this.#ports.clock,
       electionTimeoutMs,
       clusterVersionMax: CLUSTER_VERSION_MAX,
-      facts: () => ({ version: this.#config.version, disk: diskFigures(this.log) }),
+      facts: () => ({ version: this.#config.version, disk: diskStats(this.log) }),
       isUnverifiedCopy: () => this.startCheck.isUnverifiedCopy,
       addresses: this.#config.addresses ?? new Map(),
       handOver: (to) => this.handOverLeadership(electionTimeoutMs / 2, to),

@@ -18,7 +18,7 @@ interface Slice {
   longestMs: number;
 }
 
-export interface HealthFigures {
+export interface HealthStats {
   readonly calls: number;
   readonly errors: number;
   readonly errorsByKind: Readonly<Record<string, number>>;
@@ -57,7 +57,7 @@ export class Health {
     }
   }
 
-  figures(nowMs: number): HealthFigures {
+  figures(nowMs: number): HealthStats {
     const slices = this.#recent(nowMs);
     const byKind = new Map<string, number>();
     const upToStep: number[] = [];

@@ -9,7 +9,7 @@
 
 import { GidQueue } from '../../base/unique-queue.ts';
 import type { Reach, TargetRecord } from '../machine/index.ts';
-import { Health, type HealthFigures } from './health.ts';
+import { Health, type HealthStats } from './health.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 /** Those that are invited are read in the same queue as the transactions of all other targets. */
@@ -19,7 +19,7 @@ const BURST_MS = 50;
 /** A target counts as having gone down or come back when it has stayed so for this long. */
 export const STEADY_MS = 1_000;
 
-export interface LiveTarget extends HealthFigures {
+export interface LiveTarget extends HealthStats {
   readonly circuit: 'closed' | 'open' | 'halfOpen';
   readonly inflight: number;
   readonly waiting: number;

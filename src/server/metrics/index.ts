@@ -18,12 +18,12 @@ import {
   Tally,
   Timing,
 } from './hot-path.ts';
-import { LogFigures } from './log-figures.ts';
-import { registerNodeMetrics } from './node-figures.ts';
+import { LogMetrics } from './log-metrics.ts';
+import { registerNodeMetrics } from './node-metrics.ts';
 import type { NodeStatusSource } from './status-source.ts';
-import { TargetFigures } from './target-figures.ts';
-import { TlsFigures } from './tls-figures.ts';
-import { TransactionFigures } from './transaction-figures.ts';
+import { TargetMetrics } from './target-metrics.ts';
+import { TlsMetrics } from './tls-metrics.ts';
+import { TransactionMetrics } from './transaction-metrics.ts';
 
 /** One answered request. `api` comes from the table of routes. */
 export interface ApiObservation {
@@ -74,10 +74,10 @@ const EVENT_LOOP_SAMPLE_MS = 100;
 
 export class Metrics {
   readonly registry = new Registry();
-  readonly logLines = new LogFigures(this.registry);
-  readonly tls = new TlsFigures(this.registry);
-  readonly targets = new TargetFigures(this.registry);
-  readonly transactions = new TransactionFigures(this.registry);
+  readonly logLines = new LogMetrics(this.registry);
+  readonly tls = new TlsMetrics(this.registry);
+  readonly targets = new TargetMetrics(this.registry);
+  readonly transactions = new TransactionMetrics(this.registry);
   readonly #branchIds = new Set<string>();
   readonly #processed: Tally<'type' | 'api' | 'status'>;
   readonly #requests: Tally<'api' | 'status'>;

@@ -16,7 +16,7 @@ type Sample = readonly [labels: Readonly<Record<string, string>>, value: number 
 
 const MEAN_SECONDS = 60;
 
-export class TransactionFigures {
+export class TransactionMetrics {
   readonly #registry: Registry;
   #monitor: LocalReplica['insight'] | undefined;
   #unfinished: LastResult<readonly BacklogGroup[]> | undefined;

@@ -3,7 +3,7 @@
 import { Gauge, type Registry } from 'prom-client';
 import { Tally } from './hot-path.ts';
 
-export class TlsFigures {
+export class TlsMetrics {
   readonly #expiry: Gauge<'use' | 'kind'>;
   readonly #usable: Gauge<'use'>;
   readonly #rejected: Tally<'port' | 'reason'>;

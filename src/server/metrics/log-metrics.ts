@@ -2,7 +2,7 @@
 
 import { Counter, type Registry } from 'prom-client';
 
-export class LogFigures {
+export class LogMetrics {
   #counts: Readonly<Record<string, number>> = {};
 
   constructor(registry: Registry) {

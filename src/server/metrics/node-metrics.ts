@@ -315,7 +315,7 @@ function counters<S>(
   }
 }
 
-function peerFigures(registry: Registry, source: NodeStatusSource): void {
+function peerMetrics(registry: Registry, source: NodeStatusSource): void {
   for (const { name, help, read } of PEER) {
     new Gauge({
       name,
@@ -387,7 +387,7 @@ function alertResults(registry: Registry, source: NodeStatusSource): void {
 }
 
 /** Targets are counted, not named: their number is not bounded. */
-function targetFigures(registry: Registry, source: NodeStatusSource): void {
+function targetMetrics(registry: Registry, source: NodeStatusSource): void {
   const total = (name: string, help: string, read: () => number): void => {
     new Gauge({
       name,
@@ -426,7 +426,7 @@ export function registerNodeMetrics(registry: Registry, source: NodeStatusSource
   gauges(registry, TARGETS, () => source.targetStats());
   gauges(registry, ALERTS, () => source.alerts());
   alertResults(registry, source);
-  peerFigures(registry, source);
+  peerMetrics(registry, source);
   raftPeers(registry, source);
-  targetFigures(registry, source);
+  targetMetrics(registry, source);
 }

@@ -24,7 +24,7 @@ const RESULTS = [
   'error',
 ] as const;
 
-export class TargetFigures {
+export class TargetMetrics {
   readonly #calls: Tally<'target' | 'result'>;
   readonly #duration: Timing<'target'>;
   /** A call only clears the time and the next scrape sets it, so that a call need not read the clock. */
