@@ -3,7 +3,11 @@
 
 import { createRequire } from 'node:module';
 import type sortedBtree from 'sorted-btree';
-import { AlertManager, type AlertSender, type AlertsConfig } from '../../src/engine/alerts/index.ts';
+import {
+  AlertManager,
+  type AlertSender,
+  type AlertsConfig,
+} from '../../src/engine/alerts/index.ts';
 import {
   ADMIN_VERSION,
   type AppliedEntry,

@@ -2,7 +2,6 @@
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { assent } from '../helpers/command.ts';
 import {
   archivedIn,
   destinationFolder,
@@ -10,6 +9,7 @@ import {
   quickSaga,
   twoDaysAfter,
 } from '../helpers/archive.ts';
+import { assent } from '../helpers/command.ts';
 import { type RealNode, startCluster, until } from '../unit/server/real-nodes.ts';
 import { Participant } from './lib/participant.ts';
 

@@ -9,7 +9,7 @@
 //   O2. No node goes back to the old program once somebody has asked to finalize the upgrade.
 
 import { isDeepStrictEqual } from 'node:util';
-import type { MembershipRequest, MembershipOutcome } from '../../src/engine/members/index.ts';
+import type { MembershipOutcome, MembershipRequest } from '../../src/engine/members/index.ts';
 import type { LocalReplica } from '../../src/engine/replica/index.ts';
 import {
   CLUSTER_VERSION_MAX,

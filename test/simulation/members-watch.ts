@@ -79,7 +79,11 @@ export class MembersWatch {
   }
 }
 
-function fulfils(configuration: Configuration, wish: MembershipRequest, subject: Member | undefined): boolean {
+function fulfils(
+  configuration: Configuration,
+  wish: MembershipRequest,
+  subject: Member | undefined,
+): boolean {
   const { voters, learners } = configuration;
   switch (wish.kind) {
     case 'add':

@@ -8,7 +8,7 @@ import { expectToPass } from './expect-to-pass.ts';
 import { MUTANTS } from './mutants/index.ts';
 import { withMutant } from './mutate.ts';
 import { REGRESSIONS } from './regressions.ts';
-import { findMutant, CI_SEEDS, requestOf, runLevel, SEARCH_SEEDS } from './run-level.ts';
+import { CI_SEEDS, findMutant, requestOf, runLevel, SEARCH_SEEDS } from './run-level.ts';
 import { LEVELS, type Level } from './run-result.ts';
 
 /** The other tests of CI run the first ones anyway. */

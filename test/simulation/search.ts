@@ -22,14 +22,7 @@ interface Row {
 
 function search(mutant: Mutant): Promise<Row> {
   const beganMs = performance.now();
-  const words = [
-    '--level',
-    mutant.level,
-    '--mutant',
-    mutant.name,
-    '--seeds',
-    String(SEARCH_SEEDS),
-  ];
+  const words = ['--level', mutant.level, '--mutant', mutant.name, '--seeds', String(SEARCH_SEEDS)];
   return new Promise((resolve) => {
     execFile(
       process.execPath,

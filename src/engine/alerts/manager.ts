@@ -15,8 +15,8 @@ import { ALERTS, type Alert, CLUSTER_ACTOR, isUnreached, recordAlerts } from '..
 import type { Admin, Questions } from '../operations/index.ts';
 import type { TargetThrottle } from '../targets/index.ts';
 import type { Transaction } from '../transaction/index.ts';
-import { Notifier } from './notifier.ts';
 import { advancedAlert, openedAlert } from './lifecycle.ts';
+import { Notifier } from './notifier.ts';
 import { type Group, Tally } from './tally.ts';
 import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
 

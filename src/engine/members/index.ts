@@ -2,4 +2,4 @@
 
 export { Members } from './members.ts';
 export { noSuchMember } from './next-step.ts';
-export type { MembershipRequest, MembershipOutcome } from './types.ts';
+export type { MembershipOutcome, MembershipRequest } from './types.ts';

@@ -27,7 +27,13 @@ import {
   subjectOf,
   uselessAddress,
 } from './next-step.ts';
-import type { Finalization, MemberDescription, Unfinished, MembershipRequest, MembershipOutcome } from './types.ts';
+import type {
+  Finalization,
+  MemberDescription,
+  MembershipOutcome,
+  MembershipRequest,
+  Unfinished,
+} from './types.ts';
 
 export type MembersConsensus = Pick<
   RaftNode,
@@ -84,7 +90,11 @@ export class LeaderSteps {
     return { ...outcome, id: subjectOf(request, configuration) };
   }
 
-  async #take(request: MembershipRequest, configuration: Configuration, leftMs: number): Promise<MembershipOutcome> {
+  async #take(
+    request: MembershipRequest,
+    configuration: Configuration,
+    leftMs: number,
+  ): Promise<MembershipOutcome> {
     const { raft, nodeId: leaderId } = this.#deps;
     const step = nextStep(request, configuration, leaderId);
     switch (step.kind) {

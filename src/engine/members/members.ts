@@ -20,10 +20,10 @@ import { refused } from './next-step.ts';
 import type {
   ClusterDescription,
   MemberDescription,
+  MembershipOutcome,
+  MembershipRequest,
   NodeFacts,
   SelfReport,
-  MembershipRequest,
-  MembershipOutcome,
 } from './types.ts';
 
 export interface MembersDeps {
@@ -63,7 +63,9 @@ export class Members {
     this.#questions = deps.questions;
     this.#questions.answer('report', () => this.#report());
     this.#questions.answer('step', ({ wish: request, leftMs }) =>
-      isMembershipRequest(request) && typeof leftMs === 'number' ? steps.step(request, leftMs) : undefined,
+      isMembershipRequest(request) && typeof leftMs === 'number'
+        ? steps.step(request, leftMs)
+        : undefined,
     );
   }
 
@@ -112,7 +114,8 @@ export class Members {
       } else {
         unsafeSinceMs = undefined;
         tolerance = outcome.tolerance ?? tolerance;
-        if (request.kind === 'add' && outcome.id !== undefined) request = { ...request, id: outcome.id };
+        if (request.kind === 'add' && outcome.id !== undefined)
+          request = { ...request, id: outcome.id };
       }
       await new Promise<void>((resolve) => {
         clock.after(electionTimeoutMs / REPEATS_PER_TIMEOUT, resolve);

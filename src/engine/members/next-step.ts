@@ -17,7 +17,7 @@ import {
   type NodeId,
   wasRemoved,
 } from '../../raft/index.ts';
-import type { Finalization, Refused, MembershipRequest } from './types.ts';
+import type { Finalization, MembershipRequest, Refused } from './types.ts';
 
 export type RolesChange = Omit<MembersChange, 'catchUpMsMax'>;
 
@@ -38,10 +38,15 @@ const LOOPBACK = /^(localhost|127[.][\d.]+|\[::1\]):/;
 const NONE: Step = { kind: 'none' };
 
 /** `configuration` is committed and not joint. */
-export function nextStep(request: MembershipRequest, configuration: Configuration, leaderId: NodeId): Step {
+export function nextStep(
+  request: MembershipRequest,
+  configuration: Configuration,
+  leaderId: NodeId,
+): Step {
   const version = clusterVersionOf(configuration);
   if (request.kind === 'finalize') return version >= request.clusterVersion ? NONE : request;
-  if (request.kind === 'lead' || request.kind === 'resign') return lead(request, configuration, leaderId);
+  if (request.kind === 'lead' || request.kind === 'resign')
+    return lead(request, configuration, leaderId);
   if (version < MEMBERS_VERSION) {
     return refused(
       `the members cannot change while the cluster has version ${version}: upgrade all nodes, and then finalize the upgrade (POST /v1/upgrade/finalize)`,
@@ -56,7 +61,9 @@ export function nextStep(request: MembershipRequest, configuration: Configuratio
     case 'promote':
       return isVoter ? NONE : change({ promote: [id] });
     case 'demote':
-      return isVoter ? change({ demote: [id], acceptsNoTolerance: request.acceptsNoTolerance }) : NONE;
+      return isVoter
+        ? change({ demote: [id], acceptsNoTolerance: request.acceptsNoTolerance })
+        : NONE;
     case 'remove':
       return change({ remove: [id], acceptsNoTolerance: request.acceptsNoTolerance });
     case 'move':
@@ -65,7 +72,10 @@ export function nextStep(request: MembershipRequest, configuration: Configuratio
 }
 
 /** The node that a request is about, if it has an id already. */
-export function subjectOf(request: MembershipRequest, configuration: Configuration): NodeId | undefined {
+export function subjectOf(
+  request: MembershipRequest,
+  configuration: Configuration,
+): NodeId | undefined {
   if (request.kind === 'finalize') return undefined;
   if (request.kind !== 'add') return request.id;
   const isIt = membersOf(configuration).find(
@@ -74,7 +84,10 @@ export function subjectOf(request: MembershipRequest, configuration: Configurati
   return request.id ?? isIt?.nodeId;
 }
 
-function add(request: Extract<MembershipRequest, { readonly kind: 'add' }>, configuration: Configuration): Step {
+function add(
+  request: Extract<MembershipRequest, { readonly kind: 'add' }>,
+  configuration: Configuration,
+): Step {
   const { address, birthId, replaces } = request;
   const { voters } = configuration;
   const knownId = subjectOf(request, configuration);

@@ -3,7 +3,7 @@
 export { type BacklogConfig, TargetBacklog } from './backlog.ts';
 export type * from './caller-port.ts';
 export { EGRESS_REFUSAL, NOT_SENT } from './caller-port.ts';
-export { type ThrottleConfig, TargetThrottle } from './throttle.ts';
 export type { LiveTarget } from './queue.ts';
 export { type TargetStats, Targets } from './targets.ts';
+export { TargetThrottle, type ThrottleConfig } from './throttle.ts';
 export { findTarget, HEALTHS, viewOfTarget } from './view.ts';

@@ -13,8 +13,8 @@ import {
 } from '../machine/index.ts';
 import type { Admin, Questions } from '../operations/index.ts';
 import type { ParticipantCaller, TargetAddresses } from './caller-port.ts';
-import type { TargetThrottle } from './throttle.ts';
 import { type LiveTarget, STEADY_MS } from './queue.ts';
+import type { TargetThrottle } from './throttle.ts';
 
 const REACHES_AT_ONCE_MAX = 16;
 

@@ -119,7 +119,8 @@ export class TargetThrottle {
   looked(gid: string, heldBackAt?: ReadonlySet<string>): void {
     const queues = this.#heldBackCount === 0 ? undefined : this.#lanesOfGid.get(gid);
     if (queues === undefined) return;
-    const stillWaits = (queue: TargetQueue): boolean => heldBackAt?.has(queue.record.target) === true;
+    const stillWaits = (queue: TargetQueue): boolean =>
+      heldBackAt?.has(queue.record.target) === true;
     for (const queue of queues) {
       queue.looked(gid, stillWaits(queue));
       this.#arm(queue);

@@ -34,7 +34,6 @@ import {
   onSnapshotInstalled,
   onSnapshotReceived,
 } from './follower.ts';
-import { admit } from './term-check.ts';
 import { checkAll, checkAlways, type Marks } from './invariants.ts';
 import {
   leaseUntilMs,
@@ -62,6 +61,7 @@ import { onFetched, onSnapshotSent } from './replication/replicate.ts';
 import { sparingDeadlineMs } from './replication/spares.ts';
 import { CoreState } from './state.ts';
 import { statusOf } from './status.ts';
+import { admit } from './term-check.ts';
 import { endTransfer } from './transfer.ts';
 import type {
   Amendment,

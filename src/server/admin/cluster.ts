@@ -4,7 +4,11 @@
 
 import { addressText, type HostPort, parseAddress } from '../../base/addresses.ts';
 import type { AnswerOf } from '../../contract/index.ts';
-import { noSuchMember, type MembershipRequest, type MembershipOutcome } from '../../engine/members/index.ts';
+import {
+  type MembershipOutcome,
+  type MembershipRequest,
+  noSuchMember,
+} from '../../engine/members/index.ts';
 import {
   CLUSTER_VERSION_MAX,
   type Configuration,
@@ -133,7 +137,10 @@ function changing<Input extends Change>(
     return noted(call, { action, subject, before, after }, reason, async () => {
       parts.logger.info({ wish: request }, 'an operator asks for a change of the cluster');
       const outcome = await replica.members.change(request, timeoutMs);
-      parts.logger.info({ wish: request, outcome }, 'the request for a change of the cluster has ended');
+      parts.logger.info(
+        { wish: request, outcome },
+        'the request for a change of the cluster has ended',
+      );
       return answerOf(outcome);
     });
   });

@@ -18,7 +18,7 @@ const MEAN_SECONDS = 60;
 
 export class TransactionMetrics {
   readonly #registry: Registry;
-  #monitor: LocalReplica['insight'] | undefined;
+  #monitor: LocalReplica['monitor'] | undefined;
   #unfinished: LastResult<readonly BacklogGroup[]> | undefined;
   #trouble: LastResult<Trouble> | undefined;
 

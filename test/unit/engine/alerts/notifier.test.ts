@@ -1,8 +1,8 @@
 // A node can lose and regain the leadership while a web hook takes its time.
 
 import { expect, it } from 'vitest';
-import { Notifier } from '../../../../src/engine/alerts/notifier.ts';
 import type { AlertOutcome } from '../../../../src/engine/alerts/index.ts';
+import { Notifier } from '../../../../src/engine/alerts/notifier.ts';
 import { ALERT } from '../../../helpers/alert.ts';
 import { ManualClock } from '../../../helpers/scheduler-clock.ts';
 

@@ -1,7 +1,11 @@
 // Wishes on real Raft nodes in memory, with time in the hands of the test.
 
 import { afterEach, describe, expect, it } from 'vitest';
-import { Members, type MembershipRequest, type MembershipOutcome } from '../../../../src/engine/members/index.ts';
+import {
+  Members,
+  type MembershipOutcome,
+  type MembershipRequest,
+} from '../../../../src/engine/members/index.ts';
 import { type ForwardTransport, Questions } from '../../../../src/engine/operations/index.ts';
 import { MemoryCluster } from '../../../helpers/raft-memory.ts';
 

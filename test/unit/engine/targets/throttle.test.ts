@@ -277,6 +277,10 @@ describe('any number of targets', () => {
     node.sagas('g', 1);
     node.sagas('other', 1, ELSEWHERE);
     await node.clock.advance(10);
-    expect([node.called, node.targets.records().size, throttle.queues.size]).toEqual([[], 500, 2_001]);
+    expect([node.called, node.targets.records().size, throttle.queues.size]).toEqual([
+      [],
+      500,
+      2_001,
+    ]);
   });
 });
