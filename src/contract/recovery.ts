@@ -53,7 +53,7 @@ export const RECOVERY_ENDPOINTS = {
     input: z.strictObject({
       position: z
         .string()
-        .regex(/^([0-9a-f]{2})*$/, 'must be the nextPosition of an earlier answer')
+        .regex(/^([0-9a-f]{2})*$/, 'must be the nextPosition of an earlier response')
         .default(''),
       limit: limit.unwrap().default(1_000),
     }),

@@ -1,4 +1,4 @@
-// A web hook without filters, as the state keeps it.
+// A webhook without filters, as the state keeps it.
 
 import type { Webhook } from '../../src/features/webhooks/outbox.ts';
 

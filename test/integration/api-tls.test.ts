@@ -40,7 +40,7 @@ describe('HTTPS', () => {
     const { ask, httpPort } = await started();
     expect(await ask(own.client)).toMatch(/^HTTP\/1.1 200/);
     expect(await ask({})).toMatch(/^HTTP\/1.1 401.*none was shown/s);
-    expect(await ask(other.client)).toMatch(/^HTTP\/1.1 401.*not from a trusted authority/s);
+    expect(await ask(other.client)).toMatch(/^HTTP\/1.1 401.*not from a trusted CA/s);
     expect(await ask(own.api)).toMatch(/^HTTP\/1.1 401.*key usage/s);
     expect(await heardUntilClosed(connectPlain(httpPort, host), REQUEST)).toContain(
       'write https://',
@@ -169,8 +169,8 @@ describe('files that change', () => {
     ['a certificate without its key', { cert: other.api.cert }, 'mismatch'],
     ['half a key', { key: own.api.key.slice(0, 100) }, 'must hold a private key'],
     ['no authority', { ca: '' }, 'holds no certificate'],
-    ['half an authority', { ca: other.api.ca + own.api.ca.slice(0, 200) }, 'breaks off'],
-    ['three bytes of an authority', { ca: `${other.api.ca}---` }, 'breaks off'],
+    ['half an authority', { ca: other.api.ca + own.api.ca.slice(0, 200) }, 'is truncated'],
+    ['three bytes of an authority', { ca: `${other.api.ca}---` }, 'is truncated'],
     ['a damaged authority', { ca: own.api.ca.replace('MII', 'AAA') }, 'damaged'],
     ['a missing file', undefined, 'cannot be read'],
   ])('are left aside with %s, which would refuse a start', async (_name, pems, words) => {

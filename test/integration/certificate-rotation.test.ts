@@ -135,12 +135,12 @@ it('no request fails while all certificates and their authority are replaced, an
   });
   for (const { node, former, client } of members) {
     // These clients were connected when their authority was dropped.
-    await expect.poll(() => former.http('late', steps).catch(String)).toMatch(/401.*trusted auth/);
+    await expect.poll(() => former.http('late', steps).catch(String)).toMatch(/401.*trusted CA/);
     await expect(former.grpc('later', steps)).rejects.toThrow('UNAVAILABLE');
     const asPeer = { ...old.peer, host: '127.0.0.1', rejectUnauthorized: false };
     await expect
       .poll(() => heardUntilClosed(connect(node.config.listen.peerPort, asPeer), 'hello'))
-      .toContain('not from a trusted authority');
+      .toContain('not from a trusted CA');
 
     const shown = JSON.parse(await client.ask('/v1/certificates')) as unknown;
     const prints = (pem: string) => [{ fingerprint: new X509Certificate(pem).fingerprint256 }];

@@ -130,7 +130,7 @@ it('the story has each decision before the calls that follow from it', async () 
       .flatMap(({ fields, message }) => (fields['gid'] === 'g' ? message : []))
       .join('\n'),
   ).toMatch(
-    /^a request has arrived\na transaction was accepted.*call begins.*call has ended.*rolls back.*call begins.*transaction has ended$/s,
+    /^a request has arrived\na transaction was accepted.*call begins.*call has ended.*decided: rollback.*call begins.*transaction has ended$/s,
   );
 });
 

@@ -81,8 +81,12 @@ describe('a setting', () => {
     const quiet = await set(1, { 'logging.level': 'error' });
     const loud = await set(1, { 'logging.level': 'info' });
     const log = () => readFileSync(join(cluster.node(1).directory, 'node.log'), 'utf8');
-    await expect.poll(log).toContain(`"version":${loud.version},"msg":"this node has taken over`);
-    expect(log()).not.toContain(`"version":${quiet.version},"msg":"this node has taken over`);
+    await expect
+      .poll(log)
+      .toContain(`"version":${loud.version},"msg":"this node has applied the cluster`);
+    expect(log()).not.toContain(
+      `"version":${quiet.version},"msg":"this node has applied the cluster`,
+    );
   });
 
   it.each([

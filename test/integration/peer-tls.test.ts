@@ -33,7 +33,7 @@ it('a node says nothing to an impostor, and one without TLS learns what it lacks
     JSON.stringify(await probe({ sockets, clock: systemClock, limits }, { host, port }));
   const found = await probed(one.sockets, impostor.address() as AddressInfo);
   await once(impostor.close(), 'close');
-  expect(found).toMatch(/unreachable.*not from a trusted authority/);
+  expect(found).toMatch(/unreachable.*not from a trusted CA/);
   expect(heard).toEqual([]);
   expect(await probed(plainTcp(), one)).toMatch(/unreachable.*only TLS/);
 });
@@ -69,7 +69,7 @@ it('a node is cut off in both directions when its authority is dropped, but cann
   const [one, two] = await pair({ ...own.peer, ca }, { ...other.peer, ca });
   one.files.write({ ca: other.peer.ca });
   one.certificates.reload();
-  expect(one.certificates.peer?.keyring.problem).toContain('is from no root authority');
+  expect(one.certificates.peer?.keyring.problem).toContain('is not signed by a root CA');
   one.files.write({ ca: own.peer.ca });
   one.certificates.reload();
   await until(async () => lanes(one, 2).length + lanes(two, 1).length === 0);

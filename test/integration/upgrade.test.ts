@@ -123,11 +123,11 @@ it('URLs that 0.7 cannot read are refused until the upgrade is finalized, also b
   }
 });
 
-it('a web hook is refused until the upgrade is finalized, because a leader of 0.7 would write no events', async () => {
+it('a webhook is refused until the upgrade is finalized, because a leader of 0.7 would write no events', async () => {
   const { node } = await openRecorded('0.6.0');
   const body = JSON.stringify({ name: 'ledger', url: 'http://127.0.0.1:4/' });
   const answer = await fetch(`${node.node(1).url}/v1/webhooks`, { method: 'POST', body });
-  expect(await answer.text()).toContain('web hooks need cluster version 4');
+  expect(await answer.text()).toContain('webhooks need cluster version 4');
 });
 
 it('scheduled backups and tracing wait until the upgrade is finalized, and then begin by themselves', async () => {

@@ -19,7 +19,7 @@ const USAGE = `Runs a cluster in a simulated world, from a seed.
   --level LEVEL     replica: whole nodes; raft: cores of consensus alone;    (replica)
                     cluster: whole nodes that are added, removed, wiped and upgraded
                     repair: whole nodes whose transactions an operator repairs
-                    webhook: the same, with a web hook whose receiver is unreliable
+                    webhook: the same, with a webhook whose receiver is unreliable
                     integrity: whole nodes with backups, stale reads, restored disks and wrong clocks
                     targets: whole nodes with paused and dead services, alerts, and rival workflow runs
                     archive: whole nodes with an archive and scheduled backups whose destination fails

@@ -1,4 +1,4 @@
-// A web hook whose receiver is unreliable, and an operator who redelivers its dead letters.
+// A webhook whose receiver is unreliable, and an operator who redelivers its dead letters.
 //
 // It judges by the changes of transactions, and not by the outbox: each committed change of status arrives, and nothing else does.
 

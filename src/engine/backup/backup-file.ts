@@ -130,9 +130,9 @@ function headerOf(file: ReadableFile, { content }: Frame): Header {
     const shown = value === undefined ? 'missing' : JSON.stringify(value).slice(0, 80);
     throw damaged(file, `has a header in which ${path} is ${shown}, but must be ${allowed}`);
   };
-  check('clusterId', 'a text that is not empty', (id) => typeof id === 'string' && id !== '');
+  check('clusterId', 'a non-empty string', (id) => typeof id === 'string' && id !== '');
   for (const path of ['nodeId', 'meta.index', 'meta.term', 'meta.timeMs']) {
-    check(path, `a whole number from 0 to ${HEADER_NUMBER_MAX}`, isInRange);
+    check(path, `an integer from 0 to ${HEADER_NUMBER_MAX}`, isInRange);
   }
   for (const name of ['voters', 'outgoing', 'learners', 'learnersNext']) {
     check(
@@ -149,7 +149,7 @@ function headerOf(file: ReadableFile, { content }: Frame): Header {
   );
   check(
     'meta.configuration.version',
-    'a whole number from 1',
+    'an integer from 1',
     (version = 1) => isInRange(version) && version !== 0,
   );
   return header as Header;

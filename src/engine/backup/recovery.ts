@@ -68,7 +68,7 @@ export class Recovery {
 
   async backup(): Promise<Read<Backup>> {
     if (this.#isBackingUp)
-      return refused('OVERLOADED', 'this node makes another backup at the moment');
+      return refused('OVERLOADED', 'another backup is in progress on this node');
     this.#isBackingUp = true;
     let backup: Backup | undefined;
     try {

@@ -220,7 +220,7 @@ export class Execution {
     const fault = this.#faults.at(-1)?.fault;
     if (fault instanceof IncompleteTransactionError)
       return { kind: 'error', code: ACCEPTED_BEFORE, message: fault.message };
-    const reason = fault instanceof PatternFault ? fault.reason : 'the program failed';
+    const reason = fault instanceof PatternFault ? fault.reason : 'internal error';
     return error(`nothing was changed: ${reason}`);
   }
 
@@ -230,7 +230,7 @@ export class Execution {
     if (fault?.ofPattern !== undefined) this.#faults.push({ gid, fault: fault.ofPattern });
     if (fault !== undefined) return;
     // Otherwise the leader would propose the same again, at once and for ever.
-    const reason = 'the program failed when a result was recorded';
+    const reason = 'internal error while recording a result';
     const untilMs = parkedUntilMs(undefined, this.#position.timeMs);
     this.#try(gid, () => park(this.#context, { kind: 'park', gid, reason, untilMs }));
   }

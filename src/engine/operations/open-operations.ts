@@ -317,10 +317,7 @@ export class OpenOperations {
     operation.state = 'waiting';
     if (operation.maybeAppended) return;
     if (answer.reason === 'overloaded') {
-      this.#finish(
-        operation.seq,
-        refused('OVERLOADED', 'the leader has too much work at the moment'),
-      );
+      this.#finish(operation.seq, refused('OVERLOADED', 'the leader is overloaded'));
     } else if (answer.reason === 'admissionClosed') {
       this.#finish(
         operation.seq,
@@ -376,7 +373,7 @@ export class OpenOperations {
     if (this.#consensus.leadership().recovering) {
       return refused(
         'RECOVERING',
-        'this node lost part of its log and waits for a leader to heal it',
+        'this node lost part of its log and waits for a leader to repair it',
       );
     }
     if (this.#session !== 'open') {

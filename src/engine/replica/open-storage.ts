@@ -150,7 +150,7 @@ async function liftLog({ log }: OpenedSegmentedLog, store: Store, logger: Logger
   const { appliedIndex: index, appliedTerm: term, appliedTimeMs: timeMs } = store.apply;
   const { lastIndex } = log.stats();
   if (log.termAt(index) === term) return;
-  logger.warn({ appliedIndex: index, lastIndex }, 'the log begins anew behind the state');
+  logger.warn({ appliedIndex: index, lastIndex }, 'the log restarts after the last applied entry');
   await log.installed(
     { index, term, timeMs, configuration: store.apply.configuration },
     store.generation,

@@ -216,7 +216,7 @@ export class StateComparison {
       this.#stats.undecidedCount += 1;
       logger.error(
         { comparedIndex: index, checksums, reason: verdict.reason },
-        'the states of the nodes differ, and none is rebuilt; a person must look at it',
+        'the states of the nodes differ, and none is rebuilt; an operator must investigate',
       );
       return;
     }

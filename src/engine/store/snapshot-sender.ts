@@ -89,7 +89,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
       }
     } catch (error) {
       // LevelDB refuses to read an image that was closed meanwhile. The state is not damaged.
-      if (this.#closed) throw new StoreError('STORE_CLOSED', 'the snapshot was given up');
+      if (this.#closed) throw new StoreError('STORE_CLOSED', 'the snapshot was aborted');
       throw this.#reader.failure(error, KEYS_FROM);
     }
   }

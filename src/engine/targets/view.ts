@@ -69,7 +69,7 @@ function judge(
     return ['failing', `was failing with ${alert.errorKind} when it was last called`];
   }
   return live === null
-    ? ['unknown', 'has no figures, because the leader does not answer']
+    ? ['unknown', 'has no statistics, because the leader does not respond']
     : judgeCalls(live);
 }
 

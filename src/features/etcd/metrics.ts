@@ -11,12 +11,12 @@ export class EtcdMetrics {
   constructor(registry: Registry) {
     this.#registered = new Gauge({
       name: 'assent_etcd_registered',
-      help: '1 while etcd confirms that this node is listed there.',
+      help: '1 while this node is registered in etcd.',
       registers: [registry],
     });
     this.#operations = new Counter({
       name: 'assent_etcd_operations_total',
-      help: 'Renewals of the registration of this node, and lookups of services, in etcd.',
+      help: 'etcd requests. purpose is register or lookup, and outcome is ok or failed.',
       labelNames: ['purpose', 'outcome'],
       registers: [registry],
     });

@@ -77,7 +77,7 @@ export class Registration {
     if (reason === undefined) {
       logger.info({ key: own.service, address: own.endpoint }, 'this node is registered in etcd');
     } else {
-      logger.warn({ reason }, 'this node cannot register in etcd, and goes on trying');
+      logger.warn({ reason }, 'this node cannot register in etcd, and keeps retrying');
     }
   }
 
@@ -104,7 +104,7 @@ export class Registration {
     metrics.registered(false);
     try {
       await client.revoke(lease);
-      logger.info({}, 'this node has withdrawn from etcd');
+      logger.info({}, 'this node has deregistered from etcd');
     } catch (error) {
       logger.warn({ reason: messageOf(error) }, 'this node stays in etcd until its lease ends');
     }

@@ -92,7 +92,10 @@ export class JobRunner implements RunningTask {
         { id, index, from: cursor, gids, to: page.cursor ?? null },
         { actor },
       ));
-    this.#logger.debug({ id, count: gids.length, outcome: given?.kind }, 'a job has made a step');
+    this.#logger.debug(
+      { id, count: gids.length, outcome: given?.kind },
+      'a job has processed a batch',
+    );
     if (given?.kind === 'done') {
       const nextMs = beganMs + (1000 * given.answer) / ratePerSecond;
       this.#plan(work, Math.max(0, nextMs - clock.monotonicMs()));
@@ -102,7 +105,7 @@ export class JobRunner implements RunningTask {
       await admin.propose(
         stopJob,
         { id },
-        { actor, reason: 'the program failed on one of the next transactions' },
+        { actor, reason: 'internal error on one of the next transactions' },
       );
     }
     this.#plan(work, AFTER_REFUSAL_MS);

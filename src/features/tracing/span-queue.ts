@@ -104,12 +104,12 @@ export class SpanQueue {
   #note(delivery: Delivery): void {
     const { logger } = this.#ports;
     if (delivery.kind === 'taken') {
-      if (this.#failureCount > 0) logger.info({}, 'the collector takes spans again');
+      if (this.#failureCount > 0) logger.info({}, 'the collector accepts spans again');
       this.#failureCount = 0;
       return;
     }
     if (this.#failureCount === 0)
-      logger.warn({ reason: delivery.reason }, 'the collector does not take spans');
+      logger.warn({ reason: delivery.reason }, 'the collector does not accept spans');
     this.#failureCount += 1;
   }
 }

@@ -22,7 +22,7 @@ export const EVENTS_AT_ONCE_MAX = 1_000;
 /** A hook as the node has read it. The id tells it from a later one of the same name. */
 type Named = Pick<Webhook, 'id' | 'name'>;
 
-const GONE = refuse('NO_SUCH_THING', 'somebody has removed the web hook meanwhile');
+const GONE = refuse('NO_SUCH_THING', 'the webhook was removed concurrently');
 
 function hookOf(state: ReadableState, { id, name }: Named): Webhook | undefined {
   const hook = WEBHOOKS.get(state, name);
@@ -58,12 +58,12 @@ export function shownWebhook(state: ReadableState, hook: Webhook) {
 /** Says why no hook of this name can be added, or undefined. */
 export function objectionToWebhook(state: ReadableState, name: string): string | undefined {
   const names = WEBHOOKS.names(state);
-  if (names.includes(name)) return `there is a web hook ${name} already`;
+  if (names.includes(name)) return `there is a webhook ${name} already`;
   if (names.length >= WEBHOOKS.countMax)
-    return `there can be at most ${WEBHOOKS.countMax} web hooks; remove one first`;
+    return `there can be at most ${WEBHOOKS.countMax} webhooks; remove one first`;
   // So there is always room to remove a hook.
   if (names.length + ABANDONED_OUTBOXES.names(state).length >= ABANDONED_OUTBOXES.countMax)
-    return 'the events of removed web hooks are still being deleted; try again later';
+    return 'the events of removed webhooks are still being deleted; try again later';
   return undefined;
 }
 
@@ -191,7 +191,7 @@ export function planDeadLetters(outbox: Outbox, hook: Webhook, choice: DeadLette
   const more = numbers === undefined && left > 0 && next <= through;
   const objection =
     letters.length > room
-      ? `the web hook ${hook.name} has room for only ${room} more waiting events; try again when it has delivered some`
+      ? `the webhook ${hook.name} has room for only ${room} more waiting events; try again when it has delivered some`
       : undefined;
   return {
     letters,

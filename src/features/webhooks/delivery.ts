@@ -161,7 +161,7 @@ export class Delivery {
     const { logger, clock } = this.#ports;
     const hook = this.hook.name;
     if (reason === undefined) {
-      if (this.#probeCount > 1) logger.info({ hook }, 'a web hook takes events again');
+      if (this.#probeCount > 1) logger.info({ hook }, 'a webhook accepts events again');
       this.#failureCount = 0;
       this.#probeCount = 0;
       return;
@@ -169,7 +169,7 @@ export class Delivery {
     this.#failureCount += 1;
     this.#failedAtMs = clock.monotonicMs();
     if (this.#probeCount === 1)
-      logger.warn({ hook, reason }, 'a web hook keeps failing, so its events wait');
+      logger.warn({ hook, reason }, 'a webhook keeps failing, so its events wait');
   }
 
   #recordSoon(): void {
@@ -219,7 +219,7 @@ export class Delivery {
     if (dropped > before.dropped)
       logger.warn(
         { hook, count: dropped - before.dropped },
-        'a web hook is full, so events were dropped',
+        'a webhook is full, so events were dropped',
       );
     return Number.POSITIVE_INFINITY;
   }

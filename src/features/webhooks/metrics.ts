@@ -12,25 +12,25 @@ const GAUGES: readonly (readonly [
   help: string,
   read: (hook: Shown, nowMs: number) => number,
 ])[] = [
-  ['assent_webhook_waiting_events', 'Events that wait for their delivery.', (hook) => hook.waiting],
+  ['assent_webhook_waiting_events', 'Pending events.', (hook) => hook.waiting],
   [
     'assent_webhook_events_max',
-    'How many events can wait, and how many can be dead letters.',
+    'Capacity for pending events, and for dead letters.',
     (hook) => hook.eventsMax,
   ],
   [
     'assent_webhook_oldest_age_seconds',
-    'Age of the oldest event that waits.',
+    'Age of the oldest pending event.',
     ({ oldestMs }, nowMs) => Math.max(0, nowMs - (oldestMs ?? nowMs)) / 1_000,
   ],
   [
     'assent_webhook_dead_letters',
-    'Events that were given up, and wait for an operator.',
+    'Events that have exhausted their attempts.',
     (hook) => hook.deadLetters,
   ],
   [
     'assent_webhook_dropped_events',
-    'Events for which the hook had no room, since it was added.',
+    'Events dropped because the webhook was full, since it was added.',
     (hook) => hook.dropped,
   ],
 ];
@@ -45,7 +45,7 @@ export class WebhookMetrics {
     const registers = [registry];
     const attempts: Counter<'result'> = new Counter({
       name: 'assent_webhook_attempts_total',
-      help: 'Attempts of this node to deliver an event: delivered or failed.',
+      help: 'Delivery attempts by this node: delivered or failed.',
       labelNames: ['result'],
       registers,
       collect: () => {

@@ -34,7 +34,7 @@ export const webhookHandlers = {
     checkUrl(url, call);
     const objection = await call.read((state) =>
       clusterVersionOf(call.replica.store.apply.configuration) < PLATFORM_VERSION
-        ? `web hooks need cluster version ${PLATFORM_VERSION}; upgrade all nodes, and then run "assent upgrade finalize"`
+        ? `webhooks need cluster version ${PLATFORM_VERSION}; upgrade all nodes, and then run "assent upgrade finalize"`
         : objectionToWebhook(state, name),
     );
     if (objection !== undefined) throw new ApiError('NOT_POSSIBLE', objection);
@@ -99,7 +99,7 @@ function checkUrl(url: string, call: Call): void {
 
 async function existing(name: string, call: Call): Promise<Webhook> {
   const hook = await call.read((state) => WEBHOOKS.get(state, name));
-  if (hook === undefined) throw new ApiError('NO_SUCH_THING', `there is no web hook ${name}`);
+  if (hook === undefined) throw new ApiError('NO_SUCH_THING', `there is no webhook ${name}`);
   return hook;
 }
 
@@ -122,7 +122,7 @@ async function settle(
   if (absent !== undefined) {
     throw new ApiError(
       'NO_SUCH_THING',
-      `the web hook ${hook.name} has no dead letter ${absent}, so nothing was changed`,
+      `the webhook ${hook.name} has no dead letter ${absent}, so nothing was changed`,
     );
   }
   const choice = { ...chosen, action, id: hook.id };

@@ -219,7 +219,7 @@ export class Gate {
     if (logger.isDebugging?.())
       logger.debug(
         { subject: rule.name, actor: actor.name, type: actor.method, address, code: refusal?.code },
-        refusal === undefined ? 'a request was let in' : 'a request was refused',
+        refusal === undefined ? 'a request was allowed' : 'a request was refused',
       );
     return refusal ?? actor;
   }

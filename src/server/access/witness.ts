@@ -48,7 +48,7 @@ export class Witness {
     if (isNew && this.#lines.take(kind, nowMs) === 0) {
       this.#ports.logger.info(
         { type: action, actor: name, address, subject, code },
-        'an access was noted',
+        'an access was audited',
       );
     }
     if (!isNew || this.#ofClients.take(client, nowMs) > 0 || this.#ofKinds.take(kind, nowMs) > 0) {

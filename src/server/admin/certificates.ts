@@ -42,7 +42,7 @@ function warningsOf({ settings: { started }, status }: V1Parts): readonly string
   const isOld = configuration !== undefined && clusterVersionOf(configuration) < INTEGRITY_VERSION;
   if (!isOld || isLoopback(started.listen.peerHost) || trustOf(started).isCertified)
     return warnings;
-  return [...warnings, 'nodes that prove no secret are let in until the upgrade is finalized'];
+  return [...warnings, 'nodes that prove no secret are accepted until the upgrade is finalized'];
 }
 
 function usesOf({ keyrings }: Certificates): Uses {

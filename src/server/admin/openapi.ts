@@ -46,7 +46,7 @@ export function openApiDocument(): Json {
       title: 'The API of Assent for operators',
       version: '1',
       description:
-        'Any node takes every request. Times are milliseconds since 1970 by the clock of the cluster. Later releases may add fields to answers.',
+        'Any node takes every request. Times are milliseconds since 1970 by the clock of the cluster. Later releases may add fields to responses.',
     },
     servers: [{ url: '/' }],
     security: Object.keys(SECURITY_SCHEMES).map((scheme) => ({ [scheme]: [] })),

@@ -112,7 +112,7 @@ function backupStream(backup: Backup, call: Call, reason: string | undefined): S
       await backup.close();
       const after = { index, bytes };
       if (wasSent) logger.info(after, 'a backup was sent');
-      else logger.warn(after, 'a backup was broken off');
+      else logger.warn(after, 'a backup was aborted');
       await note(
         call,
         wasSent ? { ...SAVING, after } : { ...SAVING, after, outcome: 'failed' },

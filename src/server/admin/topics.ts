@@ -29,7 +29,7 @@ export function topicHandlers(topics: TopicRequests) {
       if (read.kind === 'badPosition') {
         throw new ApiError(
           'BAD_REQUEST',
-          `cursor must be the next of an earlier answer, got ${shownValue(cursor)}`,
+          `cursor must be the next of an earlier response, got ${shownValue(cursor)}`,
         );
       }
       return {
@@ -94,7 +94,7 @@ function subscriberOf({ name, subscribers }: Topic, url: string, call: Call): st
   if (another === undefined) return only.url;
   throw new ApiError(
     'NOT_POSSIBLE',
-    'several subscribers are shown with this url; give the whole one',
+    'several subscribers are shown with this url; give the full URL',
   );
 }
 

@@ -36,7 +36,7 @@ export function transactionHandlers() {
         if (page === undefined) {
           throw new ApiError(
             'BAD_REQUEST',
-            `cursor must be the next of an earlier answer with the same filter, got ${shownValue(cursor)}`,
+            `cursor must be the next of an earlier response with the same filter, got ${shownValue(cursor)}`,
           );
         }
         const transactions = [];

@@ -82,7 +82,8 @@ export class FoundingRounds {
       return wait('two nodes have the same listen.advertisedAddress');
     }
     if (!births.includes(birthId)) return wait('none of cluster.seeds leads to this node');
-    if (births[0] !== birthId) return wait('all seeds have answered, and another one founds');
+    if (births[0] !== birthId)
+      return wait('all seeds have answered, and another one bootstraps the cluster');
     return { kind: 'found', voters, version };
   }
 

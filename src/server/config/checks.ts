@@ -82,7 +82,7 @@ function joiningProblems({ cluster, listen }: Config): readonly string[] {
   }
   if (cluster.join && expect > 0) {
     problems.push(
-      `cluster.join is true and cluster.expect is ${expect}; the first is for a cluster that exists, the second founds a new one`,
+      `cluster.join is true and cluster.expect is ${expect}; the first is for a cluster that exists, the second bootstraps a new one`,
     );
   }
   const secrets = itemsOf(cluster.secret);
@@ -93,7 +93,7 @@ function joiningProblems({ cluster, listen }: Config): readonly string[] {
   }
   if (expect === 1) {
     problems.push(
-      'cluster.expect must not be 1, because a node that has lost its data would then begin anew by itself; prepare a single node with --format',
+      'cluster.expect must not be 1, because a node that has lost its data would then bootstrap a new cluster by itself; prepare a single node with --format',
     );
   }
   return problems;

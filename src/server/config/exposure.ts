@@ -7,17 +7,17 @@ export function exposureWarnings({ cluster, listen, peerTls }: Config): readonly
   const warnings: string[] = [];
   const hasTls = peerTls.certificatesFile !== '';
   if (cluster.secret !== '' && !cluster.requireSecret) {
-    warnings.push('cluster.requireSecret is false, so nodes without cluster.secret are let in');
+    warnings.push('cluster.requireSecret is false, so nodes without cluster.secret are accepted');
   }
   if (isLoopback(listen.peerHost)) return warnings;
   if (cluster.secret === '' && !(hasTls && peerTls.stage === 'require')) {
     warnings.push(
-      'neither cluster.secret nor peerTls protects the peer port, so whoever knows the birth ids of the founders can speak as a node, and no other machine can join',
+      'neither cluster.secret nor peerTls protects the peer port, so whoever knows the birth ids of the initial members can impersonate a node, and no other machine can join',
     );
   }
   if (hasTls && !peerTls.requireBinding) {
     warnings.push(
-      'peerTls.requireBinding is false, so a certificate that is not bound to a node can speak for others',
+      'peerTls.requireBinding is false, so a certificate that is not bound to a node can impersonate others',
     );
   }
   return warnings;

@@ -246,7 +246,11 @@ export function parseSetting(value: unknown, setting: Setting): Parsed<SettingVa
       if (typeof value === 'string') return ok(value);
       return typeof value === 'number'
         ? ok(String(value))
-        : bad(setting.isSecret === true ? 'must be a text' : `must be a text, not ${shown(value)}`);
+        : bad(
+            setting.isSecret === true
+              ? 'must be a string'
+              : `must be a string, not ${shown(value)}`,
+          );
   }
 }
 

@@ -80,7 +80,7 @@ export class TopicRequests {
   async list(coordinator: Coordinator, filter: TopicFilter): Promise<Reply<TopicPage>> {
     checkName(filter.name);
     if (filter.position.length > POSITION_LENGTH_MAX) {
-      return invalidReply('position must be the next_position of an earlier answer');
+      return invalidReply('position must be the next_position of an earlier response');
     }
     return readReply(await coordinator.topics(filter));
   }

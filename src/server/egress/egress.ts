@@ -284,7 +284,7 @@ export class Egress implements EgressPolicy {
       remember(this.#byPlace, key, objection);
       this.#parts.logger.debug(
         { target: url.host, address, outcome: objection?.result ?? 'passed' },
-        'the egress policy has judged a new place',
+        'the egress policy has checked a new destination',
       );
     }
     return objection;

@@ -425,7 +425,7 @@ export class ApiServer {
     if (typeof answer.body === 'string') return answer;
     const { length } = answer.body;
     if (!this.#admission.takeBytes(length, priority)) {
-      return overloadedAnswer('too many answers in flight');
+      return overloadedAnswer('too many responses in flight');
     }
     const give = () => this.#admission.giveBytes(length);
     this.#connections.onceEnded(request.socket, request, give);
@@ -452,7 +452,7 @@ export class ApiServer {
     }
     const taken = (): void => this.#connections.pieceTaken(exchange.request.socket);
     sendStream(answer.stream, exchange.takeOver(), headers, taken).catch((error: unknown) => {
-      this.#deps.logger.warn({ error: String(error) }, 'a long answer was broken off');
+      this.#deps.logger.warn({ error: String(error) }, 'a large response was aborted');
     });
   }
 

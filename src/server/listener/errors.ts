@@ -20,7 +20,7 @@ export const ERROR_CODES = {
     retryable: false,
     outcome: 'none',
     meaning:
-      'The body or a parameter is wrong. The message names the field, its value and what is allowed. The status is 500 because dtm answers so.',
+      'The body or a parameter is invalid. The message names the field, its value and what is allowed. The status is 500 for compatibility with dtm.',
   },
   MALFORMED_HTTP: {
     http: 400,
@@ -34,14 +34,15 @@ export const ERROR_CODES = {
     grpc: 12,
     retryable: false,
     outcome: 'none',
-    meaning: 'There is no such route, or it does not take this method.',
+    meaning: 'There is no such route, or it does not accept this method.',
   },
   METHOD_NOT_ALLOWED: {
     http: 405,
     grpc: 12,
     retryable: false,
     outcome: 'none',
-    meaning: 'This path of /v1 takes other methods. The header Allow lists them.',
+    meaning:
+      'This path of /v1 does not accept this method. The Allow header lists those that it does.',
   },
   RECEIVE_TIMEOUT: {
     http: 408,
@@ -70,22 +71,21 @@ export const ERROR_CODES = {
     retryable: true,
     outcome: 'none',
     meaning:
-      'This node found no leader in time. Either the nodes are electing one, or a majority of them is down.',
+      'This node found no leader in time. Either an election is in progress, or a majority of the nodes is down.',
   },
   OVERLOADED: {
     http: 503,
     grpc: 14,
     retryable: true,
     outcome: 'none',
-    meaning: 'This node or the leader has as much work as it can take. Try again later.',
+    meaning: 'This node or the leader is overloaded. Retry with backoff.',
   },
   NO_SPACE: {
     http: 503,
     grpc: 14,
     retryable: true,
     outcome: 'none',
-    meaning:
-      'The disk is nearly full. Transactions that are running go on, but new ones are refused.',
+    meaning: 'The disk is nearly full. Running transactions continue, but new ones are rejected.',
   },
   DRAINING: {
     http: 503,
@@ -99,14 +99,14 @@ export const ERROR_CODES = {
     grpc: 14,
     retryable: true,
     outcome: 'none',
-    meaning: 'This node is starting, and still reads its data.',
+    meaning: 'This node is starting, and is still loading its data.',
   },
   RECOVERING: {
     http: 503,
     grpc: 14,
     retryable: true,
     outcome: 'none',
-    meaning: 'This node found damage in its data, and is being repaired by the other nodes.',
+    meaning: 'This node found corruption in its data, and is recovering from the other nodes.',
   },
   QUARANTINED: {
     http: 503,
@@ -121,7 +121,7 @@ export const ERROR_CODES = {
     grpc: 14,
     retryable: true,
     outcome: 'none',
-    meaning: 'A majority of the nodes did not confirm in time that the answer is current.',
+    meaning: 'A quorum did not confirm in time that the read is up to date.',
   },
   OUTCOME_UNKNOWN: {
     http: 504,
@@ -129,7 +129,7 @@ export const ERROR_CODES = {
     retryable: true,
     outcome: 'unknown',
     meaning:
-      'The request may have been carried out, or may still be. Repeat it with the same gid, or query the gid.',
+      'The request may have been executed, or may still be. Retry it with the same gid, or query the gid.',
   },
   BAD_REQUEST: {
     http: 400,
@@ -137,14 +137,14 @@ export const ERROR_CODES = {
     retryable: false,
     outcome: 'none',
     meaning:
-      'The body or a parameter of a request to /v1 is wrong. The message names the field, its value and what is allowed.',
+      'The body or a parameter of a request to /v1 is invalid. The message names the field, its value and what is allowed.',
   },
   WRONG_HOST: {
     http: 421,
     grpc: 7,
     retryable: false,
     outcome: 'none',
-    meaning: 'The name in the header Host is not in security.allowedHosts.',
+    meaning: 'The Host header is not in security.allowedHosts.',
   },
   RATE_LIMITED: {
     http: 429,
@@ -152,7 +152,7 @@ export const ERROR_CODES = {
     retryable: true,
     outcome: 'none',
     meaning:
-      'This client or its address has sent too many requests, or too many wrong credentials. Retry-After says how long to wait.',
+      'This client or its address has exceeded a rate limit for requests or failed authentications. Retry-After says how long to wait.',
   },
   PROVIDER_DOWN: {
     http: 503,
@@ -160,7 +160,7 @@ export const ERROR_CODES = {
     retryable: true,
     outcome: 'none',
     meaning:
-      'A JWT or a login cannot be checked, because the identity provider does not answer. Tokens still work.',
+      'A JWT or a login cannot be verified, because the identity provider is unavailable. Tokens still work.',
   },
   OWN_CALL: {
     http: 403,
@@ -168,7 +168,7 @@ export const ERROR_CODES = {
     retryable: false,
     outcome: 'none',
     meaning:
-      'The request is a step of a transaction. Of a coordinator, a step may only call /api/ping.',
+      'The request is a step of a transaction. A step may call only /api/ping on a coordinator.',
   },
   NO_SUCH_MEMBER: {
     http: 404,
@@ -182,29 +182,28 @@ export const ERROR_CODES = {
     grpc: 16,
     retryable: false,
     outcome: 'none',
-    meaning: 'The request needs credentials and has none, or they are wrong, expired or revoked.',
+    meaning: 'The credentials are missing, invalid, expired or revoked.',
   },
   FORBIDDEN: {
     http: 403,
     grpc: 7,
     retryable: false,
     outcome: 'none',
-    meaning: 'The client may not do this. The message says what it lacks.',
+    meaning: 'The client lacks a permission. The message says which.',
   },
   NO_SUCH_THING: {
     http: 404,
     grpc: 5,
     retryable: false,
     outcome: 'none',
-    meaning:
-      'A request to /v1 names a transaction, a job, a token or the like that does not exist.',
+    meaning: 'The transaction, job, token or other resource of /v1 does not exist.',
   },
   NOT_POSSIBLE: {
     http: 422,
     grpc: 3,
     retryable: false,
     outcome: 'none',
-    meaning: 'A request to /v1 does not fit the state of what it names. The message says why.',
+    meaning: 'A request to /v1 conflicts with the state of the resource. The message says why.',
   },
   CHANGE_REFUSED: {
     http: 422,
@@ -228,14 +227,14 @@ export const ERROR_CODES = {
     retryable: true,
     outcome: 'unknown',
     meaning:
-      'The change did not end in time, and a part of it may be made. The message says what it waits for. Repeat the request to go on.',
+      'The change timed out, and may be partly applied. The message says what it waits for. Repeat the request to continue.',
   },
   INTERNAL: {
     http: 500,
     grpc: 13,
     retryable: false,
     outcome: 'unknown',
-    meaning: 'This is a defect of the server. Its log has the details.',
+    meaning: 'This is a bug in the server. Its log has the details.',
   },
 } as const satisfies Readonly<Record<string, ErrorSpec>>;
 

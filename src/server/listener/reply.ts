@@ -130,7 +130,7 @@ export function readReply<T>(outcome: ReadOutcome<T>): SuccessReply<T> | ErrorRe
     case 'refused':
       return refusedReply(outcome);
     case 'badPosition':
-      return invalidReply('position must be the next_position of an earlier answer');
+      return invalidReply('position must be the next_position of an earlier response');
   }
 }
 

@@ -168,10 +168,8 @@ function changeText(
   if (after === undefined) return 'a transaction was deleted';
   if (before === undefined) return 'a transaction was accepted';
   if (before === after) return 'a change of a transaction was recorded';
-  if (after === 'aborting') return 'it is decided that a transaction rolls back';
-  return after === 'submitted'
-    ? 'it is decided that a transaction commits'
-    : 'a transaction has ended';
+  if (after === 'aborting') return 'a transaction was decided: rollback';
+  return after === 'submitted' ? 'a transaction was decided: commit' : 'a transaction has ended';
 }
 
 /** A client can name times that no calendar has. For those, `toJSON` gives null where `toISOString` would throw. */

@@ -91,43 +91,47 @@ export class Metrics {
   readonly #branchCalls: Tally<'model' | 'protocol' | 'outcome'>;
   readonly #fsync = this.#timing(
     'assent_log_fsync_duration_seconds',
-    'Time to write to the log, until it is safely on disk.',
+    'Latency of a write-ahead log write, including fsync.',
     { labelNames: [], buckets: FSYNC_SECONDS },
   );
   readonly #commit = this.#timing(
     'assent_raft_commit_duration_seconds',
-    'Time until a majority has confirmed an entry, on the leader.',
+    'Commit latency of an entry, on the leader.',
     { labelNames: [], buckets: FSYNC_SECONDS },
   );
   readonly #apply = this.#timing(
     'assent_raft_apply_duration_seconds',
-    'Time to carry out a batch of entries.',
+    'Time to apply a batch of entries.',
     { labelNames: [], buckets: FSYNC_SECONDS },
   );
   readonly #entries = this.#tally(
     'assent_raft_entries_total',
-    'Entries that this node added to the log as the leader.',
+    'Entries that this node appended as leader.',
     [],
   );
-  readonly #commands = this.#tally('assent_raft_commands_total', 'Commands in those entries.', []);
+  readonly #commands = this.#tally(
+    'assent_raft_commands_total',
+    'Commands in the entries that this node appended as the leader.',
+    [],
+  );
   readonly #timersLate = this.#tally(
     'assent_raft_late_timers_total',
-    'Timers that were late because the process was held up.',
+    'Timers delayed by event loop stalls.',
     [],
   );
   readonly #timersLateSeconds = this.#tally(
     'assent_raft_late_timers_seconds_total',
-    'How late they were, all together.',
+    'Total delay of late timers.',
     [],
   );
   readonly #parked = this.#tally(
     'assent_scheduler_parked_total',
-    'Times that a transaction was parked because driving it failed.',
+    'Transactions parked after an internal error.',
     ['model'],
   );
   readonly #discoveryEvents = this.#tally(
     'assent_discovery_events_total',
-    'Times that one of several addresses of a target was left out (unreachable, failing), or that old addresses stayed in use because a look-up failed (stale).',
+    'Addresses ejected (unreachable, failing), and failed lookups that left old addresses in use (stale).',
     ['event'],
   );
   readonly #secondResponses = this.#tally(
@@ -137,22 +141,22 @@ export class Metrics {
   );
   readonly #egressRefusals = this.#tally(
     'assent_egress_refusals_total',
-    'URLs and calls that the egress policy has refused, or would refuse outside the audit mode.',
+    'URLs and calls that the egress policy denied, or would deny outside audit mode.',
     ['stage', 'check', 'result'],
   );
   readonly #handshakesRefused = this.#tally(
     'assent_peer_handshakes_refused_total',
-    'Connections between nodes that one of them refused.',
+    "Rejected peer handshakes. A wrong cluster.secret counts as foreignCluster, and another node's certificate as tls.",
     ['code'],
   );
   readonly #peerDrops = this.#tally(
     'assent_peer_dropped_total',
-    'Messages to other nodes that were dropped, because there was no connection or too much waited.',
+    'Peer messages dropped because the connection was down or the queue was full.',
     ['lane'],
   );
   readonly #peerErrors = this.#tally(
     'assent_peer_protocol_errors_total',
-    'Connections that were closed because another node sent something wrong.',
+    'Peer connections closed for a protocol error. checksum means that a frame was corrupted in transit.',
     ['code'],
   );
 
@@ -164,52 +168,50 @@ export class Metrics {
     this.#registerInfo(version);
     this.#processed = this.#tally(
       'dtm_server_process_total',
-      'Requests that were answered. An HTTP status of 400 or more counts as fail, and every gRPC status except OK.',
+      'Completed requests. HTTP statuses from 400, and gRPC statuses other than OK, count as fail.',
       ['type', 'api', 'status'],
     );
     this.#requests = this.#tally(
       'assent_api_requests_total',
-      'Requests that were answered, by HTTP status or by the name of the gRPC status.',
+      'Completed requests, by HTTP status or gRPC status name.',
       ['api', 'status'],
     );
-    this.#rejected = this.#tally(
-      'assent_api_rejected_total',
-      'Requests that were answered with an error code.',
-      ['code'],
-    );
-    this.#apiDuration = this.#timing(
-      'assent_api_request_duration_seconds',
-      'Time until a request was answered.',
-      { labelNames: ['api'], buckets: API_SECONDS },
-    );
+    this.#rejected = this.#tally('assent_api_rejected_total', 'Error responses, by error code.', [
+      'code',
+    ]);
+    this.#apiDuration = this.#timing('assent_api_request_duration_seconds', 'Request latency.', {
+      labelNames: ['api'],
+      buckets: API_SECONDS,
+    });
     this.#dtmResponse = this.#timing(
       'dtm_server_response_duration',
-      'Seconds until a request was answered.',
+      'Request latency in seconds.',
       { labelNames: ['type', 'api'], buckets: DTM_SECONDS },
     );
     this.#dtmTransactions = this.#tally(
       'dtm_transaction_process_total',
-      'How often transactions were worked on.',
+      'Times a transaction was processed.',
       ['model', 'status'],
     );
     this.#dtmHandled = this.#timing(
       'dtm_transaction_handled_duration',
-      'How old a transaction was when it was worked on, in seconds.',
+      'Age of a transaction when it was processed, in seconds.',
       { labelNames: ['model'], buckets: DTM_SECONDS },
     );
-    this.#dtmBranches = this.#tally(
-      'dtm_branch_process_total',
-      'Calls of branches that have ended.',
-      ['model', 'branchid', 'branchtype', 'status'],
-    );
+    this.#dtmBranches = this.#tally('dtm_branch_process_total', 'Completed branch calls.', [
+      'model',
+      'branchid',
+      'branchtype',
+      'status',
+    ]);
     this.#branchCall = this.#timing(
       'assent_scheduler_branch_call_duration_seconds',
-      'Time for one call of a service.',
+      'Branch call latency.',
       { labelNames: ['model', 'op'], buckets: CALL_SECONDS },
     );
     this.#branchCalls = this.#tally(
       'assent_scheduler_branch_calls_total',
-      'Calls of services that have ended, by protocol.',
+      'Completed branch calls.',
       ['model', 'protocol', 'outcome'],
     );
     this.#startAtZero();
@@ -306,9 +308,9 @@ export class Metrics {
     readonly bytes: () => number;
     readonly connections: () => number;
   }): void {
-    this.#gauge('assent_api_inflight_requests', 'Requests that are being served.', read.requests);
-    this.#gauge('assent_api_inflight_bytes', 'Bytes of their bodies.', read.bytes);
-    this.#gauge('assent_api_connections', 'Open connections of clients.', read.connections);
+    this.#gauge('assent_api_inflight_requests', 'In-flight requests.', read.requests);
+    this.#gauge('assent_api_inflight_bytes', 'Size of in-flight request bodies.', read.bytes);
+    this.#gauge('assent_api_connections', 'Open client connections.', read.connections);
   }
 
   observeGrpc(read: {
@@ -316,9 +318,9 @@ export class Metrics {
     readonly bytes: () => number;
     readonly connections: () => number;
   }): void {
-    this.#gauge('assent_grpc_inflight_calls', 'gRPC calls that are being served.', read.requests);
-    this.#gauge('assent_grpc_inflight_bytes', 'Bytes of their messages.', read.bytes);
-    this.#gauge('assent_grpc_connections', 'Open gRPC connections of clients.', read.connections);
+    this.#gauge('assent_grpc_inflight_calls', 'In-flight gRPC calls.', read.requests);
+    this.#gauge('assent_grpc_inflight_bytes', 'Size of in-flight gRPC messages.', read.bytes);
+    this.#gauge('assent_grpc_connections', 'Open gRPC client connections.', read.connections);
   }
 
   text(): Promise<string> {
@@ -372,7 +374,7 @@ export class Metrics {
 
   #registerInfo(version: string): void {
     const registers = [this.registry];
-    this.#gauge('assent_heap_limit_bytes', 'The size of the heap at which the process ends.', () =>
+    this.#gauge('assent_heap_limit_bytes', 'V8 heap limit, at which the process exits.', () =>
       heapLimitBytes(process),
     );
     new Gauge({

@@ -8,7 +8,7 @@ export class LogMetrics {
   constructor(registry: Registry) {
     const lines: Counter<'level'> = new Counter({
       name: 'assent_log_lines_total',
-      help: 'Lines that this node has written to logging.outputs.',
+      help: 'Log lines written to logging.outputs.',
       labelNames: ['level'],
       registers: [registry],
       collect: () => {

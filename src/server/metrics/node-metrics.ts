@@ -24,7 +24,7 @@ interface Figure<S> {
 }
 
 const NODE: readonly Figure<NodeStatusSource>[] = [
-  figure('node_id', 'The id of this node, or 0 while it waits for one.', (node) => node.nodeId),
+  figure('node_id', "The node's id, or 0 before it has one.", (node) => node.nodeId),
   figure(
     'node_started',
     '0 while the node waits for a cluster or opens its data.',
@@ -32,41 +32,29 @@ const NODE: readonly Figure<NodeStatusSource>[] = [
   ),
   figure(
     'raft_failure_tolerance',
-    'How many more voters may fail, of those that the leader hears. Only on the leader.',
+    'How many more reachable voters can fail without losing the quorum. Leader only.',
     (node) => node.failureTolerance(),
   ),
 ];
 const RAFT: readonly Figure<RaftStatus>[] = [
   figure('raft_has_leader', '1 while a leader is known.', (raft) => +(raft.leaderId !== undefined)),
   figure('raft_is_leader', '1 on the leader.', (raft) => +(raft.role === 'leader')),
-  figure(
-    'raft_term',
-    'Number of the current term. It grows with each election.',
-    (raft) => raft.term,
-  ),
-  figure(
-    'raft_commit_index',
-    'Last log entry that a majority has confirmed.',
-    (raft) => raft.commitIndex,
-  ),
+  figure('raft_term', 'Current term.', (raft) => raft.term),
+  figure('raft_commit_index', 'Index of the last committed entry.', (raft) => raft.commitIndex),
   figure(
     'raft_applied_index',
-    'Last log entry that this node has carried out.',
+    'Index of the last entry applied on this node.',
     (raft) => raft.appliedIndex,
   ),
   figure('raft_first_index', 'First entry in the log.', (raft) => raft.firstIndex),
   figure('raft_last_index', 'Last entry in the log.', (raft) => raft.lastIndex),
-  figure('raft_durable_index', 'Last entry that is safely on disk.', (raft) => raft.durableIndex),
   figure(
-    'raft_voters',
-    'Nodes of the cluster that vote.',
-    (raft) => raft.configuration.voters.length,
+    'raft_durable_index',
+    'Index of the last entry synced to disk.',
+    (raft) => raft.durableIndex,
   ),
-  figure(
-    'raft_learners',
-    'Nodes of the cluster that copy the log and do not vote.',
-    (raft) => raft.configuration.learners.length,
-  ),
+  figure('raft_voters', 'Voting members.', (raft) => raft.configuration.voters.length),
+  figure('raft_learners', 'Non-voting members.', (raft) => raft.configuration.learners.length),
   figure(
     'raft_cluster_version',
     'The cluster version. It rises when an upgrade is finalized.',
@@ -74,22 +62,14 @@ const RAFT: readonly Figure<RaftStatus>[] = [
   ),
   figure(
     'raft_cluster_version_max',
-    'The highest cluster version that this program knows.',
+    'Highest cluster version that this build supports.',
     () => CLUSTER_VERSION_MAX,
   ),
-  figure(
-    'raft_uncommitted_bytes',
-    'Bytes that wait for a majority.',
-    (raft) => raft.uncommittedBytes,
-  ),
-  figure(
-    'raft_recovering',
-    '1 while the other nodes repair damage of this one.',
-    (raft) => +raft.recovering,
-  ),
+  figure('raft_uncommitted_bytes', 'Size of uncommitted entries.', (raft) => raft.uncommittedBytes),
+  figure('raft_recovering', "1 while peers repair this node's data.", (raft) => +raft.recovering),
   figure(
     'raft_clock_suspect',
-    '1 on a leader whose clock differs from the others, until it has handed over.',
+    '1 on a leader whose clock disagrees with the others, until it steps down.',
     (raft) => +raft.clockSuspect,
   ),
   figure(
@@ -99,8 +79,8 @@ const RAFT: readonly Figure<RaftStatus>[] = [
   ),
 ];
 const LOG: readonly Figure<LogStatus>[] = [
-  figure('log_segments', 'Files of the log.', (log) => log.segments),
-  figure('log_bytes', 'Bytes that are written in them.', (log) => log.bytes),
+  figure('log_segments', 'Log segment files.', (log) => log.segments),
+  figure('log_bytes', 'Bytes written in the segments of the log.', (log) => log.bytes),
   figure(
     'log_disk_free_bytes',
     'Free space on the disk of the data directory.',
@@ -108,37 +88,29 @@ const LOG: readonly Figure<LogStatus>[] = [
   ),
   figure(
     'log_write_pending_seconds',
-    'How long the write that is under way has taken so far.',
+    'Age of the write in progress.',
     (log) => log.writePendingMs / 1_000,
   ),
-  figure('log_segments_ahead', 'Files that are prepared for later.', (log) => log.segmentsAhead),
+  figure('log_segments_ahead', 'Preallocated segments.', (log) => log.segmentsAhead),
   figure(
     'log_admission_open',
-    '0 when new transactions are refused because the disk is nearly full.',
+    '0 while new transactions are rejected for lack of disk space.',
     (log) => +log.admissionOpen,
   ),
 ];
 const STORE: readonly Figure<StoreStatus>[] = [
   figure(
     'store_applied_index',
-    'Last log entry that the stored state contains, in memory or on disk.',
+    'Last entry applied to the state, in memory or on disk.',
     (store) => store.appliedIndex,
   ),
-  figure(
-    'store_flushed_index',
-    'Last log entry that the state on disk contains.',
-    (store) => store.flushedIndex,
-  ),
+  figure('store_flushed_index', 'Last entry flushed to LevelDB.', (store) => store.flushedIndex),
   figure(
     'store_damaged_at_start',
-    '1 if this process began by rebuilding a state that was damaged, or differed from the others.',
+    '1 if this process started by rebuilding a corrupt or diverged state.',
     (store) => +store.wasDamagedAtStart,
   ),
-  figure(
-    'store_overlay_bytes',
-    'Bytes of changes that are not in the state on disk yet.',
-    (store) => store.overlayBytes,
-  ),
+  figure('store_overlay_bytes', 'Size of unflushed changes.', (store) => store.overlayBytes),
   figure(
     'store_generation',
     'Number of the database directory in use.',
@@ -151,71 +123,63 @@ const STORE: readonly Figure<StoreStatus>[] = [
   ),
 ];
 const STORE_TOTALS: readonly Figure<StoreStatus>[] = [
-  figure(
-    'store_flushes_total',
-    'How often changes were written to the state on disk.',
-    (store) => store.flushesTotal,
-  ),
+  figure('store_flushes_total', 'Flushes to LevelDB.', (store) => store.flushesTotal),
   figure(
     'store_flushed_bytes_total',
-    'Bytes that were written to it.',
+    'Bytes flushed to LevelDB.',
     (store) => store.flushedBytesTotal,
   ),
   figure(
     'store_disk_reads_total',
-    'Values that had to be read from disk to carry out entries.',
+    'Values read from disk while applying entries.',
     (store) => store.diskReadsTotal,
   ),
   figure(
     'store_scrub_passes_total',
-    'How often all stored data was checked for damage.',
+    'Completed scrubs of all stored data.',
     (store) => store.scrubPassesTotal,
   ),
   figure(
     'store_damaged_values_total',
-    'Damaged values that were found.',
+    'Corrupt values found.',
     (store) => store.damagedValuesTotal,
   ),
   figure(
     'store_comparisons_total',
-    'Comparisons of the state that every node has answered. The leader counts them.',
+    'Replica comparisons to which every node responded. Leader only.',
     (store) => store.comparisonsTotal,
   ),
   figure(
     'store_differences_total',
-    'Comparisons in which the states of the nodes differed.',
+    'Comparisons that found diverged replicas.',
     (store) => store.differencesTotal,
   ),
   figure(
     'store_undecided_differences_total',
-    'Differences for which no node could be told to rebuild its state.',
+    'Divergences for which no node could be chosen to rebuild.',
     (store) => store.undecidedDifferencesTotal,
   ),
 ];
 const SCHEDULER: readonly Figure<SchedulerStatus>[] = [
-  figure(
-    'scheduler_running',
-    'Transactions that are being worked on.',
-    (scheduler) => scheduler.running,
-  ),
+  figure('scheduler_running', 'Transactions being processed.', (scheduler) => scheduler.running),
   figure(
     'scheduler_due',
-    'Transactions that wait for the time of their next call.',
+    'Transactions waiting for their next scheduled call.',
     (scheduler) => scheduler.due,
   ),
   figure(
     'scheduler_calls_inflight',
-    'Calls of services that are under way.',
+    'In-flight branch calls.',
     (scheduler) => scheduler.callsInflight,
   ),
   figure(
     'scheduler_lease_waiting',
-    'Transactions that wait because this leader is not sure that it still leads.',
+    "Transactions waiting for the leader's lease to be renewed.",
     (status) => status.leaseWaiting,
   ),
   figure(
     'scheduler_resuming',
-    'Transactions that a new leader has yet to continue.',
+    'Transactions that a new leader has yet to resume.',
     (status) => status.resuming,
   ),
   figure(
@@ -225,50 +189,42 @@ const SCHEDULER: readonly Figure<SchedulerStatus>[] = [
   ),
 ];
 const OPERATIONS: readonly Figure<OperationsStatus>[] = [
-  figure(
-    'api_open_operations',
-    'Requests that wait for the cluster to record them.',
-    (status) => status.operations,
-  ),
+  figure('api_open_operations', 'Requests waiting to be committed.', (status) => status.operations),
   figure(
     'api_open_waits',
-    'Requests that wait for a transaction to end.',
+    'Requests waiting for a transaction to finish.',
     (status) => status.waits,
   ),
   figure(
     'api_session_open',
-    '1 when the cluster takes requests from this node.',
+    '1 while the cluster accepts requests from this node.',
     (status) => +status.sessionOpen,
   ),
 ];
 const TARGETS: readonly Figure<TargetStats>[] = [
-  figure('targets_paused', 'Targets that are paused.', (targets) => targets.pausedCount),
+  figure('targets_paused', 'Paused targets.', (targets) => targets.pausedCount),
   figure(
     'targets_limited',
-    'Targets with a limit for rate or concurrency.',
+    'Targets with a rate or concurrency limit.',
     (targets) => targets.limitedCount,
   ),
   figure(
     'targets_held_back_transactions',
-    'Transactions whose calls wait for a pause, a limit, a circuit or a release.',
+    "Transactions held by a pause, a limit, a circuit breaker or the backlog's release rate.",
     (targets) => targets.heldBackCount,
   ),
 ];
 const ALERTS: readonly Figure<AlertStats>[] = [
-  figure('alerts_open', 'Alerts that are open.', (alerts) => alerts.openCount),
-  figure('alerts_queued', 'Alerts that wait to be delivered.', (alerts) => alerts.queuedCount),
-  figure('alerts_inflight', 'Alerts being delivered.', (alerts) => alerts.inflightCount),
+  figure('alerts_open', 'Open alerts.', (alerts) => alerts.openCount),
+  figure('alerts_queued', 'Notifications waiting for delivery.', (alerts) => alerts.queuedCount),
+  figure('alerts_inflight', 'Notifications being delivered.', (alerts) => alerts.inflightCount),
 ];
 const PEER: readonly Figure<PeerLinkStatus>[] = [
-  figure(
-    'peer_connected',
-    '1 while this node is connected to the other one.',
-    (peer) => +peer.connected,
-  ),
-  figure('peer_queued_bytes', 'Bytes that wait to be sent to it.', (peer) => peer.queuedBytes),
+  figure('peer_connected', '1 while connected to the peer.', (peer) => +peer.connected),
+  figure('peer_queued_bytes', 'Bytes queued for the peer.', (peer) => peer.queuedBytes),
   figure(
     'peer_forwards_inflight',
-    'Requests to it that have no answer yet.',
+    'In-flight requests forwarded to the peer.',
     (peer) => peer.forwardsInflight,
   ),
 ];
@@ -333,7 +289,7 @@ function peerMetrics(registry: Registry, source: NodeStatusSource): void {
 function raftPeers(registry: Registry, source: NodeStatusSource): void {
   new Gauge({
     name: 'assent_raft_peer_lag_entries',
-    help: 'How many entries another node is behind. Only on the leader.',
+    help: 'Replication lag of a peer. Leader only.',
     labelNames: ['peer'],
     registers: [registry],
     collect() {
@@ -347,7 +303,7 @@ function raftPeers(registry: Registry, source: NodeStatusSource): void {
   });
   new Gauge({
     name: 'assent_raft_peer_clock_offset_seconds',
-    help: 'How far the clock of another node is ahead, or behind if negative. Only on the leader.',
+    help: 'Clock offset of a peer; positive if it is ahead. Leader only.',
     labelNames: ['peer'],
     registers: [registry],
     collect() {
@@ -373,7 +329,7 @@ function raftPeers(registry: Registry, source: NodeStatusSource): void {
 function alertResults(registry: Registry, source: NodeStatusSource): void {
   new Counter({
     name: 'assent_alerts_total',
-    help: 'Messages about alerts by what became of them: sent, or failed (after all attempts).',
+    help: 'Alert notifications: sent, or failed after all attempts.',
     labelNames: ['result'],
     registers: [registry],
     collect() {
@@ -398,19 +354,11 @@ function targetMetrics(registry: Registry, source: NodeStatusSource): void {
       },
     });
   };
-  total(
-    'assent_scheduler_targets',
-    'Services that were called lately.',
-    () => source.targets().length,
-  );
-  total(
-    'assent_scheduler_targets_broken',
-    'Services that are not called for a while because they could not be reached.',
-    () => {
-      return source.targets().filter((target) => target.circuit !== 'closed').length;
-    },
-  );
-  total('assent_scheduler_calls_queued', 'Calls that wait for a free connection.', () =>
+  total('assent_scheduler_targets', 'Recently called targets.', () => source.targets().length);
+  total('assent_scheduler_targets_broken', 'Targets whose circuit breaker is open.', () => {
+    return source.targets().filter((target) => target.circuit !== 'closed').length;
+  });
+  total('assent_scheduler_calls_queued', 'Calls waiting for a connection.', () =>
     source.targets().reduce((sum, target) => sum + target.queued, 0),
   );
 }

@@ -33,12 +33,12 @@ export class TargetMetrics {
   constructor(registry: Registry) {
     this.#calls = new Tally(registry, {
       name: 'assent_target_calls_total',
-      help: 'Calls of a target that have ended, by what it answered.',
+      help: 'Completed calls to a target, by result.',
       labelNames: ['target', 'result'],
     });
     this.#duration = new Timing({
       name: 'assent_target_call_duration_seconds',
-      help: 'Time for one call of a target.',
+      help: 'Call latency of a target.',
       labelNames: ['target'],
       buckets: [0.005, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 10, 60],
       registers: [registry],

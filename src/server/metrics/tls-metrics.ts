@@ -11,19 +11,19 @@ export class TlsMetrics {
   constructor(registry: Registry) {
     this.#expiry = new Gauge({
       name: 'assent_tls_expiry_timestamp_seconds',
-      help: 'When the first of the certificates, or of the authorities, that are in use expires.',
+      help: 'Earliest expiry of the certificates or CAs in use. use is api, peer, participants or etcd, and kind is certificate or authority.',
       labelNames: ['use', 'kind'],
       registers: [registry],
     });
     this.#usable = new Gauge({
       name: 'assent_tls_files_usable',
-      help: '0 while the files cannot be used, and the node goes on with what it has read before.',
+      help: '0 while the files cannot be loaded, and the previous ones remain in use.',
       labelNames: ['use'],
       registers: [registry],
     });
     this.#rejected = new Tally(registry, {
       name: 'assent_tls_rejected_total',
-      help: 'Connections that this node rejected before or in their TLS handshake.',
+      help: 'Connections rejected before or during the TLS handshake, by reason. port is http, grpc or peer.',
       labelNames: ['port', 'reason'],
     });
   }

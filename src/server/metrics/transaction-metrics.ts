@@ -29,19 +29,19 @@ export class TransactionMetrics {
     this.#groups('stuck', ['status', 'cause'], () => trouble()?.stuck);
     this.#gauge(
       'overdue',
-      'Transactions that should have gone on by now, and are not held back on purpose.',
+      'Transactions that are due but not progressing, and not deliberately held.',
       [],
       () => [[{}, trouble()?.overdueCount]],
     );
     this.#gauge(
       'longest_overdue_seconds',
-      'The longest time for which one of them is overdue.',
+      'Longest time that a transaction has been overdue.',
       [],
       () => [[{}, seconds(trouble()?.overdueMsMax)]],
     );
     this.#gauge(
       'scan_age_seconds',
-      'How old the figures of unfinished transactions are, and those of stuck and overdue ones.',
+      'Age of the last scan for unfinished transactions, and for stuck and overdue ones.',
       ['scan'],
       () => [
         [{ scan: 'unfinished' }, seconds(this.#unfinished?.read()?.ageMs)],
@@ -51,7 +51,7 @@ export class TransactionMetrics {
     // A counter would leap when a node applies its log again after a restart.
     this.#gauge(
       'per_second',
-      'Transactions that have begun, succeeded or failed in a second, as the mean of the last minute.',
+      'Transactions started, succeeded or failed per second, averaged over the last minute.',
       ['event'],
       () => this.#flow(),
     );

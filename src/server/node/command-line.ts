@@ -37,9 +37,9 @@ Runs one node of a cluster.
       --dev              run a single node for development, on loopback and without configuration.
                          Its data is deleted at the end, unless --node.dataDir names a folder
   -c, --config FILE      read settings from this YAML file (see docs/configuration.md)
-      --SECTION.KEY V    make one setting, such as --node.id 2 or --listen.httpPort 36799
+      --SECTION.KEY V    set one setting, such as --node.id 2 or --listen.httpPort 36799
   -d                     log everything (the same as --logging.level debug)
-      --print-config     print all settings and where each one was made, and exit
+      --print-config     print all settings with their sources, and exit
   -v, --version          print the version and exit
   -h, --help             print this text and exit
 
@@ -47,17 +47,17 @@ Prepare the data directory of each node once, before its first start:
 
       --format           prepare the data directory and exit. It needs these two:
       --cluster-id …         a name for the cluster, the same on every node
-      --voters 1=…,2=…       all nodes, each with a random text of its own, the same on every node
+      --voters 1=…,2=…       all nodes, each with its own random string, the same on every node
 
-Work on a backup, or on the data directory of a node that does not run (see docs/operations/restore.md):
+Offline commands for a backup, or for the data directory of a stopped node (see docs/operations/restore.md):
 
-  data info PATH         say to which cluster it belongs, and how far it reaches
-  data verify PATH       read all of it, and check every checksum
-  data restore FILE      make a new cluster from a backup, in the empty node.dataDir
-  data recover DIR       the same from the data directory of a survivor, which is only read
+  data info PATH         show its cluster and its last log entry
+  data verify PATH       read all of it, and verify every checksum
+  data restore FILE      create a new cluster from a backup, in the empty node.dataDir
+  data recover DIR       the same from a surviving node's data directory, which is not modified
   data reset DIR         delete the data of a node
-      --accept-data-loss     without it, the last three only say what they would do
-      --accept-damage        restore or recover what is left of a source that verify calls damaged
+      --accept-data-loss     without it, the last three are dry runs
+      --accept-damage        restore or recover what is left of a source that verify reports as damaged
 `;
 
 const ALIASES: ReadonlyMap<string, string> = new Map([
@@ -74,7 +74,7 @@ const SWITCHES: ReadonlySet<string> = new Set([
   '-d',
 ]);
 /** An example must not be accepted when somebody copies it: "…" is no birth id. */
-const VOTERS_FORM = '1=…,2=…,3=… (each node with a random text of its own)';
+const VOTERS_FORM = '1=…,2=…,3=… (each node with its own random string)';
 const ID = /^[0-9A-Za-z_-]{1,64}$/;
 
 function parseVoters(text: string): readonly Member[] {
@@ -91,7 +91,7 @@ function parseVoters(text: string): readonly Member[] {
   }
   if (new Set(voters.map(({ birthId }) => birthId)).size < voters.length) {
     throw new ConfigError([
-      '--voters has the same text for two nodes; each needs a random one of its own',
+      '--voters has the same string for two nodes; each needs its own random one',
     ]);
   }
   return voters.sort((left, right) => left.nodeId - right.nodeId);

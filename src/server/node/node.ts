@@ -236,14 +236,14 @@ export class Node {
       this.#replica.handOverLeadership(handOverTimeoutMs),
       ...(isBalanced ? [this.#grpc.dismiss(handOverTimeoutMs, drainTimeoutMs)] : []),
     ]);
-    logger.debug({}, 'this node takes no more requests, and waits for those that it serves');
+    logger.debug({}, 'this node accepts no more requests, and drains those in flight');
     // New requests are refused from here on. Otherwise a node under load would never come to an end of them.
     this.#coordinator = undefined;
     const apis = [this.#api, this.#grpc];
     const left = await Promise.all(apis.map((api) => api.drain(drainTimeoutMs)));
     const count = left.reduce((sum, one) => sum + one, 0);
     if (count > 0)
-      logger.warn({ count }, 'the time to stop was over while requests were still being served');
+      logger.warn({ count }, 'the shutdown timeout expired with requests still in flight');
     await Promise.all(apis.map((api) => api.close()));
     logger.debug({}, 'the APIs are closed, and the replica stops');
     await this.#replica.stop(drainTimeoutMs);

@@ -189,7 +189,7 @@ class ProcessReplica implements Replica {
       const newest = SETTINGS_HISTORY.newest(state);
       if (newest === undefined) return;
       settings.adopt(newest.values);
-      logger.info({ version: newest.version }, "this node has taken over the cluster's settings");
+      logger.info({ version: newest.version }, "this node has applied the cluster's settings");
       // The change was checked together with the own settings of another node.
       for (const warning of configProblems(settings.current))
         logger.warn({ warning }, 'configuration');
@@ -334,7 +334,7 @@ function checkPeersSetting(
 }
 
 const SECOND_RESPONSE =
-  'a service sent a response that nobody asked for, so its connections are not reused for an hour; check the result of this transaction with the service';
+  'a service sent an unsolicited response, so its connections are not reused for an hour; check the result of this transaction with the service';
 
 function participantCaller(
   { config, egress, features, certificates, metrics, logger }: ReplicaPorts,

@@ -87,7 +87,7 @@ export async function runNode(loaded: LoadedConfig): Promise<Node> {
     });
   }
   process.on('SIGHUP', (signal) => {
-    logger.info({ signal }, 'asked to read the files for TLS again');
+    logger.info({ signal }, 'asked to reload the TLS files');
     node.certificates.reload();
   });
   await node.start();

@@ -214,7 +214,7 @@ export function judgeHello(
   if (toBirthId !== '' && toBirthId !== self.birthId && sender.clusterId === self.clusterId) {
     return refuse(
       'wrongBirthId',
-      `node ${self.nodeId} was formatted anew since it was admitted, or with other --voters than this one`,
+      `node ${self.nodeId} was reformatted since it was admitted, or with other --voters than this one`,
     );
   }
   const refusal = judgeSender(sender, self, known);
@@ -255,7 +255,7 @@ function judgeSender(
   if (known.birthId !== sender.birthId) {
     return {
       code: 'wrongBirthId',
-      message: `node ${sender.nodeId} was formatted anew since it was admitted, or with other --voters than this one`,
+      message: `node ${sender.nodeId} was reformatted since it was admitted, or with other --voters than this one`,
     };
   }
   if (known.bootId !== undefined && sender.bootId < known.bootId) {

@@ -52,7 +52,7 @@ const STRANGERS = {
   unsealed: {
     code: 'unknownVersion',
     message:
-      'this cluster lets in only nodes that prove its secret, which needs version 0.9: upgrade it',
+      'this cluster accepts only nodes that prove its secret, which needs version 0.9: upgrade it',
   },
 } as const;
 

@@ -85,7 +85,7 @@ export class Keyring {
       if (error.message !== this.problem) {
         logger.error(
           { type: this.use, reason: error.message },
-          'the files for TLS cannot be used; this node goes on with those that it has read before',
+          'the TLS files cannot be used; this node keeps using the previous ones',
         );
       }
       this.problem = error.message;
@@ -126,7 +126,7 @@ export class Keyring {
     } else {
       this.material = this.#checked(materialOf(files, pem));
       this.loadedAtMs = clock.wallMs();
-      logger.info({ type: this.use }, 'this node uses new files for TLS');
+      logger.info({ type: this.use }, 'this node uses new TLS files');
       for (const listener of this.#listeners) listener(this.material);
     }
     this.problem = undefined;

@@ -106,7 +106,7 @@ function certificatesIn(file: NamedFile, bytes: Buffer | undefined): readonly X5
   if (bytes === undefined) return [];
   const text = bytes.toString('latin1');
   if (/^-----(BEGIN|END)|(^|\n)-[-A-Z]*(?![\s\S])/m.test(text.replace(BLOCK, ''))) {
-    throw unusable(file, 'breaks off in the middle of a certificate');
+    throw unusable(file, 'is truncated in the middle of a certificate');
   }
   const blocks = [...text.matchAll(BLOCK)].filter(([, kind = '']) => kind.endsWith('CERTIFICATE'));
   if (blocks.length === 0) throw unusable(file, 'holds no certificate in PEM form');

@@ -10,7 +10,7 @@ export const REJECTIONS = {
   timeout: 'the TLS handshake took too long',
   crowded: 'too many TLS handshakes were under way',
   no_certificate: 'a certificate is required, and none was shown',
-  untrusted: 'the certificate is not from a trusted authority',
+  untrusted: 'the certificate is not from a trusted CA',
   expired: 'the certificate has expired, or is not valid yet',
   wrong_purpose: 'the extended key usage of the certificate does not allow this',
   wrong_name: 'the certificate has none of the names in peerTls.allowedNames',
@@ -57,7 +57,7 @@ export function requireOwnPeer(files: Files, material: Material, names: readonly
   const [own] = material.certificates;
   if (own === undefined) return;
   if (!leadsToRoot(own, material)) {
-    throw unusable(files.certificates, `is from no root authority in ${files.authorities[1]}`);
+    throw unusable(files.certificates, `is not signed by a root CA in ${files.authorities[1]}`);
   }
   const rejection = rejectionAsPeer(own, names);
   if (rejection === undefined) return;

@@ -16,7 +16,7 @@ it('case 48: strangers at the peer port are closed and counted, and the connecti
     heardUntilClosed(connect(one.port, host, { ...options, rejectUnauthorized: false }), bytes);
   expect(await heardUntilClosed(connectPlain(one.port, host), hello())).toContain('only TLS');
   expect(await say({})).toContain('none was shown');
-  expect(await say(other.peer)).toContain('not from a trusted authority');
+  expect(await say(other.peer)).toContain('not from a trusted CA');
   expect(await say(own.client)).toContain('key usage');
   expect(await say(own.api)).toContain('key usage');
   expect(await say({ ...own.peer, maxVersion: 'TLSv1.2' })).toBe('');

@@ -35,7 +35,7 @@ it('a node is listed while it is ready, and again whenever etcd has lost it', as
   expect(await real.read('dtm/')).toContain(value);
 
   isReady = false;
-  await says('has withdrawn');
+  await says('has deregistered');
   expect(await real.read('dtm/')).toEqual([]);
 
   isReady = true;

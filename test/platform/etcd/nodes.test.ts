@@ -59,7 +59,7 @@ it('a node registers, calls the services of all three frameworks, and withdraws 
   await node.node.stop();
   await expect.poll(() => etcd.read('dtm/'), PATIENT).toEqual([]);
   const said = node.logger.records.map(({ message }) => message).join('\n');
-  expect(said).toMatch(/^stopping$.*(withdrawn from|stays in) etcd.*^stopped$/ms);
+  expect(said).toMatch(/^stopping$.*(deregistered from|stays in) etcd.*^stopped$/ms);
 });
 
 it('calls follow a service that moves, and go on while etcd is down', async () => {

@@ -232,7 +232,7 @@ describe('the package assent', () => {
     expect(statSync(join(state, 'data-0')).uid).not.toBe(0);
     const reload = unitValue('ExecReload').replace('$$', '$');
     await run('/bin/sh', ['-c', reload], state, { MAINPID: String(nodes[0]!.pid) });
-    await nodes[0]!.says('asked to read the files for TLS again');
+    await nodes[0]!.says('asked to reload the TLS files');
     expect(await Promise.all(nodes.map((node) => node.stop('SIGTERM')))).toEqual([0, 0, 0]);
   });
 });

@@ -1,4 +1,4 @@
-// Mutants by which a web hook would miss an event.
+// Mutants by which a webhook would miss an event.
 
 import type { Mutant } from './types.ts';
 
@@ -6,7 +6,7 @@ export const WEBHOOK_MUTANTS: readonly Mutant[] = [
   {
     name: 'outboxPassesEventInFlight',
     level: 'webhook',
-    what: 'the recorded progress of a web hook passes an event that is still on its way',
+    what: 'the recorded progress of a webhook passes an event that is still on its way',
     knownSeed: 2,
     edits: [{ file: 'features/webhooks/queue-reader.ts', replace: ', ...this.#open)', by: ')' }],
   },

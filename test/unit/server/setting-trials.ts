@@ -182,7 +182,7 @@ export function reflectionStatus(flags: Flags): Promise<string> {
   });
 }
 
-/** Sends one alert to a web hook that takes it and never answers. */
+/** Sends one alert to a webhook that takes it and never answers. */
 export async function alertOf(flags: Flags) {
   let path: string | undefined;
   let headers = {};

@@ -390,7 +390,7 @@ const PROOFS: Readonly<Record<SettingPath, Handed | Tried>> = {
   },
   'peerTls.certificatesFile': refusesAsPeer(pemFile('README.md'), 'holds no certificate'),
   'peerTls.privateKeyFile': refusesAsPeer(pemFile('client-key.pem'), 'mismatch'),
-  'peerTls.authoritiesFile': refusesAsPeer(pemFile('client.pem'), 'is from no root authority'),
+  'peerTls.authoritiesFile': refusesAsPeer(pemFile('client.pem'), 'is not signed by a root CA'),
   'peerTls.allowedNames': refusesAsPeer('a, b', 'but peerTls.allowedNames is "a,b"'),
   // What each stage does is tried in test/integration/peer-tls.test.ts.
   'peerTls.stage': refusesAsPeer('dial', 'peers speak plain text'),

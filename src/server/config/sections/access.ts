@@ -6,12 +6,12 @@ export const ACCESS_SETTINGS = {
   profile: choice(
     ['open', 'strict'],
     'open',
-    "With open, dtm's routes and the metrics need no credentials, and security.localAdmins says who is an admin without them. With strict, everything but the probes needs credentials.",
+    "With `open`, dtm's routes and the metrics need no credentials, and security.localAdmins decides who is an admin without them. With `strict`, everything but the probes requires authentication.",
   ),
   localAdmins: choice(
     ['owner', 'all', 'none'],
     'owner',
-    'Who on the machine of the node is an admin without credentials under the open profile: root and the user of the node (`owner`, which needs Linux), every user and every proxy that does not name itself (`all`), or nobody (`none`).',
+    "Which local clients are admins without credentials under the open profile: root and the node's user (`owner`, Linux only), every user and every proxy that does not identify itself (`all`), or nobody (`none`).",
   ),
   adminToken: secret(
     text(
@@ -23,67 +23,61 @@ export const ACCESS_SETTINGS = {
     '',
     'The roles of client certificates, such as `CN:billing=service,DNS:ops.example=operator,URI:spiffe://example/ada=admin`.',
   ),
-  jwtIssuer: text('', 'The URL of the identity provider, exactly as its JWTs have it in `iss`.'),
+  jwtIssuer: text('', "The identity provider's URL, exactly as in the `iss` claim of its JWTs."),
   jwtAudience: text(
     '',
-    'What a JWT must have in `aud`. If it is empty, JWTs are not taken in place of tokens.',
+    'The required `aud` claim. If empty, JWTs are not accepted as bearer tokens.',
   ),
-  jwksUrl: text(
-    '',
-    'Where the provider has its keys. If it is empty, the provider is asked for this.',
-  ),
+  jwksUrl: text('', "The provider's JWKS URL. If empty, it is found by OIDC discovery."),
   jwtRolesClaim: text(
     'roles',
     'The claim that has the groups or roles, such as `groups` or `realm_access.roles`.',
   ),
   jwtRoles: text(
     '',
-    'The roles that the values of this claim give, such as `on-call=operator,developers=viewer`.',
+    'Maps values of this claim to roles, such as `on-call=operator,developers=viewer`.',
   ),
-  oidcClientId: text(
-    '',
-    'The id that the provider has given to the console. If it is empty, there is no login by OIDC.',
-  ),
-  oidcClientSecret: secret(text('', 'The secret that belongs to this id, if there is one.')),
-  oidcRedirectUrl: text('', 'The page to which the provider sends a browser back.'),
+  oidcClientId: text('', "The console's OIDC client id. If empty, OIDC login is disabled."),
+  oidcClientSecret: secret(text('', 'The OIDC client secret, if there is one.')),
+  oidcRedirectUrl: text('', 'The OIDC redirect URI.'),
   oidcScopes: text(
     'openid email',
-    'What the provider is asked for, separated by spaces. Some name groups only with the scope `groups`.',
+    'OIDC scopes, separated by spaces. Some providers send groups only with the scope `groups`.',
   ),
-  loginMs: ms(8 * HOUR_MS, 1_000, 30 * DAY_MS, 'How long the login of a browser lasts.'),
+  loginMs: ms(8 * HOUR_MS, 1_000, 30 * DAY_MS, 'Lifetime of a browser session.'),
   allowedHosts: text(
     '',
-    'The names under which clients reach the HTTP port, separated by commas. If there are any, other names are refused. Addresses and localhost are always taken.',
+    'Allowed values of the Host header, separated by commas. If set, other names are rejected. IP addresses and localhost are always allowed.',
   ),
   allowedAddresses: live(
     text(
       '',
-      'Addresses and ranges, such as `10.0.0.0/8,::1`. If there are any, other clients are refused.',
+      'Allowlist of client addresses and CIDR ranges, such as `10.0.0.0/8,::1`. If set, other clients are rejected.',
     ),
   ),
   deniedAddresses: live(
-    text('', 'Addresses and ranges whose clients are refused, even if they are allowed.'),
+    text('', 'Denylist of client addresses and CIDR ranges. It overrides the allowlist.'),
   ),
   trustedProxies: live(
-    text('', 'Addresses and ranges of the proxies whose header X-Forwarded-For is believed.'),
+    text('', 'Addresses and CIDR ranges of the proxies whose X-Forwarded-For header is trusted.'),
   ),
   actorRequestsPerSecond: live(
     count(
       0,
       0,
       1_000_000,
-      'How many requests a node takes from one token, person or certificate. 0 means no limit.',
+      'Rate limit per node for one token, user or certificate. 0 means no limit.',
     ),
   ),
   addressRequestsPerSecond: live(
-    count(0, 0, 1_000_000, 'How many requests a node takes from one address. 0 means no limit.'),
+    count(0, 0, 1_000_000, 'Rate limit per node for one client address. 0 means no limit.'),
   ),
   failedLoginsPerMinute: live(
     count(
       30,
       1,
       1_000_000,
-      'After so many wrong credentials from one address, a node takes from there only those that it knows already.',
+      'After this many failed authentications from one address, a node accepts from there only credentials that it has already verified.',
     ),
   ),
 } as const;

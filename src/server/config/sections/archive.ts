@@ -11,12 +11,12 @@ export const ARCHIVE_SECTIONS = {
       ),
     ),
     intervalMs: live(
-      ms(600_000, 100, DAY_MS, 'How long expired transactions are gathered for one file.'),
+      ms(600_000, 100, DAY_MS, 'How long expired transactions are batched for one file.'),
     ),
     keptHeaders: live(
       text(
         '',
-        'The `branch_headers` whose values are archived, separated by commas, or `*` for all. Of the others only the names are.',
+        'The `branch_headers` whose values are archived, separated by commas, or `*` for all. For the others only the name is archived.',
       ),
     ),
   },
@@ -24,7 +24,7 @@ export const ARCHIVE_SECTIONS = {
     destination: live(
       text(
         '',
-        'The folder or `s3://bucket/prefix` for [scheduled backups](operations/backup.md#on-a-schedule). If it is empty, none are made.',
+        'The folder or `s3://bucket/prefix` for [scheduled backups](operations/backup.md#on-a-schedule). If empty, none are made.',
       ),
     ),
     schedule: live(
@@ -36,12 +36,12 @@ export const ARCHIVE_SECTIONS = {
     endpoint: secret(
       text(
         '',
-        'The URL of the store, such as `https://minio:9000`. If it is empty, it is Amazon S3.',
+        "The object store's URL, such as `https://minio:9000`. If empty, Amazon S3 is used.",
       ),
     ),
     region: text('us-east-1', 'The region of the buckets.'),
-    accessKeyId: secret(text('', 'The id of the access key for the store.')),
-    secretAccessKey: secret(text('', 'The secret of this key.')),
-    sessionToken: secret(text('', 'The token that belongs to a temporary key.')),
+    accessKeyId: secret(text('', 'The access key id.')),
+    secretAccessKey: secret(text('', 'The secret access key.')),
+    sessionToken: secret(text('', 'The session token of temporary credentials.')),
   },
 } as const;

@@ -8,7 +8,7 @@ export const CLUSTER_SECTIONS = {
       1,
       1,
       1_000_000,
-      'Number of this node. Each node of a cluster has its own, and it is never given to another node later. A node that came by `cluster.join` or `cluster.expect` has got its number from the cluster, and ignores this.',
+      'Id of this node. It is unique in the cluster and never reused. A node that started with `cluster.join` or `cluster.expect` gets its id from the cluster and ignores this.',
     ),
     dataDir: text(
       'data',
@@ -17,7 +17,7 @@ export const CLUSTER_SECTIONS = {
   },
   cluster: {
     peers: peerList(
-      'For `--format`, the nodes with which the cluster begins, this one included: a list of `{id, host, port}`, or `1=host:port,2=host:port`. If it is empty, this node is a cluster of its own. From then on the cluster keeps the addresses itself. A cluster of 0.3 or 0.4 needs this list until its upgrade is finalized.',
+      'For `--format`, the initial members, including this node: a list of `{id, host, port}`, or `1=host:port,2=host:port`. If empty, this is a single-node cluster. Afterwards the cluster stores the addresses itself. A cluster of 0.3 or 0.4 needs this list until its upgrade is finalized.',
     ),
     join: flag(
       false,
@@ -27,16 +27,16 @@ export const CLUSTER_SECTIONS = {
       0,
       0,
       9,
-      'With an empty data directory, found a cluster when `cluster.seeds` stands for exactly so many nodes, and all of them answer and are empty. Until then the node waits as with `cluster.join`. 0: never.',
+      'With an empty data directory, bootstrap a cluster once `cluster.seeds` resolves to exactly this many nodes, and all of them respond and are empty. Until then the node waits as with `cluster.join`. 0 disables bootstrapping.',
     ),
     seeds: text(
       '',
-      'The peer ports of the nodes of `cluster.expect`, this one included: `host:port,host:port`. A name with several addresses in DNS stands for all of them. These IP addresses are then recorded, unless the nodes have a `listen.advertisedAddress`.',
+      'The peer addresses of the `cluster.expect` nodes, including this one: `host:port,host:port`. A DNS name stands for all its addresses. These IP addresses are then recorded, unless the nodes set `listen.advertisedAddress`.',
     ),
     secret: secret(
       text(
         '',
-        'A secret of at least 32 random characters that nodes prove to each other. Without it or peerTls, a node that waits can be admitted only from its own machine and from `cluster.seeds`. While it is replaced, name both, separated by a comma.',
+        'A shared secret of at least 32 random characters with which nodes authenticate each other. Without it or peerTls, a waiting node can be admitted only from its own machine and from `cluster.seeds`. During a rotation, give both, separated by a comma.',
       ),
     ),
     requireSecret: flag(
@@ -44,7 +44,7 @@ export const CLUSTER_SECTIONS = {
       'Whether a node that has `cluster.secret` refuses nodes without it. Turn it off only while you give a running cluster its first secret.',
     ),
     peerOverrides: peerList(
-      'Where this node reaches some members, instead of the addresses that the cluster keeps. It has the form of `cluster.peers`. Use it behind NAT, or when a majority has moved at once.',
+      "Overrides the cluster's addresses of some members, for this node only. It has the form of `cluster.peers`. Use it behind NAT, or when a majority has moved at once.",
     ),
   },
   listen: {
@@ -53,7 +53,7 @@ export const CLUSTER_SECTIONS = {
     grpcPort: port(36_790, "Port for gRPC: dtm's API and health checks."),
     monitoringPort: port(
       0,
-      'A further port on listen.host, only for health checks and metrics. It has no TLS, and answers everybody without credentials. With 0 there is none.',
+      'An extra port on listen.host for health checks and metrics, without TLS or authentication. 0 disables it.',
     ),
     peerHost: text(
       '127.0.0.1',
@@ -62,7 +62,7 @@ export const CLUSTER_SECTIONS = {
     peerPort: port(36_791, 'Port on which this node listens for the other nodes.'),
     advertisedAddress: text(
       '',
-      'The `host:port` at which the other nodes reach this one. They try it besides the address that the cluster keeps, and a new cluster records it. Set it to a lasting name where IP addresses change.',
+      'The `host:port` at which the other nodes reach this one. They try it in addition to the recorded address, and a new cluster records it. Set it to a stable DNS name where IP addresses change.',
     ),
   },
   raft: {
@@ -70,61 +70,56 @@ export const CLUSTER_SECTIONS = {
       1_000,
       50,
       60_000,
-      'How long nodes hear nothing from the leader before they elect a new one. The real time is drawn between this value and 1.25 times it.',
+      'How long followers wait for the leader before they start an election. The actual timeout is randomized between this value and 1.25 times it.',
     ),
-    heartbeatIntervalMs: ms(
-      100,
-      5,
-      15_000,
-      'How often the leader tells the other nodes that it is alive.',
-    ),
+    heartbeatIntervalMs: ms(100, 5, 15_000, "Interval between the leader's heartbeats."),
     appendBytesMax: bytes(
       1 * MIB,
       16 * KIB,
       64 * MIB,
-      'How much of the log is sent to another node in one message. A single entry may be larger.',
+      'Maximum size of the entries in one append message. A single entry may be larger.',
     ),
     inflightBytesMax: bytes(
       16 * MIB,
       64 * KIB,
       1 * GIB,
-      'How much is sent to another node before it has confirmed anything.',
+      'Maximum unacknowledged bytes in flight to one follower.',
     ),
     uncommittedBytesMax: bytes(
       64 * MIB,
       1 * MIB,
       4 * GIB,
-      'How much may wait on the leader for a majority. Beyond it new transactions are refused as overload.',
+      'Maximum uncommitted bytes on the leader. Beyond it, new transactions are rejected with `OVERLOADED`.',
     ),
     windowBytesMax: bytes(
       8 * MIB,
       1 * MIB,
       4 * GIB,
-      'How much of the newest log is kept in memory, for nodes that are a little behind.',
+      'Size of the in-memory cache of recent log entries, for followers that lag slightly.',
     ),
     spareDelayMsMax: ms(
       20,
       0,
       100,
-      'Followers that a commit does not need get their entries up to this much later, several at a time, which saves processor time and flushes. A commit can take this much longer when the fastest follower or the disk of the leader falters. 0: all get every entry at once.',
+      "Followers outside the commit quorum get their entries in batches, up to this much later, which saves CPU and fsyncs. A commit can take this much longer when the fastest follower or the leader's disk stalls. 0 sends every entry to all at once.",
     ),
     pendingReadsMax: count(
       10_000,
       16,
       1_000_000,
-      'How many reads may wait for a majority to confirm them.',
+      'Maximum linearizable reads waiting for quorum confirmation.',
     ),
     trailingEntries: count(
       50_000,
       0,
       100_000_000,
-      'How many old log entries are kept, for nodes that are behind. A node that is further behind gets a copy of the whole state.',
+      'How many old log entries are kept for lagging nodes. A node that is further behind gets a snapshot.',
     ),
     trailingBytesMax: bytes(
       1 * GIB,
       1 * MIB,
       1_024 * GIB,
-      'How many bytes of the log are kept at most for nodes that are behind, rounded up to whole files.',
+      'Maximum log bytes kept for lagging nodes, rounded up to whole segments.',
     ),
   },
   log: {
@@ -132,19 +127,19 @@ export const CLUSTER_SECTIONS = {
       64 * MIB,
       1 * MIB,
       1 * GIB,
-      'Size of one file of the log. The files are filled with zeros beforehand.',
+      'Size of one segment of the write-ahead log. Segments are preallocated with zeros.',
     ),
     freeSpaceFloorBytes: bytes(
       512 * MIB,
       0,
       1_024 * GIB,
-      'With less free disk space than this, new transactions are refused. Running ones go on.',
+      'With less free disk space than this, new transactions are rejected. Running ones continue.',
     ),
     ballastBytes: bytes(
       64 * MIB,
       0,
       64 * GIB,
-      'Size of a file that only reserves space. It is deleted when the disk is full, so that the node can start and tidy up.',
+      'Size of the ballast file, which reserves space. It is deleted when the disk is full, so that the node can start and clean up.',
     ),
     markIdleMs: ms(
       50,
@@ -156,7 +151,7 @@ export const CLUSTER_SECTIONS = {
       0,
       0,
       1_000,
-      'Makes every write to disk slower by this time. Only for measurements.',
+      'Adds this latency to every disk write. For benchmarks only.',
     ),
   },
   store: {
@@ -164,19 +159,14 @@ export const CLUSTER_SECTIONS = {
       64 * MIB,
       1 * MIB,
       16 * GIB,
-      'How many changes are held in memory before they must be written to the state on disk. The log has them already.',
+      'Size of the applied changes held in memory before they must be flushed to LevelDB. They are already durable in the write-ahead log.',
     ),
-    flushIntervalMs: ms(
-      1_000,
-      10,
-      600_000,
-      'How often changes are written to the state on disk, at least.',
-    ),
+    flushIntervalMs: ms(1_000, 10, 600_000, 'Maximum time between flushes to LevelDB.'),
     scrubBytesPerSecond: bytes(
       1 * MIB,
       0,
       1 * GIB,
-      'How fast the stored data is checked for damage in the background. 0 turns the check off, and on the leader also the comparison of stored data between the nodes.',
+      'Rate of the background scrub for corruption. 0 disables it, and on the leader also the comparison of stored data between nodes.',
     ),
   },
 } as const;

@@ -7,12 +7,10 @@ export const EGRESS_SECTIONS = {
     allow: live(
       text(
         '',
-        'If this is not empty, nodes call only what it names. It is a list of hosts and ranges, each with ports or without: `*.shop.example:443, 10.0.0.0/8:8000-8999, [fd00::/8]:80`.',
+        'Allowlist against SSRF: if set, nodes call only these hosts and CIDR ranges, each with optional ports: `*.shop.example:443, 10.0.0.0/8:8000-8999, [fd00::/8]:80`.',
       ),
     ),
-    deny: live(
-      text('', 'What nodes do not call, even if `egress.allow` names it. It has the same form.'),
-    ),
+    deny: live(text('', 'Denylist in the same form. It overrides `egress.allow`.')),
     dangerousAllow: live(
       text(
         '',
@@ -23,7 +21,7 @@ export const EGRESS_SECTIONS = {
       choice(
         ['enforce', 'audit'],
         'enforce',
-        'With `audit`, what the two lists or the rule for loopback forbid is logged and counted, and is called all the same.',
+        'With `audit`, calls that the two lists or the loopback rule forbid are logged and counted, but still made.',
       ),
     ),
   },

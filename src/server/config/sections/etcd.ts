@@ -16,7 +16,7 @@ export const ETCD_SECTIONS = {
     ),
     endpoint: text(
       '',
-      'The address that this node registers, as `host:port`. If it is empty, that is its host in `listen.advertisedAddress` or `cluster.peers`, with `listen.grpcPort`.',
+      'The address that this node registers, as `host:port`. If empty, that is its host in `listen.advertisedAddress` or `cluster.peers`, with `listen.grpcPort`.',
     ),
   },
 } as const;

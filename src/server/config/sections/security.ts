@@ -8,7 +8,7 @@ export const SECURITY_SECTIONS = {
     ...ACCESS_SETTINGS,
     insecurePeers: flag(
       false,
-      'Allows listen.peerHost to be an address that other machines can reach, although nodes talk in plain text.',
+      'Allows listen.peerHost to be an address that other machines can reach, although nodes talk in plaintext.',
     ),
   },
 } as const;

@@ -20,86 +20,81 @@ export const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
 
 export const SERVING_SECTIONS = {
   api: {
-    bodyBytesMax: bytes(8 * MIB, 1 * KIB, 256 * MIB, 'Longest body of a request.'),
+    bodyBytesMax: bytes(8 * MIB, 1 * KIB, 256 * MIB, 'Maximum size of a request body.'),
     transactionBytesMax: bytes(
       4 * MIB,
       1 * KIB,
       256 * MIB,
-      'Longest transaction: all of its payloads, URLs and texts together.',
+      'Maximum size of a transaction: all its payloads, URLs and texts.',
     ),
-    headerBytesMax: bytes(
-      16 * KIB,
-      4 * KIB,
-      1 * MIB,
-      'Longest headers of a request, all together.',
-    ),
+    headerBytesMax: bytes(16 * KIB, 4 * KIB, 1 * MIB, "Maximum total size of a request's headers."),
     customDataBytesMax: bytes(
       64 * KIB,
       1 * KIB,
       4 * MIB,
-      'Longest `custom_data` of a transaction. For a workflow only transactionBytesMax counts, because its input is in there.',
+      'Maximum size of `custom_data`. For a workflow, whose input it holds, only transactionBytesMax applies.',
     ),
     jsonDepthMax: count(
       64,
       4,
       1_000,
-      'How deep JSON may be nested: in a body, in `custom_data`, and in a payload that is sent by JSON-RPC. JSON of up to 1 KiB is not checked.',
+      'Maximum JSON nesting depth in a body, in `custom_data` and in a JSON-RPC payload. JSON of up to 1 KiB is not checked.',
     ),
     jsonValuesMax: count(
       20_000,
       100,
       10_000_000,
-      'How many values such JSON may have, and how many fields a gRPC message.',
+      'Maximum number of values in such JSON, and of fields in a gRPC message.',
     ),
-    listLimitMax: count(1_000, 1, 10_000, 'How many transactions one page of `all` may have.'),
+    listLimitMax: count(1_000, 1, 10_000, 'Maximum page size of `all`.'),
     answerBytesMax: bytes(
       16 * MIB,
       64 * KIB,
       256 * MIB,
-      'Longest answer of `query`, `all`, `queryKV` and `scanKV`. What does not fit is left out, and the answer says so. It is never more than three quarters of inflightBytesMax.',
+      'Maximum response size of `query`, `all`, `queryKV` and `scanKV`. A longer response is truncated, and says so. It is capped at three quarters of inflightBytesMax.',
     ),
     inflightRequestsMax: count(
       2_000,
       1,
       1_000_000,
-      'How many requests are served at the same time. Beyond it new ones are refused. An abort or forceStop is refused only at 110 %.',
+      'Maximum concurrent requests. Beyond it, new ones are rejected (load shedding). An abort or forceStop is rejected only at 110 %.',
     ),
     inflightBytesMax: bytes(
       256 * MIB,
       1 * MIB,
       64 * GIB,
-      'How long the bodies and the long answers of all these requests may be together. Those over 64 KiB leave a quarter of it to shorter ones.',
+      'Maximum total size of the bodies and large responses in flight. Those over 64 KiB leave a quarter of it to smaller ones.',
     ),
     connectionsMax: count(
       10_000,
       1,
       1_000_000,
-      'How many connections each port may have. Beyond it a new one takes the place of an idle one, or of one from the address that has the most.',
+      'Maximum connections per port. Beyond it, a new one evicts an idle one, or one from the address that has the most.',
     ),
     operationTimeoutMs: ms(
       5_000,
       100,
       600_000,
-      'How long a request waits for a leader and for a majority. After that the answer is a refusal, or "outcome unknown". A new transaction is refused when the leader has not got to it after 80 % of this time.',
+      'How long a request waits for a leader and a quorum. After that it is rejected, or its outcome is unknown. A new transaction is rejected if the leader has not started on it after 80 % of this time.',
     ),
-    receiveTimeoutMs: ms(30_000, 100, HOUR_MS, 'How long a request may take to arrive.'),
+    receiveTimeoutMs: ms(30_000, 100, HOUR_MS, 'Timeout for receiving a request.'),
     headersTimeoutMs: ms(
       10_000,
       100,
       HOUR_MS,
-      'How long its headers may take to arrive, and how long a TLS handshake may take.',
+      'Timeout for receiving its headers, and for a TLS handshake.',
     ),
     sendTimeoutMs: ms(
       60_000,
       100,
       HOUR_MS,
-      'How long a client may take to read an answer. After that it is disconnected.',
+      'Timeout for a client to read a response. After that it is disconnected.',
     ),
     keepAliveTimeoutMs: ms(
       72_000,
       1_000,
       HOUR_MS,
-      "After this time without a request, a connection is closed. Choose more than your load balancer's own limit.",
+      "Idle timeout of a keep-alive connection. Set it higher than your load balancer's.",
     ),
     grpcConnectionAgeMs: ms(
       300_000,
@@ -111,7 +106,7 @@ export const SERVING_SECTIONS = {
     console: flag(true, 'Serves the web console under / on the HTTP port.'),
     timeZoneOffset: text(
       '',
-      'Time zone of the times in answers, as hours from UTC such as +8 or -3.5. If it is empty, that of the machine is used.',
+      "Time zone of the timestamps in responses, as hours from UTC such as +8 or -3.5. If empty, the machine's is used.",
     ),
   },
   retention: {
@@ -131,13 +126,8 @@ export const SERVING_SECTIONS = {
         'Age at which a saga that was prepared but never submitted fails. A workflow without a callback URL fails after this long without a sign of its client.',
       ),
     ),
-    purgeIntervalMs: ms(
-      10_000,
-      100,
-      DAY_MS,
-      'How often finished transactions are looked for and deleted.',
-    ),
-    purgeBatchMax: live(count(500, 1, 10_000, 'How many are deleted at a time.')),
+    purgeIntervalMs: ms(10_000, 100, DAY_MS, 'Interval at which expired transactions are deleted.'),
+    purgeBatchMax: live(count(500, 1, 10_000, 'How many are deleted in one batch.')),
   },
   compat: {
     trustAnyPage: flag(
@@ -147,14 +137,12 @@ export const SERVING_SECTIONS = {
     strictResubmit: live(
       flag(
         false,
-        'Answers a repeated submit of a finished transaction with 409, as dtm does. Otherwise the answer is 200 if it has succeeded.',
+        'Responds to a repeated submit of a finished transaction with 409, as dtm does. Otherwise the submit is idempotent, and gets 200 if the transaction succeeded.',
       ),
     ),
   },
   logging: {
-    level: live(
-      choice(LOG_LEVELS, 'info', 'The least severe records that are written to the log.'),
-    ),
+    level: live(choice(LOG_LEVELS, 'info', 'The log level.')),
     outputs: text(
       'stderr',
       'Where the log is written: stderr, stdout, or files, separated by commas.',
@@ -171,13 +159,13 @@ export const SERVING_SECTIONS = {
       2_000,
       0,
       600_000,
-      'How long a stopping leader may take to hand over to another node.',
+      'Timeout for a stopping leader to transfer leadership.',
     ),
     drainTimeoutMs: ms(
       10_000,
       0,
       600_000,
-      'How long a stopping node waits for requests and calls that are under way.',
+      'How long a stopping node drains requests and calls in flight.',
     ),
   },
 } as const;

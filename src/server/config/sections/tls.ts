@@ -6,33 +6,33 @@ export const TLS_SECTIONS = {
   tls: {
     certificatesFile: text(
       '',
-      'PEM file with the certificate of the HTTP and gRPC APIs, followed by its chain. If it is empty, they speak plain text, as dtm does.',
+      'PEM file with the certificate of the HTTP and gRPC APIs, followed by its chain. If empty, they use plaintext, as dtm does.',
     ),
     privateKeyFile: text('', 'PEM file with the private key of this certificate.'),
     clientAuthoritiesFile: text(
       '',
-      'PEM file with the authorities that sign the certificates of clients. If it is empty, clients are not asked for one.',
+      'PEM file with the CAs of client certificates (mutual TLS). If empty, clients are not asked for one.',
     ),
     clientCertificates: choice(
       ['required', 'optional'],
       'required',
-      'Whether a client that is asked for a certificate must show one. A bad one is rejected in both cases.',
+      'Whether a client certificate is required. An invalid one is rejected either way.',
     ),
     apis: choice(['both', 'http', 'grpc'], 'both', 'Which of the two APIs use the certificate.'),
   },
   peerTls: {
     certificatesFile: text(
       '',
-      'PEM file with the certificate that this node shows to the others, followed by its chain. If it is empty, nodes speak plain text.',
+      'PEM file with the certificate that this node presents to its peers, followed by its chain. If empty, nodes use plaintext.',
     ),
     privateKeyFile: text('', 'PEM file with the private key of this certificate.'),
     authoritiesFile: text(
       '',
-      'PEM file with the authorities that sign the certificates of nodes. No others are trusted.',
+      'PEM file with the CAs of node certificates. No other CA is trusted.',
     ),
     allowedNames: text(
       'assent-peer',
-      'The certificate of a node must have one of these alternative names (hosts, addresses or URIs, separated by commas). `*.` at the start stands for one label.',
+      "A node's certificate must have one of these subject alternative names (hosts, addresses or URIs, separated by commas). A leading `*.` matches one label.",
     ),
     requireBinding: flag(
       false,
@@ -41,7 +41,7 @@ export const TLS_SECTIONS = {
     stage: choice(
       ['accept', 'dial', 'require'],
       'require',
-      'For turning TLS on in a running cluster. With `accept` a node takes TLS and plain text. With `dial` it also connects with TLS. Only `require` keeps strangers out.',
+      'For enabling TLS in a running cluster. With `accept`, a node accepts both TLS and plaintext. With `dial`, it also connects with TLS. Only `require` rejects unauthenticated peers.',
     ),
   },
 } as const;

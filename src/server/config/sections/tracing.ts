@@ -7,14 +7,10 @@ export const TRACING_SECTIONS = {
     endpoint: secret(
       text(
         '',
-        'The URL to which spans are sent, such as `http://collector:4318/v1/traces`. If it is empty, [tracing](operations/tracing.md) is off.',
+        'The URL to which spans are sent, such as `http://collector:4318/v1/traces`. If empty, [tracing](operations/tracing.md) is off.',
       ),
     ),
-    protocol: choice(
-      ['http/protobuf', 'http/json'],
-      'http/protobuf',
-      'The form of OTLP that the collector gets.',
-    ),
+    protocol: choice(['http/protobuf', 'http/json'], 'http/protobuf', 'The OTLP encoding.'),
     headers: secret(
       text(
         '',
@@ -23,18 +19,18 @@ export const TRACING_SECTIONS = {
     ),
     resourceAttributes: text(
       '',
-      'What all spans of this node say about it, in the same form: `service.name=payments,region=west`.',
+      "Resource attributes of this node's spans, in the same form: `service.name=payments,region=west`.",
     ),
     sampleRatio: live(
       fraction(
         1,
-        'The share of new transactions that are recorded, of those for which no client decides.',
+        'The fraction of new transactions that are sampled when the client makes no sampling decision.',
       ),
     ),
     followClients: live(
       flag(
         true,
-        'Whether the `traceparent` of a client decides if its transaction is recorded. Otherwise `tracing.sampleRatio` holds for all.',
+        "Parent-based sampling: whether a client's `traceparent` decides if its transaction is sampled. Otherwise `tracing.sampleRatio` applies to all.",
       ),
     ),
   },

@@ -59,7 +59,7 @@ function filterOf(
   const toMs = parameters.integer('createTimeEnd');
   const position = parameters.text('position');
   if (position.length > POSITION_LENGTH_MAX) {
-    throw new InvalidRequestError('position must be the next_position of an earlier answer');
+    throw new InvalidRequestError('position must be the next_position of an earlier response');
   }
   if (status !== '' && !isStatus(status)) return undefined;
   if (type !== '' && !isTransactionType(type)) return undefined;

@@ -137,7 +137,7 @@ class DataWork {
     this.#say([
       '',
       `${directory} now holds node ${identity.nodeId} at ${identity.voters[0]?.address ?? ''}, the only member of the new cluster ${identity.clusterId}.`,
-      'It starts in quarantine. docs/operations/restore.md says how to go on.',
+      'It starts in quarantine. docs/operations/restore.md has the next steps.',
     ]);
   }
 

@@ -287,7 +287,7 @@ describe('alerts of the leader', () => {
     expect(watched.alerts.at(-1)).toMatchObject({ target: '', errorKind: 'many', count: 20 });
   });
 
-  it('12.16: errors are still counted where the interval stops doubling, and also without a web hook', async () => {
+  it('12.16: errors are still counted where the interval stops doubling, and also without a webhook', async () => {
     const node = new SchedulerNode({
       config: { retryIntervalMsMax: 10_000 },
       alertsConfig: { intervalMsMax: 10_000 },
@@ -299,7 +299,7 @@ describe('alerts of the leader', () => {
     expect(await node.alerts?.list()).toMatchObject([{ gids: ['g'], delivery: 'noWebHook' }]);
   });
 
-  it('12.36: a dead web hook delays no call and no decision', async () => {
+  it('12.36: a dead webhook delays no call and no decision', async () => {
     const timesOf = async (answer: AlertOutcome | 'never') => {
       const watched = new Watched({ alertsConfig: { inflightMax: 1 } });
       watched.answer = answer;

@@ -1,4 +1,4 @@
-// A node can lose and regain the leadership while a web hook takes its time.
+// A node can lose and regain the leadership while a webhook takes its time.
 
 import { expect, it } from 'vitest';
 import type { AlertOutcome } from '../../../../src/engine/alerts/index.ts';

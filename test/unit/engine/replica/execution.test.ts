@@ -192,7 +192,7 @@ describe('a leader', () => {
     await follower.apply(entry);
     expect(leader.resultOf(2)).toEqual({
       kind: 'error',
-      message: 'nothing was changed: the program failed',
+      message: 'nothing was changed: internal error',
     });
     expect(leader.resultOf(3)).toMatchObject({ kind: 'success' });
     expect(leader.applied[0]?.changes.map(({ gid }) => gid)).toEqual(['a', 'b']);

@@ -366,7 +366,7 @@ describe('the parameters of a query', () => {
     await get(`/api/dtmsvr/${path}${text(1_024)}`);
     expect(asked()).toBe(1);
     const refused = await get(`/api/dtmsvr/${path}${text(1_025)}`);
-    expect(refused.json.message).toBe('position must be the next_position of an earlier answer');
+    expect(refused.json.message).toBe('position must be the next_position of an earlier response');
     expect(asked()).toBe(1);
   });
 

@@ -1,5 +1,5 @@
 // The parts of a real node know each other: three nodes in this process, with real sockets and files,
-// a service that they call and a web hook that they alert.
+// a service that they call and a webhook that they alert.
 
 import { readdirSync, statSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
@@ -97,7 +97,7 @@ describe('a cluster of real nodes', () => {
     await until(async () => (await leader.metric(unknown)) === 1);
   });
 
-  it('tell the web hook and the log of a call that keeps failing', async () => {
+  it('tell the webhook and the log of a call that keeps failing', async () => {
     const [node] = cluster.nodes;
     const leader = await cluster.leader();
     expect((await node?.submit(saga('breaks', '/broken')))?.status).toBe(200);
