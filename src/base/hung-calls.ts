@@ -1,4 +1,4 @@
-// Calls of a file system that may hang, such as a network mount, and how the process ends in spite of them.
+// File system calls that may hang, as on a network mount, and how the process exits despite them.
 //
 // Such a call cannot be cancelled. It keeps a thread of Node's pool, and a normal exit waits for all of these threads.
 

@@ -1,5 +1,4 @@
-// Looks at JSON text without parsing it, in one pass: how deep it is, how many values it has, and which
-// members.
+// Scans JSON text in one pass without parsing it, for its depth, value count and members.
 //
 // Owns: the limits that JSON.parse does not have. Does not own: syntax. The parser may still refuse what
 // passes here.

@@ -1,4 +1,4 @@
-// Bytes as they come from the network, piece by piece.
+// Accumulates the chunks of a network stream.
 
 import { Buffer } from 'node:buffer';
 

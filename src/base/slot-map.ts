@@ -1,9 +1,8 @@
-// A map for objects that come and go by the thousand, such as everything that is held for running
-// transactions.
+// A map for high-churn objects, such as the state of running transactions.
 //
 // A `Map` replaces its table from time to time. The old table soon counts as long-lived, and until the next
 // major garbage collection it refers to every value that was in it. So the cheap collections cannot free
-// these values, which took a quarter of the leader's processor time. Here the map holds only numbers, and the
+// these values, which took a quarter of the leader's CPU time. Here the map holds only numbers, and the
 // values are in an array, where a place is emptied when its value goes.
 
 export class SlotMap<K, V> {

@@ -1,4 +1,4 @@
-// Rates for many clients, in bounded memory.
+// Token-bucket rate limits for many clients, in bounded memory.
 
 /** Keeps what was used last: at least `countMin` values, and at most twice as many. */
 export class Recent<T> {

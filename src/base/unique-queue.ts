@@ -1,5 +1,5 @@
-// A queue in which each gid stands once, and from which any can be removed. (Taking the first element of a
-// Set again and again would be slow: each time it passes over all that were deleted before.)
+// A FIFO queue of unique gids that supports removal. (Repeatedly taking the first element of a Set
+// is slow, because it scans the deleted ones each time.)
 
 const COMPACT_AT = 1024;
 

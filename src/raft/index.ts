@@ -1,4 +1,3 @@
-// The door of consensus.
 export {
   CLUSTER_VERSION_MAX,
   clusterVersionOf,

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// The program of a node: what its command line asks for, and how it ends.
+// The entry point of a node: what its command line asks for, and how it ends.
 
 import { readFileSync } from 'node:fs';
 import { ConfigError, type ConfigSources, type LoadedConfig, loadConfig } from './config/index.ts';
@@ -57,7 +57,7 @@ function readConfig(line: {
   return loadConfig({ file, environment: process.env, flags, defaults });
 }
 
-// A node takes over a second of a processor's time to load. Who asks for less waits for less.
+// A node takes over a second of CPU time to load. Who asks for less waits for less.
 
 async function run(loaded: LoadedConfig): Promise<void> {
   const { runNode } = await import('./node/run.ts');
@@ -114,7 +114,7 @@ async function main(words: readonly string[]): Promise<void> {
 
 main(process.argv.slice(2)).catch((error: unknown) => {
   const code = error instanceof ConfigError ? EXIT.config : exitCodeOf(error);
-  // What an operator can mend is told by its message; a stack is for what only we can.
+  // What an operator can fix is told by its message; a stack is for what only we can.
   const expected = code !== EXIT.brokenInvariant && error instanceof Error;
   const text = expected ? error.message : String((error as Error).stack ?? error);
   process.stderr.write(`assent-node: ${text}\n`);

@@ -1,3 +1,2 @@
-// The door of the alerts.
 export { AlertManager } from './manager.ts';
 export type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';

@@ -1,4 +1,4 @@
-// The course of one alert: what it says when it opens, when it is updated, and when it ends. Pure.
+// The lifecycle of one alert: its messages when it opens, updates and resolves. Pure.
 
 import type { Alert } from '../machine/index.ts';
 import { spanText } from '../queries/index.ts';
@@ -6,7 +6,7 @@ import { type Group, MANY } from './tally.ts';
 import type { AlertsConfig } from './types.ts';
 
 const SAMPLES_MAX = 5;
-/** Figures that have changed are recorded this often, also when no message is due. */
+/** Statistics that have changed are recorded this often, also when no message is due. */
 const REFRESH_MS = 10_000;
 
 /** `count` can be more than the group has members: those that are held back have made no attempt. */

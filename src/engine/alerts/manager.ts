@@ -1,4 +1,5 @@
-// The alerts of a leader: it opens, updates and ends them, records this in the log, and has their messages delivered.
+// The leader's alert manager: opens, updates and resolves alerts, replicates them, and has
+// notifications sent.
 //
 // Does not own: who is stuck (tally.ts), what an alert says (lifecycle.ts), the attempts of a delivery (notifier.ts).
 //
@@ -29,7 +30,7 @@ interface AlertManagerPorts {
   readonly clock: Clock;
   readonly nowMs: () => number;
   readonly logger: Pick<Logger, 'debug' | 'warn'>;
-  /** Undefined: there is no web hook. */
+  /** Undefined: there is no webhook. */
   readonly sender: AlertSender | undefined;
   readonly admin: Pick<Admin, 'isAvailable' | 'state' | 'propose' | 'watch'>;
   readonly questions: Pick<Questions, 'answerAsLeader' | 'askLeader'>;

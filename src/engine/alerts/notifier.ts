@@ -1,4 +1,4 @@
-// Delivers the messages of alerts: a few at a time, and each with a limited number of attempts.
+// Delivers alert notifications with bounded concurrency, retrying with exponential backoff.
 //
 // Does not own: which messages there are (manager.ts), and how one is sent (the AlertSender).
 
@@ -7,7 +7,7 @@ import type { Cancel, Clock } from '../../base/ports.ts';
 import type { Alert } from '../machine/index.ts';
 import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './types.ts';
 
-/** The pause stops doubling here. */
+/** Upper limit of the exponential backoff. */
 const PAUSE_MS_MAX = 60_000;
 
 interface NotifierPorts {

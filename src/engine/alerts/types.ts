@@ -2,7 +2,7 @@
 
 import type { Alert } from '../machine/index.ts';
 
-/** Delivers the newest message of an alert. The real one posts to a web hook. */
+/** Delivers the newest message of an alert. The real one posts to a webhook. */
 export interface AlertSender {
   /** One attempt. `done` runs once, never synchronously; `reason` says why it was not delivered. */
   send(alert: Alert, done: (outcome: AlertOutcome) => void): void;
@@ -15,7 +15,7 @@ export type AlertOutcome =
 export interface AlertsConfig {
   /** dtm's `AlertRetryLimit`: a call keeps failing from this many consecutive errors on. */
   readonly retryLimit: number;
-  /** Where the intervals of rows stop growing. */
+  /** Upper limit of the backoff of rows. */
   readonly intervalMsMax: number;
   /** The least time between two messages about an alert that stays open. */
   readonly updateIntervalMs: number;
@@ -24,7 +24,7 @@ export interface AlertsConfig {
   readonly inflightMax: number;
   /** Attempts to deliver one message. */
   readonly attemptsMax: number;
-  /** Pause after a failed attempt; doubles. */
+  /** Initial interval of the exponential backoff. */
   readonly retryDelayMs: number;
 }
 

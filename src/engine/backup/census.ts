@@ -1,4 +1,4 @@
-// Reads a whole state, and counts what is in it.
+// Scans a whole state and counts its contents.
 //
 // Checksums show that a value is as it was written, but not that none has vanished. Every transaction has a
 // definition, a state, a place in the listing, and a due time or an expiry. So these four counts must agree, and

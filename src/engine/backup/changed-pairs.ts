@@ -1,4 +1,4 @@
-// Changes that are laid over a state while it is read, so that the state itself stays as it is.
+// Overlays changes on a state while it is read, without modifying the state.
 
 import type { Key, MutableState } from '../state/index.ts';
 import type { StatePair } from '../store/index.ts';

@@ -1,4 +1,4 @@
-// Fills an empty data directory with the first node of a new cluster, and empties a directory again.
+// Initializes an empty data directory as the first node of a new cluster, or resets a directory.
 //
 // Invariants
 //   D1. The new cluster has another id, so that no node of the old one can take part in it.
@@ -44,7 +44,7 @@ async function ownNames({ files }: DataPorts, directory: string): Promise<readon
   return (await files.list(directory)).filter((name) => OWN_NAME.test(name));
 }
 
-/** What an interrupted founding has left does not count. @throws {DATA_REFUSED} */
+/** What an interrupted bootstrap has left does not count. @throws {DATA_REFUSED} */
 export async function requireEmpty(ports: DataPorts, directory: string): Promise<void> {
   const names = await ownNames(ports, directory);
   if (names.length === 0 || (names.includes(FORMATTING_NAME) && !names.includes(IDENTITY_NAME)))

@@ -1,4 +1,3 @@
-// The door of backups, and of making a new cluster from what is left of an old one.
 export { openBackup, readBackup } from './backup-file.ts';
 export { type Census, takeCensus } from './census.ts';
 export { foundCluster, requireEmpty, resetDirectory, UNCERTAIN_NAME } from './directory.ts';

@@ -1,8 +1,9 @@
-// The newest state that the data directory of one node can give: the stored one, and on it the rest of the log.
+// Reconstructs the newest state from a surviving node's data directory: the stored state plus the
+// rest of the log.
 //
 // The node does not know which of its last entries were committed. All are kept, because dropping a committed one
 // would break a promise (P1). But that is not harmless: a leader that was cut off may have appended a decision,
-// while the majority carried out the opposite. Only the services know, so a person is given these gids.
+// while the majority carried out the opposite. Only the services know, so an operator is given these gids.
 //
 // Invariants
 //   SV1. Entries are laid only on a state that they continue, by index and term.

@@ -1,4 +1,4 @@
-// What the parts of this folder have in common.
+// Types shared by backup and restore.
 
 import type { Files } from '../log/index.ts';
 import type { CopyingKvOpener, StateImage, StoreConfig } from '../store/index.ts';

@@ -1,4 +1,4 @@
-// Keeps the files of segments that are no longer part of the log.
+// Keeps segment files that were removed from the log.
 //
 // Owns: moving them aside, and the limit of how many are kept.
 //
@@ -39,7 +39,7 @@ export async function putAside(
   await files.syncDirectory(directory);
 }
 
-/** A node that is whole keeps the newest few. */
+/** A node that is intact keeps the newest few. */
 export async function dropOldAside(context: WriterContext): Promise<void> {
   const aside = await filesAside(context);
   const excess = Math.max(0, aside.length - context.config.damagedFilesMax);

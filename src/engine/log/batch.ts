@@ -1,4 +1,4 @@
-// A batch is what one write and one flush put on disk together.
+// The format of a batch: the unit of one write and one fsync (group commit).
 //
 // Owns: the layout of the headers of batches and records, and their checksums. Does not own: what the records
 // mean (records.ts), and where batches are written (log-writer.ts).

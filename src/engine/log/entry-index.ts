@@ -1,4 +1,4 @@
-// Remembers where each entry of the log lies in the segment files.
+// In-memory index of each log entry's position in the segment files.
 //
 // Owns: for every entry its segment, offset, length and time. They take 16 bytes an entry in typed arrays.
 // Does not own: the files, and the terms (log-state.ts).

@@ -1,4 +1,4 @@
-// The expected failures of the durable log, each with a stable code.
+// Expected failures of the write-ahead log, each with a stable code.
 
 export type LogErrorCode =
   /** The directory has been formatted already. To do it again would forget votes and entries. */

@@ -1,6 +1,6 @@
 // Formats a data directory, which happens once.
 //
-// Owns: the order in which the files are written. Does not own: who the node is (the caller draws the birth
+// Owns: the order in which the files are written. Does not own: who the node is (the caller generates the birth
 // id).
 //
 // Invariants: the identity file is written last, so a directory is formatted completely or not at all. If

@@ -1,4 +1,4 @@
-// How a damaged log is continued.
+// Recovery of a corrupt log.
 //
 // Owns: saying what was lost, and continuing the log in a new segment. The header of this segment names the
 // exact place where the readable part ends, so everything behind it counts no more. Does not own: finding the
@@ -120,7 +120,7 @@ export async function heal(
 }
 
 /**
- * Begins the log anew at index 0, as `recovering`, because the state that it continues is lost. A leader
+ * Restarts the log at index 0, as `recovering`, because the state that it continues is lost. A leader
  * sends what is missing. HardState, identity and generation are kept.
  */
 export async function startOver(

@@ -1,4 +1,4 @@
-// Who a data directory belongs to.
+// The identity file: which node and cluster own a data directory.
 //
 // Owns: the identity file. It is written once, by formatting, and holds two copies, so that one flipped bit
 // does not make the node useless. Does not own: votes and boot ids (slots.ts).
@@ -89,7 +89,7 @@ export async function writeIdentity(handle: FileHandle, identity: Identity): Pro
 }
 
 /**
- * The identity, from whichever copy is whole; `damaged` when the other one is not.
+ * The identity, from whichever copy is intact; `damaged` when the other one is not.
  * @throws {IDENTITY_LOST} when neither is; {UNKNOWN_FORMAT}.
  */
 export async function readIdentity(

@@ -1,4 +1,3 @@
-// The door of the durable log.
 export type { LogConfig } from './config.ts';
 export { LogError } from './errors.ts';
 export { formatDirectory, withNewFile } from './format-directory.ts';

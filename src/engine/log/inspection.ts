@@ -1,6 +1,6 @@
-// Reads the log of a node that does not run, and changes no byte of it: it may be the last copy.
+// Reads the log of a stopped node without modifying it, since it may be the last copy.
 //
-// Owns: leaving out the repairs that opening makes (opening.ts). The reading and its judgement are the same.
+// Owns: leaving out the repairs that opening makes (opening.ts). The reading and its classification are the same.
 
 import type { Logger } from '../../base/ports.ts';
 import type { Entry, LogIndex } from '../../raft/index.ts';

@@ -1,4 +1,4 @@
-// What all formats of the log have in common: bytes and sectors.
+// Byte and sector layout shared by all formats of the log.
 //
 // Owns: sector arithmetic, blank and thin sectors, numbers in eight bytes, file names.
 //

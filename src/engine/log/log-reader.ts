@@ -1,4 +1,4 @@
-// Reads entries from the segment files, for other nodes that are behind.
+// Reads entries from the segment files for lagging followers.
 //
 // Owns: choosing how much to read at once and verifying every record that comes back. Does not own:
 // where entries lie (entry-index.ts).

@@ -1,4 +1,4 @@
-// What the records of the log amount to.
+// The state that results from replaying the log's records.
 //
 // Owns: base, last entry, terms, configurations, HardState, flush mark, generation, recovering state, and the
 // place of every entry. One function takes in a record, both when the log is opened and while it runs, so the

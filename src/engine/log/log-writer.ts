@@ -1,5 +1,5 @@
-// Writes records to the disk, with one write and one flush for each batch, and goes on in the next segment
-// when one is full.
+// Appends records with one write and one fsync per batch, and rolls over to the next segment when
+// one is full.
 //
 // Owns: the segments of the log, the chain of checksums, and the order: write, flush, count. Does not own:
 // the queue of what is to be written (segmented-log.ts), and what opening has found (opening.ts).

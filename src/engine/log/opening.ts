@@ -1,6 +1,6 @@
 // Opens the log of a data directory.
 //
-// Owns: the order of the steps: identity, slots, the chain of segments, the judgement of its end, what is
+// Owns: the order of the steps: identity, slots, the chain of segments, the classification of its end, what is
 // done about it, a new boot id. Does not own: the steps themselves (identity.ts, slots.ts, survey.ts,
 // reading.ts, healing.ts).
 //

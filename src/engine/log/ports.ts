@@ -1,4 +1,4 @@
-// The part of the file system that the log needs. The simulator has its own, with disks that fail.
+// The file system interface of the log. The simulator's implementation injects disk faults.
 //
 // A write is on disk when `datasync` of its file resolves, and a name (after create, rename or remove) when
 // `syncDirectory` does. Errors have a `code` (`ENOSPC`, `EIO`, …).

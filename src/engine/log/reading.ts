@@ -1,10 +1,10 @@
-// Reads the segments that were found, and leaves out damaged ones that nobody needs any more.
+// Reads the segments on disk, skipping corrupt ones whose entries are not needed.
 //
 // Owns: with which segment the log begins. Does not own: the reading itself (replay.ts), the judgement
 // (tail.ts), and what is done about damage that matters (healing.ts). Nothing is written here.
 //
 // Invariant: segments are left out only if a compaction could have deleted them (segmented-log.ts L3), and
-// everything behind them is whole. So the node has lost nothing that it has confirmed, and keeps its vote.
+// everything behind them is intact. So the node has lost nothing that it has confirmed, and keeps its vote.
 
 import { errorCode } from './errors.ts';
 import { type Replay, Replayer, TailWindow } from './replay.ts';

@@ -1,4 +1,4 @@
-// The kinds of records in the log, and the bytes inside them.
+// The log's record types and their binary format.
 //
 // Owns: record kinds and their payloads. Does not own: how records are packed and checksummed
 // (batch.ts), what they do to the log (log-state.ts).

@@ -1,4 +1,4 @@
-// Reads the log from its first batch to its end.
+// Replays the log from its first batch to its end.
 //
 // Owns: following the segments and the chain of checksums, and keeping the newest payloads. Does not own:
 // putting the files in order (survey.ts), and judging the end (tail.ts).

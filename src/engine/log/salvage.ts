@@ -1,4 +1,4 @@
-// Finds out what can still be known from behind a damaged place.
+// Salvages what is still readable after a corrupt position.
 //
 // Owns: reading complete batches behind the place where the chain broke. Some of their content is true
 // whatever was lost: HardState (which must never go back), flush marks (the state really is that far),

@@ -115,7 +115,7 @@ export interface ParsedSegmentHeader {
 
 /**
  * The header at the start of a segment file, or undefined when it is not whole.
- * @throws {UNKNOWN_FORMAT} or {IDENTITY_MISMATCH} when it is whole and not ours to read.
+ * @throws {UNKNOWN_FORMAT} or {IDENTITY_MISMATCH} when it is intact and not ours to read.
  */
 export function parseSegmentHeader(
   bytes: Uint8Array,

@@ -1,4 +1,4 @@
-// Makes segment files before they are needed.
+// Preallocates segment files.
 //
 // Owns: creating the next files in the background and filling them with zeros, slice by slice, so that no
 // write waits for a new file. Does not own: their headers, which are written when a segment is used.

@@ -1,4 +1,4 @@
-// The Raft log on disk, while the node runs.
+// The write-ahead log (WAL) of a running node, which stores the Raft log in segments.
 //
 // Owns: the order of everything that is written (one batch at a time), the mark after a pause, whether new
 // work is admitted, and the end of the process when a write fails. Does not own: bytes (log-writer.ts),

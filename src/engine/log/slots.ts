@@ -1,4 +1,4 @@
-// A file with two slots, for the few facts that must survive when the log itself is damaged.
+// A file with two slots, for the few facts that must survive corruption of the log itself.
 //
 // Owns: HardState, boot id, the first and the active segment, and the generation. Each write goes to the
 // older slot, with a checksum and a number, and is reported when it is on disk.
@@ -96,7 +96,7 @@ export class SlotFile {
     await slots.writeBoth({});
   }
 
-  /** @throws {IDENTITY_LOST} when no slot is whole; {UNKNOWN_FORMAT}. */
+  /** @throws {IDENTITY_LOST} when no slot is intact; {UNKNOWN_FORMAT}. */
   static async open(handle: FileHandle, seed: number): Promise<SlotFile> {
     const slots: Slot[] = [];
     for (const offset of [0, SLOT_DISTANCE_BYTES]) {

@@ -1,4 +1,4 @@
-// Finds out which segment files there are, and which of them make up the log.
+// Lists the segment files, and determines which of them form the log.
 //
 // Owns: reading all headers and putting the segments in order. Each header names the segment that it
 // continues, and the exact place. So a segment that was begun after damage makes everything void that it does

@@ -1,4 +1,4 @@
-// Decides what it means that the log cannot be read any further.
+// Classifies an unreadable end of the log: a torn write, or corruption.
 //
 // Owns: the decision between clean, torn, damaged and ambiguous (docs/architecture.md §Storage, "When a node
 // starts"). Does not own: what is done about it (opening.ts).

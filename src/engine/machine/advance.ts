@@ -1,5 +1,5 @@
-// The commands that a leader gives itself: they record the results of calls with the decision that follows
-// from them, park or postpone a transaction, and delete old ones.
+// The leader's own commands: record call results with the resulting decision, park or postpone a
+// transaction, and delete expired ones.
 //
 // Invariants
 //   A1. A result is recorded as long as its row is open, whatever has become of the transaction: also after a

@@ -1,4 +1,4 @@
-// The leader's own check of who asks for an operation, and the audit records of dtm's operations.
+// Authorization of dtm's operations on the leader, and their audit records.
 //
 // The node at which a request arrived has checked it already. But that node may not have heard yet that a token was
 // revoked, and it may run a version with other rules.

@@ -1,4 +1,4 @@
-// Commands on their way from the node that received them to the one that leads.
+// The wire format of commands that are forwarded to the leader.
 
 import {
   absent,
@@ -149,7 +149,7 @@ function sizeOfRequest(request: OperationRequest): number {
   }
 }
 
-/** @throws {FormatError} The command is of another version of the program, or damaged. */
+/** @throws {FormatError} The command is of another version of Assent, or damaged. */
 export function decodeCommand(bytes: Uint8Array): Command {
   const fields = unpackVersioned('command', COMMAND_VERSION, bytes);
   const kind = wordOf(COMMAND_KINDS, fields[0]);

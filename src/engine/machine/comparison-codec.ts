@@ -1,4 +1,4 @@
-// The bytes of a comparison of the states: the leader's question, and the answer of a node.
+// The wire format of a state comparison: the leader's request and a node's response.
 //
 // Versions 0.3 and 0.4 stop at whatever they do not know. So both look like a digest that they have no use for, and what is new
 // stands behind the fields that it reads.

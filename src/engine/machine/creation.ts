@@ -1,5 +1,4 @@
-// What every operation on a transaction needs, and how a transaction that a client sent is checked and
-// created.
+// The context of an operation, and the validation and creation of a client's transaction.
 
 import { createPatterns, type Pattern, type Patterns } from '../patterns/index.ts';
 import { gidProblem, type MutableState } from '../state/index.ts';
@@ -29,7 +28,7 @@ export interface OperationContext {
   readonly topics: TopicTable;
   readonly patterns: Patterns;
   readonly timeMs: number;
-  /** How far `timeMs` is ahead of the wall clocks. Dates that clients have named are judged without it. */
+  /** How far `timeMs` is ahead of the wall clocks. Dates that clients have named are evaluated without it. */
   readonly aheadMs?: number;
   readonly term: number;
   /** Of the entry in the log. */

@@ -1,4 +1,4 @@
-// What a transaction waits for, and what went wrong with it, in the words that dtm's routes show (P4).
+// Describes what a transaction waits for and its last error, as dtm's routes show them (P4).
 
 import { createPatterns, isOwnCall, type NextActions, twoPhaseOf } from '../patterns/index.ts';
 import {
@@ -92,7 +92,7 @@ export function notUndone({ definition, state }: Transaction): readonly string[]
 }
 
 // ------------------------------------------------------------------------------------------------
-// What went wrong last, in words for a person: on one row, and on a whole transaction.
+// What went wrong last, in words for an operator: on one row, and on a whole transaction.
 //
 // For an attempt without a result, a whole sentence is stored (participants/call-error.ts). The answer of a
 // participant is stored as it came, and a sentence is made of it here.

@@ -1,4 +1,4 @@
-// What went wrong with an attempt, in one word. By this word operators group and choose transactions.
+// Classifies the error of an attempt. Operators group and filter transactions by this kind.
 //
 // An attempt stores only a text: this program's sentence (participants/call-error.ts), and behind it what the participant
 // said. The kind is read from the sentence, so attempts that older versions have recorded have one too.

@@ -1,4 +1,4 @@
-// The one way in which operators choose transactions, to list them or to change many of them.
+// The filter by which operators select transactions, for lists and for jobs.
 
 import {
   isFinal,

@@ -1,5 +1,3 @@
-// The door of executing commands, which only the leader does.
-
 export { ALERTS, type Alert, type AlertExample, recordAlerts } from './admin/alerts.ts';
 export { AUDIT_LOG, type AuditRecord, recordNote } from './admin/audit.ts';
 export { type AdminCommand, adminCommand } from './admin/command.ts';

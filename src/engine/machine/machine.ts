@@ -8,7 +8,7 @@
 //   M1. The result depends only on the commands, their place in the log, and the state. No clock and no
 //       randomness are used.
 //   M2. A command that throws an error changes nothing. An operation is then answered with an error, and a
-//       transaction whose results were to be recorded is parked. So an error in the program concerns one
+//       transaction whose results were to be recorded is parked. So an internal error concerns one
 //       transaction only.
 
 import { asError } from '../../base/errors.ts';

@@ -1,5 +1,5 @@
-// What clients ask of transactions: to prepare, submit, abort or stop them, to add branches, to try again
-// now. What they ask of topics is in topics.ts.
+// Client operations on transactions: prepare, submit, abort, force stop, register a branch, retry
+// now. Operations on topics are in topics.ts.
 //
 // The pattern says what an abort or a new branch means. The rest is here. Each function checks all its
 // conditions itself, and answers in dtm's exact words (docs/protocol.md §1.4). Whoever repeats what was

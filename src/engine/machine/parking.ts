@@ -1,5 +1,5 @@
-// Parking: a transaction that causes an error in the program is put aside for a while. So the error stops
-// neither a node nor any other transaction.
+// Parking: a transaction that causes an internal error (a poison pill) is set aside for a while, so
+// that it stops neither a node nor other transactions.
 //
 // Invariants
 //   K1. Parking changes when the transaction is due. The error may also have lost the result of a call. So
@@ -20,7 +20,7 @@ import {
 const FIRST_MS = 60_000;
 const LONGEST_MS = 86_400_000;
 
-/** Until when a transaction is parked that was parked `count` times in a row before. The time doubles. */
+/** Until when a transaction is parked that was parked `count` times in a row before. Exponential backoff. */
 export function parkedUntilMs(count: number | undefined, nowMs: number): number {
   return nowMs + Math.min(FIRST_MS * 2 ** Math.min(count ?? 0, 20), LONGEST_MS);
 }

@@ -1,4 +1,5 @@
-// Compares a request with the transaction that is stored under its gid. Prepare, submit and prepareWorkflow all ask here.
+// The idempotency check: compares a request with the transaction stored under its gid. Prepare,
+// submit and prepareWorkflow all use it.
 //
 //   work      the type, steps and payloads, or the name and input of a workflow. Other work is another transaction.
 //   schedule  when and in which order the work is done. A repeat cannot change it, but is the same transaction.

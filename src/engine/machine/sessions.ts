@@ -1,4 +1,5 @@
-// Operation sessions: an operation is executed once, however often its command is.
+// Client sessions for deduplication: an operation takes effect once, however often its command is
+// executed.
 //
 // Owns: which boot of each node may send operations, and the results of those that the node may still ask
 // for.

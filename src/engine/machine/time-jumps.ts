@@ -1,4 +1,4 @@
-// The jumps of cluster time, so that retention counts only time that has really passed.
+// Tracks jumps of cluster time, so that retention counts only elapsed time.
 //
 // A gid is new again after its retention, so a transaction that is deleted too early can run twice. A jump therefore
 // postpones the deletion of everything that ended before it. One exception: after an outage of all nodes, only their

@@ -56,7 +56,7 @@ interface Records {
 }
 
 /**
- * The keys of the two records. They are made once for each transaction: a text that is put together anew has to be copied and
+ * The keys of the two records. They are made once for each transaction: a text that is concatenated again has to be copied and
  * hashed again for every look into a map.
  */
 interface RecordKeys {

@@ -1,4 +1,4 @@
-// The commands, and what comes out when one is executed.
+// The commands and their outcomes.
 
 import type { Key, MutableState } from '../state/index.ts';
 import type {

@@ -1,9 +1,9 @@
-// The leader's part of a request: it looks at what is missing, and begins the next step.
+// The leader's side of a membership request: determines and starts the next step.
 //
 // It remembers nothing between two questions, so the next leader can go on from the configuration alone.
 //
 // Invariants
-//   L1. A request is judged only against a configuration that is committed, by a leader that a majority has just confirmed.
+//   L1. A request is checked only against a configuration that is committed, by a leader that a majority has just confirmed.
 //   L2. The voters do not change while one that stays is recovering. It would be counted, but could not elect anybody.
 //   L3. The cluster version rises only when every member has just said that it knows the new one, or a majority has and the
 //       operator gives up the others.

@@ -1,4 +1,4 @@
-// The members of the cluster, as any node offers them to an operator: how they are, and requests for a change.
+// The membership API of any node: member status, and membership requests.
 //
 // Owns: repeating a request to whoever leads, until it is fulfilled, refused, or its time is up.
 // Does not own: what a leader does about it (leader-steps.ts).

@@ -1,4 +1,4 @@
-// What is missing between a configuration and a request. Pure.
+// Computes the next step from a configuration towards a membership request. Pure.
 //
 // Owns: the next step towards a request, and the words of refusals. Does not own: whether a change of the voters is
 // safe at this moment (raft/core/members).

@@ -1,4 +1,4 @@
-// What an operator can ask of the cluster as a whole, and what the nodes say to each other about it.
+// Membership requests, and the messages that nodes exchange about them.
 
 import type { FailureTolerance, LogIndex, NodeId } from '../../raft/index.ts';
 

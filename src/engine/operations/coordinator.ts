@@ -1,4 +1,5 @@
-// What the server talks to: it carries out operations, waits for results, and reads the newest state.
+// The server's interface to the engine: executes operations, waits for results, and serves
+// linearizable reads.
 //
 // Owns: how the parts behind the interface `Coordinator` (types.ts) work together.
 // Does not own: how an operation travels (open-operations.ts), when a wait ends (waits.ts).
@@ -176,7 +177,7 @@ export class LocalCoordinator implements Coordinator {
     return { kind: 'applied', result: { kind: 'error', message } };
   }
 
-  /** As `execute`, for what a person has decided. A quarantine does not hold it back. */
+  /** As `execute`, for what an operator has decided. A quarantine does not hold it back. */
   repair(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
     return this.#operations.execute(request, timeoutMs);
   }

@@ -1,5 +1,3 @@
-// The door of operations: what clients asked of this node.
-
 export { Admin } from './admin.ts';
 export { type CoordinatorConfig, LocalCoordinator, type TransactionReads } from './coordinator.ts';
 export {

@@ -1,4 +1,4 @@
-// The operations of this node that are not answered yet.
+// This node's pending operations.
 //
 // Owns: the ids of operations, the session that they belong to, handing each command to the leader, and
 // repeating it until this node has applied its result. If there were several attempts, it makes one outcome

@@ -1,4 +1,4 @@
-// How a node asks another one for what only that one knows: what is sent, and how long the answer is waited for.
+// RPCs between nodes for node-local information: their format and timeouts.
 //
 // Questions travel like forwarded commands, and are told from those by their first byte. They are rare, so the rest
 // is JSON.

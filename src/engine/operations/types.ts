@@ -1,4 +1,4 @@
-// What the server asks of this node, and what it gets as an answer.
+// The requests of the server to the engine, and their results.
 
 import type { Priority } from '../../base/priority.ts';
 import type { LogIndex, NodeId, ProposeResult, Term } from '../../raft/index.ts';

@@ -1,5 +1,5 @@
-// What follows from an attempt to call a participant: whether its answer ends the row
-// (docs/protocol.md §4.5), when the next attempt comes, and when the result is recorded.
+// The consequences of a call attempt: whether its response ends the row (docs/protocol.md §4.5),
+// the backoff before the next attempt, and when the result is recorded.
 
 import {
   type Attempt,

@@ -1,5 +1,3 @@
-// The door of the transaction patterns.
-
 import type { TransactionType } from '../transaction/index.ts';
 import { createMsgPattern } from './msg.ts';
 import { createSagaPattern } from './saga.ts';

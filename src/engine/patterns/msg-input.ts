@@ -1,4 +1,4 @@
-// What a client may say about a message: steps, payloads and the JSON text of `custom_data`.
+// Validates the input of a message: steps, payloads and the JSON of `custom_data`.
 //
 // `custom_data` is `{"delay":N}`: deliver no earlier than N whole seconds after the creation
 // (docs/protocol.md §5.8). As an extension, it can be `{"deliver_at":T}`: deliver no earlier than the Unix

@@ -1,4 +1,4 @@
-// How the rows of a transaction depend on each other, for whoever draws them. No decision is made by this.
+// The dependency graph of a transaction's rows, for display only.
 
 import type { TransactionDefinition } from '../transaction/index.ts';
 import { OWN_CALL_ROW } from './attempts.ts';

@@ -1,4 +1,4 @@
-// What a client may say about a saga: steps, payloads and the JSON text of `custom_data`.
+// Validates the input of a saga: steps, payloads and the JSON of `custom_data`.
 //
 // A saga that can never finish is not accepted (docs/protocol.md §12.13): too few payloads, an order that
 // names unknown steps or forms a cycle, unreadable `custom_data`. The error messages do not contain the text

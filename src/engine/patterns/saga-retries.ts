@@ -2,7 +2,7 @@
 //
 // Unknown errors and ongoing answers both count, over all actions, and a limit of L allows L + 1 calls
 // (docs/protocol.md §5.7). The count is taken from the recorded rows, so it is still known after a crash or a
-// change of leader. The first retry is immediate, and the next ones come after growing pauses, where dtm
+// change of leader. The first retry is immediate, and the next ones come with exponential backoff, where dtm
 // makes none (§12.17). Compensations are not counted, and keep their usual pauses.
 
 import { lastAttempt, type Transaction } from '../transaction/index.ts';

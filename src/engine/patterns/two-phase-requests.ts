@@ -1,4 +1,4 @@
-// What clients ask of a stored TCC or XA transaction: to add a branch, and to roll back
+// Client operations on a stored TCC or XA transaction: register a branch, and roll back
 // (docs/protocol.md §1.4).
 //
 // Invariants

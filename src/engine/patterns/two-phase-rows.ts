@@ -1,4 +1,5 @@
-// In what TCC and XA differ, the order of their rows, and when a prepared one times out.
+// The differences between TCC and XA, the order of their rows, and the timeout of a prepared
+// transaction.
 
 import {
   type BranchOp,

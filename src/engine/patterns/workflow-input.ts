@@ -1,5 +1,6 @@
-// What a client may say about a workflow. `custom_data` is `{"name":…,"data":<base64 or null>}`. The callback
-// gets both back: the name as the op of the call, and the data as its body (docs/protocol.md §5.10).
+// Validates the input of a workflow. `custom_data` is `{"name":…,"data":<base64 or null>}`. The
+// callback gets both back: the name as the op of the call, and the data as its body
+// (docs/protocol.md §5.10).
 
 import {
   error,

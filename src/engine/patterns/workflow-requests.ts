@@ -1,4 +1,4 @@
-// What the client of a workflow can ask for: to keep the result of a step, to begin another run, or to end it
+// Client operations on a workflow: record the result of a step, start another run, or finish it
 // (docs/protocol.md §1.4, §5.10).
 //
 // Invariants

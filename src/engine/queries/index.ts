@@ -1,5 +1,3 @@
-// The door of what operators can learn about transactions, from the state of any node.
-
 export {
   type BacklogGroup,
   type BacklogSource,

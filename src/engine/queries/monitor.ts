@@ -1,4 +1,5 @@
-// What a node knows of all transactions together. It follows the applied entries, so it is the same on leader and followers.
+// Aggregate statistics of all transactions. They follow the applied entries, so they are the same
+// on leader and followers.
 //
 // Invariants
 //   I1. While nobody asks, no transaction is decoded or remembered for this. Only the flow is counted, from the index keys.

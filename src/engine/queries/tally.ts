@@ -1,4 +1,4 @@
-// The little that is remembered of an unfinished transaction, and the sums over all of them. Pure.
+// A compact summary of each unfinished transaction, and the totals over all of them. Pure.
 
 import { type Obstacle, obstaclesOf, overdueAtMs, plannedActions } from '../machine/index.ts';
 import { isFinal, type Transaction, type TransactionStatus } from '../transaction/index.ts';

@@ -1,4 +1,4 @@
-// Keeps the log from filling the disk, and finds room when the disk fills all the same.
+// Keeps the log from filling the disk, and frees space if the disk fills anyway.
 //
 // Owns: deleting old log files because of their size, whether the state may be flushed below the floor, and
 // when a running node gives up its ballast. Does not own: measuring (log/space.ts), refusing new transactions

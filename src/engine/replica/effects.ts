@@ -1,5 +1,5 @@
-// What an entry of the log contains: the changes that came out when the leader executed its commands, and
-// their outcomes. Every node makes the same changes. Nobody executes the commands again.
+// The content of a log entry: the state changes and outcomes that resulted when the leader executed
+// its commands. Every node applies the same changes, and none re-executes the commands.
 //
 // Layout, big-endian:
 //   version u8 · count of changes u32 · the changes · the outcomes (machine/outcome-codec.ts) to the end

@@ -1,5 +1,3 @@
-// The door of a composed replica.
-
 export { applyEffects } from './effects.ts';
 export type { Leader, LeaderTask, RunningTask } from './leader-tasks.ts';
 export { changesOf } from './log-changes.ts';

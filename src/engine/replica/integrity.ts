@@ -1,4 +1,4 @@
-// Puts together the checks by which a replica finds out that its own data cannot be trusted.
+// Wires up the checks by which a replica detects that its own data is corrupt or stale.
 //
 // Each of them ends in a mark in the data directory and a restart (marks.ts).
 

@@ -1,4 +1,4 @@
-// The leader executes commands, and appends an entry with what came out of them.
+// The leader executes commands, and appends an entry with their effects.
 //
 // Owns: when this node may execute, what an entry holds, and what was executed here until it is applied.
 // Does not own: what a command does (machine), appending an entry (raft), applying it

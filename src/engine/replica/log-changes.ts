@@ -1,4 +1,5 @@
-// What some entries of the log have changed, by name. Every node has the same entries, so every node can tell it.
+// Lists what a range of log entries changed, by name. Every node has the same entries, so any node
+// can serve this.
 
 import type { Entry } from '../../raft/index.ts';
 import {

@@ -1,4 +1,4 @@
-// Decides whose fault it is that a record of a transaction is missing on this node.
+// Determines whether a missing transaction record is lost on this node only, or on all.
 //
 // No valid state has only a part of a transaction. So if a peer has the record, this node's state is damaged, and is
 // rebuilt before it can mislead anybody. If no peer has it, a rebuild would not help, and all nodes would try it at once.

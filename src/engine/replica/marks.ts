@@ -1,4 +1,4 @@
-// Notes that a replica leaves in its data directory for its next start. Each is an empty file.
+// Empty marker files that a replica leaves in its data directory for its next start.
 
 import type { Fatal } from '../../base/ports.ts';
 import type { Files } from '../log/index.ts';

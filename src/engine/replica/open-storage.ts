@@ -1,7 +1,7 @@
 // Opens what a replica has on disk: the log, and then the state, which is checked against the log.
 //
 // Owns: what is done when the state on disk is too old or damaged. If the log still has every entry, the
-// state is rebuilt from it. Otherwise the log is started anew, as `recovering`: a leader then sends a
+// state is rebuilt from it. Otherwise the log is restarted, as `recovering`: a leader then sends a
 // snapshot and the entries after it, and this node does not vote before that. So no entry is lost that a
 // majority has confirmed (docs/architecture.md §Storage).
 
@@ -213,7 +213,7 @@ async function setStateAside(files: Files, directory: string, generation: number
   await files.syncDirectory(directory);
 }
 
-/** The node is whole again. */
+/** The node is intact again. */
 async function dropStateAside(files: Files, directory: string): Promise<void> {
   const names = await asideOf(files, directory);
   for (const name of names) await files.removeDirectory(`${directory}/${name}`);

@@ -1,4 +1,4 @@
-// What a replica is given: its ports and its settings.
+// The ports and settings of a replica.
 
 import type { Logger, Random } from '../../base/ports.ts';
 import type { NodeId, RaftNodeConfig, RaftObserver, Transport } from '../../raft/index.ts';
@@ -58,6 +58,6 @@ export interface ReplicaConfig extends StorageConfig {
   readonly addresses?: ReadonlyMap<NodeId, string>;
   /** For the simulator, whose runs are shorter than the default. */
   readonly outageProbationMs?: number;
-  /** The release of the program, which the list of members shows. */
+  /** The release of Assent, which the list of members shows. */
   readonly version?: string;
 }

@@ -1,4 +1,4 @@
-// Keeps a restored cluster from acting before a person has looked at it.
+// Keeps a restored cluster from acting until an operator releases it.
 //
 // Owns: knowing whether the quarantine is active. Does not own: holding back calls, timeouts, alerts and
 // deletions (leader-tasks.ts), the record (state/origin.ts), the refusal of requests

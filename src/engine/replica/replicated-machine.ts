@@ -1,4 +1,4 @@
-// Applies committed entries: it makes their changes in the store, and tells those who listen.
+// Applies committed entries to the store, and notifies listeners.
 //
 // Owns: making the changes that an entry contains, and telling the listeners.
 // Does not own: what a command does (machine), who executed it (leader-execution.ts), where the state is kept

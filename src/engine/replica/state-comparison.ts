@@ -1,4 +1,4 @@
-// The nodes compare their states in the background, one range of keys after the other.
+// Anti-entropy check: the nodes compare their states in the background, one key range at a time.
 //
 // The leader puts a question into the log, so that all nodes read the range at the same index. Each sends it a checksum. If
 // one of them is wrong, the next question carries the order to rebuild.
@@ -8,7 +8,7 @@
 //
 // Invariants
 //   SC1. A node is ordered to rebuild only if it was wrong about the same range twice in a row. A bit that flips while a
-//        checksum is made or judged costs nobody its state.
+//        checksum is made or checked costs nobody its state.
 //   SC2. An order counts only in the question that directly follows the one on which it rests, and whoever obeys or
 //        recovers answers nothing. As every verdict needs a majority that agrees (verdict.ts V1), a majority never rebuilds
 //        because of it, whoever leads.
@@ -197,7 +197,7 @@ export class StateComparison {
     this.#schedule();
     consensus.propose({ kind: 'compare', comparison }, 'progress', (result) => {
       this.#isProposing = false;
-      // The answers to an order are not judged. If it is not obeyed, questions would follow each other without a pause.
+      // The answers to an order are not checked. If it is not obeyed, questions would follow each other without a pause.
       if (!result.accepted || comparison.rebuild !== undefined) return;
       this.#round = { index: result.index, range: comparison.range, suspect, answers: new Map() };
     });

@@ -1,4 +1,4 @@
-// What follows from the checksums that the nodes have given for the same question. Pure.
+// Decides from the nodes' checksums which states have diverged. Pure.
 //
 // Invariants
 //   V1. A node is wrong only if a majority of all voters agrees on another checksum. The leader counts like any other.

@@ -1,4 +1,4 @@
-// Makes a call of a row: what the participant is told, from the definition and from the pattern.
+// Builds the call of a row from the transaction's definition and its pattern.
 
 import { backoffOf, nextAttempt, type Pattern, rowEnd } from '../patterns/index.ts';
 import type { BranchCall, CallOutcome } from '../targets/index.ts';

@@ -1,4 +1,4 @@
-// A queue of gids, sorted by time (a binary heap). Each gid stands in it once, and can be moved or removed.
+// A binary min-heap of unique gids, keyed by due time. A gid can be rescheduled or removed.
 
 export interface HeapEntry {
   readonly gid: string;

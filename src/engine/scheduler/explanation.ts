@@ -1,4 +1,4 @@
-// What the scheduler says about itself and about one transaction, for operators and metrics.
+// The scheduler's status, overall and for one transaction, for operators and metrics.
 
 import type { Run } from './run.ts';
 

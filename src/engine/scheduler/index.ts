@@ -1,4 +1,3 @@
-// The door of the scheduler.
 export { DEFAULT_SCHEDULER_CONFIG, type SchedulerConfig } from './config.ts';
 export { combineObservers, type EndedCall, type TransactionObserver } from './observer.ts';
 export type { ProposeOutcome, TransactionSource } from './ports.ts';

@@ -22,7 +22,7 @@ export interface Page<T> {
 
 /**
  * Reads the applied state of this node. A read sees every entry that was applied before it was asked for. If
- * it is rejected, the state is damaged or the program is wrong, and the node stops. A transaction that lacks records
+ * it is rejected, the state is damaged or there is a bug, and the node stops. A transaction that lacks records
  * stops nothing.
  */
 export interface TransactionSource {

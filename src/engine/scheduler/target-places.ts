@@ -1,5 +1,5 @@
-// Counts how many transactions in memory have calls at each target, so that targets that do not answer cannot
-// take up all places.
+// A bulkhead: counts the in-memory transactions with calls at each target, so that unresponsive
+// targets cannot take all slots.
 //
 // A target may take one more place only while it has fewer than are still free. So one target that does not
 // answer gets at most half of all places. Three such targets get a quarter each, and a quarter stays free.

@@ -1,4 +1,4 @@
-// Wide transactions are looked at one after the other, with pauses.
+// Paces transactions with many rows: they are evaluated one at a time, with pauses.
 //
 // The more rows a transaction has, the longer it takes to look at it, and every event asks for a look. So the
 // events of a wide transaction (64 rows or more) are collected until its turn comes, and one look deals with

@@ -27,7 +27,7 @@
 //   0x0d                                  where a restored cluster comes from, and its quarantine
 //   0x0e catalog [00 name]                the names in a catalog, and its documents (collections.ts)
 //   0x0f journal [00 seq]                 the bounds of a journal, and its records (collections.ts)
-//   0x10 hook 00 (part | queue number)    the outbox of a web hook: its figures, and its events (outbox.ts)
+//   0x10 hook 00 (part | queue number)    the outbox of a webhook: its statistics, and its events (outbox.ts)
 //
 // A transaction that ends soon costs four keys in the end: definition, state, listing, expiry.
 

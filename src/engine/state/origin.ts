@@ -1,9 +1,9 @@
-// What a cluster knows about itself if it was made from a backup, or from one survivor.
+// The origin record of a cluster that was restored from a backup or recovered from a survivor.
 //
 // The old cluster may have gone on after the state that the new one began with. So the services may have been
 // told things of which the new one has no record.
 //
-// Invariant: the record is written only when a cluster is founded. So a quarantine can end, but never begin.
+// Invariant: the record is written only when a cluster is bootstrapped. So a quarantine can end, but never begin.
 
 import type { Decision, OperationResult, Transaction } from '../transaction/index.ts';
 import { packVersioned, unpackVersioned } from './format.ts';

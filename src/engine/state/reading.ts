@@ -1,5 +1,4 @@
-// How a whole transaction is put together for everybody who only reads it: from its two records, or from all
-// its parts.
+// Assembles a transaction for readers, from its two records or from all its parts.
 
 import { hashPayload, type Transaction, type TransactionStatus } from '../transaction/index.ts';
 import { IncompleteTransactionError } from './format.ts';

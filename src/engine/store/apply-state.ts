@@ -1,4 +1,4 @@
-// The state for whoever executes or applies: all reads and writes are synchronous.
+// Synchronous reads and writes of the state, for executing commands and applying entries.
 //
 // Owns: where an entry begins and ends, the digest, the configuration at the applied
 // index, and the pause in applying when memory is full.

@@ -1,4 +1,4 @@
-// Checks a state when it is opened: is it complete, and is it the one that the log knows?
+// Checks on opening that a state is complete and matches the log.
 //
 // LevelDB can lose writes that it has confirmed, and says nothing: after a full disk, after a power cut
 // between two of its log files, and after a flipped bit. If something is missing in the middle, the ledger
@@ -162,7 +162,7 @@ function compareWithLog(
   { lastMark, logBaseIndex }: AuditExpectation,
 ): Stale | undefined {
   const index = meta?.index ?? 0;
-  // The numbers of the ledger begin anew with each generation, but the applied index does not, so it decides.
+  // The numbers of the ledger restart with each generation, but the applied index does not, so it decides.
   if (lastMark !== undefined && index < lastMark.appliedIndex) {
     return stale(
       'lostTail',

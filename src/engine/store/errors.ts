@@ -1,4 +1,4 @@
-// What can go wrong in the state store: expected failures with a code, and broken invariants.
+// Errors of the state store: expected failures with a code, and broken invariants.
 
 import type { KvErrorCode } from './ports.ts';
 
@@ -45,7 +45,7 @@ export function isStateLost(error: unknown): boolean {
   return error.code === 'STATE_DAMAGED' || error.code === 'STATE_UNREADABLE';
 }
 
-/** A broken invariant: a mistake in the program. */
+/** A broken invariant: a bug. */
 export class StoreInvariantError extends Error {
   readonly state: Readonly<Record<string, unknown>>;
 

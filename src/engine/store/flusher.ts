@@ -1,5 +1,5 @@
-// Writes the changes in memory (the overlay) to LevelDB: in the background, in one batch with one flush, and
-// never ahead of the log on disk.
+// Flushes the in-memory overlay to LevelDB: in the background, as one synced batch, and never ahead
+// of the durable log.
 //
 // Owns: when a flush begins, what its batch contains, and that the flush mark follows the batch.
 // Does not own: the layers themselves, the audit at open.

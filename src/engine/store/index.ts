@@ -1,4 +1,3 @@
-// The door of the state store.
 export { DEFAULT_STORE_CONFIG, RECORD_BYTES_MAX, type StoreConfig } from './config.ts';
 export { isStateLost, StoreError, StoreInvariantError } from './errors.ts';
 export { LevelKvOpener } from './level-kv.ts';

@@ -144,7 +144,7 @@ export class LevelKvOpener implements CopyingKvOpener {
       keyEncoding: 'view',
       valueEncoding: 'view',
       writeBufferSize: this.#config.writeBufferBytes,
-      // The check of table files must be able to read index blocks, and processor time is scarcer than disk
+      // The check of table files must be able to read index blocks, and CPU time is scarcer than disk
       // space.
       compression: false,
     });

@@ -1,4 +1,4 @@
-// A lock of the file system (fcntl), which holds between containers and on most network file systems.
+// A file lock (fcntl), which works across containers and on most network file systems.
 //
 // Node has no call for it, but LevelDB locks the file LOCK of a database. So an empty one is opened in a scratch
 // directory, in which LOCK is a link to the file that is meant. Nothing is written to that file.

@@ -1,4 +1,4 @@
-// What is done to a LevelDB directory when it is opened, to make up for defects of LevelDB 1.20.
+// Workarounds for bugs of LevelDB 1.20, applied when a directory is opened.
 //
 // A program without the snapshot fence (0.8 and earlier) may have left an old version of a key above the new one. A full
 // compaction merges them by sequence number. A marker file names the manifest of our last open: LevelDB starts a new
@@ -68,7 +68,7 @@ export async function markOpen(directory: string): Promise<void> {
 /** Afterwards `Get` returns the newest version of every key. Safe to interrupt. */
 export async function repair(db: Db): Promise<void> {
   const native = db as unknown as NativeMethods;
-  // The compaction could itself separate two versions at the end of a table, so these keys are written anew first.
+  // The compaction could itself separate two versions at the end of a table, so these keys are rewritten first.
   // Iterators merge by sequence number, so they read the right one.
   for (const key of splitKeys(native.getProperty('leveldb.sstables'))) {
     const [value] = await db.values({ gte: key, lte: key }).all();

@@ -18,7 +18,7 @@ import type { StateLayers } from './state-layers.ts';
 export interface LostRecord {
   readonly gid: string;
   readonly key: Key;
-  /** False once the transaction is whole again, or deleted. @throws {STORE_CLOSED}, errors of LevelDB */
+  /** False once the transaction is intact again, or deleted. @throws {STORE_CLOSED}, errors of LevelDB */
   readonly isStillLost: () => boolean;
 }
 

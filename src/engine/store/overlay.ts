@@ -1,4 +1,4 @@
-// Changes that are applied and not yet in LevelDB. A deleted key is kept as a mark (a tombstone).
+// Applied changes that are not yet in LevelDB. A deleted key is kept as a tombstone.
 //
 // New changes go into the active overlay. When a flush begins, it is frozen: the flush writes it, and nothing
 // changes it any more.

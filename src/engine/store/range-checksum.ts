@@ -1,4 +1,4 @@
-// One number for what a node has applied so far, and for what it holds in a range of keys.
+// A checksum of what a node has applied so far, and of what it holds in a key range.
 //
 // It must be equal on all sound nodes at the same index, whatever each has flushed. So it is made of what a reader is
 // given, and ends where the keys and values say, not where a page of LevelDB does. Nodes of different versions compare it:

@@ -1,4 +1,4 @@
-// Reads ranges over the whole state: the overlays, newest first, and below them an image of LevelDB.
+// Range scans over the whole state: merges the overlays, newest first, with an image of LevelDB.
 //
 // Owns: merging, in both directions, and reading in pages. Does not own: taking all images at the same moment
 // (state-reader.ts), so that they belong to one applied index.

@@ -1,11 +1,11 @@
-// Knows of most keys whether LevelDB has them, so that it need not be asked.
+// Bloom filter over the keys of transaction records, which avoids most LevelDB reads for new gids.
 //
 // A leader looks for the records of every gid that a client sends, and hardly any gid was used before. LevelDB
 // would look for each of them in several files, and takes such reads as a reason to merge these files. Both
-// together took a tenth of the leader's processor time.
+// together took a tenth of the leader's CPU time.
 //
-// Owns: a filter (of Bloom's kind) over the records of all transactions. It can take a new key for one that
-// exists, and then LevelDB is asked. The other way round it is never wrong.
+// Owns: the filter over the records of all transactions. A false positive costs one LevelDB read.
+// There are no false negatives (RF1).
 //
 // Invariants
 //   RF1. The filter answers only when it contains every record that LevelDB has. If one was missing, a finished

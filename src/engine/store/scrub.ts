@@ -1,5 +1,5 @@
-// Reads all values of a generation slowly, again and again. So damage is found before the value is needed,
-// and while other nodes still have it.
+// The background scrub: slowly and repeatedly reads all values of a generation, so that corruption
+// is found before a value is needed and while other nodes still have it.
 //
 // After the keys, each pass checks the files of LevelDB. A damaged file can make keys disappear, which is not
 // noticed when keys are read.

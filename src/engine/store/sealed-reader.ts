@@ -1,4 +1,4 @@
-// Checks every value that LevelDB returns, and reports damage.
+// Verifies the checksum of every value that LevelDB returns, and reports corruption.
 //
 // Damage is not repaired here. The node is told, and the replica is rebuilt. A block that the disk cannot
 // read counts as damage, too. A process that has no file descriptors left has learned nothing about its disk.

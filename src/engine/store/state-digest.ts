@@ -1,4 +1,4 @@
-// A 64-bit digest of everything that was ever applied. By it the nodes notice if their states differ.
+// A running 64-bit digest of all applied changes, by which nodes detect divergence.
 //
 // It includes the changes (kind, key, checksum of the value) in the order in which they are applied, and
 // nothing else. How they are grouped does not matter, so nodes that apply the same entries in other batches

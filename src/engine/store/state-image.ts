@@ -1,4 +1,4 @@
-// A whole state as a sequence of pairs, for backups, and for the tools that work while no node runs.
+// A whole state as a stream of key-value pairs, for backups and offline tools.
 //
 // Owns: reading a generation without a flusher, and writing a new one. Both go the way of snapshots, and so
 // have all their checks.
@@ -76,7 +76,7 @@ export async function writeImage(
   config: StoreConfig,
 ): Promise<void> {
   const directory = generationPath(location.directory, location.generation);
-  // A digest is about the changes that the nodes of one cluster have made, so it begins anew.
+  // A digest is about the changes that the nodes of one cluster have made, so it restarts.
   const header = { meta: image.meta, digest: new StateDigest().value() };
   await directories.removeDirectory(directory);
   const chunks = snapshotChunks(header, sealedPairs(image), config);

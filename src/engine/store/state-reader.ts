@@ -1,4 +1,4 @@
-// Reads for everybody but the machine. Each read sees the state at one applied index.
+// Reads from outside the state machine. Each read sees the state at one applied index.
 //
 // The images (the overlays and a snapshot of LevelDB) are taken in the same turn of the event loop. So a read
 // never sees half of a flush or of an entry, however many pages it takes.

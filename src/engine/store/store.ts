@@ -1,4 +1,4 @@
-// The state of one node: the current generation, and how another one takes its place.
+// The state store of one node: the current generation, and its replacement by another.
 //
 // Owns: the directories `state-<generation>` under one parent; opening, receiving, installing and
 // deleting them.

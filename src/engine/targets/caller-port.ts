@@ -65,11 +65,11 @@ export interface AddressStatus {
 
 export interface TargetAddresses {
   readonly addresses: readonly AddressStatus[];
-  /** Why the last look-up gave nothing, or nothing new. */
+  /** Why the last lookup gave nothing, or nothing new. */
   readonly lookupError: string | null;
 }
 
-/** One of several addresses is left out for this reason, or a look-up has failed and old addresses stay in use. */
+/** One of several addresses is left out for this reason, or a lookup has failed and old addresses stay in use. */
 export type DiscoveryEvent = 'unreachable' | 'failing' | 'stale';
 
 export interface TargetStatus {

@@ -1,4 +1,4 @@
-// How the calls of one target have ended in the last minute.
+// Call statistics of one target over the last minute.
 //
 // The minute consists of slices, of which the oldest is dropped as a whole. Every call passes through here, so
 // counting one allocates nothing.

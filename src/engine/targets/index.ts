@@ -1,5 +1,3 @@
-// The door of the targets: which calls of a service may start, and how the service is.
-
 export { type BacklogConfig, TargetBacklog } from './backlog.ts';
 export type * from './caller-port.ts';
 export { EGRESS_REFUSAL, NOT_SENT } from './caller-port.ts';

@@ -1,4 +1,5 @@
-// One target as a leader sees it: whether a call may start now, and whose turn is next. Pure: the time is passed in.
+// The leader's queue and rate limiter for one target: whether a call may start now, and which is
+// next. Pure: the time is passed in.
 //
 // Transactions wait in two queues, by their gids alone. The *backlog* has gathered while the target was paused or
 // down, and leaves at the rate of release. The *line* waits only for the limits. A new call need not wait for the

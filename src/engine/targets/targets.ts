@@ -1,4 +1,5 @@
-// The targets, as any node offers them: their replicated records, and the figures that only the leader has.
+// The targets API of any node: their replicated records, and the statistics that only the leader
+// has.
 //
 // Owns: the copy of the records in memory, the question to the leader, and that a leader records which targets are
 // down. Does not own: holding calls back (throttle.ts), what an operator can change (machine/admin/targets.ts).
@@ -74,7 +75,7 @@ export class Targets {
   }
 
   /**
-   * The figures of one target or of all. An answer also proves that the leader respects every change that was
+   * The statistics of one target or of all. An answer also proves that the leader respects every change that was
    * committed before. Undefined: no leader has answered.
    */
   async live(target?: string): Promise<ReadonlyMap<string, LiveTarget> | undefined> {

@@ -8,7 +8,7 @@
 //       admitted before. Such a call comes to the throttle again.
 //   G2. A transaction that is held back costs neither a command nor a read. It is woken when its turn has come.
 //   G3. A target may hold back one more transaction only while it has fewer than there are still places.
-//   G4. A target with a record always has a queue. When there is no room for others, they have no figures, and
+//   G4. A target with a record always has a queue. When there is no room for others, they have no statistics, and
 //       nothing is held back for them.
 
 import type { Cancel, Clock } from '../../base/ports.ts';

@@ -1,4 +1,4 @@
-// A target as people name it, and as they are told of it. Pure.
+// Resolves the names that operators give to targets, and describes a target's status. Pure.
 
 import type { Alert, TargetRecord } from '../machine/index.ts';
 import { INVALID_TARGET, targetNameOf } from '../transaction/index.ts';
@@ -87,7 +87,7 @@ function judgeCalls(live: LiveTarget): Verdict {
 }
 
 /**
- * Which of the known targets a person can mean, who may have left out the scheme or the port. `name` is what the
+ * Which of the known targets an operator can mean, who may have left out the scheme or the port. `name` is what the
  * text says if it is taken literally, and is undefined if that is no complete name.
  */
 export function findTarget(

@@ -1,5 +1,3 @@
-// The door: what transactions are, for patterns, machine, scheduler and server.
-
 export * from './calls.ts';
 export { type EtcdUrl, type Framework, parseEtcdMembers, parseEtcdUrl } from './etcd-url.ts';
 export * from './header-options.ts';

@@ -67,7 +67,7 @@ export interface SpanContext {
   readonly state: string;
 }
 
-/** The request that creates a transaction decides this for good. There is none below cluster version 4. */
+/** The request that creates a transaction decides this permanently. There is none below cluster version 4. */
 export interface TransactionTrace {
   /** That of the anchor, or else that of the client. */
   readonly context: SpanContext;
@@ -174,7 +174,7 @@ export interface BranchProgress {
   readonly wanted: boolean;
   /** Not before this time; undefined = at once. */
   readonly retryAtMs: number | undefined;
-  /** Current back-off interval of the row. */
+  /** Current backoff interval of the row. */
   readonly intervalMs: number;
   readonly attemptCount: number;
   readonly ongoingCount: number;
@@ -234,7 +234,7 @@ export interface TransactionState {
   readonly dueMs: number | undefined;
   readonly intervalMs: number;
   readonly forced: { readonly by: string; readonly reason: string } | undefined;
-  /** It rests after an error of the program, or at its limit of retries. Never set for a finished one. */
+  /** It rests after an internal error, or at its limit of retries. Never set for a finished one. */
   readonly parked: Parked | undefined;
   /** What operators have done to it, the oldest first. There are none below cluster version 3. */
   readonly repairs?: readonly Repair[] | undefined;

@@ -1,5 +1,5 @@
-// Lists of words. The log and the state contain the positions of the words, so new ones may only be added at
-// the end. Below them are the few functions that everybody needs who looks at a state or makes the next one.
+// Enumerations. The log and the state store their positions, so new values may only be appended.
+// Below them are the basic helpers for reading and updating a transaction's state.
 
 import type {
   Attempt,

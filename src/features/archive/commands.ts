@@ -23,7 +23,7 @@ import { hashPayload } from '../../engine/transaction/index.ts';
 export type ExportUse = 'archive' | 'backup';
 
 export interface ExportRecord {
-  /** The newest file that is whole, and when it was begun. */
+  /** The newest complete file, and when it was started. */
   readonly last: {
     readonly file: string;
     readonly timeMs: number;

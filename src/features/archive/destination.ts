@@ -14,7 +14,7 @@ export interface Destination {
   /** As people name it, with a slash at the end. */
   readonly place: string;
   /**
-   * Resolves to the size of the file when it is whole and durable. It is not seen before it is whole, and never replaces another.
+   * Resolves to the size of the file when it is complete and durable. It is not visible before it is complete, and never replaces another.
    * The name may begin with a folder.
    */
   put(name: string, content: AsyncIterable<Uint8Array>): Promise<number>;
@@ -42,7 +42,7 @@ export class DestinationError extends Error {
 
 /**
  * People choose the id of a cluster, and choose it again for the next one, which must not delete the backups of the first.
- * So the name also depends on the random birth ids of the founders, which every member knows.
+ * So the name also depends on the random birth ids of the initial members, which every member knows.
  */
 export function folderOfCluster({
   clusterId,

@@ -1,4 +1,5 @@
-// The loop of a run: it does what is due, tries again after a failure, and tells the cluster of it.
+// The loop of a run: does what is due, retries after a failure, and records the result in the
+// cluster.
 
 import { backoffMs } from '../../base/backoff.ts';
 import { messageOf } from '../../base/errors.ts';

@@ -1,4 +1,4 @@
-// Signed requests to a store that speaks the protocol of S3.
+// Signed requests to an S3-compatible object store.
 //
 // A library signs them. They are sent by our own client, so that they obey the egress policy and end at a stop.
 

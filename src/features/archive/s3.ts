@@ -1,4 +1,4 @@
-// A destination in a bucket of S3. A large file is uploaded in parts, one at a time.
+// A destination in an S3 bucket. Large files use multipart upload, one part at a time.
 
 import type { Config } from '../../server/config/index.ts';
 import type { Egress } from '../../server/egress/index.ts';

@@ -1,4 +1,5 @@
-// When the next file of the archive and the next backup are due, and how both are. Every node can say this from its state.
+// The status of the archive and of backups, and when each is due next. Any node computes it from
+// its state.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { PLATFORM_VERSION } from '../../engine/machine/index.ts';

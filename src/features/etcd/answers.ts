@@ -1,4 +1,4 @@
-// Reads what the JSON gateway of etcd answers. Pure.
+// Parses the responses of etcd's JSON gateway. Pure.
 //
 // Invariant: no error quotes an answer. A client can name any host as its etcd, and would read there through our errors.
 

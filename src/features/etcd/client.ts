@@ -1,4 +1,4 @@
-// Asks one cluster of etcd through its JSON gateway, under the egress policy.
+// A client for one etcd cluster, through its JSON gateway and under the egress policy.
 //
 // Owns: going on to the next member, and signing in. Every request here may be made twice without harm.
 // Invariant: the password, the token and the certificate go to the given members only. No redirect is followed.

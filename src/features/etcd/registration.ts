@@ -1,4 +1,4 @@
-// Keeps this node listed in etcd while it is ready.
+// Keeps this node registered in etcd while it is ready.
 //
 // Invariants: the entry always has a lease, so that of a dead node goes by itself, and a write that comes after the withdrawal
 // fails. Nothing here throws, and nothing but the stop waits for etcd.

@@ -16,7 +16,7 @@ export const JOB_MEMBERS_MAX = 100_000;
 /** By the id of their job, while it runs. */
 export const JOB_MEMBERS = new Catalog<JobMembers>('job-members', 4);
 
-/** With 40 bits, one stranger in ten million passes for a member of the largest job. */
+/** With 40 bits, one non-member in ten million is mistaken for a member of the largest job. */
 const DIGITS = 10;
 const WIDTH = DIGITS + 1;
 const encoder = new TextEncoder();

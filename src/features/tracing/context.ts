@@ -1,4 +1,4 @@
-// The headers of W3C Trace Context, and the decision whether a new transaction is recorded.
+// W3C Trace Context headers, and the sampling decision for a new transaction.
 
 import { randomBytes } from 'node:crypto';
 import type { SpanContext, TransactionTrace } from '../../engine/transaction/index.ts';

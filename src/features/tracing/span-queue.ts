@@ -1,4 +1,5 @@
-// Spans on their way to the collector. Nobody waits for them: when the queue is full, new ones are dropped and counted.
+// The bounded export queue of spans. It never blocks: when it is full, new spans are dropped and
+// counted.
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';

@@ -1,4 +1,5 @@
-// The engine as one request has it while tracing is on. It gives a new transaction its context, and makes the spans of the request.
+// Wraps the engine for one request while tracing is on: gives a new transaction its trace context,
+// and creates the request's spans.
 //
 // The trace to which they belong is chosen at the end. Only then is it known whether the request has created the transaction.
 

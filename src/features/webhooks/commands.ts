@@ -1,4 +1,4 @@
-// What operators and the leader do to web hooks and their outboxes.
+// The admin commands for webhooks and their outboxes.
 //
 // Does not own: how events get into an outbox (webhooks/outbox.ts), and when they are sent (delivery.ts).
 
@@ -29,7 +29,7 @@ function hookOf(state: ReadableState, { id, name }: Named): Webhook | undefined 
   return hook?.id === id ? hook : undefined;
 }
 
-/** With the figures of its outbox, and without its secrets. */
+/** With the statistics of its outbox, and without its secrets. */
 export function shownWebhook(state: ReadableState, hook: Webhook) {
   const { name, statuses, types, gidPrefix, attemptsMax, inflightMax, eventsMax } = hook;
   const outbox = new Outbox(state, hook.id);

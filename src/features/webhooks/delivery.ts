@@ -1,4 +1,4 @@
-// The leader's work for one web hook: it sends the events that are due, and records the results in batches.
+// The leader's work for one webhook: it sends the events that are due, and records the results in batches.
 //
 // Invariants
 //   WD1. Only committed events are sent, and an event stays in the outbox until its result is committed. So the next leader sends

@@ -1,4 +1,4 @@
-// Keeps one delivery running for each web hook while this node leads, and deletes the outboxes of removed hooks.
+// Keeps one delivery running for each webhook while this node leads, and deletes the outboxes of removed hooks.
 //
 // The deliveries share nothing, so no receiver can hold up another.
 

@@ -1,4 +1,4 @@
-// The events of web hooks as their receivers get them (docs/operations/webhooks.md).
+// The payloads of webhook events (docs/operations/webhooks.md).
 
 import { hash, randomUUID } from 'node:crypto';
 import type { Egress } from '../../server/egress/index.ts';

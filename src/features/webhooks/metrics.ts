@@ -1,4 +1,5 @@
-// How the web hooks are. The gauges are read from the replicated state, so every node shows the same.
+// The metrics of webhooks. The gauges are read from the replicated state, so every node shows the
+// same.
 
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { LocalReplica } from '../../engine/replica/index.ts';

@@ -1,4 +1,4 @@
-// The web hooks, and the outbox in which each keeps its events until they are delivered.
+// Webhooks and their transactional outboxes, which keep events until they are delivered.
 //
 // An outbox is a few queues of numbered events: one for dead letters, and one for each attempt. All events of a queue wait equally
 // long, so they are due in the order of their numbers, and one that has failed is in the way of no new one.
@@ -25,7 +25,7 @@ import type {
 } from '../../engine/transaction/index.ts';
 
 export interface Webhook {
-  /** Names its outbox. It is drawn at random, so a hook inherits nothing from a former one of the same name. */
+  /** Names its outbox. It is random, so a hook inherits nothing from a former one of the same name. */
   readonly id: string;
   readonly name: string;
   readonly url: string;

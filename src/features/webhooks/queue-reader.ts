@@ -1,4 +1,4 @@
-// How far a leader has come in one queue of an outbox.
+// The leader's cursor in one queue of an outbox.
 //
 // Invariant: every event below `#next` is either open or gone. So the queue begins at the lowest of these numbers.
 

@@ -1,4 +1,5 @@
-// Adds, tests and removes web hooks, and deals with their dead letters. A secret is drawn here, and only one answer shows it.
+// Adds, tests and removes webhooks, and handles their dead letters. A secret is generated here, and
+// shown in one response only.
 
 import { randomBytes } from 'node:crypto';
 import type { CheckedInputOf } from '../../contract/index.ts';
@@ -87,7 +88,7 @@ export const webhookHandlers = {
   'POST /v1/webhooks/{name}/discard': (input, call) => settle('discard', input, call),
 } satisfies Partial<Handlers>;
 
-/** The schema would show the URL in its complaint. @throws ApiError */
+/** The schema would show the URL in its error message. @throws ApiError */
 function checkUrl(url: string, call: Call): void {
   const isUsable =
     url.length <= URL_LENGTH_MAX && /^https?:\/\/[^\s\p{C}]+$/u.test(url) && isPostableUrl(url);

@@ -100,7 +100,7 @@ export class ClusterClock {
     return isFar || this.#atMs - this.#agreedAtMs > SAMPLE_AGE_MS_MAX;
   }
 
-  /** How far cluster time is ahead of the clocks, if by more than they may differ. Dates are judged without it. */
+  /** How far cluster time is ahead of the clocks, if by more than they may differ. Dates are evaluated without it. */
   get aheadMs(): number {
     return this.#aheadMs;
   }

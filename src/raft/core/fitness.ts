@@ -1,4 +1,4 @@
-// A leader that should not lead: its disk hangs, its disk is full, or its clock is wrong.
+// Detects a leader that should step down: its disk hangs, its disk is full, or its clock is wrong.
 //
 // Such a leader still sends heartbeats, so nobody would replace it. It has to notice by itself that another node would do better.
 //

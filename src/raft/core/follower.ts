@@ -1,4 +1,5 @@
-// The follower: it takes in the leader's log, commits and snapshots, and heals.
+// The follower: accepts the leader's entries, commit index and snapshots, and recovers lost
+// entries.
 //
 // Owns: the check that its log fits to the leader's, taking back entries that do not, confirming entries,
 // installing snapshots, and the end of `recovering`. Does not own: votes (election.ts).

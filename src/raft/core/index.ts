@@ -1,4 +1,3 @@
-// The door of the consensus core.
 export { LEASE_SHARE } from './leader.ts';
 export {
   CLUSTER_VERSION_MAX,

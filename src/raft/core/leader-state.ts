@@ -1,5 +1,5 @@
-// What a node knows only while it leads. All of it is dropped when it stops leading, so that nothing of it
-// counts the next time.
+// The leader's volatile state. It is dropped on stepping down, so that nothing carries over to a
+// later term.
 //
 // Owns: data and its small accessors. Does not own: what is done with it (leader.ts, heartbeat.ts,
 // read-index.ts, replication/replicate.ts).

@@ -1,4 +1,5 @@
-// The leader: it appends entries, counts who has them, commits them, and remains the leader.
+// The leader: appends entries, tracks their replication, commits them, and maintains its
+// leadership.
 //
 // Owns: becoming the leader, proposals, the answers of other nodes, when an entry is committed, check-quorum,
 // and keeping cluster time. Does not own: what is sent to the other nodes (replication/), rounds
@@ -109,7 +110,7 @@ function newClock(state: CoreState): ClusterClock {
     // In its first boot, it continues a backup, and an operator is at hand.
     return new ClusterClock(lastTimeMs, now, state.bootId === 1 ? 'newCluster' : 'outage');
   }
-  // This process has measured the time without a leader, so no wall clock has to be believed for it.
+  // This process has measured the time without a leader, so no wall clock has to be trusted for it.
   const measuredMs = lastCommands.timeMs + (now.monotonicMs - lastCommands.atMs);
   return new ClusterClock(Math.max(lastTimeMs, measuredMs), now, 'measured');
 }

@@ -1,4 +1,4 @@
-// Who belongs to the cluster, as the entries of the log say.
+// The cluster's membership, as recorded in the log.
 //
 // Owns: the configurations in the log, and the one with which the log begins. A configuration counts from the
 // moment in which it is appended, until it is taken back (thesis §4.1). So older ones are remembered as long
@@ -17,7 +17,7 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *   1  releases 0.3 and 0.4
  *   2  release 0.5: addresses in the configuration, changes of members, the quarantine
  *   3  releases 0.6 and 0.7: admin commands, and what they keep: the audit log, settings, tokens, targets, alerts and jobs
- *   4  release 0.8: the trace of a transaction, and what is kept for web hooks, archives and scheduled backups
+ *   4  release 0.8: the trace of a transaction, and what is kept for webhooks, archives and scheduled backups
  *   5  release 0.9: checks on what a leader has read, the identity of a start, and time that only elapses
  */
 export const CLUSTER_VERSION_MAX = 5;
@@ -49,7 +49,7 @@ export function highestId(configuration: Configuration): NodeId {
   return configuration.members.at(-1)?.nodeId ?? 0;
 }
 
-/** Whether `id` is out for good. A new node is not, in the configurations from before it joined. */
+/** Whether `id` is out permanently. A new node is not, in the configurations from before it joined. */
 export function wasRemoved(configuration: Configuration, id: NodeId): boolean {
   return id <= highestId(configuration) && !isMember(configuration, id);
 }

@@ -1,4 +1,4 @@
-// Collects what a step wants to have done, and puts it in order.
+// Collects and orders the effects of one step.
 //
 // Owns: the effects since the last `drain`, and the write of the current step. A step makes at most one
 // `persist` effect. So the HardState is always written together with the entries of its term. Does not own:

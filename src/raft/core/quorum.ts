@@ -18,7 +18,7 @@ export function hasQuorum(configuration: Configuration, has: (id: NodeId) => boo
   return halfHas(configuration.voters, has) && halfHas(configuration.outgoing, has);
 }
 
-/** How many of the voters that are well may fail, so that a majority is left. */
+/** How many of the healthy voters may fail, so that a majority is left. */
 export function toleranceOf(voters: readonly NodeId[], isWell: (id: NodeId) => boolean): number {
   return voters.filter(isWell).length - majorityOf(voters.length);
 }

@@ -1,4 +1,4 @@
-// Reads that always see the newest state (ReadIndex, thesis §6.4).
+// Linearizable reads (ReadIndex, thesis §6.4).
 //
 // Owns: reads that wait for a round of the leader, and reads for which a follower asks the leader.
 // Does not own: sending rounds (heartbeat.ts).

@@ -126,7 +126,7 @@ export class CoreState {
   /** Boot ids seen, newest per node. */
   readonly boots = new Map<NodeId, BootId>();
   electionDeadlineMs: MonotonicMs = 0;
-  /** Drawn anew whenever the role or the term changes (paper §5.2). */
+  /** Randomized again whenever the role or the term changes (paper §5.2). */
   electionTimeoutMs = 0;
   ballot: Ballot | undefined;
   /** The number of the pre-vote, counted since the start of this node. */

@@ -1,4 +1,4 @@
-// Every message passes here first: its start number and its term are checked.
+// Checks the boot id and the term of every incoming message.
 //
 // Owns: dropping messages from before a restart, adopting newer terms, and answering older ones. Does not
 // own: what a message of the current term means.

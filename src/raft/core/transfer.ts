@@ -1,4 +1,4 @@
-// Handing leadership to another node (thesis §3.10), on the side of the old leader.
+// Leadership transfer (thesis §3.10), on the side of the old leader.
 //
 // Owns: choosing the node, letting it catch up, sending it TimeoutNow, the outcome, and until when the others
 // may elect it although they still hear the old leader. Does not own: its election (election.ts).

@@ -1,4 +1,4 @@
-// Gives committed entries to the state machine, in order and one batch at a time. Nobody else does.
+// The only caller of the state machine: applies committed entries in order, one batch at a time.
 //
 // Owns: up to which index entries are applied, and the moment in which a received snapshot replaces the
 // state.

@@ -1,4 +1,4 @@
-// What the layers above see of the members, and how they ask the core to change them.
+// The membership API that the layers above use.
 //
 // Owns: telling listeners of other configurations. Does not own: the rules (core/members), and seeing a change
 // through when the leader fails (engine/members).

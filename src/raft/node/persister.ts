@@ -1,5 +1,5 @@
-// Writes to the log. Nobody else does. While one write is under way, everything else is gathered for the next
-// one.
+// The only writer of the log. Group commit: while one write is in flight, everything else is
+// batched for the next.
 //
 // Owns: the order of writes, and when messages are sent that say that something is on disk (Raft paper Fig.
 // 2: "updated on stable storage before responding"). Does not own: the log, the core, the network.

@@ -1,4 +1,4 @@
-// Commands on their way into the log. They are gathered while a write is under way, and many share an entry.
+// Batches proposed commands while a write is in flight, so that many share a log entry.
 //
 // Owns: the two queues, what is refused when there is too much to do, and which commands share an entry.
 // Does not own: appending (the core), and what becomes of a command afterwards (whoever proposed it).
@@ -53,7 +53,7 @@ export interface ProposalsDeps<Command> {
   readonly isReady: () => boolean;
   readonly append: (commands: readonly Command[], bytes: number) => Appended;
   readonly refusal: (reason: DropReason) => ProposeResult;
-  /** Only a leader judges load and space. Anyone else says who leads. */
+  /** Only a leader checks load and space. Anyone else says who leads. */
   readonly leads: () => boolean;
   readonly admissionOpen: () => boolean;
   /** Whether large commands wait for the next file of the log. */

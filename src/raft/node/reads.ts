@@ -1,5 +1,5 @@
-// Reads that always see the newest state, from any node: ReadIndex (thesis §6.4). Several reads share one
-// question to the leader.
+// Linearizable reads from any node: ReadIndex (thesis §6.4). Concurrent reads share one request to
+// the leader.
 //
 // Owns: which reads share a round, asking again when a round was not confirmed, and timeouts.
 // Does not own: the confirmation (the core), and waiting until entries are applied (waiters.ts).

@@ -1,4 +1,4 @@
-// What a node looks at in itself with every heartbeat: whether its log has room, and whether cluster time follows the real time.
+// Checks on every heartbeat that the log has space, and that cluster time tracks real time.
 //
 // Owns: noticing changes of both, and the words in which an operator reads of a node's troubles. Does not own: what a leader does
 // about them (core/fitness.ts).

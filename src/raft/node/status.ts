@@ -1,4 +1,4 @@
-// What a running node says of itself.
+// The status of a running node.
 
 import type { LogIndex, NodeId, RaftStatus, Role, Term } from '../core/index.ts';
 import type { RecoveringInfo } from './ports.ts';
@@ -34,7 +34,7 @@ export interface RaftNodeStatus extends RaftStatus {
 }
 
 // ------------------------------------------------------------------------------------------------
-// What the node measures: four figures that explain why something is slow, and how late timers are.
+// What the node measures: four statistics that explain why something is slow, and how late timers are.
 //
 // Called very often, so an implementation should only count.
 

@@ -1,4 +1,4 @@
-// Debug lines for the messages by which nodes choose a leader. All other messages are too many to be read.
+// Debug logging of election messages. Other messages are too frequent to log.
 
 import type { Logger } from '../../base/ports.ts';
 import type { Message } from '../core/index.ts';

@@ -1,4 +1,5 @@
-// The engine as one actor has it: operations go to the leader in its name, and the gids of others do not exist.
+// Wraps the engine for one actor: operations go to the leader in its name, and gids outside its
+// scope are hidden.
 
 import { newGid } from '../../base/gid.ts';
 import {

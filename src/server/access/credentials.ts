@@ -1,4 +1,4 @@
-// The credentials that this node recognizes without asking anybody: tokens, logins and client certificates.
+// The credentials that this node verifies locally: tokens, sessions and client certificates.
 
 import type { Socket } from 'node:net';
 import { type PeerCertificate, TLSSocket } from 'node:tls';

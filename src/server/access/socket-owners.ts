@@ -1,4 +1,4 @@
-// Who is at the other end of a loopback connection, according to /proc.
+// Finds the owner of a loopback connection's other end, through /proc.
 //
 // Invariants: what cannot be found out counts against the client. One lookup runs at a time and serves all connections that
 // waited for it, so clients can occupy one thread of the pool at most.

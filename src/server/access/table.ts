@@ -1,5 +1,5 @@
-// What every route needs, in every protocol. A route that is not in this table is refused to everybody.
-// The rules of /v1 come from the contract.
+// The permission that each route requires, in every protocol. A route that is missing here is
+// denied to all. The rules of /v1 come from the contract.
 
 import { ENDPOINTS, type Endpoint, type Permission } from '../../contract/index.ts';
 

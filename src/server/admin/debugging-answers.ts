@@ -1,4 +1,4 @@
-// What this node does when a member, which may be itself, passes on a request of debugging.ts.
+// Handles the debugging requests that a member, possibly this node, fans out (debugging.ts).
 
 import {
   type AnswerOf,

@@ -1,4 +1,4 @@
-// Passes requests for log levels, log lines and reports on to all members.
+// Fans out requests for log levels, log lines and reports to all members.
 //
 // They travel as questions and not through the Raft log, because they are needed most when there is no majority.
 // Does not own: what a node answers (debugging-answers.ts).

@@ -1,4 +1,4 @@
-// Audit records for what is no admin command, and so cannot be recorded by the command that does it.
+// Audit records for actions that are not admin commands, and so are not recorded by one.
 //
 // One record says that it has begun, and a second one how it ended. These requests are also how a broken cluster is recovered. So they
 // go on if a record cannot be written, and the log of the node then has it instead.

@@ -1,4 +1,5 @@
-// What this node has lately shown in dry runs. So a request that names no hash is still bound to its operator's preview.
+// Remembers this node's recent dry runs, so that a request without a plan hash is still bound to
+// its operator's preview.
 
 import { createHash } from 'node:crypto';
 import type { Actor } from '../../engine/machine/index.ts';

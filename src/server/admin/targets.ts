@@ -1,4 +1,5 @@
-// Serves targets and alerts: what is replicated from this node's state, and the live figures from the leader.
+// Serves targets and alerts: replicated data from this node's state, and live statistics from the
+// leader.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import {
@@ -83,7 +84,7 @@ export const targetHandlers: Pick<Handlers, Served> = {
   },
 };
 
-/** The filter with the exact name of its target, which a person may spell as for a pause. @throws ApiError */
+/** The filter with the exact name of its target, which an operator may spell as for a pause. @throws ApiError */
 export async function withTargetName<F extends { readonly target?: string | undefined }>(
   filter: F,
   call: Call,

@@ -1,4 +1,5 @@
-// Creates, rotates and revokes tokens. A secret is drawn here, and leaves this node only in the answer.
+// Creates, rotates and revokes tokens. A secret is generated here, and leaves this node only in the
+// response.
 
 import { newGid } from '../../base/gid.ts';
 import type { AnswerOf } from '../../contract/index.ts';

@@ -20,7 +20,7 @@ export async function markIfCopied(directory: string, { birthId }: Identity): Pr
   const before = await readFile(path, 'utf8').catch(() => '');
   if (before === home) return;
   if (before.startsWith(`${birthId} `)) await setMark(files, directory, COPY_MARK);
-  // It was formatted anew, and what an earlier node has left says nothing about this one.
+  // It was reformatted, and what an earlier node has left says nothing about this one.
   else if (before !== '') await clearMark(files, directory, COPY_MARK);
   // A full disk must not stop the start. The next one tries again.
   await writeFile(path, home, { flush: true }).catch(() => undefined);

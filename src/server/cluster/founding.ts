@@ -1,12 +1,12 @@
-// Empty nodes find each other by `cluster.seeds`, and found a cluster.
+// Bootstrap: empty nodes discover each other through `cluster.seeds`, and form a cluster.
 //
-// Owns: whether a cluster is founded, and by whom. Does not own: how the others hear of it. The founder formats its directory,
+// Owns: whether a cluster is bootstrapped, and by whom. Does not own: how the others hear of it. The first node formats its directory,
 // starts, and admits them as any cluster admits its members (peer/waiting-room.ts).
 //
 // Invariants
-//   F1. A cluster is founded only if the seeds are exactly `cluster.expect` nodes, and all are empty and expect as many. So
-//       nodes that have lost their data found nothing while a seed has data, or is not heard.
-//   F2. Only the node with the lowest birth id founds it, after two rounds of questions with the same answers. Between the
+//   F1. A cluster is bootstrapped only if the seeds are exactly `cluster.expect` nodes, and all are empty and expect as many. So
+//       nodes that have lost their data bootstrap nothing while a seed has data, or is not heard.
+//   F2. Only the node with the lowest birth id bootstraps it, after two rounds of questions with the same answers. Between the
 //       rounds all were empty at the same moment, so none of them has served another cluster.
 
 import { addressText, type HostPort } from '../../base/addresses.ts';

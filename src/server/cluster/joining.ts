@@ -1,7 +1,7 @@
 // How a data directory enters a cluster without `--format`, and how it leaves one.
 //
 // Owns: two small files, and the wait of an empty node. `birth` holds the birth id of a node that waits, so that it is the same
-// node after a restart. `removed` says that the node is out for good.
+// node after a restart. `removed` says that the node is out permanently.
 //
 // Invariants: only an empty directory waits. It is formatted once, for the first identity that it gets. `birth` is deleted
 // before the node runs, so a node that loses its data cannot be admitted as the one that it was.

@@ -1,4 +1,4 @@
-// How the lists in the settings of access are written, and the rules between these settings.
+// The syntax of the access lists, and cross-checks between the access settings.
 
 import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';

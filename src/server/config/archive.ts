@@ -1,4 +1,4 @@
-// What destinations and schedules may be, and the variables of AWS that stand for the settings of S3.
+// Validates destinations and schedules, and maps the AWS environment variables to the S3 settings.
 
 import { createRequire } from 'node:module';
 import { isAbsolute } from 'node:path';

@@ -1,4 +1,4 @@
-// Rules between settings. Each complaint quotes both keys and both values.
+// Cross-checks between settings. Each error quotes both keys and both values.
 
 import { isIP } from 'node:net';
 import { addressText, parseAddress, splitAddresses } from '../../base/addresses.ts';
@@ -177,7 +177,7 @@ function alertProblems({ alerts: { webHook, signingSecret } }: Config): readonly
   return problems;
 }
 
-/** Whether a web hook can have this URL. */
+/** Whether a webhook can have this URL. */
 export function isPostableUrl(text: string): boolean {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   const isHttp = url?.protocol === 'http:' || url?.protocol === 'https:';

@@ -1,4 +1,4 @@
-// dtm's own configuration keys, and what became of each.
+// Maps dtm's configuration keys to Assent's settings.
 //
 // Owns: the table. A key that means something here sets one of our settings; any other is accepted,
 // so that a dtm configuration starts, and answered with a warning that names its replacement.

@@ -1,4 +1,4 @@
-// What the host of a URL stands for, however it is written. Pure.
+// Normalizes and classifies the host of a URL, in any notation. Pure.
 
 import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';

@@ -1,4 +1,4 @@
-// The lists of the egress policy: how an operator writes them, and what an entry matches. Pure.
+// Parses and matches the allowlist and denylist of the egress policy. Pure.
 
 import { isIP } from 'node:net';
 import { splitAddresses } from '../../base/addresses.ts';

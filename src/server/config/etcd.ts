@@ -1,6 +1,6 @@
 // What the settings of etcd say, read as dtm's drivers for go-zero, kratos and ego read them. Pure.
 //
-// Invariant: no complaint quotes etcd.target, because it may have a password.
+// Invariant: no error message quotes etcd.target, because it may have a password.
 
 import { addressText, parseAddress, splitAddresses } from '../../base/addresses.ts';
 import { type Framework, parseEtcdMembers } from '../../engine/transaction/index.ts';
@@ -13,7 +13,7 @@ export interface EtcdSettings {
   readonly service: string;
   readonly endpoint: string;
   readonly account: { readonly name: string; readonly password: string } | undefined;
-  /** Paths, which may be empty. Undefined: plain text. */
+  /** Paths, which may be empty. Undefined: plaintext. */
   readonly tls: Readonly<Record<'caPath' | 'certPath' | 'certKeyPath', string>> | undefined;
 }
 
@@ -71,7 +71,7 @@ function read(config: Config): EtcdSettings | string | undefined {
 }
 
 function readOptions(query: URLSearchParams): Pick<EtcdSettings, 'account' | 'tls'> | string {
-  // With a misspelt "tls", the password would travel in plain text.
+  // With a misspelt "tls", the password would travel in plaintext.
   const isKnown = (key: string) => OPTIONS.some((one) => one === key) || EGO_OPTION.test(key);
   if (![...query.keys()].every(isKnown)) {
     return `the query of etcd.target may only have ${OPTIONS.join(', ')}; write & in a value as %26`;

@@ -1,4 +1,5 @@
-// What the settings leave open on the peer port. A node logs this at its start, and `assent check` shows it.
+// Warnings about settings that leave the peer port unprotected. A node logs this at its start, and
+// `assent check` shows it.
 
 import { isLoopback } from './checks.ts';
 import type { Config } from './schema.ts';

@@ -1,4 +1,4 @@
-// The settings of a node: gathered from file, environment and flags, checked, and fixed.
+// Loads a node's settings from file, environment and flags, then validates and freezes them.
 //
 // Precedence: flag > environment > file > default. dtm lets its file win over its environment: where
 // one of dtm's own keys is set in both to different values, the start is refused rather than guessed.

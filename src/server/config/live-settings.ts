@@ -1,4 +1,4 @@
-// The settings as they are now: those with which the node was started, and above them those of the cluster.
+// The effective settings: the node's startup settings, overridden by the cluster's.
 //
 // Owns: putting the two together, and telling those who follow. Does not own: how the cluster keeps its
 // settings (engine/machine/admin/settings.ts).

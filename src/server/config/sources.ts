@@ -1,5 +1,5 @@
 // Where settings come from: a YAML file, the environment, flags. Each yields assignments that
-// remember where they were made, so that a complaint can point there.
+// remember where they were made, so that an error message can point there.
 //
 // Owns: names and places. Does not own: what a value may be (values.ts) and which of two
 // assignments wins (index.ts). Invariant: an unknown name is a problem, never ignored.

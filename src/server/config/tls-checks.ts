@@ -1,4 +1,4 @@
-// Rules between the settings of TLS, and where plain text may be spoken.
+// Cross-checks between the TLS settings, and where plaintext is allowed.
 
 import { splitAddresses } from '../../base/addresses.ts';
 import type { Config } from './schema.ts';

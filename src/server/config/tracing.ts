@@ -1,4 +1,4 @@
-// What the settings of tracing may be, and the variables of OpenTelemetry that stand for them.
+// Validates the tracing settings, and maps the OpenTelemetry environment variables to them.
 //
 // Platforms set these variables for every process. So our own settings win over them, and a value that cannot be used does not
 // keep a node from starting.

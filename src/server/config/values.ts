@@ -1,5 +1,4 @@
-// The kinds of settings: how one is written down in the table of all of them (schema.ts), and what becomes
-// of the values that are given to it.
+// The types of settings: how one is declared in schema.ts, and how its values are parsed.
 
 import type { DtmScale } from './dtm-keys.ts';
 
@@ -122,7 +121,7 @@ export function choice<const C extends string>(
 }
 
 // ------------------------------------------------------------------------------------------------
-// From what a source says (a text, a number, a list) to the value of a setting, or to a complaint
+// From what a source says (a text, a number, a list) to the value of a setting, or to an error message
 // that names what was given and what is allowed.
 
 export type Parsed<T> =

@@ -1,4 +1,4 @@
-// The messages of alerts: a POST of JSON to the web hook, with the fields of dtm and more (docs/protocol.md §9).
+// The messages of alerts: a POST of JSON to the webhook, with the fields of dtm and more (docs/protocol.md §9).
 //
 // Owns: the payload. Which alerts, how often and how many at once is the engine's (src/engine/alerts).
 
@@ -55,7 +55,7 @@ export class AlertWebHook implements AlertSender {
   }
 }
 
-/** Undefined where no web hook is set. */
+/** Undefined where no webhook is set. */
 export function alertWebHook({ alerts }: Config, egress: Egress): AlertWebHook | undefined {
   const { webHook: url, timeoutMs, inflightMax: connectionsMax } = alerts;
   const secrets = alerts.signingSecret.split(',').filter((secret) => secret !== '');

@@ -1,8 +1,8 @@
-// The door of the protocol-neutral requests: HTTP, JSON-RPC and gRPC are codecs around these.
+// The protocol-neutral requests: HTTP, JSON-RPC and gRPC are codecs around these.
 //
 // A codec reads its bytes into a `Given…`, lets it be checked (what is wrong is thrown as an
 // InvalidRequestError, whose message is for the client), calls a function here, and writes the
-// `Reply`. Nothing behind this door knows a status code but the catalogue of errors.
+// `Reply`. Nothing in this folder knows a status code but the catalogue of errors.
 
 export { checkCorrection, lostRegistration } from './correction-input.ts';
 export type { InputLimits } from './input-limits.ts';

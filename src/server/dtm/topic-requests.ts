@@ -1,4 +1,4 @@
-// What clients ask of topics: subscribe, unsubscribe, delete, and to look at them.
+// Client requests on topics: subscribe, unsubscribe, delete and list.
 //
 // Source: docs/protocol.md §1.4, §6. dtm shows topics as values of the category `topics`.
 

@@ -1,4 +1,4 @@
-// A transaction as a client gave it, in whichever protocol, checked and in our words.
+// Validates a client's transaction, from any protocol, and converts it to the engine's types.
 //
 // Owns: the meaning of the fields of docs/protocol.md §1.3, and the checks that no pattern repeats: types,
 // ranges, sizes, URLs, headers. Does not own: how a protocol writes the fields, nor what is particular to a

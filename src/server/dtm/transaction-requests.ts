@@ -1,5 +1,5 @@
-// What clients ask of transactions, in no protocol: each function takes checked input and the
-// coordinator, and answers with a `Reply`.
+// Protocol-neutral client requests on transactions: each function takes validated input and the
+// coordinator, and returns a `Reply`.
 //
 // Source: docs/protocol.md §1.4, §5.4.
 

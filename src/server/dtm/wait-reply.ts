@@ -1,4 +1,4 @@
-// What `wait_result` answers once the wait ended: the table of docs/protocol.md §5.4.
+// The response to `wait_result` once the wait has ended: the table of docs/protocol.md §5.4.
 //
 // Where it differs: a message that was accepted for later is a success (docs/protocol.md §12.21), a wait
 // that runs out is unknown (§12.42), and `detail` says what went wrong last.

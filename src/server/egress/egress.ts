@@ -1,4 +1,4 @@
-// The egress policy of a running node (docs/operations/egress.md).
+// The egress policy of a running node, which guards against SSRF (docs/operations/egress.md).
 //
 // Owns: the policy as settings and members make it now, what is remembered of its decisions, and telling of refusals.
 // Does not own: the decision (decision.ts), and asking before every request (server/participants).
@@ -107,7 +107,7 @@ export class Egress implements EgressPolicy {
   refusal(url: URL, address = ''): string | undefined {
     const passed = this.#passed.get(url);
     if (passed === address || (passed !== undefined && address === '')) return undefined;
-    // It names no place. etcd and each instance are judged when they are dialled.
+    // It names no place. etcd and each instance are checked when they are dialled.
     if (address === '' && url.protocol === 'etcd:') return undefined;
     const objection = this.#objectionTo(url, address);
     if (objection === null) this.#passed.set(url, address);
@@ -123,7 +123,7 @@ export class Egress implements EgressPolicy {
     return objection?.result === 'denied' ? this.#tell(objection, 'call') : undefined;
   }
 
-  /** A look-up for connections to `origin`. It fails with a refusal unless every address is allowed. */
+  /** A lookup for connections to `origin`. It fails with a refusal unless every address is allowed. */
   guard(lookup: LookupFunction, origin: string): LookupFunction {
     const url = new URL(origin);
     return (name, options, done) => {

@@ -1,5 +1,3 @@
-// The door of the egress policy, which says where nodes may call.
-
 export { listenersOf } from './cluster-ports.ts';
 export { Egress } from './egress.ts';
 export {

@@ -1,4 +1,5 @@
-// Connections that send much which belongs to no call: closed, because taking it apart makes all others wait (P8).
+// Flood protection: closes connections that send many frames outside any call, because parsing them
+// delays all other clients (P8).
 //
 // Owns: how many bytes of a connection no call explains. Does not own: the content of calls
 // (bytes-under-way.ts), which connection makes room for a new one (listening.ts).

@@ -1,5 +1,5 @@
-// The first bytes of a connection to the gRPC port tell who is wrong here: plain HTTP/1 is answered with
-// the port that takes it. The library would answer with bytes that no HTTP client can read.
+// Detects plain HTTP/1 on the gRPC port by its first bytes, and responds with the right port. The
+// library would send bytes that no HTTP client can read.
 
 import type { Socket } from 'node:net';
 

@@ -38,7 +38,7 @@ export function loadService(file: string, name: string): LoadedService {
 //
 // The loader encodes a descriptor per package that a tool would refuse: without the imports between
 // files, named after the package, with entries of maps named like their fields, and with the ends of
-// reserved ranges off by one. They are decoded, mended and encoded again, by the published description
+// reserved ranges off by one. They are decoded, fixed and encoded again, by the published description
 // of descriptors themselves.
 
 export interface ProtoFile {

@@ -1,4 +1,4 @@
-// From a reply to the status of a gRPC call.
+// Maps a reply to a gRPC status.
 //
 // ABORTED and FAILED_PRECONDITION are answers about transactions, and nothing else has them (P7): the
 // catalogue of errors says what a condition of the cluster is (docs/protocol.md §3.3).

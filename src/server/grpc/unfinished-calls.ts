@@ -1,5 +1,5 @@
-// gRPC calls whose message has not arrived completely: how many there may be, and whose connection is ended when
-// there are more (P8).
+// Bounds the gRPC calls whose message is incomplete, and chooses the connection to close when there
+// are too many (P8).
 
 import type { Clock } from '../../base/ports.ts';
 

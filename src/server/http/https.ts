@@ -1,4 +1,4 @@
-// Puts TLS in front of the HTTP server, which gets a connection only when its handshake is over.
+// TLS termination for the HTTP server, which gets a connection only after its handshake.
 //
 // Node's own HTTPS server would hide connections from our limits until then, and lets a handshake last for as long as bytes trickle.
 

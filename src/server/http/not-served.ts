@@ -1,4 +1,4 @@
-// What is answered where no route can answer.
+// Error responses for requests that reach no route.
 //
 // First, bytes that are no request, or never become a whole one. The framework never sees these.
 

@@ -1,5 +1,5 @@
-// Probes and metrics: what operators and machines ask. Never refused for
-// load, not counted in the API's metrics, answered from memory.
+// Health probes and metrics. They are served from memory, exempt from load shedding, and not
+// counted in the API's metrics.
 
 import type { FastifyInstance, FastifyReply } from 'fastify';
 import { type Check, checksText, type Health } from '../metrics/health.ts';

@@ -1,4 +1,4 @@
-// What a request brings: its body, and the parameters of its query.
+// Reads the body and the query parameters of a request.
 //
 // Reads the body, whatever its content type says (docs/protocol.md §1.1), within bounds.
 //

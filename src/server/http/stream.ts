@@ -1,4 +1,4 @@
-// An answer that does not fit into memory, or has no end.
+// A streamed response, for one that is unbounded or too large for memory.
 //
 // Owns: making it no faster than it is read, and letting go of it whatever becomes of the client.
 

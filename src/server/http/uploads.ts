@@ -1,4 +1,5 @@
-// Lets requests into an admission so that one address cannot keep all places with bodies that never come.
+// Admits uploads so that one address cannot hold all slots with bodies that never arrive
+// (Slowloris).
 
 import type { IncomingMessage } from 'node:http';
 import { networkOf } from '../../base/ip.ts';

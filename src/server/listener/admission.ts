@@ -1,4 +1,4 @@
-// How much may be in flight at once: requests and bytes of bodies (P8).
+// Admission control: limits the requests and body bytes in flight (P8).
 //
 // Two priorities: new work is refused at the bound; what ends or repairs running work (abort, forceStop)
 // has a tenth more room, so that an overload can be worked off.

@@ -1,4 +1,5 @@
-// Who holds how many of a limited number of places, by address, so that a full port takes from whoever has the most.
+// Tracks a limited number of slots by client address, so that a full port evicts from the address
+// that holds the most.
 
 import { networkOf } from '../../base/ip.ts';
 

@@ -2,8 +2,8 @@
 //
 // A gRPC client, or a service that is called over gRPC, can begin a header block, stop reading, and disconnect. Node then
 // leaves both the session and its stream to the garbage collector. The stream still holds the headers that had arrived, and when the
-// session is collected first, Node finds that memory is missing and aborts. Node 24.22.3 and 26.13.1 mend this; Node 20
-// is no longer mended.
+// session is collected first, Node finds that memory is missing and aborts. Node 24.22.3 and 26.13.1 fix this; Node 20
+// is no longer maintained.
 //
 // So each closed session is kept here until the garbage collector has taken its streams. The part of a session that Node
 // collects is private. Where a version of Node has none by that name, nothing is kept.

@@ -1,4 +1,4 @@
-// The ports of a node: what an operator is told when one cannot be bound, and how many connections one takes.
+// Binds a node's ports, explains bind errors, and limits connections.
 
 import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -1,4 +1,4 @@
-// Whether the process may have as many files and connections open as its settings allow.
+// Checks that the limit of open files covers what the settings allow.
 //
 // Node raises its limit as far as it may. What is left is for the operator to change. Without it, a node that
 // reaches the limit refuses connections, and ends as soon as it cannot open a file that it needs.

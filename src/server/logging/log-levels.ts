@@ -1,4 +1,4 @@
-// Which lines a node writes: those of the setting logging.level, unless an operator has made an exception for a while.
+// The effective log levels: logging.level, unless an operator has set a temporary override.
 //
 // Exceptions are in memory only, so that they need neither a majority nor a disk. They have no timers: whoever asks
 // notices that one has ended. Without any exception, not even the clock is read.

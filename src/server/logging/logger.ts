@@ -1,4 +1,4 @@
-// The log of a node: JSON lines, on standard error where nothing else is asked for.
+// The logger of a node: JSON lines, on standard error by default.
 //
 // Owns: the closed set of field names, and the bounds of what a field may hold. No body, payload or
 // header of a client is ever logged: a field that is not in the set is dropped and named. Messages

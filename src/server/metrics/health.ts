@@ -1,4 +1,4 @@
-// What probes ask: is this node alive, started, ready.
+// Liveness, startup and readiness of this node, for probes.
 //
 // `livez` says that the process makes progress, and nothing of leaders, peers or disk space: a
 // restart helps none of those. `readyz` says that a client's write can be served now, here or by

@@ -1,4 +1,4 @@
-// How much a process can keep in its heap.
+// The heap limit of the process.
 //
 // The limit that V8 tells includes up to 192 MiB for new objects, in which nothing can stay. By default that is a small share.
 // But it does not shrink with --max-old-space-size, so a process with this option can end far below that limit.

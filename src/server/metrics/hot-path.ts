@@ -1,4 +1,4 @@
-// What is measured on the hot path.
+// The metrics that are recorded on the hot path.
 //
 // Histograms: durations are sorted into buckets here and read at scrape time.
 //

@@ -302,7 +302,7 @@ export class Metrics {
     registerNodeMetrics(this.registry, source);
   }
 
-  /** Figures of the API itself, read at scrape time. */
+  /** Statistics of the API itself, read at scrape time. */
   observeApi(read: {
     readonly requests: () => number;
     readonly bytes: () => number;

@@ -1,4 +1,5 @@
-// The last result of slow work. Whoever reads it sets off the next run, and never waits for it.
+// A stale-while-revalidate cache for slow work: a read returns the last result at once, and
+// triggers the next run.
 
 import type { Clock } from '../../base/ports.ts';
 

@@ -1,4 +1,4 @@
-// The figures of a node's parts, read from its status at scrape time.
+// The metrics of a node's components, read from its status at scrape time.
 //
 // Owns: names and meaning. A part that is not open yet exports nothing. Every node exports its own
 // view; peers are labelled by node id, roles and phases by closed sets.

@@ -1,4 +1,4 @@
-// What each target answers, and how fast.
+// Call outcomes and latency for each target.
 //
 // Invariant: clients choose the targets, so only a limited number of them have series of their own. One that is no longer called
 // gives up its place.

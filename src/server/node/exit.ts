@@ -1,10 +1,10 @@
-// How the process ends: the codes, and which one an error means. Scripts and service units read them.
+// Exit codes, and the mapping from errors to them. Scripts and service units depend on them.
 
 export const EXIT = {
   ok: 0,
   /** The data directory is wiped, foreign, of a removed node, or damaged beyond what this node may decide alone. */
   dataRefused: 65,
-  /** Another process has the data directory or a port; a person must say which one is to run. */
+  /** Another process has the data directory or a port; an operator must say which one is to run. */
   inUse: 69,
   brokenInvariant: 70,
   /**

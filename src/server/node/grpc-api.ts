@@ -1,4 +1,4 @@
-// The door of the gRPC API: dtm's service, health, and reflection where it is wanted.
+// Builds the gRPC API: dtm's service, health and, if enabled, reflection.
 
 import type { Logger } from '../../base/ports.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
@@ -20,7 +20,7 @@ import type { PortTls } from '../tls/index.ts';
 export interface GrpcParts {
   readonly gate: Gate;
   readonly egress: Egress;
-  /** Absent: plain text, as with dtm. */
+  /** Absent: plaintext, as with dtm. */
   readonly tls?: PortTls | undefined;
   readonly coordinator: () => Coordinator | undefined;
   readonly settings: LiveSettings;

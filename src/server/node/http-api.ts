@@ -1,4 +1,4 @@
-// The door of the HTTP API.
+// Builds the HTTP API.
 
 import { systemClock } from '../../base/system.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';

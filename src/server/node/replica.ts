@@ -225,7 +225,7 @@ class ProcessReplica implements Replica {
   }
 
   /**
-   * Whoever listens at the address of a member can say this. So it is believed only if no leader is heard for a while, and it
+   * Whoever listens at the address of a member can say this. So it is trusted only if no leader is heard for a while, and it
    * is not noted on disk.
    */
   #calledRemoved(): void {

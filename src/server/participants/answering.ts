@@ -1,5 +1,5 @@
-// Reports the outcome of a call once, and never inside `call`. If whoever hears it throws an error, no
-// library may swallow it.
+// Reports the outcome of a call exactly once, and never synchronously from `call`. An error thrown
+// by the callback must not be swallowed by a library.
 
 import type { Clock } from '../../base/ports.ts';
 import type { CallOutcome } from '../../engine/targets/index.ts';

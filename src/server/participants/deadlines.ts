@@ -1,7 +1,6 @@
-// The deadlines of all calls, with a single timer. Each deadline is kept in a slot for its time (a timer
-// wheel).
+// A timer wheel: the deadlines of all calls share a single timer.
 //
-// A timer or an AbortSignal for each call would double the processor time of a call, and nearly all deadlines
+// A timer or an AbortSignal for each call would double the CPU time of a call, and nearly all deadlines
 // are removed before they pass. A deadline is never early, and at most one slot late.
 
 import type { Cancel, Clock } from '../../base/ports.ts';

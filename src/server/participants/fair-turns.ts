@@ -1,4 +1,4 @@
-// Decides who may go on now, when there is more to do than one turn of the event loop should take.
+// Fair scheduling of work that exceeds one iteration of the event loop.
 //
 // In each turn, everybody may go on for a few milliseconds. Then they wait, and everything else in this
 // process gets its time. Targets take turns, so that one with much to do does not delay the others.

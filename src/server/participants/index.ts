@@ -1,5 +1,3 @@
-// The door of calling participants.
-
 export { ProtocolCaller, type Transports } from './caller.ts';
 export { DEFAULT_PARTICIPANTS_CONFIG, type ParticipantsConfig } from './config.ts';
 export type { Directory, Instance } from './discovery/directory.ts';

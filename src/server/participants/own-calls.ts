@@ -1,4 +1,4 @@
-// How a node knows a request for the call of a node, whichever way it has come. Pure.
+// Recognizes an incoming request as a branch call made by a node, whatever route it took. Pure.
 //
 // The egress policy cannot see that a load balancer leads back to the cluster. Headers alone do not show it either: a service may
 // pass all that it was called with on to the coordinator, when it registers a branch of its own. But it does not pass on the query,
@@ -8,7 +8,7 @@ import { unescape as percentDecoded } from 'node:querystring';
 import { isCallOfNode } from './http/call-headers.ts';
 
 const REDIRECT_MARK = 'assent-redirected';
-/** Anywhere in a path, because a proxy may take a prefix away or tidy the path up. */
+/** Anywhere in a path, because a proxy may take a prefix away or normalize the path. */
 const COORDINATOR_WORDS = /dtmsvr|json-rpc/i;
 const ROUTES_OF_SERVICES = /^\/api\/(?:dtmsvr\/|json-rpc)/;
 

@@ -92,7 +92,7 @@ export class Target<T extends Connections, C extends QueuedCall> {
 
 // ------------------------------------------------------------------------------------------------
 // The circuit breaker of one target. After several failures to connect in a row, nothing is sent for a while.
-// Then one call tries. The pause doubles up to a limit and has a random part, so that not everybody calls at
+// Then one call tries. The pause uses capped exponential backoff with jitter, so that not everybody calls at
 // once when the service is back.
 //
 // Only failures to connect count. If a service answers, it can be reached, and its bad answers have pauses of

@@ -1,4 +1,5 @@
-// Whether a certificate may speak for a node (docs/operations/certificates.md).
+// Checks that a certificate is bound to the node that presents it
+// (docs/operations/certificates.md).
 //
 // A certificate is bound by the alternative names `assent://node/ID` and `assent://host/HOST`. One without them may be shared by
 // all nodes, so it is held only to what this process has seen: a node that had a certificate of its own cannot come with that of another.

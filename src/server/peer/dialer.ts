@@ -1,6 +1,6 @@
 // One attempt to reach a peer on one lane: connect, say hello, wait for the welcome.
 //
-// Owns: the judgement of how an attempt failed. Does not own: when to try again (outbound-lane.ts).
+// Owns: the classification of how an attempt failed. Does not own: when to try again (outbound-lane.ts).
 //
 // Invariants: exactly one of `opened` and `failed` runs, once, and not from inside `dial`; only a
 // refused connect is reported as refused: a reset or a timeout may come from a living process.
@@ -200,13 +200,13 @@ export type Secure = (wire: Socket, done: (rejection: string | undefined) => voi
 export interface SocketFactory {
   /** A socket that emits `connect` once it may be written to. */
   connect(host: string, port: number): Socket;
-  /** Absent: this node dials in plain text. */
+  /** Absent: this node dials in plaintext. */
   readonly secure?: Secure | undefined;
   createServer(onSocket: (socket: Socket) => void): Server;
 }
 
 /**
- * With look-ups of its own: while no server answers for the name of a node, the attempts to reach it must not hold up those to
+ * With lookups of its own: while no server answers for the name of a node, the attempts to reach it must not hold up those to
  * reach the others.
  */
 export function plainTcp({ lookup } = new NameLookups()): SocketFactory {

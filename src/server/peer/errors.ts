@@ -1,4 +1,4 @@
-// What can go wrong between two nodes, as codes.
+// Error codes of the peer network.
 
 export type PeerErrorCode =
   /** The other side broke the protocol: the connection is closed. */

@@ -1,4 +1,4 @@
-// Requests to another node and their replies: correlation, bounds, and what became of each.
+// Requests to another node and their replies: correlation, limits and outcomes.
 //
 // Owns: ids and the requests without a reply, of both directions. Does not own: connections.
 //

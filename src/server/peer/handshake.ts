@@ -1,6 +1,6 @@
-// Who is at the other end: the first message in each direction of every connection.
+// The peer handshake: the first message in each direction identifies its sender.
 //
-// Owns: the content of hello, welcome and refuse, and the judgement of both sides. Does not own:
+// Owns: the content of hello, welcome and refuse, and the validation on both sides. Does not own:
 // when they are sent, and how they are sealed (sealing.ts).
 //
 // Invariants: nothing is read from or written to a connection before both sides agreed on cluster, node ids,
@@ -28,7 +28,7 @@ export interface SelfIdentity {
   readonly bootId: BootId;
   /** The highest cluster version that it knows. Nothing newer is sent to it. Absent: 1. */
   readonly clusterVersionMax?: number;
-  /** Its own address and the checksum of its founders, for a node that does not know it yet (roster.ts). */
+  /** Its own address and the checksum of its initial members, for a node that does not know it yet (roster.ts). */
   readonly address?: string | undefined;
   readonly origin?: number | undefined;
   readonly listeners?: Listeners | undefined;
@@ -201,7 +201,7 @@ export function readHello(payload: Buffer): Judged<Hello> {
   return { ok: true, value: { ...sender, lane, toNodeId, toBirthId, founding } };
 }
 
-/** The accepting side's judgement of a hello. */
+/** The accepting side's validation of a hello. */
 export function judgeHello(
   sender: Hello,
   self: SelfIdentity,
@@ -221,7 +221,7 @@ export function judgeHello(
   return refusal === undefined ? { ok: true, value: sender } : { ok: false, refusal };
 }
 
-/** The connecting side's judgement of a welcome. */
+/** The connecting side's validation of a welcome. */
 export function judgeWelcome(
   payload: Buffer,
   self: SelfIdentity,

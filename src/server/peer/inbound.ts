@@ -91,7 +91,7 @@ export class InboundConnection {
     });
   }
 
-  /** Undefined: a stranger. */
+  /** Undefined: an unknown node. */
   get hello(): Hello | undefined {
     return this.#hello;
   }

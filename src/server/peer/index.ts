@@ -1,5 +1,3 @@
-// The door of the peer network.
-
 export { type DialDeps, plainTcp, type SocketFactory } from './dialer.ts';
 export type { PeerErrorCode } from './errors.ts';
 export type { Lane, Listeners, Newcomer, RefusalCode, SelfIdentity } from './handshake.ts';

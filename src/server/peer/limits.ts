@@ -20,7 +20,7 @@ export interface PeerLimits {
   readonly forwardTimeoutMs: number;
   readonly connectMsMax: number;
   readonly handshakeMsMax: number;
-  /** Longest pause between two attempts to connect. */
+  /** Upper limit of the reconnect backoff. */
   readonly reconnectMsMax: number;
   readonly keepaliveMs: number;
   /** A connection on which nothing arrives for this long is half open: it is closed. */

@@ -1,10 +1,10 @@
-// An agreed connection, seen from one end: frames in and out, and the watch on silence.
+// One end of an established connection: frames in and out, and the idle timeout.
 //
 // Owns: reading, coalesced writing, the pings of this end and the deadline for those of the other,
 // the end of the connection.
 // Does not own: the handshake before it, the meaning of frames.
 //
-// Invariants: `closed` runs exactly once; no frame is handed out after it. A silence is believed only
+// Invariants: `closed` runs exactly once; no frame is handed out after it. A silence is trusted only
 // after the sockets have been read once more, because after a stall of this process the data that
 // disproves it may still lie in the buffer.
 

@@ -1,10 +1,10 @@
-// Connections between nodes with TLS 1.3, in which both sides show a certificate.
+// Mutual TLS 1.3 between nodes.
 //
 // A certificate says that its holder is a node. Which node of which cluster, the hello says afterwards (handshake.ts). So the
 // name in it need not be the address that was dialled, and a node can move without a new certificate.
 //
 // Invariants: nothing is sent to a node whose certificate was not accepted. What is dialled with TLS is never tried again in
-// plain text, so nobody on the way can force that.
+// plaintext, so nobody on the way can force that.
 
 import { connect, createSecureContext, type SecureContext } from 'node:tls';
 import type { Config } from '../config/index.ts';
@@ -68,7 +68,7 @@ function securing(tls: PortTls): Secure {
   });
   return (wire, done) => {
     const { material } = keyring;
-    // The certificate is judged below, by the same rules as that of a node that dials.
+    // The certificate is checked below, by the same rules as that of a node that dials.
     const lenient = { rejectUnauthorized: false, checkServerIdentity: () => undefined };
     const socket = connect({ socket: wire, secureContext, ...lenient });
     socket.on('error', () => socket.destroy());

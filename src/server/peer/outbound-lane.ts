@@ -1,6 +1,6 @@
 // The connection that this node keeps to one peer for one lane.
 //
-// Owns: connecting, reconnecting with back-off, reporting what the failures say about the peer.
+// Owns: connecting, reconnecting with backoff, reporting what the failures say about the peer.
 // Does not own: the meaning of frames, the bound on reports (peer.ts).
 //
 // Invariants: at most one connection or attempt at a time; after a connection that was in use breaks
@@ -33,11 +33,11 @@ export interface OutboundDeps {
   readonly frame: (type: number, payload: Buffer) => void;
 }
 
-/** The first attempts after a loss; then the pause doubles up to the limit. */
+/** The first attempts after a loss; then exponential backoff up to the limit. */
 const FIRST_PAUSES_MS = [0, 4, 10, 20, 40] as const;
 /** A connection that breaks sooner than this counts as a failed attempt, so that we do not reconnect without a pause. */
 const STABLE_MS = 50;
-/** An attempt with a wrong certificate costs both nodes milliseconds, and only an operator can mend it. */
+/** An attempt with a wrong certificate costs both nodes milliseconds, and only an operator can fix it. */
 const REJECTED_PAUSE_MS = 500;
 
 export class OutboundLane {
@@ -80,7 +80,7 @@ export class OutboundLane {
     if (this.#cancelPause !== undefined) this.#attempt();
   }
 
-  /** Drops the connection, which leads to a process that is gone, and connects anew. */
+  /** Drops the connection, which leads to a process that is gone, and reconnects. */
   renew(): void {
     this.#link?.close();
   }

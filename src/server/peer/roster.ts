@@ -1,11 +1,11 @@
-// With whom this node talks, and where they are. Pure.
+// The peers of this node, and their addresses. Pure.
 //
 // It follows the configurations in the log. But a node that is behind does not know the newest members, nor their newest
 // addresses, and one of them may lead. So each node says its own address when it connects, and a node that the committed
-// configuration cannot know yet is believed. That is safe because a directory gets its id only when the configuration that adds
+// configuration cannot know yet is trusted. That is safe because a directory gets its id only when the configuration that adds
 // it is committed (waiting-room.ts): whoever has an id of this cluster is a member, or has been one.
 //
-// Owns: who is let in, and the addresses to try. Does not own: connections (peer-network.ts).
+// Owns: who is accepted, and the addresses to try. Does not own: connections (peer-network.ts).
 
 import { crc32 } from 'node:zlib';
 import { type HostPort, parseAddress } from '../../base/addresses.ts';
@@ -49,7 +49,7 @@ export interface Whereabouts {
 const ANNOUNCED_MAX = 32;
 
 export class Roster {
-  /** A checksum of the founders. It tells clusters apart that were given the same name. */
+  /** A checksum of the initial members. It tells clusters apart that were given the same name. */
   readonly origin: number;
   readonly #nodeId: NodeId;
   readonly #settings: RosterSettings;
@@ -108,7 +108,7 @@ export class Roster {
     return { code: 'unknownVersion', message };
   }
 
-  /** The birth id that a node must have to be let in. Undefined: it does not belong here. */
+  /** The birth id that a node must have to be accepted. Undefined: it does not belong here. */
   birthIdFor({ nodeId, birthId, origin, address }: SelfIdentity): string | undefined {
     if (this.#view === undefined) return undefined;
     const isNewer = nodeId > highestId(this.#view.committed) && origin === this.origin;
@@ -117,7 +117,7 @@ export class Roster {
     return (this.#announced.get(nodeId) ?? this.#members().get(nodeId))?.birthId;
   }
 
-  /** A node was let in. */
+  /** A node was accepted. */
   heard({ nodeId, birthId, address, listeners }: SelfIdentity): void {
     this.#listeners.set(nodeId, listeners);
     if (address !== undefined) this.#announced.set(nodeId, { nodeId, birthId, address });

@@ -1,11 +1,12 @@
-// How two nodes prove to each other that they know a secret, before either says who it is.
+// Challenge-response authentication: two nodes prove that they know a shared secret before either
+// reveals its identity.
 //
 //   dialer    hello, with nothing but a nonce
 //   listener  challenge: a nonce of its own
 //   dialer    sealed: the real hello, encrypted with a new session key, and that key masked by HMAC(secret, nonces) for each secret
 //   listener  sealed: its welcome or refusal, encrypted with the session key
 //
-// No secret travels, and the nonces make a recording useless. The proof and the hello are one message, so a stranger who relays
+// No secret travels, and the nonces make a recording useless. The proof and the hello are one message, so an attacker who relays
 // the nonces between two nodes can neither read the hello nor put his own in its place.
 //
 // Does not own: which secrets a node has (secrets.ts), and what a hello says (handshake.ts).

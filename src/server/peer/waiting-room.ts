@@ -1,6 +1,6 @@
-// The peer port of a node that has no data yet, and how others ask who waits there.
+// The peer port of an empty node that waits to join, and how others query it.
 //
-// The node has drawn a birth id, and tells it to whoever it trusts (secrets.ts). A cluster that is to admit the node commits a configuration
+// The node has generated a birth id, and tells it to whoever it trusts (secrets.ts). A cluster that is to admit the node commits a configuration
 // with this birth id, and its members then dial the node like any other. Their hello tells it who it is.
 //
 // Invariant: the node takes an identity only for its own birth id. So a node that was wiped is never taken for the one that

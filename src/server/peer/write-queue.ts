@@ -1,4 +1,5 @@
-// Frames on their way into a socket: those of one turn share a write, unless the sender asks for `writeNow`.
+// Write coalescing: the frames of one event loop iteration share a write, unless the sender calls
+// `writeNow`.
 //
 // Owns: coalescing, and the bound in bytes on what waits, in here and in the socket.
 // Invariant: frames are written in the order of `push`; a frame's `written` runs when it is handed

@@ -1,4 +1,4 @@
-// All TLS of a node, as its settings say: which port uses which files, and when these are read again.
+// The TLS configuration of a node: which port uses which files, and when they are reloaded.
 //
 // Invariant: files that cannot be used refuse the start, as a wrong setting does. Later they never stop the node.
 
@@ -28,7 +28,7 @@ export class Certificates {
   readonly #isStrict: boolean;
   #cancelReading: Cancel | undefined;
   readonly keyrings: Keyring[] = [];
-  /** Each is undefined where plain text is spoken. */
+  /** Each is undefined where plaintext is spoken. */
   readonly http: PortTls | undefined;
   readonly grpc: PortTls | undefined;
   readonly peer: PortTls | undefined;

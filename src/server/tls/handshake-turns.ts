@@ -1,4 +1,5 @@
-// When the TLS handshakes of a port begin. Their computing runs in the thread that also sends heartbeats.
+// Paces the TLS handshakes of a port, because they use CPU on the thread that also sends
+// heartbeats.
 //
 // Invariants: only a few begin in one turn of the event loop, and addresses take turns. The number under way is bounded for each
 // address and in total, because a client can hold its last messages back and then send them all at once.

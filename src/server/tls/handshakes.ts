@@ -1,6 +1,6 @@
-// Turns the connections that a port has accepted into connections with TLS. HTTP, gRPC and the peer port all use this.
+// Performs the TLS handshake on accepted connections, for HTTP, gRPC and the peer port.
 //
-// Owns: a connection until it is let in. Does not own: listening, and whom to let in (trust.ts).
+// Owns: a connection until it is accepted. Does not own: listening, and whom to accept (trust.ts).
 // Invariants: by its deadline every connection is handed on or closed, however slowly its bytes come. Nothing that a rejected
 // one sends is handed on.
 
@@ -48,7 +48,7 @@ const SERVER_OPTIONS: TlsOptions = {
   honorCipherOrder: true,
   // A session that is resumed or negotiated again would escape the check of its certificate.
   secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
-  // Certificates are judged in trust.ts, which also says why.
+  // Certificates are checked in trust.ts, which also says why.
   rejectUnauthorized: false,
 };
 

@@ -1,7 +1,8 @@
-// The certificate, the key and the authorities of one use of TLS, as they change, and the connections that rest on them.
+// The certificate, key and CAs of one use of TLS, their rotation, and the connections that depend
+// on them.
 //
 // Invariants: the three are replaced together, and only by files that fit. A connection is retired when one of its certificates
-// expires, or when an authority that was trusted at its handshake is dropped. Node does not say which authority has vouched for a
+// expires, or when a CA that was trusted at its handshake is dropped. Node does not say which CA has signed a
 // connection, and the chain that the other side sends can be made to mislead. So dropping one retires all of that time.
 
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
@@ -71,7 +72,7 @@ export class Keyring {
   }
 
   /**
-   * With `whenSettled`, files count only when they are read twice alike. A list of authorities that is being written looks whole
+   * With `whenSettled`, files count only when they are read twice alike. A list of CAs that is being written looks complete
    * after each of them.
    */
   reload(when: 'now' | 'whenSettled'): void {

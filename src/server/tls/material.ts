@@ -1,7 +1,7 @@
-// What the PEM files of one use of TLS hold, and whether it fits together.
+// Parses the PEM files of one use of TLS, and checks that they match.
 //
-// OpenSSL passes over much in silence, such as a file of authorities that is empty or breaks off. With an empty one, Node would
-// even trust the public authorities. So every file is taken apart here first.
+// OpenSSL passes over much in silence, such as a file of CAs that is empty or breaks off. With an empty one, Node would
+// even trust the public CAs. So every file is taken apart here first.
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// Whom a port lets in: the judgement of what the other side has shown in a handshake.
+// Verifies the certificate that the other side has presented in a handshake.
 
 import { X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
@@ -20,7 +20,7 @@ export type Rejection = keyof typeof REJECTIONS;
 export interface Trust {
   /** Whether the other side must show a certificate. One that it shows must be good in any case. */
   readonly isCertificateRequired: boolean;
-  /** Present where only nodes are let in. */
+  /** Present where only nodes are accepted. */
   readonly peerNames?: readonly string[];
 }
 
@@ -37,7 +37,7 @@ export function shownBy(socket: TLSSocket): DetailedPeerCertificate | undefined 
   return shown?.raw === undefined ? undefined : (shown as DetailedPeerCertificate);
 }
 
-/** Undefined: it is let in. */
+/** Undefined: it is accepted. */
 export function rejectionOf(
   socket: TLSSocket,
   shown: DetailedPeerCertificate | undefined,
@@ -49,7 +49,7 @@ export function rejectionOf(
 }
 
 /**
- * All nodes have the same authorities and names in the end. So a node that would refuse its own certificate is about to be cut
+ * All nodes have the same CAs and names in the end. So a node that would refuse its own certificate is about to be cut
  * off, or to cut off the others.
  * @throws UnusableFilesError
  */

@@ -1,4 +1,4 @@
-// The alerts that the cluster remembers: those that are open, and the last ones that have ended.
+// The replicated alerts: the open ones, and the most recently resolved.
 //
 // Does not own: when an alert opens, changes or ends. The leader decides this (engine/alerts), and records it here.
 
@@ -9,7 +9,7 @@ import { adminCommand } from './command.ts';
 import { addTargetEvent, OTHER_TERM } from './targets.ts';
 import type { AdminOutcome } from './types.ts';
 
-/** One of the calls that keep failing, as dtm's alerts tell of it. Only the web hook is shown this. */
+/** One of the calls that keep failing, as dtm's alerts tell of it. Only the webhook is shown this. */
 export interface AlertExample {
   readonly gid: string;
   readonly url: string;
@@ -33,7 +33,7 @@ export interface Alert {
   readonly openedMs: number;
   readonly updatedMs: number;
   readonly endedMs: number | null;
-  /** The newest message for the web hook, and the count that it tells. */
+  /** The newest message for the webhook, and the count that it tells. */
   readonly message: {
     readonly event: 'open' | 'update' | 'end';
     readonly sequence: number;

@@ -1,6 +1,6 @@
-// The credentials that the cluster keeps: tokens, and the logins of browsers.
+// The replicated credentials: tokens and browser sessions.
 //
-// Only hashes of secrets come here. The node at which a request arrives draws the secret, and says by its own clock when it
+// Only hashes of secrets come here. The node at which a request arrives generates the secret, and says by its own clock when it
 // expires, because the cluster's time can be far behind after a restore.
 
 import { Catalog, type ReadableState } from '../../state/index.ts';

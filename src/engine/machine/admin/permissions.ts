@@ -1,4 +1,5 @@
-// What each role may do (docs/security.md). The node at which a request arrives asks this, and so does the leader.
+// RBAC: the permissions of each role (docs/security.md). Both the receiving node and the leader
+// check them.
 
 import type { Permission } from '../../../contract/index.ts';
 import type { Actor, Role } from './types.ts';

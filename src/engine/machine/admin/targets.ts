@@ -1,4 +1,4 @@
-// What the cluster remembers of a target: its pause, its limits, whether it is down, and its history.
+// The replicated record of a target: its pause, limits, availability and history.
 //
 // Invariants
 //   TR1. Clients choose the URLs, so there can be any number of targets. When the catalog is full, an old record

@@ -1,11 +1,11 @@
-// The two ways in which an operator gives a transaction up: an abort undoes what it has done, and a forced stop does not.
+// Abort and force stop. An abort undoes what the transaction has done, and a force stop does not.
 //
 // Invariants
 //   G1. An abort of a saga compensates every step that any leader may have started, or may start until the abort is
 //       applied. A command cannot know of calls. But every scheduler acts on a state that is not ahead of the one on
 //       which the command is executed, and goes at most two steps beyond it (patterns/saga-compensation.ts S3).
 //   G2. A TCC, an XA transaction or a message that was submitted is never turned round (P3).
-//   G3. A job aborts nothing whose outcome may have been decided elsewhere. That takes a person who has looked at it.
+//   G3. A job aborts nothing whose outcome may have been decided elsewhere. That takes an operator who has looked at it.
 
 import { compensationsOfAnyLeader, createPatterns } from '../../patterns/index.ts';
 import { isFromOldCluster, withLostActions } from '../../state/index.ts';

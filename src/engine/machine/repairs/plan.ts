@@ -1,5 +1,5 @@
-// The plan of a repair: what becomes of a transaction, and the words that tell a person so. A dry run shows a plan,
-// and an admin command carries one out. So the two cannot follow different rules.
+// The plan of a repair: its effect on a transaction, and a description for the operator. A dry run
+// shows the same plan that the admin command executes, so the two cannot diverge.
 
 import type { ReadableState } from '../../state/index.ts';
 import { type Registration, type Transaction, truncateText } from '../../transaction/index.ts';
@@ -76,7 +76,7 @@ export function unchanged(after: Transaction, because: string): Planned {
   return { kind: 'planned', after, summary: `Nothing changes, because ${because}.` };
 }
 
-/** As many of them, and as much of each, as a person is told. */
+/** As many of them, and as much of each, as an operator is told. */
 export function namedBranches(branchIds: readonly string[]): readonly string[] {
   return branchIds.slice(0, NAMED_BRANCHES_MAX).map((id) => truncateText(id, NAMED_ID_BYTES_MAX));
 }

@@ -136,7 +136,7 @@ function planRetry(stored: Transaction, occasion: Occasion): Plan {
 
 const encoder = new TextEncoder();
 
-/** Of all that a person agrees to. It leaves out the summary, which also tells of targets that come and go. */
+/** Of all that an operator agrees to. It leaves out the summary, which also tells of targets that come and go. */
 function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): string {
   const {
     action,

@@ -1,4 +1,4 @@
-// Knows the term of every entry of the log, without having the entries.
+// The term of every log entry, without the entries themselves.
 //
 // Owns: where the log begins and ends, and its terms. So the core never has to read the disk to know the term
 // of an entry. The memory that this takes grows with elections, and not with entries.
@@ -7,7 +7,7 @@
 // Invariants: there is no gap between base.index + 1 and lastIndex. Terms never decrease. An unknown term is
 // `undefined` and never 0, because two unknown terms must not look equal.
 //
-// Sources: paper §5.3 (consistency check and its accelerated back-off), thesis §10.1.
+// Sources: paper §5.3 (consistency check and its accelerated backoff), thesis §10.1.
 
 import { assertThat } from '../assert.ts';
 import type { LogIndex, Term, TermRun } from '../types.ts';

@@ -1,4 +1,4 @@
-// The newest entries of the log with their content, up to a limit in bytes.
+// A cache of the newest log entries, bounded in bytes.
 //
 // Owns: entries `[firstIndex, nextIndex)`, up to the end of the log. Older ones are read from the disk when a
 // slow node needs them. Does not own: terms (trail.ts).

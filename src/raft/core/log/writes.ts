@@ -1,4 +1,4 @@
-// Knows which part of the log, and which HardState, is on the disk of this node.
+// Tracks which part of the log, and which HardState, is durable on this node.
 //
 // Owns: the writes under way, and what will be on disk after each of them. Does not own: the disk.
 //

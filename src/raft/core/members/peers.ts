@@ -1,4 +1,4 @@
-// To whom a leader sends its log: to the members, and for a while to those that were removed.
+// The leader's replication targets: the members, and for a while those that were removed.
 //
 // A node learns of its removal from the log, like everything else. So it goes on getting entries and
 // heartbeats, which we call its farewell. It counts for nothing meanwhile, because only the nodes of the

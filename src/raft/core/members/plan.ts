@@ -1,4 +1,4 @@
-// What a change of the members leads to, and whether it may be made.
+// The result of a membership change, and whether it is allowed.
 //
 // Owns: the configurations that a change passes through, and the reasons for a refusal that lie in the change
 // itself. Pure. Does not own: when they are appended (change.ts).

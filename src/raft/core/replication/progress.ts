@@ -1,4 +1,4 @@
-// What a leader knows of one other node.
+// The leader's replication progress for one follower.
 //
 // Owns: matchIndex, nextIndex and how entries are sent to the node, since its last start. Does not own:
 // messages.

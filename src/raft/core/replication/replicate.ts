@@ -1,4 +1,4 @@
-// Sends the log to one other node.
+// Replicates the log to one follower.
 //
 // Owns: which entries are sent next, and when older entries or a snapshot are needed for it. Does not own:
 // answers (leader.ts), what is known of the node (progress.ts).

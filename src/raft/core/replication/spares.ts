@@ -1,4 +1,4 @@
-// Followers that a commit does not need get their entries several at a time. We call them spares.
+// Spares are followers that the commit quorum does not need. They get their entries in batches.
 //
 // What an append costs the leader and a follower hardly depends on its size: a write to a socket, a flush of the disk, an
 // answer. With three nodes, one follower is enough for a majority. So from time to time an entry is sent to all nodes at once,

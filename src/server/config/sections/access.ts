@@ -1,4 +1,4 @@
-// The settings of the section `security` that say who may ask a node for what (docs/security.md).
+// The authentication and authorization settings of the section `security` (docs/security.md).
 
 import { choice, count, DAY_MS, HOUR_MS, live, ms, secret, text } from '../values.ts';
 

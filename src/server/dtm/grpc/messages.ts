@@ -1,4 +1,4 @@
-// The messages of proto/dtmgimp.proto in our words, and back.
+// Converts between the messages of proto/dtmgimp.proto and the engine's types.
 //
 // Does not own: what a field may be (server/dtm checks it). Source: docs/protocol.md §3.2.
 

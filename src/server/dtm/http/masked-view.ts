@@ -1,4 +1,4 @@
-// What dtm's routes show of a transaction to those who may not see payloads.
+// The view of a transaction on dtm's routes for actors who may not read payloads.
 //
 // The keys that stay are listed, and not those that go. So a new key is hidden until somebody has thought about it.
 

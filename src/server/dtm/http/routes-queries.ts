@@ -1,4 +1,4 @@
-// The routes that look: query, all; and resetCronTime, which looks for what to wake.
+// dtm's query routes: query and all; also resetCronTime, which searches for transactions to wake.
 //
 // Source: docs/protocol.md §1.4.
 

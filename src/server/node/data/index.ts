@@ -1,4 +1,4 @@
-// `assent-node data …`: what is done with backups and data directories while no node runs on them.
+// `assent-node data …`: offline commands for backups and data directories.
 //
 // Invariants
 //   A directory is claimed before it is looked at, as a node claims it.

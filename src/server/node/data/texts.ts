@@ -1,4 +1,4 @@
-// What the commands of `assent-node data` say about a backup or a data directory.
+// The output of the `assent-node data` commands.
 
 import {
   type Census,

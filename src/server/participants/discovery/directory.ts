@@ -11,7 +11,7 @@ export interface Instance {
   readonly weight: number;
   /** The lowest that has a working instance gets all calls. */
   readonly priority: number;
-  /** The name that its certificate must have, and under which the egress policy judges it. Often it is `host`. */
+  /** The name that its certificate must have, and under which the egress policy checks it. Often it is `host`. */
   readonly name: string;
 }
 

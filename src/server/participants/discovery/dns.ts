@@ -1,4 +1,4 @@
-// What is asked of name servers directly: SRV records, and addresses if the operator has named the servers.
+// Direct DNS queries: SRV records, and addresses if the operator has configured name servers.
 //
 // A host such as `_http._tcp.pay.example`, without a port, stands for its SRV records (RFC 2782). Calls are then for `pay.example`.
 // A certificate for the host of a record would prove nothing, because whoever forges the record chooses that host (RFC 9525).

@@ -1,4 +1,5 @@
-// One address of a target with its health, and which of several gets the next call. Pure: the time is passed in.
+// Load balancing: one address of a target with its health, and the choice of the address for the
+// next call. Pure: the time is passed in.
 //
 // Invariant: an address that is left out only comes behind all others. So a target never runs out of addresses by this.
 
@@ -8,7 +9,7 @@ import type { AddressStatus } from '../../../engine/targets/index.ts';
 /** What a call or a connection has shown of an address. `failed`: it was reached, and gave no answer or a server's error. */
 export type Verdict = 'worked' | 'failed' | 'unreachable';
 
-/** An address is looked for elsewhere if nothing has come of a connection or of a look-up for so long. */
+/** An address is looked for elsewhere if nothing has come of a connection or of a lookup for so long. */
 export const PATIENCE_MS = 500;
 
 const FAILURES_MAX = 5;

@@ -2,7 +2,7 @@
 //
 // Owns: when they are looked up, and which are left out. Does not own: connections, and the calls that wait for them
 // (http/spread.ts, grpc/channel.ts).
-// Invariants: only calls cause look-ups, one at a time. If the egress policy forbids one of the addresses, none is used.
+// Invariants: only calls cause lookups, one at a time. If the egress policy forbids one of the addresses, none is used.
 
 import { isIP } from 'node:net';
 import type { Cancel, Clock } from '../../../base/ports.ts';
@@ -30,7 +30,7 @@ export interface EndpointPorts extends NamePorts {
 interface EndpointsOwner {
   readonly addressRefreshMs: number;
   readonly countMax: number;
-  /** A look-up has ended, or is not waited for any longer. */
+  /** A lookup has ended, or is not waited for any longer. */
   readonly settled: () => void;
   /** Its connections are no longer needed. */
   readonly dropped: (endpoint: Endpoint) => void;

@@ -1,4 +1,5 @@
-// Looks up the names of services, for HTTP and gRPC together: each once at a time, and few together.
+// Resolves service names for HTTP and gRPC, with one lookup per name at a time and bounded
+// concurrency.
 //
 // Node does it in half of libuv's threads, and a name whose server is silent holds one of them for ten seconds.
 // Without this, the calls of one service could take all of them, and everybody else would wait behind it: other
@@ -43,7 +44,7 @@ const NOT_FOUND_MAX = 3;
 const SILENT_MAX = 2;
 /** Each has a socket. */
 const QUESTIONS_MAX = 256;
-/** A look-up that fails sooner holds up nobody, so it does not count against the name. */
+/** A lookup that fails sooner holds up nobody, so it does not count against the name. */
 const SLOW_MS = 1_000;
 /** By then those who called have given up. A later call puts the question again, and may find that the server speaks. */
 const WAIT_MS_MAX = 5_000;

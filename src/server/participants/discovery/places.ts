@@ -1,7 +1,7 @@
-// Finds out once at which addresses and ports a target is.
+// Resolves a target once to its addresses and ports.
 //
 // Invariant: "there is no such name" is an answer, because its old addresses may belong to another service by now. Every other
-// error of a look-up says nothing, and what was known of that host stays.
+// error of a lookup says nothing, and what was known of that host stays.
 
 import { ADDRCONFIG } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';

@@ -3,7 +3,7 @@
 // Owns: what every gRPC call shares (URLs, metadata, TLS), and closing idle channels. Does
 // not own: limits and queues (target-table.ts), the moment of writing (call.ts).
 //
-// The gRPC library would take more than twice the processor time for a call, and decides by itself when a request is written, and
+// The gRPC library would take more than twice the CPU time for a call, and decides by itself when a request is written, and
 // whether it is sent again.
 // Invariant: `done` runs once per call and never inside `call`.
 //
@@ -40,7 +40,7 @@ import {
 
 export interface GrpcCallerPorts extends EndpointPorts {
   readonly random: Random;
-  /** Instead of the program that the build has made. */
+  /** Overrides the built worker script. */
   readonly tlsThreadFile?: URL;
 }
 

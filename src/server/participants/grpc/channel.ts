@@ -28,7 +28,7 @@ export interface ChannelCall {
 }
 
 export interface GrpcChannelParts extends EndpointPorts {
-  /** The same object until the certificates are replaced. Undefined: plain text. */
+  /** The same object until the certificates are replaced. Undefined: plaintext. */
   readonly tls: () => Credentials | undefined;
   readonly secure: TlsConnections;
   readonly budget: FrameBudget;
@@ -49,7 +49,7 @@ export class GrpcChannel implements Connections {
   readonly #target: string;
   readonly #floodedUntilMs = new WeakMap<Endpoint, number>();
   #waiting: ChannelCall[] = [];
-  /** Until the next call. What a look-up finds is of no interest then. */
+  /** Until the next call. What a lookup finds is of no interest then. */
   #isClosed = false;
   #cancelPatience: Cancel | undefined;
   /** When its last call ended, in monotonic time. */

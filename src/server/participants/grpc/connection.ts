@@ -38,7 +38,7 @@ export interface GrpcConnectionParts {
   readonly port: number;
   /** For calls whose URL names no host. */
   readonly authority: string;
-  /** Undefined: plain text. */
+  /** Undefined: plaintext. */
   readonly dialTls: (() => ThreadStream) | undefined;
   readonly budget: FrameBudget;
   readonly answerBytesMax: number;

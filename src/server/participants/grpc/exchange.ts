@@ -1,4 +1,4 @@
-// One request of gRPC and its answer, on one HTTP/2 stream.
+// One gRPC request and its response, on one HTTP/2 stream.
 //
 // Only the status matters, so messages are counted and never read. That also means that nothing has to be unpacked.
 // Invariant: `ended` is called once, or never after `cancel`. `over` is called once in either case.

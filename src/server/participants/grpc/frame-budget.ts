@@ -1,4 +1,4 @@
-// Closes connections on which a gRPC service sends much that belongs to no call.
+// Flood protection: closes connections on which a gRPC service sends many frames outside any call.
 //
 // HTTP/2 has frames without content, of 9 bytes each. Node takes them apart without telling anybody, and does nothing else
 // meanwhile. The only trace is the number of bytes that it has read.

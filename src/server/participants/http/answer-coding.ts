@@ -1,5 +1,5 @@
-// Undoes the codings of an answer (Content-Encoding, Transfer-Encoding). Nobody asks for one, but some services compress all
-// the same, and many put something else than a compression there, such as a character set.
+// Decodes a response body (Content-Encoding, Transfer-Encoding). No encoding is requested, but some
+// services compress anyway, and many put other values there, such as a character set.
 //
 // Invariant: bytes that may hide a refusal are never returned as they are.
 
@@ -98,7 +98,7 @@ function isGzip(bytes: Buffer): boolean {
   return bytes[0] === 0x1f && bytes[1] === 0x8b;
 }
 
-/** The label is wrong if the body is plain text. */
+/** The label is wrong if the body is plaintext. */
 function ifText(bytes: Buffer): Buffer | undefined {
   return isUtf8(bytes) && !CONTROL.test(bytes.toString('latin1')) ? bytes : undefined;
 }

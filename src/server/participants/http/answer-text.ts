@@ -1,4 +1,4 @@
-// The body of an answer while it arrives: what it says, in as little memory as possible.
+// Evaluates a response body as it streams in, in as little memory as possible.
 //
 // Whoever answers with a megabyte says no more than with a word. So of a long answer only the beginning is kept,
 // for people to read, and the rest is only searched for dtm's reserved words. Where the whole text is needed, it

@@ -1,4 +1,5 @@
-// Tells the answer of a service from the page of a gateway in front of it (docs/protocol.md §4.4, §12.44). Pure.
+// Distinguishes a service's response from a page of a gateway in front of it (docs/protocol.md
+// §4.4, §12.44). Pure.
 //
 // The client has the same rule for error statuses (src/client/branch-outcome.ts).
 

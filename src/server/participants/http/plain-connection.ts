@@ -51,7 +51,7 @@ export interface ConnectionParts {
   readonly clock: Clock;
   readonly turns: FairTurns;
   readonly lookup: LookupFunction;
-  /** Undefined: plain text. */
+  /** Undefined: plaintext. */
   readonly tls: TlsConnections | undefined;
   /** For `turns`. */
   readonly target: string;

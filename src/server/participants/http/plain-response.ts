@@ -1,4 +1,4 @@
-// Reads responses of HTTP/1.0 and 1.1 (RFC 9112), one at a time, however the network cuts their bytes.
+// An incremental parser for HTTP/1.0 and 1.1 responses (RFC 9112).
 //
 // Does not own: the connection. Invariants: the time is proportional to the number of bytes, and only a line
 // that is not complete is kept in memory. If it is not certain where a response ends, it is refused with a

@@ -1,6 +1,6 @@
-// One HTTP request on its way to a connection, where there is a choice of addresses or they are not known yet.
+// Races connections to a target's addresses for one HTTP request, like Happy Eyeballs (RFC 8305).
 //
-// If an address refuses, the next is tried at once. If it is silent, the next is tried beside it.
+// The next attempt starts at once on a refusal, and in parallel if an address stays silent.
 //
 // Invariant: the request is written at most once. Every connection asks right before it writes, and only the first that asks may.
 // From then on the call hears all that becomes of that one, and no other address is tried.
@@ -18,7 +18,7 @@ export interface SearchOwner {
   readonly deadlines: Deadlines;
   readonly connectTimeoutMs: number;
   readonly routeTo: (endpoint: Endpoint) => Route;
-  /** They are told to go on when the look-up has settled. */
+  /** They are told to go on when the lookup has settled. */
   readonly waiting: Set<HttpSearch>;
   closedWith: Error | undefined;
 }

@@ -1,4 +1,5 @@
-// A thread that speaks TLS with services: one connection for each that tls-connections.ts asks for.
+// A worker thread that handles TLS with services: one connection for each that tls-connections.ts
+// requests.
 //
 // Owns: the sockets and their encryption. Does not own: when there is a connection, what is written to it, and
 // which addresses a name has (all in the main thread).
@@ -56,7 +57,7 @@ export interface Beginning {
 }
 
 export type FromThread =
-  /** The handshake has ended, well or not. `wasSlow`: the thread stood still meanwhile. */
+  /** The handshake has succeeded or failed. `wasSlow`: the thread stood still meanwhile. */
   | {
       readonly kind: 'checked';
       readonly id: number;
@@ -162,7 +163,7 @@ function timeHandshake(id: number, socket: TLSSocket, target: string): void {
     const wasSlow = stallCount > stallsBefore;
     if (wasSlow || hasWorked) tell({ kind: 'checked', id, target, wasSlow });
     if (!wasSlow || !isShared) return;
-    // Each of them would stall the other targets again. They are made anew in another thread.
+    // Each of them would stall the other targets again. They are recreated in another thread.
     for (const [other, name] of handshakes) if (name === target) other.destroy(heldUp());
   };
   socket.once('secureConnect', () => over(true));

@@ -1,4 +1,5 @@
-// Which thread speaks TLS with which target, so that one whose certificates take long to check does not hold up the others.
+// Assigns targets to TLS worker threads, so that one whose certificates are slow to verify does not
+// delay the others.
 //
 // A connection cannot change its thread, so the choice is made by the last handshake of its target. Those with quick ones share
 // a thread, and so do those with slow ones. All others are on trial, in a thread of their own as long as there is one.
@@ -14,7 +15,7 @@ export interface ThreadParts {
   readonly sendDelayMsMax: number;
   /** PEM text; undefined: those of Node. */
   readonly authorities?: string;
-  /** The program of the threads. */
+  /** The script of the worker threads. */
   readonly threadFile?: URL;
 }
 
