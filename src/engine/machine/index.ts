@@ -56,7 +56,7 @@ export {
   refuse,
 } from './admin/types.ts';
 export { purge } from './advance.ts';
-export { objectionTo } from './authority.ts';
+export { objectionTo } from './authorization.ts';
 export { decodeCommand, encodeCommand, sizeOfCommand } from './command-codec.ts';
 export { decodeAnswer, encodeAnswer } from './comparison-codec.ts';
 export { type AdminContext, load, validateInput } from './creation.ts';

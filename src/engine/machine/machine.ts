@@ -19,7 +19,7 @@ import type { AdminCommands } from './admin/command.ts';
 import { commandsByName } from './admin/commands.ts';
 import { hasArchive } from './admin/settings.ts';
 import { advance, park, postpone, purge } from './advance.ts';
-import { runIfAllowed } from './authority.ts';
+import { runIfAllowed } from './authorization.ts';
 import type { MachineFeature } from './feature.ts';
 import { gidsOf } from './operations.ts';
 import { guardPatterns, PatternFault, parkedUntilMs } from './parking.ts';

@@ -32,7 +32,7 @@ import {
   waitingSecrets,
 } from '../peer/index.ts';
 import { LOCK_NAME } from './data-directory-claim.ts';
-import { FoundingRounds } from './founding.ts';
+import { FoundingRounds } from './bootstrap.ts';
 
 const BIRTH_NAME = 'birth';
 const REMOVED_NAME = 'removed';

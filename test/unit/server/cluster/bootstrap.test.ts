@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { FoundingRounds } from '../../../../src/server/cluster/founding.ts';
+import { FoundingRounds } from '../../../../src/server/cluster/bootstrap.ts';
 import type { Probe } from '../../../../src/server/peer/index.ts';
 
 function waiting(birthId: string, more: object = {}): Probe {

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { commandsByName } from '../../../../src/engine/machine/admin/commands.ts';
-import { objectionToCommand } from '../../../../src/engine/machine/authority.ts';
+import { objectionToCommand } from '../../../../src/engine/machine/authorization.ts';
 import type { Role } from '../../../../src/engine/machine/index.ts';
 
 function objection(action: string, role: Role, outcome = 'begun'): string | undefined {
