@@ -3,7 +3,7 @@
 // The real state machine runs two sagas of every hundred. Their keys are then repeated under the gids that follow.
 
 import { mkdirSync } from 'node:fs';
-import { foundCluster } from '../../src/engine/backup/index.ts';
+import { bootstrapCluster } from '../../src/engine/backup/index.ts';
 import { initialConfiguration, NodeFiles } from '../../src/engine/log/index.ts';
 import { definitionKey } from '../../src/engine/state/keyspace.ts';
 import { encodeDefinition } from '../../src/engine/state/record-codec.ts';
@@ -85,7 +85,7 @@ export async function fill(directory: string, count: number): Promise<void> {
   const { index, term, nowMs: timeMs } = models;
   const store = DEFAULT_STORE_CONFIG;
   mkdirSync(directory, { recursive: true });
-  await foundCluster(
+  await bootstrapCluster(
     { files: new NodeFiles(), opener: new LevelKvOpener(store), store },
     {
       clusterId: 'models',

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { COMMANDS } from '../../src/cli/commands/index.ts';
-import { foundCluster, openBackup } from '../../src/engine/backup/index.ts';
+import { bootstrapCluster, openBackup } from '../../src/engine/backup/index.ts';
 import { NodeFiles } from '../../src/engine/log/index.ts';
 import { definitionKey } from '../../src/engine/state/index.ts';
 import { LevelKvOpener } from '../../src/engine/store/index.ts';
@@ -45,7 +45,7 @@ async function restored(cluster: RealCluster, file: string): Promise<RealNode> {
     version: CLUSTER_VERSION_MAX,
     isIdAssigned: true,
   };
-  await foundCluster(ports, survivor, {
+  await bootstrapCluster(ports, survivor, {
     directory,
     identity,
     segmentBytes: cluster.nodes[0]!.config.log.segmentBytes,

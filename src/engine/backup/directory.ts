@@ -56,7 +56,7 @@ export async function requireEmpty(ports: DataPorts, directory: string): Promise
 }
 
 /** @throws {DATA_REFUSED}; what reading `source` throws. */
-export async function foundCluster(
+export async function bootstrapCluster(
   ports: DataPorts,
   source: Source | Survivor,
   target: {

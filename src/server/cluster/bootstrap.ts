@@ -13,7 +13,7 @@ import { addressText, type HostPort } from '../../base/addresses.ts';
 import type { Member } from '../../raft/index.ts';
 import type { Newcomer, Probe } from '../peer/index.ts';
 
-export interface FoundingPorts {
+export interface BootstrapPorts {
   /** The IP addresses of a name. Empty: it has none at the moment. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
   readonly probe: (address: HostPort) => Promise<Probe>;
@@ -23,13 +23,13 @@ export type Round =
   | { readonly kind: 'found'; readonly voters: readonly Member[]; readonly version: number }
   | { readonly kind: 'wait'; readonly reason: string };
 
-export class FoundingRounds {
-  readonly #ports: FoundingPorts;
+export class BootstrapRounds {
+  readonly #ports: BootstrapPorts;
   readonly #seeds: readonly HostPort[];
   readonly #self: Newcomer;
   #previous = '';
 
-  constructor(ports: FoundingPorts, seeds: readonly HostPort[], self: Newcomer) {
+  constructor(ports: BootstrapPorts, seeds: readonly HostPort[], self: Newcomer) {
     this.#ports = ports;
     this.#seeds = seeds;
     this.#self = self;

@@ -32,7 +32,7 @@ import {
   waitingSecrets,
 } from '../peer/index.ts';
 import { LOCK_NAME } from './data-directory-claim.ts';
-import { FoundingRounds } from './bootstrap.ts';
+import { BootstrapRounds } from './bootstrap.ts';
 
 const BIRTH_NAME = 'birth';
 const REMOVED_NAME = 'removed';
@@ -114,7 +114,7 @@ export class Joining {
     const { config, dialing } = this.#ports;
     const seeds = splitAddresses(config.cluster.seeds).flatMap((text) => parseAddress(text) ?? []);
     const secrets = probeSecrets(trustOf(config));
-    const rounds = new FoundingRounds(
+    const rounds = new BootstrapRounds(
       { resolve: (host) => this.#resolve(host), probe: (to) => probe(dialing, to, secrets) },
       seeds,
       self,

@@ -78,13 +78,13 @@ export function protoFiles(all: PackageDefinition, name: string): readonly Proto
   return [...files.values()].map((file) => {
     const isEmpty = file.package === EMPTY_PACKAGE;
     const own = isEmpty ? [] : dependencies;
-    const mended = {
+    const fixed = {
       ...file,
       name: isEmpty ? EMPTY_FILE : name,
       dependency: own,
-      messageType: file.messageType?.map(mendedMessage) ?? [],
+      messageType: file.messageType?.map(fixedMessage) ?? [],
     };
-    return { name: mended.name, descriptor: codec.encode(mended), dependencies: own };
+    return { name: fixed.name, descriptor: codec.encode(fixed), dependencies: own };
   });
 }
 
@@ -99,7 +99,7 @@ function isType(
   return typeof definition['format'] === 'string';
 }
 
-function mendedMessage(message: MessageDescriptor): object {
+function fixedMessage(message: MessageDescriptor): object {
   const entries = new Set(
     (message.nestedType ?? [])
       .filter(({ options }) => options?.mapEntry === true)

@@ -12,7 +12,7 @@ import {
   BackupError,
   type Census,
   type DataPorts,
-  foundCluster,
+  bootstrapCluster,
   openBackup,
   openSurvivor,
   requireEmpty,
@@ -133,7 +133,7 @@ class DataWork {
         ? `written ${count} of ${census.keyCount} records`
         : 'checking what was written',
     );
-    await foundCluster(this.#ports, watched, { directory, identity, segmentBytes });
+    await bootstrapCluster(this.#ports, watched, { directory, identity, segmentBytes });
     this.#say([
       '',
       `${directory} now holds node ${identity.nodeId} at ${identity.voters[0]?.address ?? ''}, the only member of the new cluster ${identity.clusterId}.`,

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { encodeBackup } from '../../../../src/engine/backup/backup-file.ts';
-import { foundCluster, takeCensus } from '../../../../src/engine/backup/index.ts';
+import { bootstrapCluster, takeCensus } from '../../../../src/engine/backup/index.ts';
 import { NodeFiles } from '../../../../src/engine/log/index.ts';
 import { stateKey } from '../../../../src/engine/state/index.ts';
 import {
@@ -49,7 +49,7 @@ function data(...words: readonly string[]): Promise<void> {
 
 /** Returns the folder of the state, which has a table, and a record in its own log. */
 async function makeNode(): Promise<string> {
-  await foundCluster({ files, opener, store }, SOURCE, { ...TARGET, directory: root });
+  await bootstrapCluster({ files, opener, store }, SOURCE, { ...TARGET, directory: root });
   const state = join(root, 'state-1');
   const kv = await opener.open(state);
   await kv.batch([{ type: 'del', key: Buffer.from(stateKey('none'), 'latin1') }], { sync: false });

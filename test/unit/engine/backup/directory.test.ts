@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { foundCluster, resetDirectory } from '../../../../src/engine/backup/index.ts';
+import { bootstrapCluster, resetDirectory } from '../../../../src/engine/backup/index.ts';
 import { formatDirectory } from '../../../../src/engine/log/index.ts';
 import {
   definitionKey,
@@ -16,7 +16,7 @@ import { Disk, sourceOf, TARGET, withSagas } from './fixture.ts';
 const { directory } = TARGET;
 const REST = { storedIndex: 2, uncertainGids: ['b'], problems: [] };
 const found = (disk: Disk) =>
-  foundCluster(disk, { ...sourceOf(withSagas('a', 'b')), ...REST }, TARGET);
+  bootstrapCluster(disk, { ...sourceOf(withSagas('a', 'b')), ...REST }, TARGET);
 const reset = (disk: Disk) => resetDirectory(disk, directory);
 
 function seenByNode(disk: Disk) {
@@ -123,7 +123,7 @@ describe('founding a cluster on an old state', () => {
         encodeOrigin({ clusterId: 'older', index: 1, timeMs: 1, isQuarantined }),
       );
       const disk = new Disk();
-      await foundCluster(disk, sourceOf(replica), TARGET);
+      await bootstrapCluster(disk, sourceOf(replica), TARGET);
       expect((await seenByNode(disk)).origin).toMatchObject({ clusterId, isQuarantined: true });
     },
   );

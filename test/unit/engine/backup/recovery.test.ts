@@ -1,7 +1,7 @@
 // A whole replica on a restored directory, with a clock that the test moves.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { foundCluster, Recovery } from '../../../../src/engine/backup/index.ts';
+import { bootstrapCluster, Recovery } from '../../../../src/engine/backup/index.ts';
 import {
   AUDIT_LOG,
   CLUSTER_ACTOR,
@@ -116,7 +116,7 @@ describe('a node that was restored from a backup of last week', () => {
     old.prepare(bareInput('late', { type: 'tcc' }));
     old.submit(sagaInput('expired', 1));
     old.operate({ kind: 'forceStop', gid: 'expired', by: 'me', reason: '' });
-    await foundCluster(disk, sourceOf(old), TARGET);
+    await bootstrapCluster(disk, sourceOf(old), TARGET);
     await start();
   });
   afterEach(() => of(replica.stop()));
@@ -169,7 +169,7 @@ describe('a node that was restored from a backup of last week', () => {
     old.nowMs = clock.wallMs() - DAY_MS;
     old.submit(sagaInput('running', 1));
     const voters = TARGET.identity.voters.map((voter) => ({ ...voter, address: 'a:1' }));
-    await foundCluster(disk, sourceOf(old), {
+    await bootstrapCluster(disk, sourceOf(old), {
       ...TARGET,
       identity: { ...TARGET.identity, voters, version: 3 },
     });
@@ -264,7 +264,7 @@ describe('a node that was restored from a backup of last week', () => {
       const voters = TARGET.identity.voters.map((voter) => ({ ...voter, address: 'a:1' }));
       const identity = { ...TARGET.identity, voters, version: INTEGRITY_VERSION };
       const survivor = { ...sourceOf(old), storedIndex: 1, uncertainGids, problems: [] };
-      await foundCluster(disk, survivor, { ...TARGET, identity });
+      await bootstrapCluster(disk, survivor, { ...TARGET, identity });
       await start();
     }
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { foundCluster, openSurvivor } from '../../../../src/engine/backup/index.ts';
+import { bootstrapCluster, openSurvivor } from '../../../../src/engine/backup/index.ts';
 import { formatDirectory } from '../../../../src/engine/log/index.ts';
 import {
   applyEffects,
@@ -122,13 +122,13 @@ describe('the directory of a survivor', () => {
 
   it('is refused if its state is lost and its log begins later', async () => {
     const disk = new Disk();
-    await foundCluster(disk, sourceOf(withSagas('a')), TARGET);
+    await bootstrapCluster(disk, sourceOf(withSagas('a')), TARGET);
     await disk.files.removeDirectory(`${directory}/state-1`);
     await expect(read(disk)).rejects.toThrow('has no usable state');
   });
 
   it('founds no cluster if it has no entry', async () => {
     const survivor = await read(await diskWith([], []));
-    await expect(foundCluster(new Disk(), survivor, TARGET)).rejects.toThrow('has no entry');
+    await expect(bootstrapCluster(new Disk(), survivor, TARGET)).rejects.toThrow('has no entry');
   });
 });

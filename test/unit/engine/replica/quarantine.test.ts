@@ -1,7 +1,7 @@
 // When the scheduler may begin, on a restored state whose leader changes.
 
 import { describe, expect, it } from 'vitest';
-import { foundCluster } from '../../../../src/engine/backup/index.ts';
+import { bootstrapCluster } from '../../../../src/engine/backup/index.ts';
 import { type Leader, LeaderTasks } from '../../../../src/engine/replica/leader-tasks.ts';
 import { Quarantine } from '../../../../src/engine/replica/quarantine.ts';
 import { encodeOrigin, ORIGIN_KEY, originOf } from '../../../../src/engine/state/index.ts';
@@ -12,7 +12,7 @@ import { Disk, sourceOf, TARGET, withSagas } from '../backup/fixture.ts';
 async function termsBegun(events: (tasks: LeaderTasks) => void): Promise<readonly number[]> {
   const disk = new Disk();
   const source = sourceOf(withSagas('a'));
-  await foundCluster(disk, source, TARGET);
+  await bootstrapCluster(disk, source, TARGET);
   return disk.asNode(async ({ store }) => {
     const terms: number[] = [];
     const task = {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { FoundingRounds } from '../../../../src/server/cluster/bootstrap.ts';
+import { BootstrapRounds } from '../../../../src/server/cluster/bootstrap.ts';
 import type { Probe } from '../../../../src/server/peer/index.ts';
 
 function waiting(birthId: string, more: object = {}): Probe {
@@ -13,7 +13,7 @@ function world(birthId: string, seeds = ['nodes']) {
     ['10.0.0.2', waiting('a')],
     ['10.0.0.3', waiting('c')],
   ]);
-  const rounds = new FoundingRounds(
+  const rounds = new BootstrapRounds(
     {
       resolve: async (host) => dns.get(host) ?? [host],
       probe: async ({ host }) =>
