@@ -1,9 +1,9 @@
 // A map for high-churn objects, such as the state of running transactions.
 //
-// A `Map` replaces its table from time to time. The old table soon counts as long-lived, and until the next
-// major garbage collection it refers to every value that was in it. So the cheap collections cannot free
-// these values, which took a quarter of the leader's CPU time. Here the map holds only numbers, and the
-// values are in an array, where a place is emptied when its value goes.
+// A `Map` reallocates its table from time to time. The old table is soon promoted to the old
+// generation, and keeps its values reachable until the next major GC. Scavenges cannot free them,
+// which costs a quarter of the leader's CPU time. Here the map holds only indexes into an array,
+// whose slots are cleared on deletion.
 
 export class SlotMap<K, V> {
   readonly #slots = new Map<K, number>();

@@ -38,7 +38,7 @@ export class Notifier {
     this.#config = config;
   }
 
-  /** Does nothing while a message of this alert is under way. */
+  /** Does nothing while a message of this alert is in progress. */
   deliver(alert: Alert): void {
     if (this.#deliveries.has(alert.id)) return;
     this.#deliveries.set(alert.id, { alert, attemptCount: 0, isReady: true });

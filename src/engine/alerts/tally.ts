@@ -3,8 +3,8 @@
 // Every call without a usable answer counts: of branches, check-backs of messages, and callbacks of workflows. dtm
 // alerts about branches only (docs/protocol.md §12.36).
 //
-// The tally is shown each transaction that changes or is read by the scheduler. A new leader reads all unfinished
-// ones anyway, so nothing is read for the sake of alerts.
+// The tally sees each transaction that changes or that the scheduler reads. A new leader reads all
+// unfinished ones anyway, so alerts cause no extra reads.
 
 import { type AlertExample, errorKindOf, isFailing } from '../machine/index.ts';
 import {

@@ -2,9 +2,9 @@
 //
 // Owns: moving them aside, and the limit of how many are kept.
 //
-// They may be the last copy, if the node is alone or a majority has lost as much. So everything that the
-// first damage cut off is kept until the node is healed. Of what later damage cuts off, only a few files are
-// kept, and only a few of all once the node is healed.
+// They may be the last copy, if the node is alone or a majority has lost as much. So everything
+// that the first corruption cut off is kept until the node has recovered. Of what later corruption
+// cuts off only a few files are kept, and only a few in total after recovery.
 
 import { DAMAGED_SUFFIX, segmentName, segmentSequence } from './layout.ts';
 import type { WriterContext } from './log-writer.ts';

@@ -216,7 +216,7 @@ export function parseBatchHeader(
 /** Whether the write of this batch stopped within its last sector (C4). Older versions did not always pad. */
 export function endsEarly(extent: Uint8Array, { recordsBytes, extentBytes }: BatchHeader): boolean {
   if (HEADER_BYTES + recordsBytes === extentBytes) return false;
-  // The padding has four bits in each byte, so no flipped bit makes a zero of it.
+  // The padding has four bits in each byte, so no bit flip makes a zero of it.
   return extent[extentBytes - 1] === 0;
 }
 

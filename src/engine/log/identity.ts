@@ -1,6 +1,6 @@
 // The identity file: which node and cluster own a data directory.
 //
-// Owns: the identity file. It is written once, by formatting, and holds two copies, so that one flipped bit
+// Owns: the identity file. It is written once, by formatting, and holds two copies, so that one bit flip
 // does not make the node useless. Does not own: votes and boot ids (slots.ts).
 //
 // A copy: crc u32 · magic u32 · format u16 · zero u16 · length u32 · JSON. The crc covers all behind it.

@@ -2,9 +2,9 @@
 //
 // Owns: sector arithmetic, blank and thin sectors, numbers in eight bytes, file names.
 //
-// Why sectors: a disk writes 512 bytes completely or not at all. A segment is filled with zeros and never
-// reused. So what is missing of a batch after a crash are whole sectors of zeros. By this a torn batch
-// differs from a damaged one (docs/architecture.md §Storage, "When a node starts").
+// A disk writes a 512-byte sector atomically. A segment is zero-filled and never reused, so a torn
+// write leaves whole sectors of zeros. That distinguishes a torn batch from a corrupt one
+// (docs/architecture.md §Storage, "When a node starts").
 
 import { Buffer } from 'node:buffer';
 
@@ -46,7 +46,7 @@ function nonZeroBytes(bytes: Uint8Array, from: number, to: number, enough: numbe
 }
 
 /**
- * Whether the sector at `offset` is thin: empty except for at most one byte. One flipped bit can make a thin
+ * Whether the sector at `offset` is thin: empty except for at most one byte. One bit flip can make a thin
  * sector of an empty one and the other way round, so both count as empty. A header is never thin.
  */
 export function isThinSector(bytes: Uint8Array, offset: number): boolean {

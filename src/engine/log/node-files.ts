@@ -1,7 +1,7 @@
 // The `Files` port on a real file system.
 //
 // Owns: reads and writes at a position, flushes, and flushes of directories. It wraps callbacks and does not
-// use node:fs/promises, because a FileHandle costs an extra turn of the event loop for every call, and
+// use node:fs/promises, because a FileHandle costs an extra event loop iteration for every call, and
 // writing to the log takes only two calls.
 
 import * as fs from 'node:fs';

@@ -3,9 +3,10 @@
 // Owns: creating the next files in the background and filling them with zeros, slice by slice, so that no
 // write waits for a new file. Does not own: their headers, which are written when a segment is used.
 //
-// Why zeros: a flush into blocks that exist need not write metadata, which makes it a third faster. And what
-// is missing after a crash reads as zeros. If a file cannot be made, the log has not failed: new transactions
-// are refused, running ones go on in the space that is left, and it is tried again.
+// Segments are zero-filled because an fsync of allocated blocks writes no metadata, which makes it
+// a third faster, and because a torn write then reads as zeros. Failing to create a file is not
+// fatal: new transactions are refused, running ones use the remaining space, and creation is
+// retried.
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';

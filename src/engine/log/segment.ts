@@ -1,6 +1,6 @@
 // One segment file in use.
 //
-// Owns: the open file, where its batches end, how many reads are under way, and whether the log may begin
+// Owns: the open file, where its batches end, how many reads are in progress, and whether the log may begin
 // with it. Does not own: which segments make up the log (log-writer.ts).
 
 import type { SnapshotMeta } from '../../raft/index.ts';
@@ -54,7 +54,7 @@ export class Segment {
     }
   }
 
-  /** Closes the file once the reads under way have ended. */
+  /** Closes the file once the reads in progress have ended. */
   async retire(): Promise<void> {
     this.#closing = true;
     if (this.#readers === 0) await this.handle.close();

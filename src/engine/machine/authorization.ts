@@ -1,7 +1,7 @@
 // Authorization of dtm's operations on the leader, and their audit records.
 //
-// The node at which a request arrived has checked it already. But that node may not have heard yet that a token was
-// revoked, and it may run a version with other rules.
+// The receiving node has already checked the request, but it may not have seen a token's revocation
+// yet, or may run a version with other rules.
 
 import type { Permission } from '../../contract/index.ts';
 import { originOf } from '../state/index.ts';

@@ -1,7 +1,7 @@
 // The wire format of a state comparison: the leader's request and a node's response.
 //
-// Versions 0.3 and 0.4 stop at whatever they do not know. So both look like a digest that they have no use for, and what is new
-// stands behind the fields that it reads.
+// Versions 0.3 and 0.4 stop on unknown data. So both messages are encoded as a digest that those
+// versions ignore, with the new data after the fields that they read.
 
 import { packVersioned, unpackVersioned } from '../state/index.ts';
 import type { Comparison, ComparisonAnswer } from './types.ts';

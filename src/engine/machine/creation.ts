@@ -74,7 +74,7 @@ export function validateInput(
 }
 
 /**
- * Refuses rows that could only be called in vain. The node that receives a request cannot see all of them: it knows
+ * Refuses rows that could never be called successfully. The node that receives a request cannot see all of them: it knows
  * neither the subscribers of a topic, nor the protocol that was prepared.
  */
 export function uncallable(

@@ -1,7 +1,8 @@
 // Classifies the error of an attempt. Operators group and filter transactions by this kind.
 //
-// An attempt stores only a text: this program's sentence (participants/call-error.ts), and behind it what the participant
-// said. The kind is read from the sentence, so attempts that older versions have recorded have one too.
+// An attempt stores only a text: Assent's description (participants/call-error.ts), followed by the
+// participant's response. The kind is parsed from the description, so attempts recorded by older
+// versions have one too.
 //
 // Invariants
 //   EK1. Nothing that a participant or a client wrote decides the kind, or becomes a part of it.

@@ -229,7 +229,7 @@ export class Execution {
     const fault = this.#try(gid, () => ({ ofPattern: advance(this.#context, command) }));
     if (fault?.ofPattern !== undefined) this.#faults.push({ gid, fault: fault.ofPattern });
     if (fault !== undefined) return;
-    // Otherwise the leader would propose the same again, at once and for ever.
+    // Otherwise the leader would propose the same again, at once and forever.
     const reason = 'internal error while recording a result';
     const untilMs = parkedUntilMs(undefined, this.#position.timeMs);
     this.#try(gid, () => park(this.#context, { kind: 'park', gid, reason, untilMs }));

@@ -1,10 +1,11 @@
 // Client operations on transactions: prepare, submit, abort, force stop, register a branch, retry
 // now. Operations on topics are in topics.ts.
 //
-// The pattern says what an abort or a new branch means. The rest is here. Each function checks all its
-// conditions itself, and answers in dtm's exact words (docs/protocol.md §1.4). Whoever repeats what was
-// already decided gets a success (P6). Whoever asks for something else gets dtm's 409, with the stored
-// reason. With `strict`, a repeated submit or abort is answered as dtm answers it.
+// The pattern defines what an abort or a new branch means, and the rest is here. Each function
+// checks all its preconditions, and responds with dtm's exact texts (docs/protocol.md §1.4).
+// Operations are idempotent: repeating what was already decided succeeds (P6). A conflicting
+// request gets dtm's 409 with the stored reason. With `strict`, a repeated submit or abort gets the
+// same response as from dtm.
 
 import {
   type Answer,

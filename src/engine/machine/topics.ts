@@ -169,7 +169,7 @@ export function publishProblem(
     const urls = urlsOf(subscribers, step);
     if (urls.length === 0) return error('topic not found');
     const isTopic = topicOf(step) !== undefined;
-    // dtm would call such a URL for ever (docs/protocol.md §12.13). The subscriber may be meant for messages
+    // dtm would call such a URL forever (docs/protocol.md §12.13). The subscriber may be meant for messages
     // over gRPC.
     const odd = byHttpOnly && isTopic ? urls.find((url) => !isHttpUrl(url)) : undefined;
     if (odd !== undefined) return error(`steps: the subscriber ${odd} is not called by HTTP`);

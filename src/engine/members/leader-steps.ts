@@ -1,6 +1,6 @@
 // The leader's side of a membership request: determines and starts the next step.
 //
-// It remembers nothing between two questions, so the next leader can go on from the configuration alone.
+// It is stateless between requests, so the next leader can continue from the configuration alone.
 //
 // Invariants
 //   L1. A request is checked only against a configuration that is committed, by a leader that a majority has just confirmed.
@@ -180,7 +180,7 @@ export class LeaderSteps {
     return COMMIT;
   }
 
-  /** An attempt holds up all transactions for a moment. So none is made in vain, and one that fails is not repeated. */
+  /** An attempt holds up all transactions for a moment. So none is made uselessly, and one that fails is not repeated. */
   async #handOver(to: NodeId | undefined, { voters }: Configuration): Promise<MembershipOutcome> {
     const { nodeId, survey, handOver } = this.#deps;
     const members = await survey(to === undefined ? voters.filter((id) => id !== nodeId) : [to]);

@@ -1,7 +1,7 @@
 // RPCs between nodes for node-local information: their format and timeouts.
 //
-// Questions travel like forwarded commands, and are told from those by their first byte. They are rare, so the rest
-// is JSON.
+// These RPCs ("questions") use the channel of forwarded commands, and are distinguished by their
+// first byte. They are rare, so the rest is JSON.
 //
 // Invariant: no question is sent to a node of 0.3 or 0.4, whose process would end at a first byte that it does not know.
 // A later version refuses a question that it does not know, and goes on.

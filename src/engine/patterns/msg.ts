@@ -37,7 +37,7 @@ export function createMsgPattern(): Pattern {
     validate: validateMsg,
     create: createMsg,
     next: nextMsg,
-    // Only the check-back may say no. After the submit, failures are retried for ever.
+    // Only the check-back may say no. After the submit, failures are retried forever.
     failureEndsRow: (op) => op === 'msg',
     checkDecision,
     compensationOf: () => undefined,

@@ -41,7 +41,7 @@ import {
 } from './saga-view.ts';
 import type { NextActions } from './types.ts';
 
-/** A prepared saga waits for its submit, but not for ever (docs/protocol.md §12.34). */
+/** A prepared saga waits for its submit, but not forever (docs/protocol.md §12.34). */
 export function nextPrepared(view: SagaView, nowMs: number): NextActions {
   const { definition, state } = view.transaction;
   const expiresMs = state.createTimeMs + definition.preparedExpiryMs;

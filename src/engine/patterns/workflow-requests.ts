@@ -57,7 +57,7 @@ export function renewLease(
   return { definition, state: draft };
 }
 
-/** A run begins, unless it asks for the lease in vain: the callback is postponed by one interval. */
+/** A run begins, unless it fails to get the lease: the callback is postponed by one interval. */
 export function startWorkflow(
   stored: Transaction,
   run: string | undefined,

@@ -4,8 +4,8 @@
 // when a running node gives up its ballast. Does not own: measuring (log/space.ts), refusing new transactions
 // (the log), and deleting old entries because of their number (replica.ts).
 //
-// Only a flush lets log files and finished transactions go. So flushes go on below the floor for as long as
-// they fit.
+// Only a flush allows log segments and finished transactions to be deleted, so flushes continue
+// below the free-space floor as long as they fit.
 
 import type { Logger } from '../../base/ports.ts';
 import type { LogIndex } from '../../raft/index.ts';

@@ -1,7 +1,8 @@
 // Determines whether a missing transaction record is lost on this node only, or on all.
 //
-// No valid state has only a part of a transaction. So if a peer has the record, this node's state is damaged, and is
-// rebuilt before it can mislead anybody. If no peer has it, a rebuild would not help, and all nodes would try it at once.
+// No valid state contains only part of a transaction. If a peer has the record, this node's state
+// is corrupt and is rebuilt before it serves wrong data. If no peer has it, a rebuild would not
+// help, and all nodes would attempt one at once.
 
 import { Buffer } from 'node:buffer';
 import { backoffMs } from '../../base/backoff.ts';

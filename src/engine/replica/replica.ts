@@ -97,7 +97,7 @@ export class LocalReplica {
   /** The term in which this node leads, by the last role change. */
   #leadingTerm: Term | undefined;
   #compactedTo: LogIndex = 0;
-  /** Attempts under way: a node that hands over by itself can also be asked to stop. */
+  /** Attempts in progress: a node that hands over by itself can also be asked to stop. */
   #handOverCount = 0;
   #stopping: Promise<void> | undefined;
 

@@ -5,7 +5,7 @@
 // (store).
 //
 // Invariants
-//   R1. An entry is applied within one turn of the event loop. Many entries are spread over several turns, so
+//   R1. An entry is applied within one event loop iteration. Many entries are spread over several turns, so
 //       that heartbeats and clients are served in between.
 //   R2. Listeners hear of an entry when its changes can be seen, and before the next entry is applied.
 
@@ -29,7 +29,7 @@ export interface ReplicatedMachineDeps {
   readonly store: Store;
   readonly execution: LeaderExecution;
   readonly clock: Pick<Clock, 'monotonicMs' | 'defer'>;
-  /** After this long, others get a turn of the event loop. */
+  /** After this long, others get an event loop iteration. */
   readonly sliceMsMax: number;
   readonly fatal: Fatal;
   readonly onApplied: (entry: AppliedEntry) => void;

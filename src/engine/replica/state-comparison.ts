@@ -1,7 +1,7 @@
 // Anti-entropy check: the nodes compare their states in the background, one key range at a time.
 //
-// The leader puts a question into the log, so that all nodes read the range at the same index. Each sends it a checksum. If
-// one of them is wrong, the next question carries the order to rebuild.
+// The leader appends a comparison request to the log, so that all nodes read the range at the same
+// index. Each sends it a checksum. If one differs, the next request orders that node to rebuild.
 //
 // Owns: when the leader asks, when a node answers, and when it obeys.
 // Does not own: the checksum (store/range-checksum.ts), who is wrong (verdict.ts), rebuilding (open-storage.ts).
@@ -65,7 +65,7 @@ interface Asked {
   readonly configuration: Configuration;
 }
 
-/** A range is in memory as a whole, and its checksum is made in one turn of the event loop. */
+/** A range is in memory as a whole, and its checksum is made in one event loop iteration. */
 const RANGE_BYTES_MAX = 4 * 1024 * 1024;
 /** One interval is for the answers, and one for the order. */
 const ORDER_INTERVALS_MAX = 2;

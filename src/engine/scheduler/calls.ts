@@ -8,7 +8,7 @@
 //       the call was asked for, it holds the dispatch lease, the transaction has the same status as then, and
 //       no later time for the call has been committed. (A workflow that reports progress postpones its
 //       callback in this way.) Nor is a call written that a repair has withdrawn.
-//   C2. A transaction has at most `callsPerTransactionMax` calls under way. It may start a further call to a
+//   C2. A transaction has at most `callsPerTransactionMax` calls in progress. It may start a further call to a
 //       target only while it has fewer calls there than it has places left. With a limit of 8, one target gets at most 4.
 //   C3. The same rule holds for the transactions in memory that call a target. A transaction that finds no
 //       place need not stay in memory: it is woken when a call to that target ends.
@@ -85,7 +85,7 @@ export class Calls {
     this.#places = new TargetPlaces(config.dueEntriesMax);
   }
 
-  /** Calls under way, also those that this node began when it led before. */
+  /** Calls in progress, also those that this node began when it led before. */
   get inflightCount(): number {
     return this.#inflightCount;
   }

@@ -7,7 +7,7 @@
 // Invariants
 //   D1. Nothing follows from a decision before it is applied (P2). Until then, no new call of the transaction
 //       is started.
-//   D2. Each transaction has at most one command under way. So its commands are applied in the order in which
+//   D2. Each transaction has at most one command in progress. So its commands are applied in the order in which
 //       they were decided.
 //   D3. A result is held until it is recorded, or until its row has ended and needs no result any more.
 //   D4. If the work on a transaction throws an error, no other transaction is concerned. This one is parked,
@@ -43,9 +43,9 @@ const RESULTS_AT_ONCE_MAX = 512;
 
 /** What became of a run after it was driven. */
 export interface DriverEvents {
-  /** Something is under way; look again at `lookMs` if nothing happens before. */
+  /** Something is in progress; look again at `lookMs` if nothing happens before. */
   busy(run: Run, lookMs: number | undefined): void;
-  /** Nothing is under way: it may leave memory until `lookMs` or a command. */
+  /** Nothing is in progress: it may leave memory until `lookMs` or a command. */
   resting(run: Run, lookMs: number | undefined): void;
   /** How many transactions wait for a time in memory, and whether there is no room for more. */
   waitingCount(): number;

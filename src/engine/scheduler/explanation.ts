@@ -21,7 +21,7 @@ export type Explanation =
   | { readonly kind: 'notLeading' }
   /** Its turn has not come yet, or it is being read from the state. */
   | { readonly kind: 'queued' }
-  /** Nothing is under way. `lookAtMs` undefined: it is looked at when it is due. */
+  /** Nothing is in progress. `lookAtMs` undefined: it is looked at when it is due. */
   | { readonly kind: 'resting'; readonly lookAtMs: number | undefined }
   | {
       readonly kind: 'running';

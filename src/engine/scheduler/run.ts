@@ -23,7 +23,7 @@ export type LeaderCommand = Extract<
   { readonly kind: 'advance' | 'park' | 'postpone'; readonly gid: string }
 >;
 
-/** A command under way: proposed, and not applied yet. */
+/** A command in progress: proposed, and not applied yet. */
 export interface Outstanding {
   readonly command: LeaderCommand;
   /** Known once it is appended. */
@@ -48,7 +48,7 @@ export class Run implements Knowledge {
   /** Nothing is proposed before this time: the last proposal was refused. */
   proposeNotBeforeMs = Number.NEGATIVE_INFINITY;
   refusedCount = 0;
-  /** Calls under way, by target, and the bytes with which the transaction is counted there. */
+  /** Calls in progress, by target, and the bytes with which the transaction is counted there. */
   readonly callsAt = new Map<string, { count: number; readonly bytes: number }>();
   /** Targets that did not take a call, and when to try them again. */
   deferred: Map<string, number> | undefined;
@@ -92,7 +92,7 @@ export class Run implements Knowledge {
     return this.rowCount >= WIDE_ROWS_MIN;
   }
 
-  /** A decision is under way: no call is started until it is committed (P2). */
+  /** A decision is in progress: no call is started until it is committed (P2). */
   get isDeciding(): boolean {
     const command = this.outstanding?.command;
     return command?.kind === 'advance' && command.decision !== undefined;
@@ -121,7 +121,7 @@ export class Run implements Knowledge {
     return isFinal(this.transaction);
   }
 
-  /** Nothing is under way: what it waits for is committed, or a time, or a command. */
+  /** Nothing is in progress: what it waits for is committed, or a time, or a command. */
   get isAtRest(): boolean {
     // What a lost result was about is on record only once the transaction is parked.
     const isToBeParked = this.fault !== undefined && !this.isFinal;

@@ -1,11 +1,11 @@
 // A bulkhead: counts the in-memory transactions with calls at each target, so that unresponsive
 // targets cannot take all slots.
 //
-// A target may take one more place only while it has fewer than are still free. So one target that does not
-// answer gets at most half of all places. Three such targets get a quarter each, and a quarter stays free.
-// The same rule holds for the bytes of the transactions.
+// A target may take another slot only while it holds fewer than remain free. So one unresponsive
+// target gets at most half of all slots. Three get a quarter each, and a quarter stays free. The
+// same rule applies to the bytes of the transactions.
 //
-// A transaction that finds no place, or is refused by the target, is remembered here by its gid, and woken
+// A transaction that gets no slot, or is refused by the target, is remembered by its gid and woken
 // when calls to the target end.
 
 import { GidQueue } from '../../base/unique-queue.ts';

@@ -1,10 +1,11 @@
 // Paces transactions with many rows: they are evaluated one at a time, with pauses.
 //
-// The more rows a transaction has, the longer it takes to look at it, and every event asks for a look. So the
-// events of a wide transaction (64 rows or more) are collected until its turn comes, and one look deals with
-// all of them. After it, all wide transactions pause, and the pause is longer the more rows that one had.
-// Together they take at most a fifth of the leader's time. If a timer is late, as on a busy leader, they may make up for a
-// few milliseconds: otherwise there would be a single look in each turn of the event loop.
+// Evaluating a transaction takes time in proportion to its rows, and every event requests an
+// evaluation. So the events of a wide transaction (64 rows or more) are coalesced into one
+// evaluation. Afterwards all wide transactions pause in proportion to that one's rows, so that
+// together they take at most a fifth of the leader's time. After a late timer, as on a busy leader,
+// they may catch up by a few milliseconds; otherwise only one would be evaluated per event loop
+// iteration.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 

@@ -1,9 +1,9 @@
 // The bytes of stored values: a version byte, then msgpack arrays in which the position says what a field
 // means.
 //
-// Maps and named fields are not written. So a value can be read without any other, and equal values have
-// equal bytes (P3). If this version cannot read some bytes, the node stops: if it guessed, the nodes would
-// differ.
+// There are no maps or named fields, so each value is self-contained and the encoding is
+// deterministic (P3). A node stops on bytes that it cannot decode, because guessing would make the
+// replicas diverge.
 
 import { Packr, RESET_BUFFER_MODE } from 'msgpackr';
 

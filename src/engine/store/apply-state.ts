@@ -5,7 +5,7 @@
 // Does not own: when the layers are flushed (flusher.ts).
 //
 // Invariants
-//   AS1. An entry is applied within one turn of the event loop, from its first change to its end. So no
+//   AS1. An entry is applied within one event loop iteration, from its first change to its end. So no
 //        reader and no flush ever sees a part of it.
 //   AS2. The applied index only grows.
 

@@ -1,10 +1,9 @@
 // Checks on opening that a state is complete and matches the log.
 //
-// LevelDB can lose writes that it has confirmed, and says nothing: after a full disk, after a power cut
-// between two of its log files, and after a flipped bit. If something is missing in the middle, the ledger
-// has a gap. If the end is missing, the last flush mark of the log shows it. If the state is older than the
-// first entry of the log, it cannot be brought up to date. In each of these cases the state is `stale`: it is
-// rebuilt, and never used.
+// LevelDB can silently lose acknowledged writes: after a full disk, after a power failure between two
+// of its log files, and after a bit flip. A loss in the middle leaves a gap in the ledger. A loss
+// at the end shows against the log's last flush mark. A state older than the first log entry cannot
+// be brought up to date. In each case the state is `stale`: it is rebuilt and never used.
 
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';

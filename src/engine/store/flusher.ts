@@ -65,7 +65,7 @@ export interface FlushMetrics {
   readonly totalFlushMs: number;
 }
 
-/** How many keys are prepared in one turn of the event loop, which takes about a millisecond. */
+/** How many keys are prepared in one event loop iteration, which takes about a millisecond. */
 const SLICE_KEYS = 512;
 
 /** EX_TEMPFAIL: the launcher starts the node again, after a pause. */
@@ -157,7 +157,7 @@ export class Flusher {
     });
   }
 
-  /** Waits for the batch under way, and begins no other. */
+  /** Waits for the batch in progress, and begins no other. */
   async stop(): Promise<void> {
     if (this.#status === 'open') this.#status = 'stopping';
     this.#cancelTimer?.();

@@ -45,7 +45,7 @@ export interface GenerationMetrics {
   readonly appliedIndex: number;
   readonly flushedIndex: number;
   readonly ledger: number;
-  /** Bytes and keys applied but not yet being flushed; bytes of the flush under way. */
+  /** Bytes and keys applied but not yet being flushed; bytes of the flush in progress. */
   readonly overlayBytes: number;
   readonly overlayKeyCount: number;
   readonly flushingBytes: number;
@@ -191,7 +191,7 @@ const EMPTY_META: StateMeta = {
 // ------------------------------------------------------------------------------------------------
 // An open key-value store, which is closed when its last user is done with it.
 //
-// Reads and snapshots may still be under way when another generation takes over. LevelDB must not be closed
+// Reads and snapshots may still be in progress when another generation takes over. LevelDB must not be closed
 // meanwhile.
 
 export class KvLease {

@@ -156,7 +156,7 @@ export function batchBytes(operations: readonly KvOperation[]): number {
 // ------------------------------------------------------------------------------------------------
 // Values as they lie on disk: the bytes, then a CRC-32 over the key and the bytes.
 //
-// LevelDB does not verify its own checksums when it rewrites its files, so it can copy a flipped bit into a
+// LevelDB does not verify its own checksums when it rewrites its files, so it can copy a bit flip into a
 // file with a valid checksum. Our checksum includes the key, so a value under a wrong key is noticed as well
 // (docs/architecture.md §Storage).
 

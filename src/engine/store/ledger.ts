@@ -1,9 +1,9 @@
 // The ledger: a numbered list of all flushes, without a gap. This decides which entry the next batch adds,
 // and which old ones it deletes.
 //
-// Each flush adds one entry with the next number. LevelDB can lose a batch from the middle of its own log
-// without a word (a log file that was not flushed, a flipped bit). Then the entry is missing, too, and the
-// audit at the next start sees the gap.
+// Each flush adds one entry with the next number. LevelDB can silently lose a batch from the middle
+// of its own log (an unsynced log file, a bit flip). The entry is then missing too, and the audit
+// at the next start finds the gap.
 //
 // Invariant
 //   LE1. Every batch that may still be in a log file of LevelDB has its entry in the ledger. There are at

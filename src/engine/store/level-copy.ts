@@ -1,7 +1,7 @@
 // Copies of a LevelDB directory: a scratch copy of a closed one, and a checkpoint of one that is in use.
 //
-// LevelDB cannot only read. When it opens a directory, it rewrites its log, and deletes every table that its
-// manifest does not name. After damage, these may be the last copy of the data.
+// LevelDB has no read-only mode. On opening a directory it rewrites its log, and deletes every
+// table that its manifest does not name. After corruption, these may be the last copy of the data.
 
 import {
   access,

@@ -2,10 +2,10 @@
 //
 // Owns: how batches are written, and what the errors of LevelDB mean.
 //
-// We use chained batches, because the options of an array batch are copied into every operation (measured:
-// 10.8 µs an entry against 2.8 µs). The operations are handed over in slices, so that a large flush does not
-// hold up the event loop. LevelDB still writes them as one record. `sync` is always given, because by default
-// LevelDB does not wait for the disk.
+// Chained batches are used because an array batch copies its options into every operation (10.8 µs
+// per entry against 2.8 µs). Operations are added in slices, so that a large flush does not block
+// the event loop; LevelDB still writes them as one record. `sync` is always set, because LevelDB
+// does not fsync by default.
 
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,8 +1,9 @@
 // Workarounds for bugs of LevelDB 1.20, applied when a directory is opened.
 //
-// A program without the snapshot fence (0.8 and earlier) may have left an old version of a key above the new one. A full
-// compaction merges them by sequence number. A marker file names the manifest of our last open: LevelDB starts a new
-// manifest at every open, so any other name means that another program has used the directory.
+// A version without the snapshot fence (0.8 and earlier) may have left an old version of a key
+// above the new one. A full compaction merges them by sequence number. A marker file names the
+// manifest of our last open. LevelDB starts a new manifest at every open, so any other name means
+// that another version has used the directory.
 
 import { type FileHandle, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

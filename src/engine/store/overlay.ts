@@ -3,9 +3,9 @@
 // New changes go into the active overlay. When a flush begins, it is frozen: the flush writes it, and nothing
 // changes it any more.
 //
-// Nearly every transaction ends before the next flush, and hardly anybody asks for ranges meanwhile. So two
-// things are done only when somebody needs them: sorting the keys, and making index keys. If a name has moved
-// five times, only its first and its last place matter then.
+// Nearly every transaction ends before the next flush, and range reads are rare in between. So
+// sorting the keys and building index keys are done lazily. If a name has moved five times, only
+// its first and last positions matter.
 //
 // Invariant
 //   O1. If an entry has `absentBelow`, no layer below has its key. So when it is deleted, no tombstone is

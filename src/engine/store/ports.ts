@@ -2,7 +2,7 @@
 // for its generations, and the log, which remembers the flushes.
 //
 // Keys are compared as unsigned bytes. The simulator has a store that fails as LevelDB does: it loses
-// confirmed writes after a full disk, records after a flipped bit, and the end of what was not flushed.
+// confirmed writes after a full disk, records after a bit flip, and the end of what was not flushed.
 
 export type KvOperation =
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }

@@ -1,8 +1,8 @@
 // Bloom filter over the keys of transaction records, which avoids most LevelDB reads for new gids.
 //
-// A leader looks for the records of every gid that a client sends, and hardly any gid was used before. LevelDB
-// would look for each of them in several files, and takes such reads as a reason to merge these files. Both
-// together took a tenth of the leader's CPU time.
+// A leader looks up every gid that a client sends, and almost all are new. LevelDB would search
+// several files for each, and such misses also trigger its seek compactions. Together they cost a
+// tenth of the leader's CPU time.
 //
 // Owns: the filter over the records of all transactions. A false positive costs one LevelDB read.
 // There are no false negatives (RF1).

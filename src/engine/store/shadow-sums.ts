@@ -54,7 +54,7 @@ export class ShadowSums {
     return sealedPut(shadowKey(key), bytes);
   }
 
-  /** Whether `sealed` is the newest version of `key`, or rightly absent. No batch with this key may be under way. */
+  /** Whether `sealed` is the newest version of `key`, or rightly absent. No batch with this key may be in progress. */
   isCurrent(kv: OrderedKv, key: Key, sealed: Uint8Array | undefined): boolean {
     const name = shadowKey(key);
     const shadow = kv.getSync(name);

@@ -7,8 +7,8 @@
 //            keyLength u16 · valueLength u32 · key · value with its own checksum
 //   end    = keys u64 · bytes of records u64 · crc u32 over all records
 //
-// The checksum of each chunk continues the one before. So a chunk that is missing, repeated or in the wrong
-// place is noticed there. The end proves that nothing was cut off.
+// The checksums of the chunks are chained, so a missing, repeated or reordered chunk is detected
+// where it occurs. The end chunk proves that the stream was not truncated.
 
 import { crc32 } from 'node:zlib';
 import type { SnapshotMeta } from '../../raft/index.ts';

@@ -5,7 +5,7 @@
 // have the same digest. There are two halves of 32 bits with different multipliers and rotations. (Two CRCs of
 // everything would not do: they are linear, so with different start values they still collide together.)
 //
-// It protects against accidents, and not against attacks.
+// It detects accidents, not attacks.
 
 import { crc32 } from 'node:zlib';
 

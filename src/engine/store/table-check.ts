@@ -1,7 +1,7 @@
 // Checks a LevelDB table file against the checksums of its own blocks.
 //
 // LevelDB does not check them when it reads or rewrites its files, and our own checksums protect values, but
-// cannot show that one is missing. One flipped bit can turn a value into a deletion, or hide a key from every
+// cannot show that one is missing. One bit flip can turn a value into a deletion, or hide a key from every
 // lookup, and then there is nothing left to check. The scrub calls this. The layout is that of LevelDB:
 //
 //   data blocks · filter block · metaindex block · index block · footer (48 bytes)
@@ -15,7 +15,7 @@ const TRAILER_BYTES = 5;
 const MAGIC = 0xdb4775248b80fb57n;
 /** LevelDB stores checksums rotated and with this number added, so that a CRC over CRCs still works. */
 const MASK_DELTA = 0xa282ead8;
-/** Bytes checked per turn of the event loop: about half a millisecond. */
+/** Bytes checked per event loop iteration: about half a millisecond. */
 const BYTES_PER_TURN = 128 * 1024;
 
 const CASTAGNOLI = new Int32Array(256).map((_, byte) => {

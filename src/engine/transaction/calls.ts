@@ -17,7 +17,7 @@ export function transportOf(protocol: Protocol, url: string): Protocol {
 }
 
 /**
- * Why a transaction with this protocol could call the URL only in vain, and would do so for ever
+ * Why a transaction with this protocol could never call the URL successfully, and would retry forever
  * (docs/protocol.md §12.13). Undefined: it can be called.
  */
 export function urlProblem(protocol: Protocol, url: string): string | undefined {

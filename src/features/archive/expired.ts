@@ -1,6 +1,6 @@
 // Reads the transactions whose retention is over, for the archive.
 //
-// Small ones are fetched many at a time, because each read takes a turn of the event loop. Large ones are fetched one by one,
+// Small ones are fetched many at a time, because each read takes an event loop iteration. Large ones are fetched one by one,
 // and so are their payloads.
 
 import {

@@ -1,6 +1,6 @@
 // etcd as a node uses it: to be found by clients, and to find the services that their URLs name (docs/operations/etcd.md).
 //
-// The rest of this folder is loaded when it is first needed.
+// The rest of this folder is loaded lazily.
 
 import { parseEtcdUrl } from '../../engine/transaction/index.ts';
 import { type Config, type EtcdSettings, etcdSettingsOf } from '../../server/config/index.ts';

@@ -20,7 +20,7 @@ export type Delivery =
 export interface Collector {
   /** Never rejects. */
   send(spans: readonly Span[]): Promise<Delivery>;
-  /** Ends what is under way. */
+  /** Ends what is in progress. */
   close(): Promise<void>;
 }
 

@@ -1,7 +1,8 @@
 // The spans that a leader makes of a transaction: its anchor, one for each attempt, and its end.
 //
-// A transaction can last for days, so no span stays open. All others hang from the anchor, which is made of stored facts alone.
-// A leader that is killed loses the spans that it has not sent. So each later leader that works on the transaction sends the anchor again.
+// A transaction can last for days, so no span stays open. All other spans are children of the
+// anchor, which is built from stored data alone. A leader that is killed loses its unsent spans, so
+// each later leader that works on the transaction sends the anchor again.
 
 import type { AppliedEntry } from '../../engine/machine/index.ts';
 import type { EndedCall, TransactionObserver } from '../../engine/scheduler/index.ts';

@@ -1,7 +1,8 @@
 // Webhooks and their transactional outboxes, which keep events until they are delivered.
 //
-// An outbox is a few queues of numbered events: one for dead letters, and one for each attempt. All events of a queue wait equally
-// long, so they are due in the order of their numbers, and one that has failed is in the way of no new one.
+// An outbox consists of queues of numbered events: one for dead letters, and one for each attempt.
+// All events of a queue have the same backoff, so they are due in order, and a failed event never
+// blocks a new one (no head-of-line blocking).
 //
 // Invariants
 //   OB1. An event is written by the command that changes the status. So neither is ever committed without the other.

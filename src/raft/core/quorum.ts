@@ -1,8 +1,8 @@
 // The only place that counts nodes, for votes, commits, reads, check-quorum and clocks.
 //
-// Pure. A joint configuration needs a majority of `voters` and one of `outgoing` (thesis §4.3). If one of the
-// two is empty, it always agrees. There are at most nine values, so they are simply sorted. In another
-// project, a cleverer structure lost its order, and entries were committed without a majority.
+// Pure. A joint configuration needs a majority of `voters` and one of `outgoing` (thesis §4.3). An
+// empty set always agrees. There are at most nine values, so they are simply sorted: an incremental
+// structure that lost its order would commit entries without a majority.
 
 import type { Configuration, NodeId } from './types.ts';
 

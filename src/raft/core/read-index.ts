@@ -33,7 +33,7 @@ interface ReadBatch {
   readonly remote: readonly RemoteRead[];
 }
 
-/** The reads of a leader. They are gathered while a round is under way, and then confirmed together. */
+/** The reads of a leader. They are gathered while a round is in progress, and then confirmed together. */
 export class PendingReads {
   local: number[] = [];
   remote: RemoteRead[] = [];
@@ -50,7 +50,7 @@ interface ForwardedRequest {
 }
 
 /**
- * The reads of a follower. One request to the leader is under way at a time, and the others are gathered for
+ * The reads of a follower. One request to the leader is in progress at a time, and the others are gathered for
  * the next one.
  */
 export class ForwardedReads {
@@ -81,7 +81,7 @@ export function addRead(
   return wantsRound(state, leader) ? 'startRound' : 'wait';
 }
 
-/** True if reads wait, nothing holds them back, and no round is under way for others (D2). */
+/** True if reads wait, nothing holds them back, and no round is in progress for others (D2). */
 export function wantsRound(state: CoreState, leader: LeaderState): boolean {
   const { reads } = leader;
   if (reads.local.length + reads.remote.length === 0 || reads.batches.length > 0) return false;

@@ -42,7 +42,7 @@ import type {
 } from './types.ts';
 
 /**
- * The votes or pre-votes of an election that is under way. They are kept by node id, so that a repeated one
+ * The votes or pre-votes of an election that is in progress. They are kept by node id, so that a repeated one
  * counts once.
  */
 export interface Ballot {
@@ -143,7 +143,7 @@ export class CoreState {
 
   /** Becomes false when this is on disk, and no vote is given before. */
   recovering: boolean;
-  /** The write that ends `recovering` is under way. */
+  /** The write that ends `recovering` is in progress. */
   isHealing = false;
   /**
    * A commit index that a leader has told since the start of this node. The node votes again when it has

@@ -63,7 +63,7 @@ export function isElectionReleased(state: CoreState, request: RequestVote): bool
   return endedTransfers.term < askedInTerm || request.transferId > endedTransfers.transferId;
 }
 
-/** Ends the transfer under way, if any (T3). */
+/** Ends the transfer in progress, if any (T3). */
 export function endTransfer(state: CoreState, ok: boolean): void {
   const { leader, transfer } = state;
   if (transfer === undefined) return;

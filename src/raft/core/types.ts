@@ -36,7 +36,7 @@ export interface Member {
   readonly address?: string;
 }
 
-/** A joint configuration (thesis §4.3). `outgoing` is empty unless a change is under way. */
+/** A joint configuration (thesis §4.3). `outgoing` is empty unless a change is in progress. */
 export interface Configuration {
   readonly voters: readonly NodeId[];
   readonly outgoing: readonly NodeId[];

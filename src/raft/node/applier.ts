@@ -5,7 +5,7 @@
 // Does not own: the commit index (the core's), the state (the machine's).
 //
 // Invariants: only committed entries are applied, without a gap. A snapshot is installed in its turn, so
-// never while entries are being applied. After a while of work, others get a turn of the event loop, so that
+// never while entries are being applied. After a while of work, others get an event loop iteration, so that
 // heartbeats are answered.
 
 import { asError } from '../../base/errors.ts';
@@ -76,7 +76,7 @@ export class Applier {
     this.#pump();
   }
 
-  /** Starts nothing more; `idle` runs once nothing is under way, perhaps at once. */
+  /** Starts nothing more; `idle` runs once nothing is in progress, perhaps at once. */
   stop(idle: () => void): void {
     this.#stopped = true;
     if (this.#busy) this.#onIdle = idle;

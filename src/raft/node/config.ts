@@ -43,7 +43,7 @@ export interface RaftNodeConfig extends RaftConfig {
   /** A node that takes nothing of its snapshot for this long, or of the entries behind it, is given up. */
   readonly snapshotStallMsMax: number;
   /**
-   * The longest time for which `stop` waits for the write under way and for entries that are being applied.
+   * The longest time for which `stop` waits for the write in progress and for entries that are being applied.
    */
   readonly stopMsMax: number;
   /** Wall and monotonic clock may advance differently by this much within a heartbeat round. */

@@ -56,7 +56,7 @@ export class Persister {
     return this.#busy;
   }
 
-  /** How long the write under way has taken so far; 0 if there is none. */
+  /** How long the write in progress has taken so far; 0 if there is none. */
   get pendingMs(): number {
     return this.#busy ? this.#deps.clock.monotonicMs() - this.#busySinceMs : 0;
   }

@@ -8,16 +8,17 @@
 // queue is refused because of load or space. A command of the progress queue waits until the core has room, and
 // is refused only when its own queue is full (P8).
 //
-// A command of the admission queue that has waited for too long is refused as well. Its client would hardly wait for
-// the answer, which would mostly be "outcome unknown" in the end. So the time goes to those who still wait.
+// Load shedding: a command that has waited too long in the admission queue is refused. Its client
+// has probably timed out, and the result would mostly be "outcome unknown", so the time goes to
+// clients that still wait.
 //
-// Large commands of the admission queue take turns: the next one is appended when the one before is committed.
-// Otherwise a few clients with large transactions would fill the log faster than it can be written, sent and
-// applied, and everybody else would wait behind them. After each commit there is a pause, three times as long as
-// the commit took, but at most a second. So the disks have most of their time for others, however slow they are. They need it:
-// what is in the log is written again to the state, and again when LevelDB merges its tables.
-// Large commands also wait while the next file of the log is being made, because the rest of the present one
-// is for small commands.
+// Large commands of the admission queue are serialized: the next is appended when the previous one
+// is committed. Otherwise a few clients with large transactions would fill the log faster than it
+// can be written, replicated and applied, and block all others. Each commit is followed by a pause
+// of three times its duration, at most a second. That leaves most disk time to others, however slow
+// the disks are. They need it because of write amplification: log entries are written again to the
+// state, and again when LevelDB compacts. Large commands also wait while the next segment is being
+// preallocated, because the rest of the current one is reserved for small commands.
 //
 // Source: thesis §10.2.2 (batching without timers).
 
@@ -45,7 +46,7 @@ export interface Appended {
 export interface ProposalsDeps<Command> {
   readonly clock: Clock;
   readonly observer: RaftObserver;
-  /** True while a write is under way. When it ends, `flush` is called. */
+  /** True while a write is in progress. When it ends, `flush` is called. */
   readonly busy: () => boolean;
   /** Asks for a call of `flush` when no event is being handled. */
   readonly wake: () => void;
@@ -163,7 +164,7 @@ export class Proposals<Command> {
     this.schedule();
   }
 
-  /** Has `flush` called at the end of this turn, unless a write is under way. */
+  /** Has `flush` called at the end of this turn, unless a write is in progress. */
   schedule(): void {
     if (this.#scheduled || this.empty || this.#deps.busy()) return;
     this.#scheduled = true;

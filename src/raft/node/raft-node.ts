@@ -156,7 +156,7 @@ export class RaftNode<Command = Uint8Array> {
   }
 
   /**
-   * Ends every wait. Then waits for a limited time for the write under way and for entries that are being
+   * Ends every wait. Then waits for a limited time for the write in progress and for entries that are being
    * applied.
    */
   stop(): Promise<void> {
@@ -504,7 +504,7 @@ export class RaftNode<Command = Uint8Array> {
       persisted: (writeIds) => {
         for (const writeId of writeIds) this.#events.push({ kind: 'persisted', writeId });
         // What gathered during this write goes into the next one, together with what still arrives in this
-        // turn of the event loop: a larger entry costs hardly more than a small one.
+        // event loop iteration: a larger entry costs hardly more than a small one.
         this.#proposals.schedule();
         this.#run();
       },

@@ -18,7 +18,7 @@ export interface Leadership {
 }
 
 export interface RaftNodeStatus extends RaftStatus {
-  /** How long the write to the log that is under way has taken so far. */
+  /** How long the write to the log that is in progress has taken so far. */
   readonly writePendingMs: number;
   readonly appliedIndex: LogIndex;
   readonly queues: {

@@ -1,7 +1,8 @@
 // Audits what clients can cause at will: denials, logins, looks at payloads, and changes without credentials.
 //
-// The audit log forgets its oldest records, so a flood of these could wipe out the record of a change. Therefore each kind has
-// its own allowance, of which one client can use only a part. What goes beyond it is counted in the next record of its kind.
+// The audit log drops its oldest records, so a flood of these events could evict the record of a
+// change. So each kind has its own rate limit, of which one client can use only a part. Events
+// beyond it are counted in the next record of their kind.
 
 import { networkOf } from '../../base/ip.ts';
 import type { Logger } from '../../base/ports.ts';

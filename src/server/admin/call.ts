@@ -58,7 +58,7 @@ export type Handlers = {
 export class ApiError extends Error {
   override readonly name = 'ApiError';
   readonly code: ErrorCode;
-  /** Further fields of the answer. */
+  /** Further fields of the response. */
   readonly details: object;
   readonly retryAfterMs: number | undefined;
 
@@ -80,7 +80,7 @@ export class Call {
   readonly parts: V1Parts;
   readonly request: ApiRequest;
   readonly actor: Actor;
-  /** Further headers of the answer, also of an error. */
+  /** Further headers of the response, also of an error. */
   readonly headers: Record<string, string> = {};
 
   constructor(parts: V1Parts, request: ApiRequest) {

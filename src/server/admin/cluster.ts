@@ -1,6 +1,6 @@
 // Shows this node and the members, and changes the members, the leader and the cluster version (docs/api.md).
 //
-// Owns: reading a request as a request, and the answer. Does not own: fulfilling it (engine/members).
+// Owns: parsing a membership request, and the response. Does not own: fulfilling it (engine/members).
 
 import { addressText, type HostPort, parseAddress } from '../../base/addresses.ts';
 import type { AnswerOf } from '../../contract/index.ts';

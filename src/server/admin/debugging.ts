@@ -9,7 +9,7 @@ import { ApiError, type Call, type Handlers } from './call.ts';
 import type { DebuggingName } from './debugging-answers.ts';
 import { noted } from './noted.ts';
 
-/** The answers are large, and share their connections with the requests of clients. */
+/** The responses are large, and share their connections with the requests of clients. */
 const REQUESTS_MAX = 4;
 const ANSWER_MS_MAX = 5_000;
 

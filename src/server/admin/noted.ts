@@ -1,7 +1,8 @@
 // Audit records for actions that are not admin commands, and so are not recorded by one.
 //
-// One record says that it has begun, and a second one how it ended. These requests are also how a broken cluster is recovered. So they
-// go on if a record cannot be written, and the log of the node then has it instead.
+// One record marks the start, and a second the outcome. These requests are also needed to recover a
+// broken cluster, so they proceed if a record cannot be written. The node's log then has it
+// instead.
 
 import { type AuditEvent, recordNote } from '../../engine/machine/index.ts';
 import { ApiError, type Call } from './call.ts';

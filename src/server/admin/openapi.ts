@@ -115,7 +115,7 @@ function schemaOf(type: z.ZodType, io: 'input' | 'output'): z.core.JSONSchema.Ba
     override: ({ jsonSchema }) => {
       if (jsonSchema.minimum === Number.MIN_SAFE_INTEGER) delete jsonSchema.minimum;
       if (jsonSchema.maximum === Number.MAX_SAFE_INTEGER) delete jsonSchema.maximum;
-      // A client that was made from this file must go on working when an answer gets another field.
+      // A client that was made from this file must go on working when a response gets another field.
       if (io === 'output' && jsonSchema.additionalProperties === false)
         delete jsonSchema.additionalProperties;
     },

@@ -35,7 +35,7 @@ interface Shown {
   readonly fromRow: number;
 }
 
-/** The rows of one answer end with the one that reaches this length. */
+/** The rows of one response end with the one that reaches this length. */
 const ROWS_LENGTH_MAX = 1_024 * 1_024;
 const HIDDEN = '[redacted]';
 

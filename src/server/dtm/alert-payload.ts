@@ -49,7 +49,7 @@ export class AlertWebHook implements AlertSender {
     );
   }
 
-  /** Ends what is under way. */
+  /** Ends what is in progress. */
   close(): Promise<void> {
     return this.#poster.close();
   }

@@ -1,8 +1,8 @@
 // The protocol-neutral requests: HTTP, JSON-RPC and gRPC are codecs around these.
 //
-// A codec reads its bytes into a `Given…`, lets it be checked (what is wrong is thrown as an
-// InvalidRequestError, whose message is for the client), calls a function here, and writes the
-// `Reply`. Nothing in this folder knows a status code but the catalogue of errors.
+// A codec parses its bytes into a `Given…`, has it validated (which throws an InvalidRequestError
+// whose message is for the client), calls a function here, and encodes the `Reply`. Only the error
+// catalogue knows status codes.
 
 export { checkCorrection, lostRegistration } from './correction-input.ts';
 export type { InputLimits } from './input-limits.ts';

@@ -94,7 +94,7 @@ export function checkBranchUrl(url: string, protocol: Protocol | undefined, fiel
   if (isHttpUrl(url) && URL.canParse(url)) return;
   if (protocol === 'http')
     refuse('must be empty or an http:// or https:// URL (a gRPC service needs "protocol": "grpc")');
-  // As it will be dialled: what the caller could not read would be retried for ever.
+  // As it will be dialled: what the caller could not read would be retried forever.
   if (typeof parseGrpcUrl(url, false) === 'string') {
     if (/^(?:etcd|discov|discovery):\/\//.test(url)) {
       refuse(

@@ -53,7 +53,7 @@ function whatGoesOn(transaction: Transaction): string | undefined {
     ? 'the rollback goes on'
     : 'the transaction goes on and may still succeed';
   const error = lastError(transaction);
-  // The answer itself says why it is rolled back.
+  // The response itself says why it is rolled back.
   if (error === undefined) return isAborting ? undefined : goesOn;
   const { text, retryAtMs } = error;
   const next =
@@ -64,7 +64,7 @@ function whatGoesOn(transaction: Transaction): string | undefined {
 }
 
 /**
- * 409 does not mean rolled back: the transaction goes on. Undefined: no answer of a service has ended the wait. No node
+ * 409 does not mean rolled back: the transaction goes on. Undefined: no response of a service has ended the wait. No node
  * can tell from its state whether a call is slow or held back by a pause, a limit or a backlog, so no business word fits (P7).
  */
 function unfinishedReply(

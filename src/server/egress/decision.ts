@@ -1,6 +1,6 @@
 // Decides, rule by rule, whether a node may call a destination. Pure.
 //
-// A name is checked twice: alone, which refuses only what no answer of DNS could make right, and with each of its addresses.
+// A name is checked twice: alone, which refuses only what no response of DNS could make right, and with each of its addresses.
 // Invariant: no setting opens the ports of the cluster, and the audit mode opens no dangerous address.
 
 import { addressText } from '../../base/addresses.ts';

@@ -1,7 +1,7 @@
 // Posts JSON to one URL under the egress policy, signed as Standard Webhooks describes it (https://www.standardwebhooks.com).
 //
-// Only the status of the answer matters: 2xx is delivered, even if the rest never comes. Redirects are not followed. The reason of a
-// failure has nothing of the answer's body, and of the URL at most its host and port.
+// Only the status of the response matters: 2xx is delivered, even if the rest never comes. Redirects are not followed. The reason of a
+// failure has nothing of the response's body, and of the URL at most its host and port.
 
 import { createHmac, randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -15,7 +15,7 @@ const REASON_LENGTH_MAX = 200;
 
 export interface PosterOptions {
   readonly url: string;
-  /** From the start of an attempt to the last byte of its answer. */
+  /** From the start of an attempt to the last byte of its response. */
   readonly timeoutMs: number;
   readonly connectionsMax: number;
 }
@@ -95,7 +95,7 @@ export class SignedPoster {
     );
   }
 
-  /** Ends what is under way. */
+  /** Ends what is in progress. */
   close(): Promise<void> {
     return this.#pool.destroy();
   }

@@ -4,11 +4,12 @@
 // Owns: how many bytes of a connection no call explains. Does not own: the content of calls
 // (bytes-under-way.ts), which connection makes room for a new one (listening.ts).
 //
-// HTTP/2 has frames that a server may ignore, of 9 bytes each. Node takes them apart without telling anybody, ten
-// million a second, and does nothing else meanwhile. The only trace is the number of bytes that it has read.
+// HTTP/2 has 9-byte frames that a server may ignore. Node parses them without emitting events, ten
+// million a second, and blocks the event loop meanwhile. The only sign is the number of bytes read.
 //
-// Each connection has a budget, and so has each address, and the port. An address that has exceeded one gets one new connection
-// for each look, for a while, because each new one can send at full speed until the next.
+// Each connection, each address and the port have a budget. For a while, an address that has
+// exceeded one gets only one new connection per check, because each new one can send at full speed
+// until the next check.
 
 import { clientOf, FairShare } from '../listener/fair-share.ts';
 
@@ -89,7 +90,7 @@ export class EmptyFrames {
   }
 
   /**
-   * Every call explains the longest headers there may be, and with them the frames that its answer needs. A client
+   * Every call explains the longest headers there may be, and with them the frames that its response needs. A client
    * that fills this up with empty frames gains little: the call itself costs about as much.
    */
   callBegan(socket: Watched): void {

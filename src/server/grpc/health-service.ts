@@ -1,7 +1,7 @@
 // grpc.health.v1: the server and `dtmgimp.Dtm` mirror /readyz, `liveness` mirrors /livez.
 //
-// Watchers are told of changes by looking at the same answers now and then; their number is bounded, and one client
-// cannot take all places.
+// Watchers are notified of changes by polling. Their number is bounded, and one client cannot take
+// all slots.
 
 import {
   type ServerUnaryCall,

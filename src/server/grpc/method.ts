@@ -10,7 +10,7 @@ export interface Method<Message = never> {
   readonly name: string;
   readonly priority: Priority;
   readonly invalid: (message: Message) => InvalidStatus;
-  /** Resolves to the message of the answer. */
+  /** Resolves to the message of the response. */
   readonly handle: (coordinator: Coordinator, message: Message) => Promise<Reply<object>>;
 }
 

@@ -63,7 +63,7 @@ export class ReflectionService {
             ...this.#answer(request),
           });
           if (wantsMore) return;
-          // Who does not read the answers is not asked for more: they would pile up here.
+          // Who does not read the responses is not asked for more: they would pile up here.
           call.pause();
           call.once('drain', () => call.resume());
         });

@@ -12,7 +12,7 @@ export interface Exchange {
   readonly parameters: unknown;
   /** May add to `headers`. */
   send(status: number, headers: Record<string, string>, body: string | PartedText): void;
-  /** For whoever writes the answer without `send`. */
+  /** For whoever writes the response without `send`. */
   takeOver(): ServerResponse;
 }
 

@@ -1,6 +1,7 @@
 // TLS termination for the HTTP server, which gets a connection only after its handshake.
 //
-// Node's own HTTPS server would hide connections from our limits until then, and lets a handshake last for as long as bytes trickle.
+// Node's own HTTPS server would hide connections from our limits until then, and has no absolute
+// timeout for a handshake whose bytes trickle in.
 
 import { type Server, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
@@ -33,7 +34,7 @@ export function serveHttps(
   server.on('connection', (wire: Socket) => {
     if (connections.accept(wire)) handshakes.accept(wire);
   });
-  // Closing a connection between two requests would fail the next one, which may be on its way. So an answer announces it.
+  // Closing a connection between two requests would fail the next one, which may be on its way. So a response announces it.
   server.prependListener('request', ({ socket }, response) => {
     if (retired.has(socket)) response.setHeader('connection', 'close');
   });

@@ -1,6 +1,6 @@
 // Error responses for requests that reach no route.
 //
-// First, bytes that are no request, or never become a whole one. The framework never sees these.
+// First, bytes that are not a request, or never complete one. The framework never sees these.
 
 import type { Socket } from 'node:net';
 import type { FastifyInstance, HTTPMethods } from 'fastify';
@@ -19,7 +19,7 @@ export function clientErrorCode(error: { readonly code?: string }): ErrorCode {
   return error.code === 'HPE_HEADER_OVERFLOW' ? 'HEADERS_TOO_LARGE' : 'MALFORMED_HTTP';
 }
 
-/** Writes the answer and closes the connection. */
+/** Writes the response and closes the connection. */
 export function answerClientError(error: { readonly code?: string }, socket: Socket): ErrorCode {
   const code = clientErrorCode(error);
   if (!socket.writable || error.code === 'ECONNRESET') {

@@ -81,7 +81,7 @@ export function readRequestBody(
 
 /**
  * To be called before the last answer of a connection is sent, if the body of its request may still arrive. The system
- * resets a connection that is closed with bytes unread, and the client then loses the answer (RFC 9112, section 9.6).
+ * resets a connection that is closed with bytes unread, and the client then loses the response (RFC 9112, section 9.6).
  * So only the sending side is closed at first, and the rest of the body is thrown away, within bounds.
  */
 export function discardBeforeClosing(
@@ -92,7 +92,7 @@ export function discardBeforeClosing(
   // A request that was injected has no real connection.
   if (request.complete || !(socket instanceof Socket) || socket.destroyed) return;
   const closeAfterAnswer = socket.destroySoon.bind(socket);
-  // Node calls this behind an answer with "Connection: close", and has no setting for it.
+  // Node calls this behind a response with "Connection: close", and has no setting for it.
   socket.destroySoon = () => (request.complete ? closeAfterAnswer() : void socket.end());
   const timeoutMs = Math.min(DISCARDING_MS_MAX, limits.sendTimeoutMs);
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
@@ -113,7 +113,7 @@ export function discardBeforeClosing(
 }
 
 // ------------------------------------------------------------------------------------------------
-// Long bodies are read in turn. Node would read two megabytes of each in one turn of the event loop: with two
+// Long bodies are read in turn. Node would read two megabytes of each in one event loop iteration: with two
 // hundred of them everybody else would wait for as long as it takes to read all of that.
 
 const resting: IncomingMessage[] = [];

@@ -9,7 +9,7 @@ import { FairShare } from '../listener/fair-share.ts';
 
 export class Uploads {
   readonly admission: Admission;
-  /** Requests whose body is under way. Only those in the second half of the places are noted, which spares the usual ones. */
+  /** Requests whose body is in progress. Only those in the second half of the places are noted, which spares the usual ones. */
   readonly #arriving = new FairShare<IncomingMessage>();
 
   constructor(admission: Admission) {

@@ -1,10 +1,10 @@
 // Admission control: limits the requests and body bytes in flight (P8).
 //
-// Two priorities: new work is refused at the bound; what ends or repairs running work (abort, forceStop)
-// has a tenth more room, so that an overload can be worked off.
+// There are two priorities. New work is refused at the limit. Requests that end or repair running
+// work (abort, forceStop) get a tenth more, so that an overload can drain.
 //
-// Large bodies and answers leave a quarter of the bytes to small ones. Otherwise a few clients that send or ask
-// for much would have everybody else refused.
+// Large bodies and responses leave a quarter of the bytes to small ones. Otherwise a few clients
+// with large requests would starve all others.
 
 import type { Priority } from '../../base/priority.ts';
 
@@ -17,7 +17,7 @@ export interface AdmissionLimits {
 const SMALL_BYTES = 64 * 1024;
 const LARGE_SHARE = 3 / 4;
 
-/** There is no room for the bytes that an answer would take: the request can be repeated. */
+/** There is no room for the bytes that a response would take: the request can be repeated. */
 export class CrowdedError extends Error {
   override readonly name = 'CrowdedError';
   readonly code = 'OVERLOADED';

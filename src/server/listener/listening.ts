@@ -110,12 +110,12 @@ function codeOf(error: unknown): unknown {
 //
 // Owns: which of them are idle, and since when; which requests wait for their answers to leave; which
 // clients do not take what they were answered.
-// Invariant: a connection with a request under way is closed only when its client does not read (P8), or when the port is
+// Invariant: a connection with a request in progress is closed only when its client does not read (P8), or when the port is
 // full and its address has more than its share.
 
 export interface ConnectionLimits {
   readonly connectionsMax: number;
-  /** How long a client may take to read one answer. */
+  /** How long a client may take to read one response. */
   readonly sendTimeoutMs: number;
 }
 
@@ -123,16 +123,16 @@ const CHECK_MS_MAX = 2_000;
 
 interface Open<Request> {
   readonly request: Request;
-  /** To be called when its answer has left. */
+  /** To be called when its response has left. */
   done: (() => void) | undefined;
-  /** To be called when the answers to all requests before it have left. */
+  /** To be called when the responses to all requests before it have left. */
   begin: (() => void) | undefined;
 }
 
 interface Connection<Request> {
-  /** Those whose answer has not left yet, in their order: few, and gone soon. */
+  /** Those whose response has not left yet, in their order: few, and gone soon. */
   readonly requests: Open<Request>[];
-  /** After its answer the connection is closed. */
+  /** After its response the connection is closed. */
   last: Request | undefined;
   /** Since when something has waited to be read. */
   unreadSinceMs: number | undefined;
@@ -189,13 +189,13 @@ export class Connections<Request> {
     this.#idle.delete(socket);
   }
 
-  /** An answer may take longer than `sendTimeoutMs` if it calls this whenever its client has taken a piece. */
+  /** A response may take longer than `sendTimeoutMs` if it calls this whenever its client has taken a piece. */
   pieceTaken(socket: Socket): void {
     const connection = this.#all.get(socket);
     if (connection !== undefined) connection.unreadSinceMs = undefined;
   }
 
-  /** Its answer has left this process, or never will. */
+  /** Its response has left this process, or never will. */
   requestEnded(socket: Socket, request: Request): void {
     const connection = this.#all.get(socket);
     if (connection === undefined) return;
@@ -216,7 +216,7 @@ export class Connections<Request> {
   }
 
   /**
-   * Calls `begin` when the answers to all earlier requests of the connection have left: at once where there are
+   * Calls `begin` when the responses to all earlier requests of the connection have left: at once where there are
    * none, and never when the connection ends before.
    */
   inTurn(socket: Socket, request: Request, begin: () => void): void {
@@ -229,7 +229,7 @@ export class Connections<Request> {
 
   /**
    * Calls `done` when the request has ended, or its connection has: at once where that is over already. The
-   * server tells nothing of an answer whose turn on the connection had not come when the client left.
+   * server tells nothing of a response whose turn on the connection had not come when the client left.
    */
   onceEnded(socket: Socket, request: Request, done: () => void): void {
     const open = this.#all.get(socket)?.requests.find((one) => one.request === request);

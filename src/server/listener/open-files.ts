@@ -1,7 +1,7 @@
 // Checks that the limit of open files covers what the settings allow.
 //
-// Node raises its limit as far as it may. What is left is for the operator to change. Without it, a node that
-// reaches the limit refuses connections, and ends as soon as it cannot open a file that it needs.
+// Node raises its soft limit as far as it may, and the rest is up to the operator. A node that
+// reaches the limit refuses connections, and exits when it cannot open a file that it needs.
 
 import { readFileSync } from 'node:fs';
 import type { Config } from '../config/index.ts';

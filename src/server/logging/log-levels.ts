@@ -1,7 +1,7 @@
 // The effective log levels: logging.level, unless an operator has set a temporary override.
 //
-// Exceptions are in memory only, so that they need neither a majority nor a disk. They have no timers: whoever asks
-// notices that one has ended. Without any exception, not even the clock is read.
+// Overrides are in memory only, so that they need neither a quorum nor a disk. They expire lazily,
+// without timers. Without any override, not even the clock is read.
 
 import type { LogLevel, LogModule } from '../../contract/index.ts';
 

@@ -1,6 +1,7 @@
 // The last lines that a node has logged, for operators who cannot reach its output.
 //
-// Debug lines have a ring of their own. Otherwise they would push out the very warning for which they were switched on.
+// Debug lines have their own ring buffer. Otherwise they would evict the very warning for which
+// they were enabled.
 
 import type { LogLevel, LogModule } from '../../contract/index.ts';
 import { SEVERITY } from './log-levels.ts';

@@ -1,7 +1,8 @@
 // The heap limit of the process.
 //
-// The limit that V8 tells includes up to 192 MiB for new objects, in which nothing can stay. By default that is a small share.
-// But it does not shrink with --max-old-space-size, so a process with this option can end far below that limit.
+// V8's reported limit includes up to 192 MiB for the young generation, which holds nothing for
+// long. By default that is a small share. But it does not shrink with --max-old-space-size, so a
+// process with this option can run out of memory far below that limit.
 
 import { getHeapStatistics } from 'node:v8';
 

@@ -33,7 +33,7 @@ export interface LogStatus {
   readonly freeBytes?: number | undefined;
   /** False: no space, new work is refused. */
   readonly admissionOpen: boolean;
-  /** How long the write that is under way has taken so far. */
+  /** How long the write that is in progress has taken so far. */
   readonly writePendingMs: number;
   readonly recovering: RecoveringInfo | undefined;
 }

@@ -34,7 +34,7 @@ export function unknownOutcome(reason: string, said: string, durationMs: number)
   return { kind: 'unknown', reason, detail, durationMs };
 }
 
-/** Why an answer that was received whole is no result. */
+/** Why a response that was received whole is no result. */
 export function unusableAnswer(status: number): string {
   if (status === 200) return 'answered 200, but without a result of JSON-RPC';
   const redirect = status >= 300 && status < 400 && status !== 304;
@@ -48,7 +48,7 @@ export function noAnswerWithin(timeoutMs: number, isConnected: boolean): string 
     : `found no connection within ${timeoutMs} ms`;
 }
 
-/** An answer began, and could not be read to its end. `status`: 0 if it had none. */
+/** A response began, and could not be read to its end. `status`: 0 if it had none. */
 export function unreadableAnswer(status: number): string {
   return status === 0
     ? 'sent an answer in a form that cannot be read'

@@ -1,7 +1,7 @@
 // Fair scheduling of work that exceeds one iteration of the event loop.
 //
-// In each turn, everybody may go on for a few milliseconds. Then they wait, and everything else in this
-// process gets its time. Targets take turns, so that one with much to do does not delay the others.
+// In each event loop iteration the work runs for a few milliseconds, and then yields. Targets are
+// served round-robin, so that a busy one does not delay the others.
 
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';

@@ -9,10 +9,11 @@
 // §Consensus). When a circuit opens, the queue of its target is emptied at once. A target that is slow or
 // down delays no other target.
 //
-// Services that never answer must not use up the connections of this node. So each target may have a few calls in
-// flight at any time. More are allowed, in turn, while all targets together have fewer than `inflightTotalMax`. If there
-// is no room for a further target, or if one waits for long that has only these few, a silent target is given up: its
-// calls end without a result, and are repeated later like all such calls.
+// Unresponsive services must not exhaust this node's connections. Each target is guaranteed a few
+// calls in flight. More are granted round-robin while all targets together have fewer than
+// `inflightTotalMax`. If there is no capacity for another target, or one that has only its
+// guaranteed few waits for long, a silent target is evicted: its calls end without a result, and
+// are retried later like all such calls.
 
 import type { Cancel, Clock, Random } from '../../base/ports.ts';
 import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';

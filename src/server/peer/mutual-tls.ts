@@ -44,7 +44,7 @@ export function mutualTls(
         plain: stage === 'require' ? undefined : take,
         secured: (socket) => {
           take(socket);
-          // Nodes connect again at once, and repeat what was under way.
+          // Nodes connect again at once, and repeat what was in progress.
           return () => socket.destroy();
         },
         explain: (reason) => {

@@ -6,8 +6,9 @@
 //   dialer    sealed: the real hello, encrypted with a new session key, and that key masked by HMAC(secret, nonces) for each secret
 //   listener  sealed: its welcome or refusal, encrypted with the session key
 //
-// No secret travels, and the nonces make a recording useless. The proof and the hello are one message, so an attacker who relays
-// the nonces between two nodes can neither read the hello nor put his own in its place.
+// The secret is never sent, and the nonces prevent replay. The proof and the hello are one message,
+// so a man in the middle who relays the nonces between two nodes can neither read nor replace the
+// hello.
 //
 // Does not own: which secrets a node has (secrets.ts), and what a hello says (handshake.ts).
 

@@ -1,7 +1,7 @@
 // Paces the TLS handshakes of a port, because they use CPU on the thread that also sends
 // heartbeats.
 //
-// Invariants: only a few begin in one turn of the event loop, and addresses take turns. The number under way is bounded for each
+// Invariants: only a few begin in one event loop iteration, and addresses take turns. The number in progress is bounded for each
 // address and in total, because a client can hold its last messages back and then send them all at once.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
@@ -27,7 +27,7 @@ export class HandshakeTurns<T> {
   readonly #clients = new Set<string>();
   readonly #running = new FairShare<T>();
   readonly #beganAtMs = new Map<T, number>();
-  /** In this turn of the event loop. */
+  /** In this event loop iteration. */
   #starts = 0;
   #isScheduled = false;
   #cancelRetry: Cancel | undefined;

@@ -1,7 +1,7 @@
 // Parses the PEM files of one use of TLS, and checks that they match.
 //
-// OpenSSL passes over much in silence, such as a file of CAs that is empty or breaks off. With an empty one, Node would
-// even trust the public CAs. So every file is taken apart here first.
+// OpenSSL silently ignores much, such as an empty or truncated CA file. With an empty one, Node
+// would even trust the public CAs. So every file is parsed here first.
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';

@@ -1,7 +1,8 @@
 // The settings that operators have changed for the whole cluster, with their history.
 //
-// What a setting means, and which values it may have, only the server knows. It checks all values together, on the
-// version that it has read. So a change counts only if this version is still the newest one.
+// Only the server knows what a setting means and which values are valid. It validates all values
+// together against the version that it read, so a change applies only if that version is still
+// current (optimistic concurrency).
 
 import { Journal, type ReadableState } from '../../state/index.ts';
 import type { AdminContext } from '../creation.ts';

@@ -1,7 +1,7 @@
 // The leader's replication targets: the members, and for a while those that were removed.
 //
-// A node learns of its removal from the log, like everything else. So it goes on getting entries and
-// heartbeats, which we call its farewell. It counts for nothing meanwhile, because only the nodes of the
+// A node learns of its removal from the log, so it keeps getting entries and heartbeats for a while
+// (its "farewell"). It is not part of any quorum meanwhile, because only the nodes of the
 // configuration are counted (quorum.ts).
 //
 // Owns: which nodes have a Progress. Does not own: what a removed node does (departure.ts).

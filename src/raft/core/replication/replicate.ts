@@ -5,7 +5,7 @@
 //
 // Invariants
 //   R1. Entries of an append are contiguous and follow prevLogIndex.
-//   R2. At most inflightAppendsMax appends with inflightBytesMax bytes are under way. One append with one
+//   R2. At most inflightAppendsMax appends with inflightBytesMax bytes are in progress. One append with one
 //       entry is always allowed, however large it is.
 //   R3. There is no queue for a node. What is to be sent is always taken from the log.
 //
@@ -44,7 +44,7 @@ export function replicateTo(state: CoreState, peer: Progress): void {
       return;
     }
     const to = packTo(state, peer.nextIndex, roomFor(state, peer));
-    // One entry may be larger than an append may be, but not together with others that are under way.
+    // One entry may be larger than an append may be, but not together with others that are in progress.
     if (count > 0 && state.window.sizeAt(peer.nextIndex) > inflightBytesMax - bytes) return;
     sendEntries(state, peer, state.window.slice(peer.nextIndex, to) ?? []);
   }

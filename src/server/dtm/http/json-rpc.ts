@@ -1,11 +1,13 @@
 // JSON-RPC 2.0 on the HTTP port: newGid, prepare, submit, abort, registerBranch, one call per request.
 //
-// An id may be a text, a number or null, and is repeated in the answer. Every call is answered with 200, and
-// `result` is null beside an error. dtm accepts only texts, and answers differently to errors
-// (docs/protocol.md §12.30). As in dtm all four keys are always there, an empty or missing id is -32600, and
-// ongoing is -32603 (-32902 is reserved and never sent): clients look at `error` alone.
+// An id may be a string, a number or null, and is echoed in the response. Every call gets status
+// 200, and `result` is null beside an error. dtm accepts only strings, and responds differently to
+// errors (docs/protocol.md §12.30). As in dtm, all four keys are always present, an empty or
+// missing id is -32600, and ongoing is -32603 (-32902 is reserved and never sent), because clients
+// look at `error` alone.
 //
-// What never becomes a call (a body too long, a node that starts) is answered by the HTTP server.
+// The HTTP server responds to requests that never become a call (the body is too large, the node is
+// starting).
 //
 // Source: docs/protocol.md §2.
 

@@ -1,6 +1,6 @@
 // The view of a transaction on dtm's routes for actors who may not read payloads.
 //
-// The keys that stay are listed, and not those that go. So a new key is hidden until somebody has thought about it.
+// The visible keys are an allowlist, so a new key is hidden by default.
 
 import { type Actor, may } from '../../../engine/machine/index.ts';
 import { shownUrl } from '../../../engine/transaction/index.ts';

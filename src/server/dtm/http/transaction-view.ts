@@ -3,7 +3,7 @@
 //
 // `id`, `create_time`, `update_time` and `concurrent` are always there; everything else only when it is not
 // empty, never null: C# clients fail on null (docs/protocol.md §1.5, §11.26–28, §11.40). So what is too long
-// for an answer can be left out.
+// for a response can be left out.
 
 import { describeTransaction, lastError, rowError } from '../../../engine/machine/index.ts';
 import { payloadBytes, type Transaction } from '../../../engine/transaction/index.ts';

@@ -1,12 +1,13 @@
 // Resolves service names for HTTP and gRPC, with one lookup per name at a time and bounded
 // concurrency.
 //
-// Node does it in half of libuv's threads, and a name whose server is silent holds one of them for ten seconds.
-// Without this, the calls of one service could take all of them, and everybody else would wait behind it: other
-// services, and the other nodes of the cluster.
+// Node resolves names on half of libuv's thread pool, and a name whose DNS server is silent holds a
+// thread for ten seconds. One service could otherwise take all of them, and block lookups for other
+// services and for the cluster's nodes.
 //
-// So a name that was not found last time is first asked about in a way that needs no thread. The answer only says
-// whether its server speaks. What the name means is still decided by the thread, which also knows the hosts file.
+// So a name that failed last time is first probed by a query that needs no thread. The probe only
+// shows whether its server responds. The result still comes from the thread, which also reads the
+// hosts file.
 //
 // Invariant: names whose server is silent leave places to all others, and names that were not found last time leave
 // some to those that were. So services that cannot be found do not hold up those that can.

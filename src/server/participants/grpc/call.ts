@@ -296,7 +296,7 @@ function nameOf(code: number): string {
 //
 // ABORTED is a failure and FAILED_PRECONDITION says ongoing, but ABORTED with the message ONGOING, as older
 // services send it, is ongoing (docs/protocol.md §4.4, §11.25). PHP services put the HTTP statuses 409 and
-// 425 into grpc-status; dtm retries them for ever (docs/protocol.md §12.31).
+// 425 into grpc-status; dtm retries them forever (docs/protocol.md §12.31).
 
 const OK = 0;
 const DEADLINE_EXCEEDED = 4;

@@ -89,7 +89,7 @@ export class GrpcChannel implements Connections {
     }
     const { endpoints } = this;
     const isComplete = endpoints.list.every(this.#hasSpoken);
-    // Nobody waits for them any more, and this call would wait in vain.
+    // Nobody waits for them any more, and this call would wait for nothing.
     if (!isComplete && this.#waiting.length === 0) this.giveUpConnecting();
     endpoints.refreshIfDue();
     if (!isComplete && !endpoints.isAwaited) {

@@ -26,7 +26,7 @@ export const STREAMS_MAX = 100;
 const STREAM_ID_MAX = 2 ** 31 - 1_000;
 /** A service that no longer reads does not hear the end of its calls. */
 const CLOSE_GRACE_MS = 1_000;
-/** What the headers of an answer explain of the bytes that are read, and so does its end, with what was on its way then. */
+/** What the headers of a response explain of the bytes that are read, and so does its end, with what was on its way then. */
 const HEADER_BYTES = 32 * 1024;
 const END_BYTES = 64 * 1024;
 
@@ -59,7 +59,7 @@ export class GrpcConnection implements Budgeted {
   /** It may change this at any time, also to 0. */
   #streamsMax = 0;
   #streamCount = 0;
-  /** Calls whose answer somebody waits for. */
+  /** Calls whose response somebody waits for. */
   #callCount = 0;
   #hasEnded = false;
   #cancelGrace: Cancel | undefined;
@@ -77,7 +77,7 @@ export class GrpcConnection implements Budgeted {
     this.#session = connect(dialTls === undefined ? 'http://service' : 'https://service', {
       createConnection: () => this.#socket,
       settings: { enablePush: false },
-      // What may be under way is limited for all services together.
+      // What may be in progress is limited for all services together.
       maxSessionMemory: Number.MAX_SAFE_INTEGER,
     });
     this.#session.on('remoteSettings', ({ maxConcurrentStreams = STREAMS_MAX }: Settings) => {

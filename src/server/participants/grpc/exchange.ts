@@ -32,7 +32,7 @@ export class GrpcExchange {
   #httpStatus = 0;
   #status: Extract<GrpcAnswer, { kind: 'status' }> | undefined;
   #receivedBytes = 0;
-  /** What the prefix of the answer says. */
+  /** What the prefix of the response says. */
   #messageBytes = 0;
   #error: NodeJS.ErrnoException | undefined;
 
@@ -51,7 +51,7 @@ export class GrpcExchange {
       this.#httpStatus = headers[':status'] ?? 0;
       const how = foreignAnswer(this.#httpStatus, headers['content-type']);
       if (how !== undefined) this.#end({ kind: 'unusable', how });
-      // A status counts only where the answer ends.
+      // A status counts only where the response ends.
       if ((flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0) this.#readStatus(headers);
     });
     stream.on('data', (chunk: Buffer) => this.#received(chunk));

@@ -1,7 +1,7 @@
 // Flood protection: closes connections on which a gRPC service sends many frames outside any call.
 //
-// HTTP/2 has frames without content, of 9 bytes each. Node takes them apart without telling anybody, and does nothing else
-// meanwhile. The only trace is the number of bytes that it has read.
+// HTTP/2 has empty frames of 9 bytes each. Node parses them without emitting events, and blocks the
+// event loop meanwhile. The only sign is the number of bytes read.
 
 import type { Cancel, Clock } from '../../../base/ports.ts';
 

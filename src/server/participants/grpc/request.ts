@@ -71,7 +71,7 @@ export class GrpcUrlCache extends ParseCache<GrpcUrl | string> {
 // The metadata of a gRPC call: what dtm's clients read (`dtm-gid` and so on, with underscores, and an empty
 // `dtm-dtm`), then the transaction's branch headers (docs/protocol.md §3.4, §11.24).
 //
-// Only printable ASCII can be sent as metadata, and dtm repeats calls with other values for ever
+// Only printable ASCII can be sent as metadata, and dtm repeats calls with other values forever
 // (docs/protocol.md §12.33). We refuse such values in the request of a gRPC transaction.
 //
 // Branch headers can still have them, if the transaction mixes protocols. Then the value is sent in the form of

@@ -1,9 +1,9 @@
 // Evaluates a response body as it streams in, in as little memory as possible.
 //
-// Whoever answers with a megabyte says no more than with a word. So of a long answer only the beginning is kept,
-// for people to read, and the rest is only searched for dtm's reserved words. Where the whole text is needed, it
-// is kept, and what goes beyond the beginning counts against what all answers may take together (P8). So a service
-// with long answers never takes the room for the short ones of others.
+// Only the beginning of a long response is kept, for operators to read, and the rest is only
+// searched for dtm's reserved words. Where the full text is needed it is kept, and all beyond the
+// beginning counts against a budget that all responses share (P8). So a service with long responses
+// cannot starve the short ones of others.
 
 import { Buffer } from 'node:buffer';
 import { addPiece } from '../../../base/pieces.ts';
@@ -12,17 +12,17 @@ import { addPiece } from '../../../base/pieces.ts';
 const WORDS = ['ONGOING', 'FAILURE'] as const;
 type ReservedWord = (typeof WORDS)[number];
 
-/** What an answer says. A string will do. */
+/** What a response says. A string will do. */
 export interface Said {
   includes(word: ReservedWord): boolean;
-  /** With surrounding white space removed; of a long answer the beginning, unless it is needed whole. */
+  /** With surrounding white space removed; of a long response the beginning, unless it is needed whole. */
   toString(): string;
 }
 
 /** A word may begin in one piece and end in the next one. */
 const SEAM_BYTES = 'ONGOING'.length - 1;
 
-/** The memory that the long answers of all calls share. */
+/** The memory that the long responses of all calls share. */
 export class AnswerMemory {
   readonly #bytesMax: number;
   #bytes = 0;
@@ -49,7 +49,7 @@ export class AnswerText implements Said {
   #pieces: Buffer[] = [];
   #keptBytes = 0;
   #text: string | undefined;
-  /** Words found in an answer that is longer than what is kept of it. */
+  /** Words found in a response that is longer than what is kept of it. */
   #found: Set<ReservedWord> | undefined;
   /** The last bytes that were searched. */
   #seam = '';

@@ -1,7 +1,7 @@
 // The parsed form of a branch URL, and the query that every HTTP call carries (docs/protocol.md §4.2).
 //
-// The same URLs come again and again. Each is parsed once and remembered, so that a call costs one lookup and
-// one concatenation.
+// URLs repeat, so each is parsed once and cached. A call then costs one lookup and one
+// concatenation.
 
 import type { BranchCall } from '../../../engine/targets/index.ts';
 

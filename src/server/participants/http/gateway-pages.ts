@@ -11,7 +11,7 @@ const LAST_WORD_OF_MESSAGE =
 /** The searches take quadratic time at worst. */
 const SEARCHED_LENGTH_MAX = 4096;
 
-/** The result that a service itself has put into an answer with an error status. */
+/** The result that a service itself has put into a response with an error status. */
 export function wordInError(status: number, text: string): string | undefined {
   const beginning = text.slice(0, SEARCHED_LENGTH_MAX);
   const stated = DTM_RESULT.exec(beginning)?.[1];
@@ -32,7 +32,7 @@ export interface Redirection {
   readonly isRepeated: boolean;
 }
 
-/** Whether the answer behind a redirect is that of the service to this call, and not a login page. */
+/** Whether the response behind a redirect is that of the service to this call, and not a login page. */
 export function isAnswerToCall(way: Redirection, text: string): boolean {
   if (DTM_RESULT.test(text.slice(0, SEARCHED_LENGTH_MAX))) return true;
   if (way.lostBody || isPage(text)) return false;

@@ -20,7 +20,7 @@ import type { TlsConnections } from './tls-connections.ts';
 /** Breaks the current request off. May be used from `onRequestStart` until the request has ended. */
 export interface RequestController {
   abort(reason: Error): void;
-  /** A part of the answer has arrived and waits for its turn to be read. */
+  /** A part of the response has arrived and waits for its turn to be read. */
   readonly hasUnread?: boolean;
 }
 
@@ -157,7 +157,7 @@ export class PlainHttpConnection implements RequestController {
     return this.#reader.status;
   }
 
-  /** Its request was written behind an earlier one, whose second response could be taken for the answer. */
+  /** Its request was written behind an earlier one, whose second response could be taken for the response. */
   get isReused(): boolean {
     return this.#isWritten && this.lastPath !== undefined;
   }
@@ -253,7 +253,7 @@ export class PlainHttpConnection implements RequestController {
 
   /** False: nothing more is to be read for now. */
   #read(length: number, buffer: Uint8Array): boolean {
-    // They must not wait for their turn: by then there may be a request, and they would be its answer.
+    // They must not wait for their turn: by then there may be a request, and they would be its response.
     if (!this.#isWritten) {
       this.close(new errors.SocketError('bytes that nobody asked for'));
       this.#noteUnasked(Buffer.from(buffer.buffer, buffer.byteOffset, length));

@@ -4,8 +4,8 @@
 // that is not complete is kept in memory. If it is not certain where a response ends, it is refused with a
 // `HTTPParserError`, and the connection cannot be used any more.
 //
-// Services were written against dtm, so whatever Go's client reads is read. Where the form is doubtful, the connection is not
-// used again.
+// Services were written against dtm, so the parser accepts whatever Go's client accepts. After an
+// ambiguous response, the connection is not reused.
 
 import { errors } from 'undici';
 

@@ -32,7 +32,7 @@ export class ReusePolicy {
     return nowMs < this.#distrustedUntilMs;
   }
 
-  /** For how long a connection is watched, and then closed, after this answer. 0: it may be used again. */
+  /** For how long a connection is watched, and then closed, after this response. 0: it may be used again. */
   watchMsAfter(path: string, status: number, nowMs: number): number {
     if (this.#watchMs === 0) return 0;
     const queryAt = path.indexOf('?');

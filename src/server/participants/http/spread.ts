@@ -83,7 +83,7 @@ export class HttpSpread implements Routes {
     const { address } = endpoint.place;
     const family = isIP(address);
     const pool = this.#parts.pool(endpoint.url.origin, (_name, options, done) => {
-      // A socket does not expect the answer at once.
+      // A socket does not expect the response at once.
       clock.defer(() => {
         const refusal = this.endpoints.refusal(endpoint);
         if (refusal !== undefined) done(new Error(refusal), '');

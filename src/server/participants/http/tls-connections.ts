@@ -220,7 +220,7 @@ export class ThreadStream extends Duplex {
         this.#attempt.succeeded(this);
         return;
       case 'read':
-        // The thread is about to find out, and will not send the request. This would be taken for its answer.
+        // The thread is about to find out, and will not send the request. This would be taken for its response.
         if (
           !this.#isMultiplexed &&
           (message.requestsSent !== this.#requestsWritten || this.#isRequestQueued())
@@ -305,7 +305,7 @@ export class ThreadStream extends Duplex {
     return this;
   }
 
-  /** Behind a long write: what arrives now cannot be its answer. */
+  /** Behind a long write: what arrives now cannot be its response. */
   #isRequestQueued(): boolean {
     return this.#answeredEarlyAt !== undefined && this.writableLength > this.#unconfirmedBytes;
   }
@@ -320,7 +320,7 @@ export class ThreadStream extends Duplex {
   }
 
   #errorOf({ message, code }: ErrorText, requestsSent: number): Error {
-    // Of HTTP/2, other requests may be under way.
+    // Of HTTP/2, other requests may be in progress.
     if (code === 'HELD_UP' && !(this.#isMultiplexed && this.#requestsWritten > 0))
       return unsent(message);
     if (this.#attempt.isOver) return this.#endError(message, requestsSent);

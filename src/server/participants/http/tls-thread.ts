@@ -4,8 +4,9 @@
 // Owns: the sockets and their encryption. Does not own: when there is a connection, what is written to it, and
 // which addresses a name has (all in the main thread).
 //
-// To check a certificate can take more than a second, if the service wants it to: it may send a hundred of them, with
-// keys that were made for this. In the main thread that would be enough to cost a leader its place.
+// Verifying a certificate chain can take more than a second if the service is malicious: it may
+// send a hundred certificates with crafted keys. On the main thread, that would be enough to lose
+// the leadership.
 
 import { connect, type TLSSocket } from 'node:tls';
 import { parentPort, workerData } from 'node:worker_threads';
@@ -69,7 +70,7 @@ export type FromThread =
       readonly kind: 'read';
       readonly id: number;
       readonly bytes: Uint8Array<ArrayBuffer>;
-      /** How many beginnings of requests had been sent when this arrived. It cannot be the answer to a later one. */
+      /** How many beginnings of requests had been sent when this arrived. It cannot be the response to a later one. */
       readonly requestsSent: number;
     }
   /** The service has got what was written. Only said of long writes. */
@@ -133,7 +134,7 @@ function heldUp(): Error {
   return Object.assign(new Error('it was held up in this node'), { code: 'HELD_UP' });
 }
 
-/** The target of each handshake that is under way. */
+/** The target of each handshake that is in progress. */
 const handshakes = new Map<TLSSocket, string>();
 let pulseTimer: NodeJS.Timeout | undefined;
 let stallCount = 0;
@@ -238,7 +239,7 @@ function open({
 
 /**
  * Holds a request back until everything that has arrived on its connection is read. If that is more than the main thread
- * knew of, nobody has asked for it, and it would be taken for the answer.
+ * knew of, nobody has asked for it, and it would be taken for the response.
  */
 function holdUntilRead(connection: Connection, { at, receivedBytes }: Beginning): void {
   const { socket } = connection;
