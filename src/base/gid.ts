@@ -4,7 +4,7 @@
 
 import { randomUUID } from 'node:crypto';
 
-// Digits and letters that nobody confuses: without 0, 1, I, O and l.
+// Unambiguous digits and letters: without 0, 1, I, O and l.
 const ALPHABET = '23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
 const BASE = BigInt(ALPHABET.length);
 const LENGTH = 22;

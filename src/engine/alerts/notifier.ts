@@ -45,7 +45,7 @@ export class Notifier {
     this.#sendNext();
   }
 
-  /** An attempt that is running ends by itself, and nobody hears of it. */
+  /** An attempt in flight is not cancelled, but its result is ignored. */
   forget(id: string): void {
     this.#deliveries.get(id)?.cancelPause?.();
     this.#deliveries.delete(id);

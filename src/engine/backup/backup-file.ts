@@ -116,7 +116,7 @@ export async function readBackup(file: ReadableFile): Promise<Source> {
   }
 }
 
-/** Anybody can compute the hashes, so they do not prove that a node wrote the header. */
+/** The hashes are not signatures, so they do not prove that a node wrote the header. */
 function headerOf(file: ReadableFile, { content }: Frame): Header {
   let header: unknown;
   try {

@@ -23,7 +23,7 @@ async function filesAside({ files, directory }: WriterContext): Promise<readonly
   );
 }
 
-/** Puts aside the files of void segments that are still in their place. */
+/** Moves aside the files of void segments that are still in the log's directory. */
 export async function putAside(
   { files, directory }: WriterContext,
   voided: readonly VoidSegment[],

@@ -31,7 +31,7 @@ import {
 } from './layout.ts';
 import { decodeInstalled, encodeInstalled, type FlushMark, type Installed } from './records.ts';
 
-/** The segment that this one continues, and from where. What lies behind that place is void. */
+/** The segment that this one continues, and from which offset. Data after that offset is void. */
 export interface PreviousSegment {
   readonly sequence: number;
   readonly endOffset: number;

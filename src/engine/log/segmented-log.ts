@@ -329,7 +329,10 @@ export class SegmentedLog implements LogStorage {
     this.#tailOpen = false;
   }
 
-  /** One timer for many writes. When it runs, it looks whether nothing was written for long enough. */
+  /**
+   * One timer for many writes. When it fires, it checks whether the log has been idle for long
+   * enough.
+   */
   #armMark(): void {
     if (this.#cancelMark !== undefined || this.#status !== 'open') return;
     const { clock, config } = this.#parts;

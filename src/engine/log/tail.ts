@@ -102,7 +102,7 @@ export async function readBatch(context: ReadContext, offset: number): Promise<B
   return { kind: 'batch', header, records };
 }
 
-/** Decides what the unreadable place at `offset` of the last segment is. */
+/** Classifies the unreadable data at `offset` of the last segment. */
 async function inspectTail(
   context: ReadContext,
   offset: number,

@@ -354,7 +354,7 @@ function packResult(result: BranchResult): readonly unknown[] {
     result.detail,
     result.retryAtMs,
     result.intervalMs,
-    // Up to 0.5 the next place said that an alert was delivered. It must not get another meaning.
+    // Reserved: up to 0.5 the next position meant that an alert was delivered. Do not reuse it.
     ...(result.repairSeq === undefined ? [] : [null, result.repairSeq]),
   ];
 }

@@ -180,7 +180,7 @@ export class Execution {
     };
   }
 
-  /** Ends early when it has read enough. The leader finds the others at its next look. */
+  /** Stops early when its read budget is spent. The leader finds the rest in its next pass. */
   #purge(gids: readonly string[]): void {
     if (hasArchive(this.#state)) return;
     const jumps = timeJumpsOf(this.#state);

@@ -309,7 +309,7 @@ function registerBranch(context: OperationContext, request: RegisterRequest): Op
   const answer =
     stored === undefined ? undefined : pattern?.register?.(stored, request, context.timeMs);
   if (answer === undefined) return failure(`no trans with gid: ${gid} status: prepared found`);
-  // The steps of a workflow are records of what its program has done, and nobody calls them.
+  // The steps of a workflow only record what its client has done, and are never called.
   const isCounted = context.fullTargets !== undefined && registration.kind !== 'workflow';
   const rows = isCounted ? answer.after?.definition.branches : undefined;
   const added = rows?.slice(stored?.definition.branches.length) ?? [];

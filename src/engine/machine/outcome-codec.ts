@@ -37,7 +37,7 @@ export function encodeOutcomes(outcomes: Outcomes): Uint8Array {
   return packVersioned(OUTCOMES_VERSION, [...fields, packComparison(comparison)]);
 }
 
-/** Only the node that received an operation looks at its result, so nobody else decodes it. */
+/** Decoded lazily, because only the node that received an operation reads its result. */
 class ReadOperation implements AppliedOperation {
   readonly opId: OperationId;
   readonly #result: Uint8Array;

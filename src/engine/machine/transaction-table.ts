@@ -56,8 +56,8 @@ interface Records {
 }
 
 /**
- * The keys of the two records. They are made once for each transaction: a text that is concatenated again has to be copied and
- * hashed again for every look into a map.
+ * The keys of the two records, built once per transaction: a concatenated string must be flattened
+ * and hashed again for every map lookup.
  */
 interface RecordKeys {
   readonly gid: string;
@@ -74,7 +74,10 @@ interface Remembered extends Records {
 
 /** Enough for some 5,000 small transactions. The others are decoded when a command needs them. */
 const REMEMBERED_BYTES_MAX = 32 * 1024 * 1024;
-/** About what one takes besides its records: its objects, and the room that the garbage collector leaves for them to grow. */
+/**
+ * Approximate memory of one entry besides its records: its objects, and the garbage collector's
+ * headroom.
+ */
 const REMEMBERED_OVERHEAD_BYTES = 6 * 1024;
 /** One record keeps its whole block in memory, so those of older blocks are forgotten. */
 const REMEMBERED_BLOCKS_MAX = REMEMBERED_BYTES_MAX / SHARED_BLOCK_BYTES;

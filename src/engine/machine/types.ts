@@ -104,7 +104,7 @@ export type Command =
       /** Adds to `retryCount` (saga retry_limit). */
       readonly retries: number;
     }
-  /** The work on the transaction has caused an error. Nobody tries again before `untilMs`. */
+  /** Processing the transaction caused an error. It is not retried before `untilMs`. */
   | {
       readonly kind: 'park';
       readonly gid: string;
@@ -180,7 +180,7 @@ export interface ClockCheck {
   readonly countsFromMs: number;
 }
 
-/** Commands as a leader executes them: those of one entry, at its place in the log. */
+/** Commands as a leader executes them: those of one entry, at its position in the log. */
 export interface CommandEntry {
   readonly index: number;
   readonly term: number;

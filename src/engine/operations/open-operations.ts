@@ -250,7 +250,7 @@ export class OpenOperations {
       nodeId: this.#nodeId,
       bootId: this.#bootId,
     };
-    // The sweep repeats this until the session is open. It does no harm to open it twice.
+    // The sweep retries this until the session is open. Opening is idempotent.
     this.#offer(command, 'progress', () => undefined);
   }
 

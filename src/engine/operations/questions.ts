@@ -15,7 +15,7 @@ import type { Consensus } from './types.ts';
 /** Nodes that know this cluster version can be asked. */
 const QUESTIONS_VERSION = 2;
 
-/** Its other fields may come from a newer version, so whoever answers checks them. */
+/** Its other fields may come from a newer version, so the handler validates them. */
 type Question = Readonly<Record<string, unknown>> & { readonly kind: string };
 /** Undefined: the question is not understood. */
 type Answerer = (question: Question) => object | undefined | Promise<object | undefined>;

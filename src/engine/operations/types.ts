@@ -91,8 +91,8 @@ export interface Coordinator {
   /** Shows the newest state (ReadIndex). */
   query(gid: string): Promise<ReadOutcome<Transaction | undefined>>;
   /**
-   * For whoever has just been answered by `execute`: the state after this operation, or a later one. No other node has to be
-   * asked, because everything that was committed before the operation is applied here.
+   * Read-your-writes after `execute`: the state after this operation, or a later one. No other node
+   * is asked, because everything committed before the operation is applied here.
    */
   readBack(gid: string): Promise<ReadOutcome<Transaction | undefined>>;
   list(filter: ListFilter): Promise<ReadOutcome<ListPage>>;

@@ -15,7 +15,7 @@ const PATTERNS = createPatterns();
 
 const MOMENT_MS = 500;
 
-/** Whoever asked waits for what is recorded, and not for what an earlier leader may have called. */
+/** The client waits for what is recorded, not for what an earlier leader may have called. */
 const ONLY_THE_LOG: Knowledge = {
   drivenSinceAccepted: true,
   started: new Set(),

@@ -38,8 +38,8 @@ export class Waits {
   /** Transactions that are being read for those who wait; true: there was news meanwhile. */
   readonly #reading = new SlotMap<string, boolean>();
   /**
-   * What the operations of this node have changed in this turn, if this node leads. Whoever asked for the change
-   * will wait for the transaction now, and need not read it.
+   * What this node's operations have changed in this event loop iteration, if it leads. The
+   * requester is about to wait for the transaction, and need not read it.
    */
   readonly #recent = new SlotMap<string, Recent>();
   #count = 0;
@@ -89,7 +89,8 @@ export class Waits {
 
   applied(entry: AppliedEntry): void {
     for (const gid of entry.changedGids) {
-      // Another node has executed the command. If somebody waits for the transaction, its state is read.
+      // Another node executed the command. If a client waits for the transaction, its state is
+      // read.
       if (this.#waits.has(gid)) this.#readAgain(gid);
     }
     for (const change of entry.changes) {
@@ -198,7 +199,7 @@ export class Waits {
   }
 }
 
-/** If the rules of its pattern throw, nobody drives the transaction either: it is parked. */
+/** If its pattern throws, the transaction is not driven either: it is parked. */
 function isIdle(transaction: Transaction, nowMs: number): boolean {
   try {
     return isNotFinishedButIdle(transaction, nowMs);

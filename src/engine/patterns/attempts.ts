@@ -40,7 +40,7 @@ const JITTER = 0.1;
 export interface AttemptEnd {
   readonly row: Pick<BranchProgress, 'intervalMs'>;
   readonly outcome: 'success' | 'failure' | 'ongoing' | 'unknown';
-  /** Somebody asked for the attempt before its time. */
+  /** The attempt was requested before it was due. */
   readonly isEarly: boolean;
   readonly baseIntervalMs: number;
   readonly capMs: number;
@@ -59,7 +59,7 @@ export function nextAttempt(end: AttemptEnd): {
   // A client may ask for a base above the cap; doubling then stops at its base.
   const capMs = Math.max(end.capMs, baseMs);
   const currentMs = Math.max(end.row.intervalMs, baseMs);
-  // Whoever repeats a submit while a service is down must not make everybody wait for longer afterwards.
+  // Resubmitting while a service is down must not increase the backoff.
   const keepsInterval = end.outcome === 'ongoing' || end.isEarly;
   const intervalMs = Math.min(keepsInterval ? currentMs : 2 * currentMs, capMs);
   const factor = 1 - JITTER + 2 * JITTER * end.random;
@@ -70,7 +70,7 @@ export function nextAttempt(end: AttemptEnd): {
  * True if it waits for a planned time. If not, its calls are running or will start without being asked for.
  */
 export function hasPlannedAttempt({ state }: Transaction, nowMs: number): boolean {
-  // A client that repeats its request must not take the place of the operator.
+  // A client's retry must not substitute for the operator's.
   if (state.parked !== undefined) return !awaitsOperator(state);
   return state.branches.some(({ retryAtMs }) => retryAtMs !== undefined && retryAtMs > nowMs);
 }

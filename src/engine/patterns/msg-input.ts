@@ -81,7 +81,9 @@ export function parseDelivery(customData: string): DeliveryTime | string {
     : 'deliver_at is no Unix time in milliseconds';
 }
 
-/** Remembered, because a definition never changes and is needed at every look at the transaction. */
+/**
+ * Cached, because a definition is immutable and is needed in every evaluation of the transaction.
+ */
 const deliveries = new WeakMap<TransactionDefinition, DeliveryTime>();
 
 function deliveryOf(definition: TransactionDefinition): DeliveryTime {

@@ -159,7 +159,7 @@ function waiting(waitingFor: string, record?: NextActions['record']): NextAction
 }
 
 function describeWait(view: MsgView, open: readonly number[], call: readonly number[]): string {
-  // By the time somebody asks, those in `call` may be in flight.
+  // By the time this is evaluated, those in `call` may be in flight.
   const called = new Set([...call, ...view.knowledge.inflight]);
   const running = open.filter((row) => called.has(row));
   const rows = running.length > 0 ? running : open;

@@ -53,7 +53,10 @@ function twoPhaseOrder(phases: TwoPhase, definition: TransactionDefinition): Ord
   });
 }
 
-/** Only its client knows the program. What is known here is the order in which the steps were recorded. */
+/**
+ * Only its client knows the workflow's code. Assent knows the order in which the steps were
+ * recorded.
+ */
 function workflowOrder({ branches }: TransactionDefinition): OrderOfRow {
   const actions = new Map<string, number>();
   for (const [row, { op, branchId }] of branches.entries()) {

@@ -50,7 +50,7 @@ export function compensationsWanted(view: SagaView): readonly number[] {
   return rows;
 }
 
-/** The same for somebody who knows of no call, and so must reckon with all that are possible (S3). */
+/** The same for a leader that knows of no call, and so must assume all that are possible (S3). */
 export function compensationsOfAnyLeader(transaction: Transaction): readonly number[] {
   return compensationsWanted(viewOf(transaction, NOTHING_KNOWN));
 }

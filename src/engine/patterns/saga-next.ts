@@ -193,7 +193,7 @@ function describeWait(
   call: readonly number[],
   waitUntilMs: number | undefined,
 ): string {
-  // By the time somebody asks, those in `call` may be in flight.
+  // By the time this is evaluated, those in `call` may be in flight.
   const running = [...new Set([...call, ...view.knowledge.inflight])];
   if (running.length > 0) return `the answer of ${rowNames(view, running)}`;
   if (view.held.length > 0) return 'the commit of results';

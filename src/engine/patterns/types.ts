@@ -45,12 +45,13 @@ export interface NextActions {
       }
     | undefined;
   /**
-   * When to look again if nothing happens before, in cluster time. Undefined: there is nothing to wait for.
+   * When to evaluate it again if nothing happens before, in cluster time. Undefined: there is
+   * nothing to wait for.
    */
   readonly waitUntilMs: number | undefined;
   /**
-   * Says why nothing (more) happens now, for operators: one short sentence without payloads. Hardly anybody
-   * asks, so it is worked out only then.
+   * Says for operators why nothing (more) happens now: one short sentence without payloads. It is
+   * rarely needed, so it is computed lazily.
    */
   readonly waitingFor: () => string;
 }
@@ -60,7 +61,7 @@ export interface Answer {
   readonly result: OperationResult;
   /** Absent, or the stored one: nothing changes. */
   readonly after?: Transaction;
-  /** When to look at it next, if not at the time that `dueMs` of the pattern gives. */
+  /** When to evaluate it next, if not at the pattern's `dueMs`. */
   readonly dueMs?: number;
 }
 
@@ -104,6 +105,8 @@ export interface Pattern {
    * (now).
    */
   register?(stored: Transaction, request: RegisterRequest, timeMs: number): Answer | undefined;
-  /** When the scheduler must look again if nothing happens before; undefined once finished. */
+  /**
+   * When the scheduler must evaluate it again if nothing happens before; undefined once finished.
+   */
   dueMs(transaction: Transaction, nowMs: number): number | undefined;
 }

@@ -22,7 +22,7 @@ const LEASE_MS_MIN = 5_000;
 const LEASE_MS_MAX = 15_000;
 const INTERVALS_PER_LEASE = 1.5;
 
-/** Clients look for these words (docs/protocol.md §5.10). */
+/** Clients match this text (docs/protocol.md §5.10). */
 const NOT_HELD = 'this run does not hold the lease of the workflow';
 
 export function leaseMsOf({ baseIntervalMs }: TransactionDefinition): number {

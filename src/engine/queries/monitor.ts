@@ -20,7 +20,7 @@ interface MonitorDeps {
   readonly conditionOf: (target: string) => TargetRecord | undefined;
 }
 
-/** If nobody has asked for so long, the survey is forgotten. */
+/** The survey is dropped after it has been unused for this long. */
 const IDLE_MS = 120_000;
 
 export class Monitor {

@@ -54,7 +54,7 @@ export interface StorageOwner {
 
 export interface Storage extends OpenedSegmentedLog {
   readonly store: Store;
-  /** The state on disk was given up, because it was damaged or differed from the majority's. */
+  /** The state on disk was discarded, because it was corrupt or differed from the majority's. */
   readonly wasStateDamaged: boolean;
   /** The directory may be an older copy of itself. */
   readonly isCopy: boolean;
@@ -125,8 +125,8 @@ export async function openStorage(
 }
 
 /**
- * If the state has no room to open, old log files go. But a log that has every entry is kept: the state is not
- * checked yet, and may have to be rebuilt from it.
+ * If there is no space to open the state, old log segments are deleted. But a log that has every
+ * entry is kept: the state is not verified yet, and may have to be rebuilt from it.
  */
 async function makingRoom<T>({ log }: OpenedSegmentedLog, open: () => Promise<T>): Promise<T> {
   try {

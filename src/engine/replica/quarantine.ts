@@ -44,7 +44,7 @@ export class Quarantine {
     try {
       this.#isActive = originOf(store.apply)?.isQuarantined === true;
     } catch (error) {
-      // The process may need a moment to end, and must call nobody meanwhile.
+      // The process may take a moment to exit, and must not call services meanwhile.
       this.#isActive = true;
       fatal(asError(error), { component: 'quarantine' });
       return;

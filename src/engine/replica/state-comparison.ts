@@ -44,7 +44,7 @@ export interface ComparisonStats {
   /** Every member has answered. */
   readonly completeCount: number;
   readonly differentCount: number;
-  /** The answers were different, and nobody could be named. */
+  /** The checksums differed, and the faulty node could not be identified. */
   readonly undecidedCount: number;
 }
 
@@ -193,7 +193,7 @@ export class StateComparison {
     if (this.#isStopped || this.#isProposing || !consensus.leadership().isLeader) return;
     if (this.#members().length < 2 || !hasRoom()) return;
     this.#isProposing = true;
-    // A question out of turn has a whole interval for its answers, too.
+    // An unscheduled comparison also gets a full interval for its responses.
     this.#schedule();
     consensus.propose({ kind: 'compare', comparison }, 'progress', (result) => {
       this.#isProposing = false;

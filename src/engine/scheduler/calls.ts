@@ -41,16 +41,19 @@ export interface CallEvents {
   mayCall(run: Run): void;
   /** Returns what `step` returns. If it throws, the transaction is parked, and the result is undefined. */
   guard<T>(run: Run, step: () => T): T | undefined;
-  /** How many transactions wait for a time in memory, and whether there is no room for more. */
+  /** How many transactions wait for a due time in memory, and whether that is the limit. */
   waitingCount(): number;
   isCrowded(): boolean;
-  /** Places that are free for further transactions. */
+  /** Free capacity for more transactions. */
   room(): Room;
-  /** A target that it waits for may have room again. */
+  /** A target that it waits for may have capacity again. */
   wake(gid: string): void;
 }
 
-/** A transaction for which the throttle has no place comes again by itself, but no sooner than this. */
+/**
+ * A transaction for which the throttle has no slot is retried by its timer, but no sooner than
+ * this.
+ */
 const NO_PLACE_DELAY_MS = 1_000;
 
 type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
@@ -94,7 +97,7 @@ export class Calls {
     return this.#waitingForLease.size;
   }
 
-  /** While this is paused, no request is written. Whoever wants to call waits as for the lease. */
+  /** While this is paused, no request is written. Calls wait as they do for the lease. */
   pause(paused: boolean): void {
     this.#paused = paused;
   }
@@ -129,7 +132,7 @@ export class Calls {
     let lookMs: number | undefined;
     for (const row of rows) {
       if (run.inflight.size >= this.#config.callsPerTransactionMax) {
-        // When a call ends, there is room again.
+        // Capacity is freed when a call ends.
         break;
       }
       const target = targetNameOf(run.transaction.definition.branches[row]?.url ?? '');
@@ -156,7 +159,8 @@ export class Calls {
   }
 
   /**
-   * True if the transaction must not call the target now: it was told to wait before, or finds no place (C3).
+   * True if the transaction must not call the target now: it was already deferred, or gets no slot
+   * (C3).
    */
   #isDeferred(run: Run, target: string, nowMs: number): boolean {
     if ((run.deferred?.get(target) ?? 0) > nowMs) return true;
@@ -297,8 +301,8 @@ export class Calls {
     if ((run.deferred.get(target) ?? 0) > nowMs) return;
     const { refusedCallDelayMsMin, refusedCallsPerSecondMax } = this.#config;
     const paceMs = (1000 * this.#events.waitingCount()) / refusedCallsPerSecondMax;
-    // When very many transactions wait, one that has waited for long can wait longer, because each look at it
-    // then costs a command.
+    // When very many transactions wait, one that has waited for long can wait longer, because each
+    // evaluation then costs a command.
     const { updateTimeMs } = run.transaction.state;
     const longerMs = this.#events.isCrowded() ? (nowMs - updateTimeMs) / 2 : 0;
     const leastMs = Math.max(

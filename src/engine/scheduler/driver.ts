@@ -43,16 +43,16 @@ const RESULTS_AT_ONCE_MAX = 512;
 
 /** What became of a run after it was driven. */
 export interface DriverEvents {
-  /** Something is in progress; look again at `lookMs` if nothing happens before. */
+  /** Work is in progress; evaluate again at `lookMs` if nothing happens before. */
   busy(run: Run, lookMs: number | undefined): void;
   /** Nothing is in progress: it may leave memory until `lookMs` or a command. */
   resting(run: Run, lookMs: number | undefined): void;
-  /** How many transactions wait for a time in memory, and whether there is no room for more. */
+  /** How many transactions wait for a due time in memory, and whether that is the limit. */
   waitingCount(): number;
   isCrowded(): boolean;
-  /** Places that are free for further transactions. */
+  /** Free capacity for more transactions. */
   room(): Room;
-  /** A target that it waits for may have room again. */
+  /** A target that it waits for may have capacity again. */
   wake(gid: string): void;
 }
 
@@ -130,10 +130,7 @@ export class Driver {
     this.#wide.clear();
   }
 
-  /**
-   * Something has happened to the transaction. It is looked at now, or, if it is a wide one, when its turn
-   * comes.
-   */
+  /** The transaction has had an event. It is evaluated now or, if it is wide, in its turn. */
   drive(run: Run): void {
     if (!this.#leading) {
       return;
@@ -196,7 +193,7 @@ export class Driver {
     }
   }
 
-  /** Does what is to be done now. Returns when to look again if nothing happens before. */
+  /** Does what is due now. Returns when to evaluate again if nothing happens before. */
   #advance(run: Run, nowMs: number): number | undefined {
     run.actions = undefined;
     const pattern = this.#ports.patterns[run.transaction.definition.type];

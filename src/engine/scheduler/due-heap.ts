@@ -2,7 +2,7 @@
 
 export interface HeapEntry {
   readonly gid: string;
-  /** When to look. */
+  /** The due time. */
   readonly atMs: number;
   /** The due time in the index. Undefined: the index does not have it. */
   readonly dueMs: number | undefined;

@@ -29,7 +29,7 @@ export class ReadyQueue {
     return this.#ready.has(gid);
   }
 
-  /** A newer state takes the place of an older one. False: there is no room. */
+  /** A newer state replaces an older one. False: the queue is full. */
   set(transaction: Transaction): boolean {
     const { gid } = transaction.definition;
     const before = this.#ready.get(gid);

@@ -7,7 +7,7 @@ import type { SchedulerConfig } from './config.ts';
 import type { SchedulerPorts } from './ports.ts';
 
 /**
- * After a batch, it looks again this soon: there may be more, or the command ended early because a
+ * After a batch it checks again this soon: there may be more, or the command ended early because a
  * transaction was very large.
  */
 const BUSY_INTERVAL_MS = 100;
@@ -69,7 +69,7 @@ export class Retention {
           this.#sleep(this.#config.purgeIntervalMs);
           return;
         }
-        // If a batch is proposed again before it is applied, this does no harm.
+        // Purging is idempotent, so a batch may be proposed again before it is applied.
         this.#deps.proposer.propose({ kind: 'purge', gids }, (outcome) => {
           if (!this.#isStopped) {
             const isAppended = outcome.kind === 'appended';

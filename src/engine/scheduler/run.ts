@@ -52,7 +52,7 @@ export class Run implements Knowledge {
   readonly callsAt = new Map<string, { count: number; readonly bytes: number }>();
   /** Targets that did not take a call, and when to try them again. */
   deferred: Map<string, number> | undefined;
-  /** The targets whose throttle has held back a call in the last look. They wake it. */
+  /** The targets whose throttle held back a call in the last evaluation. They wake it. */
   heldBackAt: Set<string> | undefined;
   /** Calls wait for the dispatch lease. */
   waitsForLease = false;

@@ -32,12 +32,12 @@ export class TargetPlaces {
   readonly #waitingMax: number;
   #waitingCount = 0;
 
-  /** Beyond `waitingMax` nobody is remembered: they have a time to try again as well. */
+  /** Waiters beyond `waitingMax` are not tracked: they also have a retry time. */
   constructor(waitingMax: number) {
     this.#waitingMax = waitingMax;
   }
 
-  /** `free`: what is left for everybody. One transaction is always allowed. */
+  /** `free`: the remaining shared capacity. One transaction is always allowed. */
   hasRoom(target: string, free: Room): boolean {
     const taken = this.#taken.get(target);
     return (
@@ -75,7 +75,7 @@ export class TargetPlaces {
     this.#waitingCount += 1;
   }
 
-  /** A call has ended at the target: those whose turn it is, if there is room for them. */
+  /** A call has ended at the target: returns the next waiters for which there is capacity. */
   next(target: string, free: Room): readonly string[] {
     const queue = this.#waiting.get(target);
     const gids: string[] = [];

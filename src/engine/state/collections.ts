@@ -26,7 +26,7 @@ function write(state: MutableState, key: Key, value: unknown): void {
   state.put(key, packVersioned(DOCUMENT_VERSION, [JSON.stringify(value)]));
 }
 
-/** The names of documents follow the rules of gids. Whoever writes one makes sure of that. */
+/** Document names follow the rules of gids. The writer must ensure that. */
 export class Catalog<T> {
   /** In ASCII. It is part of the keys. */
   readonly name: string;

@@ -38,7 +38,9 @@ export interface Extent {
   readonly payloads: number;
   /** Payloads with a record of their own. */
   readonly payloadParts: number;
-  /** Grows with every change. Whoever reads the parts one by one sees by it that they belong together. */
+  /**
+   * Increases with every change, so that a reader of the parts can check that they are consistent.
+   */
   readonly revision: number;
 }
 

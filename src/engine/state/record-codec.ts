@@ -363,7 +363,7 @@ type ProgressFields = readonly [
   number,
   readonly (readonly unknown[])[],
   readonly (readonly unknown[])[],
-  // Up to 0.5 this said that an alert was delivered. The place must not get another meaning.
+  // Reserved: up to 0.5 this meant that an alert was delivered. Do not reuse the position.
   true?,
 ];
 

@@ -18,7 +18,7 @@ export interface MutableState {
   savepoint?(): () => void;
 }
 
-/** Reads for everybody but the machine. Each read sees the state at one applied index. */
+/** Reads from outside the state machine. Each read sees the state at one applied index. */
 export interface StateReader {
   get(key: Key): Promise<Uint8Array | undefined>;
   /** Pairs with `gte ≤ key < lt`, in order (descending when `reverse`), at most `limit`. */

@@ -37,7 +37,10 @@ export interface ApplyTarget extends MutableState {
     /** Present when the entry is a configuration: it goes into snapshots. */
     readonly configuration?: Configuration;
   }): void;
-  /** To be awaited before more is applied, because the overlay is full. Undefined: there is room. */
+  /**
+   * Backpressure: await it before applying more, because the overlay is full. Undefined: it is not
+   * full.
+   */
   backpressure(): Promise<void> | undefined;
   readonly appliedIndex: number;
   readonly appliedTerm: number;
@@ -173,7 +176,7 @@ export class ApplyState implements ApplyTarget {
     return this.#room.promise;
   }
 
-  /** The active overlay is empty again, or the store is closing: whoever waits goes on. */
+  /** The active overlay is empty again, or the store is closing: releases the waiters. */
   admit(): void {
     this.#room?.resolve();
     this.#room = undefined;

@@ -7,7 +7,7 @@ export type StoreErrorCode =
   | 'STATE_DAMAGED'
   /** The store could not be read. */
   | 'STATE_UNREADABLE'
-  /** A format version that this program does not know. */
+  /** A format version that this release does not know. */
   | 'STATE_FORMAT_UNKNOWN'
   /** No space to open the state: opening LevelDB rewrites its log. */
   | 'STATE_NO_SPACE'
@@ -78,7 +78,7 @@ export function kvErrorCode(error: unknown): KvErrorCode {
   }
 }
 
-/** What the error of an `OrderedKv` means for whoever reads the state, if it shows no damage. */
+/** Maps an error of an `OrderedKv` that shows no corruption to the error for readers. */
 export function unreadable(cause: unknown): StoreError {
   return kvErrorCode(cause) === 'KV_NO_RESOURCES'
     ? new StoreError('STATE_NO_RESOURCES', 'no file descriptors or no memory are left', { cause })

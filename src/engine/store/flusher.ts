@@ -82,7 +82,7 @@ export class Flusher {
   #status: 'open' | 'stopping' | 'failed' = 'open';
   #running: Promise<void> | undefined;
   #batchInFlight = false;
-  /** Somebody has asked for a flush now, and not only at the next interval. */
+  /** A flush was requested now, ahead of the interval. */
   #urgent = false;
   #cancelTimer: (() => void) | undefined;
   #wake: (() => void) | undefined;
@@ -188,7 +188,7 @@ export class Flusher {
       this.#running = undefined;
       this.#settleWaiters();
       if (this.#status !== 'open' || !this.#isDirty()) return;
-      // What was applied meanwhile waits for the next interval, unless somebody has asked for a flush.
+      // What was applied meanwhile waits for the next interval, unless a flush was requested.
       if (this.#waiters.length > 0) this.#start();
       else this.#applied();
     });
@@ -319,7 +319,7 @@ export class Flusher {
     });
   }
 
-  /** Answers whoever waits for an index that is flushed by now. With `postponed`, it answers everybody. */
+  /** Resolves the waiters whose index is now flushed. With `postponed`, it resolves all. */
   #settleWaiters(options: { readonly postponed?: boolean } = {}): void {
     const waiters = this.#waiters;
     this.#waiters = waiters.filter(({ index, done }) => {

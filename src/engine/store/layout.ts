@@ -119,7 +119,9 @@ export function decodeMeta(sealed: Uint8Array): DecodedMeta {
   };
 }
 
-/** The four bytes in the middle are free. Version 0.3 writes a checksum there that nobody reads. */
+/**
+ * The four bytes in the middle are unused. Version 0.3 writes a checksum there that is never read.
+ */
 const LEDGER_BYTES = 8 + 8 + 4 + 8;
 
 export function encodeLedger(entry: LedgerEntry): Uint8Array {

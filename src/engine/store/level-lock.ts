@@ -13,7 +13,7 @@ export type FileLock =
   | { readonly kind: 'held'; release(): Promise<void> }
   /** By another process. A process is never refused its own lock, and loses it when it closes the file anywhere. */
   | { readonly kind: 'taken' }
-  /** The file cannot be written, or there is no room for the scratch directory. */
+  /** The file cannot be written, or there is no space for the scratch directory. */
   | { readonly kind: 'unavailable' };
 
 /** Creates the file if it is missing. The lock ends with the process, however that dies. */

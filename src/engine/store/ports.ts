@@ -27,7 +27,10 @@ export interface KvSnapshot {
 
 export interface OrderedKv {
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
-  /** Sees everything that was confirmed before the call. For whoever executes commands and cannot wait. */
+  /**
+   * Sees everything that was acknowledged before the call. For command execution, which is
+   * synchronous.
+   */
   getSync(key: Uint8Array): Uint8Array | undefined;
   range(range: KvRange): Promise<readonly KvPair[]>;
   /** For short reads: the second batch after it waits until it is closed (snapshot-fence.ts). */

@@ -61,7 +61,7 @@ export async function mergeRange(
   return results;
 }
 
-/** Negative: `a` comes first in the direction of the range. Whoever has no more keys comes last. */
+/** Negative: `a` comes first in the direction of the range. An exhausted source comes last. */
 function compareHeads(a: Key | undefined, b: Key | undefined, reverse: boolean): number {
   if (a === undefined) return 1;
   if (b === undefined) return -1;

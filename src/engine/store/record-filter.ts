@@ -29,7 +29,10 @@ import type { KvLease } from './generation.ts';
 import { toBytes, toKey } from './layout.ts';
 import type { SealedReader } from './sealed-reader.ts';
 
-/** After each page this rests for so many times as long as the page took, so that others have the disk. */
+/**
+ * After each page this sleeps this many times as long as the page took, to leave the disk to
+ * others.
+ */
 const REST_FACTOR = 4;
 const REST_MS_MIN = 2;
 /** Files could not be opened. There may be some again. */

@@ -106,7 +106,7 @@ export class StateLayers {
   written(key: Key, { value, absentBelow }: OverlayEntry): void {
     if (value === undefined) this.#records.delete(key);
     else this.#records.add(key);
-    // Most new keys belong to transactions that have ended already, and nobody reads them again.
+    // Most new keys belong to transactions that have already ended, and are never read again.
     if (absentBelow) return;
     // Keys without a value are index keys, which are read only as ranges.
     if (value === undefined || value.length === 0) this.#cache.delete(key);

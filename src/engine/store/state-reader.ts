@@ -128,7 +128,7 @@ export async function readTransaction(
   return step.value;
 }
 
-/** For whoever goes through many transactions, and must not fail because one of them lacks records. */
+/** For scans over many transactions, which must not fail because one of them lacks records. */
 export function readListed(
   reader: Pick<StateReader, 'get'>,
   gid: string,

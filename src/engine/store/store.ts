@@ -37,7 +37,7 @@ export interface StorePorts {
   readonly fatal: Fatal;
   /** Last index that this node's own log holds durably. */
   durableIndex(): number;
-  /** True while the disk has no room for a flush: flushes wait. */
+  /** True while the disk has no space for a flush: flushes wait. */
   spaceLow(): boolean;
   /** Puts a flush mark into the log; resolves when it is durable. */
   recordFlushMark(mark: FlushMark): Promise<void>;
@@ -127,12 +127,12 @@ export class Store {
     this.#nextGeneration = location.generation + 1;
   }
 
-  /** For whoever executes or applies. After an install, it must be asked for again. */
+  /** For executing and applying. Fetch it again after a snapshot is installed. */
   get apply(): ApplyTarget {
     return this.#current.apply;
   }
 
-  /** For everybody else. After an install, it must be asked for again. */
+  /** For all other readers. Fetch it again after a snapshot is installed. */
   get reader(): StateReader {
     return this.#current.reader;
   }

@@ -29,7 +29,7 @@ const PROBES_PER_SECOND_MAX = 500;
 export interface ThrottleConfig {
   /** How fast the backlog of a target is released, unless the target has a rate of its own. */
   readonly releasePerSecond: number;
-  /** Places for transactions that are held back (G3). */
+  /** Maximum number of held transactions (G3). */
   readonly heldBackMax: number;
 }
 
@@ -96,7 +96,7 @@ export class TargetThrottle {
     this.#heldBackCount = 0;
   }
 
-  /** `noPlace`: the call must not start, and nobody will wake the transaction. */
+  /** `noPlace`: the call must not start, and the transaction will not be woken. */
   admit(
     target: string,
     gid: string,
@@ -115,7 +115,7 @@ export class TargetThrottle {
     return 'heldBack';
   }
 
-  /** To be called after each look at a transaction, with the targets that have held it back in this look. */
+  /** Call this after each evaluation of a transaction, with the targets that held it back in it. */
   looked(gid: string, heldBackAt?: ReadonlySet<string>): void {
     const queues = this.#heldBackCount === 0 ? undefined : this.#lanesOfGid.get(gid);
     if (queues === undefined) return;

@@ -13,7 +13,7 @@ const STEP_TIMEOUT =
 /** The beginning of the year 9999. Clients of dtm cannot read a later year as `next_cron_time`. */
 export const UNTIL_RETRIED_MS = 253_370_764_800_000;
 
-/** Whether it has reached its limit of retries, and is parked until somebody asks for another one. */
+/** Whether it has reached its retry limit, and is parked until a retry is requested. */
 export function awaitsOperator({ parked }: TransactionState): boolean {
   return parked?.untilMs === UNTIL_RETRIED_MS;
 }
@@ -84,7 +84,7 @@ export function callTimeoutMs(
   return timeoutsMs.get(`${id}.${branch.op}`) ?? timeoutsMs.get(id) ?? requestTimeoutMs;
 }
 
-/** An option that could have no effect is refused, so that nobody relies on it. */
+/** An option that could have no effect is refused, so that no client relies on it. */
 export function headerOptionsProblem(input: TransactionInput): string | undefined {
   const { isUsed, problem, parkAfterRetries, timeoutsMs } = headerOptionsOf(
     input.options.branchHeaders,

@@ -229,12 +229,13 @@ export interface TransactionState {
   /** Calls repeated because of `retry_limit`, over all leaders (docs/protocol.md §12.17). */
   readonly retryCount: number;
   /**
-   * When the scheduler must look at it again (dtm's `next_cron_time`), and the interval that queries show.
+   * When the scheduler must evaluate it again (dtm's `next_cron_time`), and the interval that
+   * queries show.
    */
   readonly dueMs: number | undefined;
   readonly intervalMs: number;
   readonly forced: { readonly by: string; readonly reason: string } | undefined;
-  /** It rests after an internal error, or at its limit of retries. Never set for a finished one. */
+  /** It is parked after an internal error, or at its retry limit. Never set for a finished one. */
   readonly parked: Parked | undefined;
   /** What operators have done to it, the oldest first. There are none below cluster version 3. */
   readonly repairs?: readonly Repair[] | undefined;

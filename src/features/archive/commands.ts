@@ -30,7 +30,10 @@ export interface ExportRecord {
     readonly bytes: number;
     readonly nodeId: number;
   } | null;
-  /** The name of a file that was begun and may not be whole. Whoever writes the next one removes what is left of it. */
+  /**
+   * The name of a file that was started and may be incomplete. The writer of the next file cleans
+   * it up.
+   */
   readonly begun: string | null;
   readonly problem: {
     readonly message: string;

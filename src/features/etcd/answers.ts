@@ -74,7 +74,8 @@ export function readAnswer(member: string, status: number, body: string): Fields
   const whole = fieldsIn(body);
   // The answer of a streaming method is wrapped.
   const answer = fieldsOf(whole['result'] ?? whole);
-  // Without this look at the header, any web server would say that a service has no instances.
+  // Without this check of the header, any web server would seem to report that a service has no
+  // instances.
   if (status === 200 && answer['header'] !== undefined) return answer;
   const code = TEXTS.find(([text]) => text.test(body))?.[1];
   const words =

@@ -128,7 +128,7 @@ export class TracedRequest implements WrappedRequest {
   #place(): Place | undefined {
     if (this.#executed === undefined) return undefined;
     const { gid, outcome, offered } = this.#executed;
-    // Whoever may not touch a transaction does not write into its trace.
+    // An actor without access to a transaction does not write into its trace.
     if (errorOf(outcome) === 'FORBIDDEN') return undefined;
     const stored = this.#ports.recordedTrace(gid)?.context;
     if (stored !== undefined) return placeIn(stored, this.#client);

@@ -133,7 +133,7 @@ export class Delivery {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Retries go first, but take only half of the places, because each may hang until its timeout. */
+  /** Retries go first, but take only half of the slots, because each may hang until its timeout. */
   #readersInTurn(): readonly QueueReader[] {
     if (this.#isFailing) return [this.#new, ...this.#retries];
     return 2 * this.#retryingCount < this.hook.inflightMax

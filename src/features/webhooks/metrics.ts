@@ -37,7 +37,7 @@ const GAUGES: readonly (readonly [
 ];
 
 export class WebhookMetrics {
-  /** Whoever sends counts here. */
+  /** Incremented by the senders. */
   readonly attempts = { delivered: 0, failed: 0 };
   readonly #replica: () => LocalReplica | undefined;
 

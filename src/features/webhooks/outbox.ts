@@ -144,7 +144,7 @@ export class Outbox<State extends ReadableState = ReadableState> {
     return parsed(this.#state.get(outboxEventKey(this.#id, queue, number))) as Letter | undefined;
   }
 
-  /** Looks at no more than `looksMax` numbers. `next` is the first at which it has not looked. */
+  /** Scans at most `looksMax` numbers. `next` is the first that was not scanned. */
   page(queue: number, from: number, limit: number, looksMax: number) {
     const { first, last } = this.bounds(queue);
     const letters: (Letter & { readonly number: number })[] = [];

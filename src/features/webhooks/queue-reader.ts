@@ -20,7 +20,7 @@ export class QueueReader {
   readonly #pauseMs: number;
   /** These were taken, and their results are not on their way into the state yet. */
   readonly #open = new Set<number>();
-  /** These were taken out of their turn. */
+  /** These were taken out of order. */
   readonly #ahead = new Set<number>();
   #next = 0;
   #dueMs = 0;

@@ -131,8 +131,7 @@ function startElection(state: CoreState, transferId: number): void {
   state.leaderId = undefined;
   failForwardedReads(state);
   state.ballot = newBallot(0, []);
-  // If nobody wins, it is tried again soon. With every attempt there is more time, for voters with slow
-  // disks.
+  // A split vote is retried soon. The timeout grows exponentially, for voters with slow disks.
   const patience = 2 ** Math.min(state.failedElections, PATIENCE_DOUBLINGS_MAX);
   const delayMs = Math.min(state.drawRetryDelay() * patience, state.electionTimeoutMs);
   state.electionDeadlineMs = state.nowMs + delayMs;
@@ -160,8 +159,8 @@ export function onOwnVoteDurable(state: CoreState): void {
 }
 
 /**
- * The leader hands over to this node. So there is no pre-vote, and nobody has to keep to the old leader,
- * unless that one has taken it back since.
+ * Leadership transfer to this node. It skips the pre-vote and overrides leader stickiness, unless
+ * the old leader has cancelled the transfer since.
  */
 export function onTimeoutNow(state: CoreState, message: TimeoutNow): void {
   if (state.role !== 'follower' || state.leaderId !== message.from) return;

@@ -18,8 +18,8 @@ import { mostCaughtUp } from './transfer.ts';
 import type { MonotonicMs, Unfitness } from './types.ts';
 
 /**
- * In election timeouts: how long a trouble must last, and the pause between two attempts. A log may lack room for a moment while
- * its next file is made, and a wrong clock harms nobody soon.
+ * In election timeouts: how long a problem must last, and the pause between two attempts. A log may
+ * briefly lack space while its next segment is created, and a wrong clock is not urgent.
  */
 const PATIENCE: Readonly<Record<Unfitness, { readonly lasts: number; readonly pause: number }>> = {
   diskHangs: { lasts: 1, pause: 3 },

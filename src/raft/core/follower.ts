@@ -106,7 +106,7 @@ export function onAppendEntries(state: CoreState, message: AppendEntries): void 
 }
 
 /**
- * Skips the entries that are here, takes back those from the first conflict on, and appends the rest (F1).
+ * Skips the entries that are present, truncates from the first conflict, and appends the rest (F1).
  */
 function appendMissing(state: CoreState, entries: readonly Entry[]): void {
   let position = 0;

@@ -209,7 +209,7 @@ export function onAppendResponse(
   if (result.accepted) {
     onAccepted(state, leader, peer, result.matchIndex);
   } else {
-    // Goes back in one step to the last place at which the two logs can agree (paper §5.3, end).
+    // Backtracks in one step to the last index at which the two logs can agree (paper §5.3, end).
     const { rejectedIndex, hintIndex, hintTerm } = result;
     const agree = state.trail.lastWithTermAtMost(hintIndex, hintTerm);
     peer.reject(rejectedIndex, agree ?? state.trail.baseIndex - 1);

@@ -69,9 +69,7 @@ export interface Transfer {
   timeoutNowSent: boolean;
 }
 
-/**
- * The transfers of the leader of `term` up to `transferId` are over. Nobody can be elected for them any more.
- */
+/** The transfers of the leader of `term` up to `transferId` have ended, and cannot elect a node. */
 export interface EndedTransfers {
   readonly term: Term;
   readonly transferId: number;
@@ -173,7 +171,7 @@ export class CoreState {
   lastTransferId = 0;
   /** When this node last asked for a hand-over, for each reason. */
   readonly lastHandOverMs: Partial<Record<Unfitness, MonotonicMs>> = {};
-  /** Since when the log of this node has had no room for new work. */
+  /** Since when this node's log has had no space for new work. */
   lacksRoomSinceMs: MonotonicMs | undefined;
   #reported: { role: Role; term: Term; leaderId: NodeId | undefined };
 

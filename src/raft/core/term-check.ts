@@ -50,7 +50,7 @@ function adoptNewer(state: CoreState, message: Message): boolean {
       return false;
     case 'requestVote': {
       if (isSticky(state, message.from) && !isElectionReleased(state, message)) return false;
-      // Only a vote for somebody else may postpone the moment at which this node becomes a candidate.
+      // Only a vote for another node may reset the election timer.
       const dueMs = state.role === 'leader' ? Number.POSITIVE_INFINITY : state.electionDeadlineMs;
       becomeFollower(state, message.term, undefined);
       state.electionDeadlineMs = Math.min(state.electionDeadlineMs, dueMs);

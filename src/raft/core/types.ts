@@ -136,7 +136,7 @@ export interface RequestVote extends MessageBase {
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
   /**
-   * The id of the TimeoutNow that asked for this election. 0: nobody did. With it, nodes may vote although
+   * The id of the TimeoutNow that triggered this election, or 0. With it, nodes may vote although
    * they still hear the old leader (thesis §4.2.3).
    */
   readonly transferId: number;
@@ -153,7 +153,7 @@ export interface AppendEntries extends MessageBase {
   readonly prevLogTerm: Term;
   readonly entries: readonly Entry[];
   readonly commitIndex: LogIndex;
-  /** The term of the entry at `commitIndex`. Nobody reads it here; the one of a heartbeat is used. */
+  /** The term of the entry at `commitIndex`. It is not read here; that of a heartbeat is used. */
   readonly commitTerm: Term;
 }
 export interface AppendEntriesResponse extends MessageBase {
@@ -178,7 +178,7 @@ export interface Heartbeat extends MessageBase {
   /** min(matchIndex, commitIndex): never more than the follower is known to have. */
   readonly commitIndex: LogIndex;
   readonly commitTerm: Term;
-  /** The transfers of this leader up to this one are over. Nobody may be elected for them any more. */
+  /** This leader's transfers up to this one have ended, and must not elect a node. */
   readonly endedTransferId: number;
 }
 export interface HeartbeatResponse extends MessageBase {
@@ -186,7 +186,7 @@ export interface HeartbeatResponse extends MessageBase {
   readonly round: number;
   /** The responder's wall clock, for cluster time. */
   readonly wallMs: WallMs;
-  /** The log of the responder has no room for new work, so it would be a poor leader. */
+  /** The responder's log has no space for new work, so it would be a poor leader. */
   readonly lacksRoom?: true;
   /** The responder does not vote at present. Said from cluster version 5 on. */
   readonly recovering?: true;
@@ -222,7 +222,7 @@ export type Message =
 // ------------------------------------------------------------------------------------ events
 
 export type RaftEvent =
-  /** The time of `nextDeadlineMs()` has come. It does no harm if this event comes too early. */
+  /** `nextDeadlineMs()` has been reached. An early event is harmless. */
   | { readonly kind: 'timeout' }
   | { readonly kind: 'receive'; readonly message: Message }
   /** The write `writeId` is durable; writes complete in the order of their effects. */
@@ -248,7 +248,7 @@ export type RaftEvent =
     }
   | { readonly kind: 'readIndex'; readonly readId: number }
   | { readonly kind: 'transferLeadership'; readonly to: NodeId | undefined }
-  /** The log of this node has room for new work again, or no longer. */
+  /** Whether this node's log has space for new work has changed. */
   | { readonly kind: 'room'; readonly hasRoom: boolean }
   /** The connection to another node broke, or a message to it was dropped. */
   | { readonly kind: 'unreachable'; readonly peer: NodeId }
@@ -278,8 +278,8 @@ export interface ClockJump {
 }
 
 /**
- * Something to append. Its commands are executed only when the core knows the place of the entry and has room
- * for it.
+ * Something to append. Its commands are executed only when the core knows the entry's position and
+ * has capacity for it.
  */
 export interface EntryOffer {
   /** About how many bytes it will have. When it is appended, its real size counts. */
@@ -411,7 +411,7 @@ export type RaftEffect =
   | { readonly kind: 'discardSnapshot'; readonly meta: SnapshotMeta }
   /** The change of members that this node has accepted is over. */
   | { readonly kind: 'changeEnded'; readonly outcome: ChangeOutcome }
-  /** The removal of this node is committed. Nobody needs it any more, and it should stop. */
+  /** The removal of this node is committed, and it should stop. */
   | { readonly kind: 'removed' }
   /** Reads may be served once `index` is applied here. */
   | { readonly kind: 'readReady'; readonly readIds: readonly number[]; readonly index: LogIndex }

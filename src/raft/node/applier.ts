@@ -104,8 +104,8 @@ export class Applier {
       this.#apply(this.#cut(held));
       return;
     }
-    // The disk is read only for entries that are surely written. For later ones, it may still have others in
-    // that place, which are about to be taken back. The core has all later ones in memory.
+    // Only entries that are certainly durable are read from disk. At later indexes the disk may
+    // still hold entries that are about to be truncated. The core has all later ones in memory.
     const readTo = Math.min(to, this.#deps.durableIndex() + 1);
     this.#deps.log.read(from, readTo, this.#deps.bytesMax).then(
       (entries) => this.#apply(entries),

@@ -40,7 +40,10 @@ export interface RaftNodeConfig extends RaftConfig {
    */
   readonly pinBytesMax: number;
   readonly snapshotSendsMax: number;
-  /** A node that takes nothing of its snapshot for this long, or of the entries behind it, is given up. */
+  /**
+   * A transfer is aborted if the node accepts nothing of its snapshot, or of the entries after it,
+   * for this long.
+   */
   readonly snapshotStallMsMax: number;
   /**
    * The longest time for which `stop` waits for the write in progress and for entries that are being applied.

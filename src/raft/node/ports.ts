@@ -51,7 +51,10 @@ export interface LogStorage {
    * refused.
    */
   admissionOpen(): boolean;
-  /** True while the next file is still being made: large new commands wait, so that small ones have room. */
+  /**
+   * True while the next segment is being preallocated: large new commands wait, to leave space for
+   * small ones.
+   */
   isPreparingRoom(): boolean;
   /** True if too little space is free. Then no entries are kept for receivers of snapshots. */
   isSpaceLow(): boolean;

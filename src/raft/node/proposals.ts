@@ -81,7 +81,7 @@ interface Queue<Command> {
   bytes: number;
 }
 
-/** How often waiting large commands look whether the log has room again. */
+/** How often waiting large commands poll for space in the log. */
 const ROOM_CHECK_MS = 20;
 /** The pause behind a large command, as a multiple of the time that its commit took. */
 const REST_FACTOR = 3;
@@ -152,7 +152,8 @@ export class Proposals<Command> {
   }
 
   /**
-   * More of the log is committed. So there is room for progress commands, and perhaps for the next large one.
+   * More of the log is committed, so there is capacity for progress commands, and perhaps for the
+   * next large one.
    */
   committed(): void {
     const sinceMs = this.#lastLargeAtMs;
@@ -175,8 +176,8 @@ export class Proposals<Command> {
   }
 
   /**
-   * Appends what waits, progress first, and of the large commands those whose turn it is. Whoever has found no
-   * time is first in the next flush.
+   * Appends the waiting commands, progress first, and the large ones whose turn it is. Those left
+   * over go first in the next flush.
    */
   flush(): void {
     if (this.empty || !this.#deps.isReady()) return;
@@ -274,7 +275,7 @@ export class Proposals<Command> {
     return isLarge ? this.#large : this.#queues[priority];
   }
 
-  /** The core has no room. What continues transactions waits until more is committed. */
+  /** The core is at its limit. Progress commands wait until more is committed. */
   #waitForRoom(proposals: readonly Proposal<Command>[], refusal: ProposeResult): void {
     this.#putBack(proposals.filter(({ priority }) => priority === 'progress'));
     for (const { priority, done } of proposals) if (priority === 'admission') done(refusal);
@@ -321,7 +322,7 @@ export class Proposals<Command> {
     for (const proposal of proposals) proposal.done(refusal);
   }
 
-  /** Nobody is told yet if the core has no room. */
+  /** If the core is at its limit, no callback runs yet. */
   #append(entry: readonly Proposal<Command>[]): Appended {
     const commands = entry.map(({ command }) => command);
     const appended = this.#deps.append(

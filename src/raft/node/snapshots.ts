@@ -60,7 +60,10 @@ interface Failures {
   readonly untilMs: number;
 }
 
-/** Exponential backoff begins after this many, so that a node without room is not sent the whole state again and again. */
+/**
+ * Exponential backoff starts after this many, so that a node with a full disk is not sent one
+ * snapshot after another.
+ */
 const FAILURES_FORGIVEN = 2;
 const BACKOFF_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 60_000;
@@ -235,7 +238,8 @@ export class Snapshots {
     };
     try {
       if (this.#sending.get(to) !== sending) throw receiverRestarted();
-      // Without room to flush, the state on disk can be older than the receiver. It would take all of it, and discard it.
+      // Without space to flush, the state on disk can be older than the receiver's, which would
+      // download and then discard it.
       if (to > highestId(source.meta.configuration)) {
         throw new RaftNodeError('overloaded', 'the state on disk does not know the new member yet');
       }
@@ -259,7 +263,7 @@ export class Snapshots {
     meta: SnapshotMeta | undefined,
     error: Error | undefined,
   ): void {
-    // Another stream took its place: the core asks no more about this one.
+    // Another stream replaced it, so the core does not ask about this one.
     const isCurrent = this.#sending.get(to) === sending;
     if (isCurrent) this.#sending.delete(to);
     if (this.#stopped) return;

@@ -28,7 +28,7 @@ export class DeadlineTimer {
     this.#due = due;
   }
 
-  /** If the new deadline is later, nothing needs to be done: the timer looks again when it runs. */
+  /** A later deadline needs no action: the timer checks again when it fires. */
   arm(deadlineMs: MonotonicMs | undefined): void {
     if (this.#stopped) return;
     this.#deadlineMs = deadlineMs;

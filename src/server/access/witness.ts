@@ -38,7 +38,7 @@ export class Witness {
     this.#ports = ports;
   }
 
-  /** Nobody waits for the record, so that a node without a majority still answers. */
+  /** The record is not awaited, so that a node without a quorum still responds. */
   saw(actor: Actor, { action, subject, code }: Sighting): void {
     const nowMs = this.#ports.nowMs();
     const { method, name, address } = actor;
@@ -67,7 +67,10 @@ export class Witness {
       });
   }
 
-  /** On /v1 no look at payloads goes without a record, so the looks themselves are limited. Returns 0, or how long to wait. */
+  /**
+   * On /v1 every payload read is audited, so the reads themselves are rate-limited. Returns 0, or
+   * how long to wait.
+   */
   takeReveal(): number {
     return this.#reveals.take('', this.#ports.nowMs());
   }

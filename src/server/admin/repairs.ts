@@ -68,7 +68,7 @@ export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_
         stored.definition.branches.find(
           ({ branchId, op }) => branchId === input.branchId && op === input.op,
         )?.url ?? '';
-      // The report of the admin command has no URL. Whoever may correct one may also read it.
+      // The admin command's report has no URL. An actor who may correct one may also read it.
       const [from, to] = [shownUrl(old), shownUrl(input.url ?? old)];
       if (!answer.changed || from === to) return answer;
       return { ...answer, summary: `${answer.summary} It calls ${to} in the place of ${from}.` };

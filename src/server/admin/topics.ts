@@ -85,7 +85,9 @@ async function change(
   };
 }
 
-/** Whoever does not see whole URLs can name a subscriber as it is shown, if only one is shown so. */
+/**
+ * An actor who sees only masked URLs can name a subscriber by its masked URL, if that is unique.
+ */
 function subscriberOf({ name, subscribers }: Topic, url: string, call: Call): string {
   if (subscribers.some((one) => one.url === url)) return url;
   const [only, another] = subscribers.filter((one) => urlFor(call, one.url) === url);

@@ -180,7 +180,7 @@ export async function birthIdOf(directory: string): Promise<string> {
   const kept = names.includes(BIRTH_NAME)
     ? await readFile(join(directory, BIRTH_NAME), 'utf8')
     : '';
-  // If it is not whole, the node has ended before it told anybody.
+  // If it is incomplete, the node exited before it announced the id.
   if (/^[0-9a-f]{32}$/.test(kept)) return kept;
   const birthId = randomId();
   await writeDurably(directory, BIRTH_NAME, birthId);

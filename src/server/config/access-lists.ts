@@ -39,7 +39,7 @@ export function grantsOf(list: string): readonly Grant[] {
   });
 }
 
-/** Whoever can change keys on their way can be anybody. */
+/** An attacker who can replace the keys in transit can impersonate anyone. */
 export function isSafeUrl(text: string): boolean {
   if (!URL.canParse(text)) return false;
   const { protocol, hostname, username, password } = new URL(text);

@@ -18,7 +18,7 @@ const DESTINATION_LENGTH_MAX = 512;
 /** Undefined: the text is no schedule, or its time never comes. */
 export function readSchedule(text: string): Schedule | undefined {
   const interval = parseSetting(text, INTERVAL);
-  // Whoever writes a bare 3600 does not mean milliseconds.
+  // A bare 3600 is not meant as milliseconds.
   if (interval.ok && /[a-z]/.test(text)) {
     const everyMs = Number(interval.value);
     return (timeMs) => (Math.floor(timeMs / everyMs) + 1) * everyMs;

@@ -66,7 +66,7 @@ export function egressProblems(
     if (texts.length > RULES_MAX) {
       return [`egress.${key} must have at most ${RULES_MAX} entries, not ${texts.length}`];
     }
-    // Whoever owns a name could point it at the metadata service.
+    // The owner of a DNS name could point it at the metadata service.
     const takesNames = key !== 'dangerousAllow';
     const wrong = texts.find((text) => {
       const rule = ruleOf(text);

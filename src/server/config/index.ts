@@ -37,7 +37,7 @@ export interface ConfigSources {
   readonly file: { readonly name: string; readonly text: string } | undefined;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly flags: ReadonlyMap<string, string>;
-  /** By path. They take the place of the usual defaults. */
+  /** By path. They replace the usual defaults. */
   readonly defaults?: ReadonlyMap<string, SettingValue> | undefined;
 }
 

@@ -35,7 +35,7 @@ export class LiveSettings {
     return () => made;
   }
 
-  /** As `derive`, for parts that are given an object and look into it at each use: its fields are kept current. */
+  /** Like `derive`, for components that read an object on each use: its fields are kept current. */
   track<T extends object>(make: (config: Config) => T): T {
     const made = make(this.#current);
     this.#listeners.push((config) => Object.assign(made, make(config)));

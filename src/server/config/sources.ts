@@ -225,7 +225,7 @@ export function readFlags(flags: ReadonlyMap<string, string>, findings: Findings
 // ------------------------------------------------------------------------------------------------
 // "Did you mean …": what took the place of a setting, or the nearest of the known names to an unknown one.
 
-/** Settings of earlier versions, those that took their place, and what else to know. */
+/** Settings of earlier versions, their replacements, and upgrade notes. */
 const REPLACED = [
   ['api.stepsMax', 'transactions.rowsMax', ''],
   [

@@ -69,7 +69,7 @@ export type ValueOf<S> = S extends { kind: 'integer' | 'fraction' }
 
 export type SettingValue = number | boolean | string | readonly PeerAddress[];
 
-/** It can be changed for the whole cluster while it runs. Whoever uses it must follow `LiveSettings`. */
+/** It can be changed cluster-wide at runtime. Its users must follow `LiveSettings`. */
 export function live<S extends Setting>(setting: S): S {
   return { ...setting, isLive: true };
 }

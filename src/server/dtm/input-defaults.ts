@@ -35,7 +35,7 @@ export function inputLimits({ api, transactions }: Config): InputLimits {
   };
 }
 
-/** One answer must fit into what may be in flight, with some room beside it, or it could never be given. */
+/** One response must fit into the in-flight limit with some headroom, or it could never be sent. */
 export function answerBytesMax({ api }: Config): number {
   return Math.min(api.answerBytesMax, Math.floor((3 * api.inflightBytesMax) / 4));
 }

@@ -79,7 +79,7 @@ export class TransactionRequests {
     if (isWorkflow && workflowEnd === undefined) {
       return invalidReply('req_extra.status must be succeed or failed to submit a workflow');
     }
-    // The submit of a workflow ends it, so nobody is called back any more.
+    // The submit of a workflow ends it, so there are no more callbacks.
     const forbidden = isWorkflow ? undefined : forbiddenUrlOf(this.#egress, transaction);
     const refusal =
       forbidden === undefined

@@ -50,7 +50,7 @@ export interface Step {
   readonly message: string;
 }
 
-/** The words continue a sentence that begins with the place. */
+/** The text continues a sentence that begins with the destination. */
 type Finding = readonly [passes: boolean, words: string];
 type Check = (policy: Policy, place: Place, meanings: readonly Address[]) => Finding;
 
@@ -111,7 +111,10 @@ const allow: Check = (policy, place) =>
     ? [true, 'needs no entry, because egress.allow is empty']
     : (listed(policy.allow, place) ?? [false, 'matches nothing in egress.allow']);
 
-/** Only the address that is dialled counts here. Anybody can make an IPv6 address that carries an allowed one. */
+/**
+ * Only the dialled address counts here. Anyone can craft an IPv6 address that embeds an allowed
+ * one.
+ */
 function listed(rules: readonly Rule[], place: Place): Finding | undefined {
   const { address, port } = place;
   const rule = findRule(rules, place, address === undefined ? [] : [address]);

@@ -107,7 +107,7 @@ export class Egress implements EgressPolicy {
   refusal(url: URL, address = ''): string | undefined {
     const passed = this.#passed.get(url);
     if (passed === address || (passed !== undefined && address === '')) return undefined;
-    // It names no place. etcd and each instance are checked when they are dialled.
+    // It names no destination. etcd and each instance are checked when they are dialled.
     if (address === '' && url.protocol === 'etcd:') return undefined;
     const objection = this.#objectionTo(url, address);
     if (objection === null) this.#passed.set(url, address);
@@ -180,7 +180,7 @@ export class Egress implements EgressPolicy {
     return { addresses, steps: [form, lookup, ...each] };
   }
 
-  /** Whoever calls this must call `close` in the end. */
+  /** The caller must call `close` when done. */
   followMembers(members: readonly Whereabouts[]): void {
     if (JSON.stringify(members) === JSON.stringify(this.#members)) return;
     this.#members = members;

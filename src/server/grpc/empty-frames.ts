@@ -14,8 +14,8 @@
 import { clientOf, FairShare } from '../listener/fair-share.ts';
 
 /**
- * At full speed, twenty such connections are closed at the first look. Rarer looks let more of it arrive, which is then
- * taken apart before the next one.
+ * At full speed, twenty such connections are closed at the first check. Less frequent checks would
+ * let more frames arrive and be parsed in between.
  */
 const LOOK_MS = 100;
 /** A client that reads a hundred megabytes a second, and says so after every frame, sends half of this. */
@@ -41,15 +41,15 @@ interface Traffic {
   readonly client: string;
   /** Below TLS, whose records can be empty as well. */
   readonly wire: Watched;
-  /** Until the last look. */
+  /** Up to the last check. */
   readBytes: number;
-  /** Since the last look: what belongs to calls. */
+  /** Bytes of calls since the last check. */
   callBytes: number;
   /** What no call explains, less what is allowed. */
   emptyBytes: number;
 }
 
-/** What some connections without calls have sent since the last look. */
+/** What some connections without calls have sent since the last check. */
 type Senders = Map<Watched, number>;
 
 export class EmptyFrames {
@@ -57,7 +57,7 @@ export class EmptyFrames {
   readonly #all = new Map<Watched, Traffic>();
   /** As `emptyBytes`, by address, and under undefined for the port. */
   #shared = new Map<string | undefined, number>();
-  /** For how many more looks. */
+  /** For how many more checks. */
   readonly #suspects = new Map<string, number>();
   readonly #delayed = new FairShare<() => void>();
   #timer: NodeJS.Timeout | undefined;
@@ -97,7 +97,7 @@ export class EmptyFrames {
     this.contentArrived(socket, this.#headerBytesMax);
   }
 
-  /** The rest of its content is on its way, and nobody is told when it arrives. */
+  /** The rest of its content is in flight, and arrives without an event. */
   callCutShort(socket: Watched): void {
     this.contentArrived(socket, WINDOW_BYTES);
   }

@@ -108,7 +108,7 @@ function fixedMessage(message: MessageDescriptor): object {
   const entryName = (name: string): string => (entries.has(name) ? `${name}Entry` : name);
   return {
     ...message,
-    // Nobody that reflects needs to know of them.
+    // Reflection clients do not need them.
     reservedRange: [],
     field: message.field?.map((field) =>
       field.typeName === undefined ? field : { ...field, typeName: entryName(field.typeName) },

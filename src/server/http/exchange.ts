@@ -12,7 +12,7 @@ export interface Exchange {
   readonly parameters: unknown;
   /** May add to `headers`. */
   send(status: number, headers: Record<string, string>, body: string | PartedText): void;
-  /** For whoever writes the response without `send`. */
+  /** For a handler that writes the response without `send`. */
   takeOver(): ServerResponse;
 }
 

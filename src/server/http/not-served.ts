@@ -57,7 +57,7 @@ export function registerUnknownRoutes(app: FastifyInstance, metrics: Metrics): v
       return reply.code(status).headers(headers).type('application/json').send(body);
     }
     const target = path.slice(0, -1);
-    // Only to routes that exist: never to a place that the client names.
+    // Only to existing routes, so that this is no open redirect.
     const isRoute = path.endsWith('/') && hasRoute(app, method, target);
     const status = isRoute ? (method === 'GET' ? 301 : 307) : 404;
     metrics.requestAnswered({

@@ -12,7 +12,10 @@ export interface Stream {
   readonly close: (wasSent: boolean) => Promise<void> | void;
 }
 
-/** If making a piece fails, this rejects and the connection is broken off, so that nobody takes a part for the whole. */
+/**
+ * If producing a chunk fails, this rejects and the connection is aborted, so that the client cannot
+ * mistake a partial response for a complete one.
+ */
 export async function sendStream(
   stream: Stream,
   response: ServerResponse,

@@ -9,7 +9,10 @@ import { FairShare } from '../listener/fair-share.ts';
 
 export class Uploads {
   readonly admission: Admission;
-  /** Requests whose body is in progress. Only those in the second half of the places are noted, which spares the usual ones. */
+  /**
+   * Requests whose body is arriving. Only those in the second half of the slots are tracked, which
+   * keeps the usual case cheap.
+   */
   readonly #arriving = new FairShare<IncomingMessage>();
 
   constructor(admission: Admission) {

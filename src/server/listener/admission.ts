@@ -17,7 +17,7 @@ export interface AdmissionLimits {
 const SMALL_BYTES = 64 * 1024;
 const LARGE_SHARE = 3 / 4;
 
-/** There is no room for the bytes that a response would take: the request can be repeated. */
+/** The in-flight byte limit has no capacity for a response. The request can be retried. */
 export class CrowdedError extends Error {
   override readonly name = 'CrowdedError';
   readonly code = 'OVERLOADED';
@@ -68,7 +68,8 @@ export class Admission {
   /** False: refused, nothing taken. `taken`: what the same request holds already. */
   takeBytes(count: number, priority: Priority, taken = 0): boolean {
     const room = roomOf(priority, this.#limits.inflightBytesMax);
-    // While nobody else holds anything, a large one may have all of it: the longest body must have room.
+    // While nothing else is in flight, a large one may take all of it, so that the largest allowed
+    // body fits.
     const leavesRoom = taken + count > SMALL_BYTES && this.#bytes > taken;
     if (this.#bytes + count > (leavesRoom ? room * LARGE_SHARE : room)) return false;
     this.#bytes += count;

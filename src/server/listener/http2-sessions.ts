@@ -33,7 +33,7 @@ const collections = new FinalizationRegistry<Kept>(({ handle, collectionsLeft })
   keep(handle, collectionsLeft),
 );
 
-/** Each collection is noticed by an object that nobody else knows. */
+/** Each collection is detected through an otherwise unreferenced object. */
 function keep(handle: SessionHandle, collectionsLeft: number): void {
   if (collectionsLeft > 0) {
     collections.register({}, { handle, collectionsLeft: collectionsLeft - 1 });

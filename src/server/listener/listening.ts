@@ -157,7 +157,9 @@ export class Connections<Request> {
     return this.#all.size;
   }
 
-  /** When there are too many, another one makes room. False: none could, the new one is closed. */
+  /**
+   * At the limit, another connection is evicted. False: none could be, and the new one is closed.
+   */
   accept(socket: Socket): boolean {
     const client = clientOf(socket);
     if (this.#all.size >= this.#limits.connectionsMax) {

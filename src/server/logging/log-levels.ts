@@ -42,7 +42,7 @@ export class LogLevels {
     return this.#hasExceptions() && this.#gids.size > 0;
   }
 
-  /** If too many gids are followed, the one that was named longest ago makes room. */
+  /** If too many gids are traced, the oldest is evicted. */
   except({ modules, gid, forMs }: Exceptions): void {
     this.#dropEnded();
     const untilMs = this.#nowMs() + forMs;

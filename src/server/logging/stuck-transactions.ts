@@ -120,7 +120,7 @@ export class StuckTransactions implements TransactionObserver {
     this.#logger.info({ gid, branchId, op: opOf(ended.call) }, 'a transaction is no longer stuck');
   }
 
-  /** One that ended unseen, such as inside a snapshot, gives its place up after a day. */
+  /** One that ended unobserved, such as inside a snapshot, is evicted after a day. */
   #hasRoom(nowMs: number): boolean {
     if (this.#stuck.size < TRANSACTIONS_MAX) return true;
     const [oldest] = this.#stuck;

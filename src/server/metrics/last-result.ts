@@ -3,11 +3,11 @@
 
 import type { Clock } from '../../base/ports.ts';
 
-/** After a run, the work rests so many times as long as it took. */
+/** After a run, the work pauses this many times as long as it took. */
 const REST_FACTOR = 9;
 const REST_MS_MIN = 1_000;
 const REST_MS_MAX = 120_000;
-/** A result that nobody has asked for in this time would only mislead. */
+/** A result that has been unread for this long is too stale to serve. */
 const UNREAD_MS_MAX = 600_000;
 
 export interface Aged<T> {

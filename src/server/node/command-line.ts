@@ -73,7 +73,7 @@ const SWITCHES: ReadonlySet<string> = new Set([
   '--dev',
   '-d',
 ]);
-/** An example must not be accepted when somebody copies it: "…" is no birth id. */
+/** A copied example must not be accepted: "…" is not a birth id. */
 const VOTERS_FORM = '1=…,2=…,3=… (each node with its own random string)';
 const ID = /^[0-9A-Za-z_-]{1,64}$/;
 

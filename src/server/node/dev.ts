@@ -90,7 +90,7 @@ export async function prepareDevData(config: Config): Promise<void> {
 }
 
 function makeTemporary(directory: string): void {
-  // This fails if the folder exists, so nothing of somebody else's is ever deleted.
+  // This fails if the folder exists, so a folder that is not ours is never deleted.
   mkdirSync(directory, { mode: 0o700 });
   process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
 }

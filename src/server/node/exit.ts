@@ -30,7 +30,7 @@ const BY_CODE: ReadonlyMap<unknown, ExitCode> = new Map<unknown, ExitCode>([
   ['IDENTITY_MISMATCH', EXIT.dataRefused],
   ['UNKNOWN_FORMAT', EXIT.dataRefused],
   ['STATE_FORMAT_UNKNOWN', EXIT.dataRefused],
-  // A newer program has written the log.
+  // A newer release has written the log.
   ['unknownVersion', EXIT.dataRefused],
   ['unknownKind', EXIT.dataRefused],
   ['DATA_IN_USE', EXIT.inUse],

@@ -225,8 +225,8 @@ class ProcessReplica implements Replica {
   }
 
   /**
-   * Whoever listens at the address of a member can say this. So it is trusted only if no leader is heard for a while, and it
-   * is not noted on disk.
+   * Any process at a member's address can claim this. So it is trusted only if no leader is heard
+   * for a while, and it is not persisted.
    */
   #calledRemoved(): void {
     const doubtMs = 2 * this.#ports.config.raft.electionTimeoutMs;
@@ -312,7 +312,7 @@ function checkPeersSetting(
   { current }: MembersView,
   logger: Logger,
 ): void {
-  // Whoever adds a node to the setting believes that the cluster has it.
+  // An operator who adds a node to the setting would wrongly assume that the cluster has it.
   const fits =
     clusterVersionOf(current) === 1
       ? areTheNodesOf(config, current.voters)

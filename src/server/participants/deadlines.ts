@@ -8,8 +8,8 @@ import type { Cancel, Clock } from '../../base/ports.ts';
 const SLOT_MS = 10;
 const SLOT_COUNT = 1024;
 /**
- * Ending a call breaks its connection off, which takes time. If thousands of deadlines pass together, the
- * others get a turn after this long.
+ * Ending a call destroys its connection, which takes time. If thousands of deadlines expire
+ * together, this yields to the event loop after this long.
  */
 const TURN_MS_MAX = 5;
 
@@ -138,7 +138,7 @@ export class Deadlines {
     }
     this.#tick = last + 1;
     this.#armNext();
-    // If this process was held up, answers may have arrived in time that nobody has read yet. They come first.
+    // If this process was stalled, responses may have arrived in time and be unread. They go first.
     if (this.#passed.size > 0) this.#clock.defer(() => this.#runPassed());
   }
 

@@ -28,7 +28,7 @@ export class FairTurns {
     this.#clock = clock;
   }
 
-  /** To be asked before each piece. Whoever may not go on yet is told when its turn comes. */
+  /** Call this before each piece of work. A worker that must wait is called back in its turn. */
   mayGoOn(worker: Worker): boolean {
     if (this.#chosen === worker) {
       this.#chosen = undefined;
@@ -109,7 +109,7 @@ export class PacedReading {
     this.#turns = new FairTurns(clock);
   }
 
-  /** From now on, whoever reads the socket without naming a size gets no more than its turn allows. */
+  /** From now on, a read of the socket without a size returns no more than its turn allows. */
   pace(socket: Socket, target: string): void {
     const read = socket.read.bind(socket);
     const reader: Worker = {
@@ -131,7 +131,7 @@ export class PacedReading {
       if (socket.destroyed) {
         return null;
       }
-      // Nearly all answers fit into the first piece, and wait for nobody.
+      // Nearly all responses fit into the first chunk, and never wait.
       if (bytes > 0 && !this.#turns.mayGoOn(reader)) {
         return null;
       }

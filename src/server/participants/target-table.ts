@@ -29,11 +29,11 @@ export type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
 
 /** In flight to one target, however many there are to others. */
 const INFLIGHT_PER_TARGET_MIN = 2;
-/** A target that is silent for so long may be given up. It is dtm's usual time for a call. */
+/** A target that is silent for this long may be evicted. It is dtm's default call timeout. */
 const SILENT_MS = 3_000;
 /** Looking for one takes time, and so does it to break its calls off, because they are all made again. */
 const GIVE_UP_INTERVAL_MS = 20;
-/** Where calls wait for less, places become free quickly enough by themselves. */
+/** With shorter waits, slots are freed quickly enough without eviction. */
 const WAIT_MS_MAX = 500;
 const GIVEN_UP = 'silent for too long';
 
@@ -53,11 +53,11 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   #queuedCount = 0;
   #inflightCount = 0;
   #useCount = 0;
-  /** In the order in which they get the next free places. */
+  /** In the order in which they get the next free slots. */
   #waitingForRoom: Target<T, C>[] = [];
   #cancelGivingUp: Cancel | undefined;
   #nextGivingUpMs = 0;
-  /** Nothing could be forgotten or given up for a further target; it is not tried again before. */
+  /** No target could be evicted for a new one; eviction is not tried again before this time. */
   #fullUntilMs = 0;
 
   constructor(parts: TargetTableParts<T>) {
@@ -204,7 +204,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       return hasRoom;
     }
     this.#targets.delete(idle.name);
-    // Nothing is in flight there, so nobody waits for it.
+    // Nothing is in flight there, so this need not be awaited.
     void idle.connections.close();
     return true;
   }
@@ -229,7 +229,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     }
     const givenUp = silent;
     this.#targets.delete(givenUp.name);
-    // Whoever hears that a call has ended may make the next one, and that must not happen in here.
+    // A completion callback may start the next call, which must not re-enter this code.
     this.#parts.clock.defer(() => {
       this.#emptyQueue(givenUp, QUEUE_FULL);
       void givenUp.connections.close(GIVEN_UP);
@@ -278,7 +278,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     );
   }
 
-  /** Each has its turn: one that still has calls goes to the end. */
+  /** Round-robin: a target that still has calls goes to the end. */
   #pumpWaiting(): void {
     const { inflightTotalMax } = this.#parts.config;
     for (;;) {

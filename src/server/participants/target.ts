@@ -145,7 +145,7 @@ export class Circuit {
     return true;
   }
 
-  /** The probe was given up before anything was learnt from it. */
+  /** The circuit breaker's probe was cancelled without a result. */
   probeGivenUp(nowMs: number): void {
     if (this.#state.kind === 'halfOpen') {
       this.#state = { kind: 'open', openCount: this.#state.openCount, retryAtMs: nowMs };

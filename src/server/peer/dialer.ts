@@ -177,7 +177,7 @@ class Attempt {
   }
 }
 
-/** Anybody can say such a thing, so it may be shown to an operator, but nothing may follow from it. */
+/** This is unauthenticated, so it may be shown to an operator but must not be acted on. */
 function unproven(said: Refusal | undefined): Refusal {
   const tooOld = 'the node at this address proves no secret; upgrade it first';
   if (said?.code === 'waiting' && said.newcomer !== undefined)

@@ -16,7 +16,7 @@ export interface PeerLimits {
   readonly forwardQueueBytesMax: number;
   /** Forwarded requests without a reply, per peer and direction. */
   readonly forwardInflightMax: number;
-  /** A forwarded request without a reply is given up as lost after this long. */
+  /** A forwarded request without a reply counts as lost after this long. */
   readonly forwardTimeoutMs: number;
   readonly connectMsMax: number;
   readonly handshakeMsMax: number;
@@ -25,7 +25,7 @@ export interface PeerLimits {
   readonly keepaliveMs: number;
   /** A connection on which nothing arrives for this long is half open: it is closed. */
   readonly idleMsMax: number;
-  /** A snapshot stream without progress for this long is given up. */
+  /** A snapshot stream without progress for this long is aborted. */
   readonly snapshotStallMs: number;
   /** Bytes of a snapshot that were received and not yet taken. */
   readonly snapshotBufferBytesMax: number;

@@ -86,7 +86,7 @@ export class Link {
 
   resume(): void {
     if (this.#closed) return;
-    // Silence that this side asked for is nobody's fault.
+    // Silence caused by this side's pause does not count against the peer.
     this.#lastHeardMs = this.#deps.clock.monotonicMs();
     this.#socket.resume();
   }

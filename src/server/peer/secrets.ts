@@ -26,7 +26,7 @@ export const DEFAULT_TRUST: PeerTrust = {
   isBindingRequired: false,
 };
 
-/** Everybody knows it. */
+/** A public value. */
 const NO_SECRET = 'none';
 
 export function trustOf({ cluster, peerTls }: Config): PeerTrust {

@@ -51,11 +51,11 @@ export class WaitingRoom {
 
   async listen(address: HostPort): Promise<void> {
     await once(this.#server.listen(address), 'listening');
-    // A connection that could not be accepted is tried again by whoever made it.
+    // If a connection cannot be accepted, its dialler retries.
     this.#server.on('error', () => undefined);
   }
 
-  /** Nobody is answered from this call on. */
+  /** No connection gets a response after this call. */
   close(): void {
     this.#server.close();
     for (const socket of this.#sockets.all()) socket.destroy();
@@ -136,7 +136,9 @@ function isUntrusted({ code, newcomer }: Refusal): boolean {
   return code === 'tls' || (code === 'waiting' && newcomer === undefined);
 }
 
-/** Says hello as nobody. Every node refuses that, and its refusal shows what it is. */
+/**
+ * Sends an anonymous hello. Every node refuses it, and the refusal shows what kind of node it is.
+ */
 export function probe(
   deps: DialDeps,
   address: HostPort,

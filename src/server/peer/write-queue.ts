@@ -48,7 +48,10 @@ export class WriteQueue {
     return true;
   }
 
-  /** As `push`, for a frame that somebody waits for and that is seldom followed by another in the same turn. */
+  /**
+   * Like `push`, for a latency-sensitive frame that is seldom followed by another in the same event
+   * loop iteration.
+   */
   writeNow(frame: Buffer): boolean {
     if (this.bytes > 0 || !this.#socket.writable) return this.push(frame);
     this.#socket.write(frame);

@@ -20,7 +20,7 @@ interface CertificatesParts {
 
 /** The files are read, and not watched, because a watch misses a link that is pointed elsewhere. */
 const READ_EVERY_MS = 2_000;
-/** Anybody who reaches a port can cause a rejection. */
+/** Rate-limited, because anyone who reaches a port can cause a rejection. */
 const WARN_EVERY_MS = 10_000;
 
 export class Certificates {

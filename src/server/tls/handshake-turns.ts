@@ -10,7 +10,7 @@ import { FairShare } from '../listener/fair-share.ts';
 const STARTS_PER_TURN = 4;
 const RUNNING_PER_ADDRESS_MAX = 64;
 const RUNNING_MAX = 256;
-/** A handshake that is older gives its place to one that waits for it. */
+/** An older handshake is evicted for one that waits. */
 const STALLED_MS = 1_000;
 const RETRY_MS = 100;
 

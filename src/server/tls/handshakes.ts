@@ -37,7 +37,9 @@ export interface HandshakesOptions {
 interface Pending {
   readonly address: string | undefined;
   readonly cancel: Cancel;
-  /** It has sent something, and was not counted as rejected yet. Whoever only checks that the port is open is not counted. */
+  /**
+   * It has sent something, and was not yet counted as rejected. TCP health checks are not counted.
+   */
   isCountable: boolean;
 }
 
@@ -112,7 +114,10 @@ export class Handshakes {
     }
   }
 
-  /** It never listens. There is one for each material, so that it is known on which a handshake rests. */
+  /**
+   * It never listens. There is one for each set of TLS files, so that each handshake can be
+   * attributed to one.
+   */
   #server(): Server {
     const { material } = this.#tls.keyring;
     const known = this.#servers.get(material);

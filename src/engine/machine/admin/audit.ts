@@ -75,7 +75,9 @@ function bounded(value: unknown): unknown {
   return kept === text ? JSON.parse(text) : kept;
 }
 
-/** As RFC 8785 writes it, with sorted keys and no spaces, so that any program can check a hash. */
+/**
+ * Canonical JSON (RFC 8785), with sorted keys and no spaces, so that any tool can verify a hash.
+ */
 function canonicalJson(value: unknown): string {
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join()}]`;

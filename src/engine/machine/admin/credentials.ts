@@ -46,7 +46,7 @@ export const LOGINS = new Catalog<Login>('logins', 500);
 /** The name of the token in security.adminToken. Only the node that has this setting can check it. */
 export const BOOTSTRAP_NAME = 'bootstrap';
 
-/** So nobody can push out the logins of all others. */
+/** So that one actor cannot evict the sessions of all others. */
 const LOGINS_PER_ACTOR_MAX = 20;
 
 /** Whether the token and the login still hold by which the actor was recognized. */
@@ -81,7 +81,7 @@ export const changeToken = adminCommand({
   needs: 'security:admin',
   run({ state }: AdminContext, { name, basedOn, token }: TokenChange): AdminOutcome<null> {
     const before = TOKENS.get(state, name);
-    // Whoever has stolen a token must not be able to escape its revocation by rotating it all the time.
+    // A stolen token must not be able to escape revocation by being rotated continuously.
     if (token === null) TOKENS.delete(state, name);
     else if ((before?.secrets[0].hash ?? null) !== basedOn) {
       return refuse('NOT_POSSIBLE', `somebody else has changed the token ${name} meanwhile`);

@@ -82,7 +82,7 @@ export const holdInherited = adminCommand({
   },
 });
 
-/** It is due at once, because the scheduler would not look at a prepared one otherwise. */
+/** It is due at once, because the scheduler would not otherwise evaluate a prepared one. */
 export function saveRepaired(
   { table, opId, timeMs }: AdminContext,
   stored: Transaction,

@@ -191,7 +191,7 @@ function load({ state, timeMs }: Writing, target: string): TargetRecord {
   return targetAsOf(TARGETS.get(state, target) ?? plainTarget(target), timeMs);
 }
 
-/** False: there is no room, and nothing was written. */
+/** False: the limit is reached, and nothing was written. */
 function save(context: Writing, record: TargetRecord, event: Omit<TargetEvent, 'timeMs'>): boolean {
   const { state, timeMs } = context;
   const { target } = record;

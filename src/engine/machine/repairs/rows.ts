@@ -204,7 +204,7 @@ function payloadRefusal(
 const CORRECTED_WARNING =
   'It counts as done with its corrected payload, and a compensation gets that one, even if a call with the old payload still succeeds.';
 
-/** A clause for somebody who has named the wrong row. */
+/** A hint for an operator who has named the wrong row. */
 function awaitedText(stored: Transaction, nowMs: number): string {
   const awaited = resolvableRows(stored, nowMs).flatMap(
     (row) => stored.definition.branches[row] ?? [],

@@ -9,14 +9,14 @@
 import { assertThat } from '../assert.ts';
 import type { Entry, LogIndex } from '../types.ts';
 
-/** Empty places at the beginning of the arrays are removed when there are at least this many. */
+/** Empty slots at the start of the arrays are removed when there are at least this many. */
 const SLACK_MAX = 256;
 
 export class Window {
   readonly #bytesMax: number;
   #slots: (Entry | undefined)[] = [];
   #sizes: number[] = [];
-  /** Position of `firstIndex` in the arrays. The places before it are empty. */
+  /** Position of `firstIndex` in the arrays. The slots before it are empty. */
   #head = 0;
   #firstIndex: LogIndex;
   #bytes = 0;

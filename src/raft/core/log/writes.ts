@@ -59,7 +59,7 @@ export class Writes {
     return writeId;
   }
 
-  /** `writeId` and all writes before it have ended. It does no harm to say this again. */
+  /** `writeId` and all writes before it have completed. Idempotent. */
   complete(writeId: number): void {
     assertThat(writeId <= this.#lastWriteId, `write ${writeId} was never asked for`);
     let done = 0;

@@ -38,7 +38,7 @@ export class Progress {
   /** Last time anything of this term arrived; the start of the leadership before that. */
   lastContactMs: MonotonicMs;
   hasAnswered = false;
-  /** By its last answer to a heartbeat, its log has no room for new work. */
+  /** According to its last heartbeat response, its log has no space for new work. */
   lacksRoom = false;
   /** By the same answer, it does not vote. */
   isRecovering = false;

@@ -24,7 +24,7 @@ import { replicateTo, replicateToAll } from './replicate.ts';
 
 /** The next race comes before the time is over, so that what was kept back travels together with its entry. */
 const RACE_AFTER_SHARE = 0.75;
-/** Whoever had a client so recently will probably have the next one soon. */
+/** A node that had a client this recently will probably have another soon. */
 const CLIENTS_REMEMBERED_MS = 100;
 
 /** Sends the entry that the leader has just appended. */
@@ -70,7 +70,7 @@ export function sparingDeadlineMs(state: CoreState, { race }: LeaderState): Mono
   return race.startedAtMs + state.config.spareDelayMsMax;
 }
 
-/** Everybody gets what was kept back, and the next entry is a race. */
+/** All followers get what was held back, and the next entry is a race. */
 export function endSparing(state: CoreState, leader: LeaderState): void {
   leader.race = undefined;
   for (const peer of leader.peers) peer.sparedAfterIndex = undefined;

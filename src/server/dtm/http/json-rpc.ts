@@ -52,7 +52,7 @@ const ID_LENGTH_MAX = 1_024;
 /** JSON text of the id where none could be read, as dtm has it. */
 const NO_ID = '""';
 
-/** What the routes of these names have room for in an overload, they have here. */
+/** These methods have the same priority under overload as the routes of the same names. */
 const PROGRESS: ReadonlySet<string> = new Set(['abort', 'registerBranch']);
 
 /** `params`: JSON text, read by the readers of the routes' bodies. */

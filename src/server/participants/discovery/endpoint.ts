@@ -99,7 +99,8 @@ export class Endpoint {
 }
 
 /**
- * Those of the best rank take turns by their weights, evenly mixed. Undefined: none of them `isFree`, or there are no candidates.
+ * Smooth weighted round-robin among those of the best rank. Undefined: none of them `isFree`, or
+ * there are no candidates.
  */
 export function choose(
   candidates: readonly Endpoint[],

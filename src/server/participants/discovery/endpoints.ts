@@ -115,7 +115,8 @@ export class Endpoints {
       this.#leaveOut(endpoint, verdict);
       if (this.list.every(({ health }) => health === 'unreachable')) this.doubt();
     } else if (endpoint.failed() || endpoint.health === 'unreachable') {
-      // If most of them fail, the cause is hardly theirs, and the rest could not carry all calls.
+      // If most of them fail, the cause is probably elsewhere, and the rest could not carry all
+      // calls.
       const failing = this.list.filter((one) => one !== endpoint && one.health === 'failing');
       if (failing.length < this.list.length / 2) this.#leaveOut(endpoint, 'failing');
       else endpoint.worked();
@@ -160,7 +161,7 @@ export class Endpoints {
     const wanted = [...new Map(places.toReversed().map((one) => [keyOf(one), one]))].reverse();
     const { countMax } = this.#owner;
     if (wanted.length > countMax) {
-      // Those that work stay, and those that do not make room for others.
+      // Healthy ones stay, and failing ones are replaced.
       const isBad = (key: string) => (this.#known.get(key)?.health ?? 'healthy') !== 'healthy';
       const isNew = (key: string) => this.#known.get(key)?.missedCount !== 0;
       wanted.sort(

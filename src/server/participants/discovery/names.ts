@@ -17,18 +17,18 @@ import type { LookupFunction } from 'node:net';
 
 type Done = Parameters<LookupFunction>[2];
 
-/** Whether anybody answers for a name, whatever the answer is. */
+/** Whether a DNS server responds for a name, whatever its response is. */
 export type Question = (name: string, done: (isAnswered: boolean) => void) => void;
 
 /** What is known of a name: its server is silent, or it speaks, or the name was even found last time. */
 type Standing = 'silent' | 'answered' | 'found';
 
-/** A name that somebody wants to know. */
+/** A name with a pending lookup. */
 interface Wanted {
   readonly name: string;
   readonly sinceMs: number;
   readonly everyone: Done[];
-  /** Whether its server speaks is asked first. Then it waits for its turn. */
+  /** Its DNS server is probed first. Then it waits in the queue. */
   state: 'asked' | 'waiting' | 'lookedUp' | 'givenUp';
 }
 
@@ -45,9 +45,12 @@ const NOT_FOUND_MAX = 3;
 const SILENT_MAX = 2;
 /** Each has a socket. */
 const QUESTIONS_MAX = 256;
-/** A lookup that fails sooner holds up nobody, so it does not count against the name. */
+/** A lookup that fails sooner blocks nothing, so it does not count against the name. */
 const SLOW_MS = 1_000;
-/** By then those who called have given up. A later call puts the question again, and may find that the server speaks. */
+/**
+ * By then the callers have timed out. A later call probes again, and may find the server
+ * responsive.
+ */
 const WAIT_MS_MAX = 5_000;
 /** Whose standing is remembered. */
 const NAMES_MAX = 10_000;
@@ -56,12 +59,12 @@ export class NameLookups {
   readonly #ask: LookupFunction;
   readonly #question: Question;
   readonly #nowMs: () => number;
-  /** In the order in which somebody first wanted them. */
+  /** In the order of their first request. */
   readonly #wanted = new Map<string, Wanted>();
   /** Questions that have not been put. */
   readonly #questions: (() => void)[] = [];
   #questionsRunning = 0;
-  /** Look-ups that have not begun. */
+  /** Lookups that have not started. */
   #queue: Lookup[] = [];
   readonly #running: Record<Standing, number> = { silent: 0, answered: 0, found: 0 };
   /** Of names about which no question is needed. The hosts file has localhost. */
@@ -144,7 +147,7 @@ export class NameLookups {
     return silent + answered < NOT_FOUND_MAX && (standing === 'answered' || silent < SILENT_MAX);
   }
 
-  /** Ends the wait for names whose turn does not come. */
+  /** Times out the names that are still queued. */
   #giveUpLate(): void {
     const untilMs = this.#nowMs() - WAIT_MS_MAX;
     let isAnyGivenUp = false;
@@ -157,7 +160,7 @@ export class NameLookups {
       const error = Object.assign(new Error(`getaddrinfo EAI_AGAIN ${wanted.name}`), {
         code: 'EAI_AGAIN',
       });
-      // Whoever hears of it may want the next name.
+      // The callback may request the next name.
       process.nextTick(() => {
         for (const one of wanted.everyone) one(error, '');
       });

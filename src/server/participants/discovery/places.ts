@@ -75,8 +75,8 @@ export async function findPlaces(
 }
 
 /**
- * The family that comes second is a reserve, as for other clients of HTTP. So nobody may have noticed that another program listens
- * there, or that the service does not admit this machine's other address.
+ * The second address family is a fallback, as in other HTTP clients. So it may have gone unnoticed
+ * that another process listens there, or that the service rejects this machine's other address.
  */
 function byFamily(places: readonly Place[]): readonly Place[] {
   const family = isIP(places[0]?.address ?? '');

@@ -32,7 +32,7 @@ export type GrpcTarget = Target<GrpcChannel, GrpcCall>;
 export interface GrpcCallOwner {
   readonly egress: EgressPolicy;
   readonly detailBytesMax: number;
-  /** Without a connection for this long, a call is given up. */
+  /** A call times out if it has no connection after this long. */
   readonly connectTimeoutMs: number;
   readonly deadlines: Deadlines;
   nowMs(): number;

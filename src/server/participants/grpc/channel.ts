@@ -17,7 +17,10 @@ import type { FrameBudget } from './frame-budget.ts';
 
 /** A name may have any number of addresses, and these connections stay open for long (P8). */
 const CONNECTIONS_MAX = 16;
-/** An address that has flooded a connection gets no new one for so long, because each can flood until the next look. */
+/**
+ * An address that has flooded a connection gets no new one for this long, because each can flood
+ * until the next check.
+ */
 const FLOOD_PAUSE_MS = 10_000;
 
 export interface ChannelCall {
@@ -241,7 +244,7 @@ export class GrpcChannel implements Connections {
     else if (!this.isConnected) endpoints.doubt();
     if (this.#waiting.length === 0 || endpoints.isAwaited) return;
     if (connection.isConnected) {
-      // It had worked until now, so calls that waited for a free place on it deserve a new one.
+      // It worked until now, so calls that waited for a free stream on it get a new connection.
       endpoints.refreshIfDue();
       this.#serve();
     } else if (endpoints.list.some((one) => this.#connections.has(one))) {

@@ -59,7 +59,7 @@ export class GrpcConnection implements Budgeted {
   /** It may change this at any time, also to 0. */
   #streamsMax = 0;
   #streamCount = 0;
-  /** Calls whose response somebody waits for. */
+  /** Calls that await a response. */
   #callCount = 0;
   #hasEnded = false;
   #cancelGrace: Cancel | undefined;

@@ -83,7 +83,7 @@ export class CallHeaders {
   }
 }
 
-/** Whether the header is about the connection and not about the call. Whoever writes the request sets it. */
+/** Whether this is a hop-by-hop header, which the transport sets. */
 export function isConnectionHeader(name: string): boolean {
   return CONNECTION_HEADERS.has(name.toLowerCase());
 }

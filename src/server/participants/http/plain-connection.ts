@@ -61,7 +61,7 @@ export interface ConnectionParts {
   readonly lastHead: LastHead;
   /** The connection stands, and has no call any more. */
   readonly freed: (connection: PlainHttpConnection) => void;
-  /** A response has come that nobody asked for, after the call of this transaction. */
+  /** An unsolicited response has arrived after the call of this transaction. */
   readonly answeredTwice: (gid: string | undefined) => void;
   /** The connection is closed. */
   readonly closed: (connection: PlainHttpConnection) => void;

@@ -144,8 +144,7 @@ export class ResponseReader {
     let bodyTo = 0;
     while (this.#at < length) {
       if (this.isComplete) {
-        // Nobody has asked for this. It is not clear what it belongs to, so the connection cannot be used
-        // again.
+        // Unsolicited bytes cannot be attributed to a request, so the connection cannot be reused.
         this.keepsAlive = false;
         this.surplus = bytes.subarray(this.#at, length);
         break;

@@ -166,7 +166,7 @@ function afterProbe(untried: readonly Endpoint[]): readonly Endpoint[] {
   return untried.filter(({ triedAtMs }) => triedAtMs === oldestMs);
 }
 
-/** How far a connection came. That nobody listens on IPv6 must not hide a bad certificate on IPv4. */
+/** How far a connection got. A refusal on IPv6 must not hide a bad certificate on IPv4. */
 function progressOf({ message }: Error): number {
   if (/ENETUNREACH|EADDRNOTAVAIL|EAFNOSUPPORT/.test(message)) return 0;
   return /ECONNREFUSED|EHOSTUNREACH/.test(message) ? 1 : 2;

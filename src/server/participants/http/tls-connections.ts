@@ -196,7 +196,7 @@ export class ThreadStream extends Duplex {
     this.#isMultiplexed = isMultiplexed;
     this.#tell = tell;
     this.#attempt = attempt;
-    // Whoever has the connection listens as well. Before, it is the attempt that fails.
+    // The connection's owner listens too. Before it has one, the attempt fails.
     this.on('error', (error) => attempt.failed(error));
   }
 
@@ -266,7 +266,8 @@ export class ThreadStream extends Duplex {
       done(new errors.SocketError('bytes that nobody asked for'));
       return;
     }
-    // A copy of its own, which the thread then gets: whoever wrote it may write it again to another connection.
+    // The thread gets its own copy, because the writer may send the same buffer on another
+    // connection.
     const write = { kind: 'write', id: this.#id, bytes: new Uint8Array(bytes) } as const;
     if (this.#isMultiplexed ? this.#requestedAt !== undefined : this.#isBetweenRequests) {
       // It may have waited since then, and another node may lead by now. The thread does not send it if that was long.

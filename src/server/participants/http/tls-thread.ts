@@ -238,8 +238,8 @@ function open({
 }
 
 /**
- * Holds a request back until everything that has arrived on its connection is read. If that is more than the main thread
- * knew of, nobody has asked for it, and it would be taken for the response.
+ * Holds a request back until all data that has arrived on its connection is read. Anything beyond
+ * what the main thread knew of is unsolicited, and would be mistaken for the response.
  */
 function holdUntilRead(connection: Connection, { at, receivedBytes }: Beginning): void {
   const { socket } = connection;
