@@ -31,8 +31,8 @@ import {
   WaitingRoom,
   waitingSecrets,
 } from '../peer/index.ts';
-import { LOCK_NAME } from './data-directory-claim.ts';
 import { BootstrapRounds } from './bootstrap.ts';
+import { LOCK_NAME } from './data-directory-claim.ts';
 
 const BIRTH_NAME = 'birth';
 const REMOVED_NAME = 'removed';
