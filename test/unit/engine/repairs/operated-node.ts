@@ -7,7 +7,7 @@ import {
   type RepairRequest,
   repairTransaction,
 } from '../../../../src/engine/machine/index.ts';
-import { SchedulerNode } from '../../../helpers/scheduler-node.ts';
+import { type NodeOptions, SchedulerNode } from '../../../helpers/scheduler-node.ts';
 
 export class OperatedNode extends SchedulerNode {
   actor: Actor = { method: 'local', name: 'ann', roles: ['admin'], address: '' };
@@ -43,8 +43,8 @@ export class OperatedNode extends SchedulerNode {
 }
 
 /** A leader whose calls of `url` give no result. */
-export function failingAt(url: string): OperatedNode {
-  const node = new OperatedNode();
+export function failingAt(url: string, options: NodeOptions = {}): OperatedNode {
+  const node = new OperatedNode(options);
   node.caller.answer = (call) => ({ kind: call.url === url ? 'unknown' : 'success' });
   node.lead();
   return node;

@@ -165,7 +165,7 @@ it.each([
 ])(
   'if %i were counted that cannot be undone, a saga that reaches such a step before its turn is %s',
   async (notUndoneMax, status) => {
-    const node = failingAt('http://pay');
+    const node = failingAt('http://pay', { features: [JOBS_ENGINE] });
     const steps = saga('g', 3).steps!.with(2, { action: 'http://pay', compensate: '' });
     const gids = ['g', 'h'];
     for (const gid of gids) await node.submit(saga(gid, 3, { steps }));
