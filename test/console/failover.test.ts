@@ -159,7 +159,7 @@ it('every page goes on when the leader dies, whether that is another node or its
 
   for (const [round, victim] of [first, own].entries()) {
     const name = `failover${round}`;
-    await stage.mend();
+    await stage.heal();
     // At one transaction a second, the job runs for as long as a round may last.
     const shop = await seedShop(stage, name, 9);
     await stage.seed.sagas(`${name}slow`, 300, [shop.steps[1]!]);

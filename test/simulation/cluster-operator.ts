@@ -1,7 +1,7 @@
 // The operators of a simulated cluster: they upgrade it, change its members, and replace nodes that lost their disks.
 //
 // Owns: when they ask, at which node, and whether they ask again; what the server does for nodes that join or were
-// removed; and what must be achieved once the faults are over. Does not own: what they ask for (wishes.ts), and
+// removed; and what must be achieved once the faults are over. Does not own: what they ask for (membership-requests.ts), and
 // whether the answers are true (members-watch.ts).
 //
 // Invariants
@@ -28,7 +28,7 @@ import type { ReplicaFaults } from './replica-faults.ts';
 import type { ReplicaHost } from './replica-host.ts';
 import { InvariantViolated } from './violation.ts';
 import type { VirtualTime } from './virtual-time.ts';
-import { Wishes } from './wishes.ts';
+import { MembershipRequests } from './membership-requests.ts';
 
 export interface OperatorWorld {
   readonly time: VirtualTime;
@@ -49,7 +49,7 @@ export class ClusterOperator {
   readonly #random: Prng;
   readonly #options: OperatorOptions;
   readonly #watch: MembersWatch;
-  readonly #wishes: Wishes;
+  readonly #wishes: MembershipRequests;
   readonly #wiped = new Set<number>();
   /** What is under way, in words. */
   readonly #tasks: string[] = [];
@@ -62,7 +62,7 @@ export class ClusterOperator {
     this.#random = random;
     this.#options = options;
     this.#watch = new MembersWatch(first);
-    this.#wishes = new Wishes(random.split('wishes'), options.votersMin);
+    this.#wishes = new MembershipRequests(random.split('wishes'), options.votersMin);
     this.#chooseFragile();
   }
 

@@ -381,7 +381,7 @@ class RaftSimulation {
     }
     this.#time.after(durationMs, () => {
       for (const [from, to] of cuts) {
-        this.#network.mend(from, to);
+        this.#network.heal(from, to);
       }
       this.#trace.add(this.#time.nowMs, 0, 'mend', kind);
     });
@@ -457,7 +457,7 @@ class RaftSimulation {
   #heal(): void {
     this.#faults = false;
     this.#network.faulty = false;
-    this.#network.mendAll();
+    this.#network.healAll();
     this.#trace.add(this.#time.nowMs, 0, 'heal', '');
     const random = this.#random.split('heal');
     // S164: a minority may stay away for ever, unless a quorum needs it to heal damage.

@@ -152,7 +152,7 @@ export class ReplicaFaults {
     }
     this.#world.time.after(random.between(50, 1_500), () => {
       for (const [from, to] of cuts) {
-        this.#world.network.mend(from, to);
+        this.#world.network.heal(from, to);
       }
       if (!this.isActive) {
         return;
@@ -225,7 +225,7 @@ export class ReplicaFaults {
     }
     time.after(durationMs, () => {
       for (const id of others) {
-        network.mend(id, nodeId);
+        network.heal(id, nodeId);
       }
     });
   }
@@ -256,7 +256,7 @@ export class ReplicaFaults {
     }
     this.#world.time.after(random.between(50, this.#world.options.faults.partitionMaxMs), () => {
       for (const [from, to] of cuts) {
-        this.#world.network.mend(from, to);
+        this.#world.network.heal(from, to);
       }
       this.#world.note(0, 'mend', kind);
     });
@@ -341,7 +341,7 @@ export class ReplicaFaults {
   #putRight(event: string): void {
     const { network, hosts } = this.#world;
     network.faulty = false;
-    network.mendAll();
+    network.healAll();
     this.#world.note(0, event, '');
     for (const host of hosts) {
       host.files.limitSpace(undefined);

@@ -70,16 +70,16 @@ export class SimNetwork {
     this.#hosts.set(process.nodeId, { process, endpoint, up: true });
   }
 
-  /** Nothing from `from` reaches `to` until the link is mended. */
+  /** Nothing from `from` reaches `to` until the link is healed. */
   cut(from: number, to: number): void {
     this.#cut.add(`${from}>${to}`);
   }
 
-  mend(from: number, to: number): void {
+  heal(from: number, to: number): void {
     this.#cut.delete(`${from}>${to}`);
   }
 
-  mendAll(): void {
+  healAll(): void {
     this.#cut.clear();
   }
 

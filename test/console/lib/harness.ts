@@ -22,7 +22,7 @@ export async function open(path: string, visit?: Visit): Promise<Page> {
   const { page, problems } = await stage.visit(path, visit);
   onTestFinished(async () => {
     await page.context().close();
-    await stage.mend();
+    await stage.heal();
     expect(problems).toEqual([]);
   });
   return page;

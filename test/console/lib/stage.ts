@@ -114,7 +114,7 @@ export async function startStage() {
       return id;
     },
     /** Starts the nodes that were killed or stopped. */
-    async mend(): Promise<void> {
+    async heal(): Promise<void> {
       const dead = cluster.nodes.filter(({ child }) => child === undefined);
       if (dead.length === 0) return;
       await Promise.all(dead.map(({ id }) => cluster.start(id)));

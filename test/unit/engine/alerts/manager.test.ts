@@ -52,7 +52,7 @@ class Watched {
     }
   }
 
-  mend(): void {
+  heal(): void {
     this.node.caller.answer = () => ({ kind: 'success' });
   }
 
@@ -165,7 +165,7 @@ describe('alerts of the leader', () => {
     for (let count = 0; count < 6; count += 1) {
       watched.node.leadAgain();
       await watched.minutes(1.1);
-      watched.mend();
+      watched.heal();
     }
     expect(watched.events).toEqual(['1 open 20', '2 end 0']);
     expect(await watched.node.alerts?.list()).toMatchObject([
@@ -245,7 +245,7 @@ describe('alerts of the leader', () => {
     for (let count = 0; count < 3; count += 1) {
       watched.node.caller.answer = () => UNAVAILABLE;
       watched.sagas(1);
-      watched.mend();
+      watched.heal();
       await watched.minutes(1);
     }
     await watched.minutes(1);

@@ -35,7 +35,7 @@ it('a watcher hears of a change that reaches its node only in a snapshot', async
   }
   expect(await given).toMatchObject({ kind: 'done' });
   expect(heard).toBeUndefined();
-  cluster.network.mendAll();
+  cluster.network.healAll();
   await cluster.run(3_000);
   expect(behind.store.generation).toBeGreaterThan(generation);
   expect(heard).toEqual(values);

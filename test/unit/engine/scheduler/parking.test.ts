@@ -135,7 +135,7 @@ describe.each(TYPES)('a %s that cannot be driven', (type) => {
     expect(parkedOf(node, 'healthy')).toBeUndefined();
     expect(node.caller.written.every(({ call }) => call.gid === 'healthy')).toBe(true);
     expect(node.caller.written.length).toBeGreaterThan(0);
-    // Tried again after a minute, then after two; then the fault is mended.
+    // Tried again after a minute, then after two; then the fault is healed.
     await node.clock.advance(60_000);
     expect(parkedOf(node, 'broken')?.count).toBe(2);
     fault.isBroken = false;

@@ -22,7 +22,7 @@ const KINDS = [
   'resign',
 ] as const;
 
-export class Wishes {
+export class MembershipRequests {
   readonly #random: Prng;
   readonly #votersMin: number;
   /** A wish that takes their vote may still be on its way. */
