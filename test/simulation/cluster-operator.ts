@@ -22,13 +22,13 @@ import {
   membersOf,
 } from '../../src/raft/index.ts';
 import { MembersWatch } from './members-watch.ts';
+import { MembershipRequests } from './membership-requests.ts';
 import type { OperatorOptions } from './options.ts';
 import type { Prng } from './prng.ts';
 import type { ReplicaFaults } from './replica-faults.ts';
 import type { ReplicaHost } from './replica-host.ts';
 import { InvariantViolated } from './violation.ts';
 import type { VirtualTime } from './virtual-time.ts';
-import { MembershipRequests } from './membership-requests.ts';
 
 export interface OperatorWorld {
   readonly time: VirtualTime;

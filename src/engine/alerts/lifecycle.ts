@@ -17,7 +17,7 @@ export function openedAlert(id: string, group: Group, count: number, nowMs: numb
     revision: 0,
     target,
     errorKind,
-    ...figuresOf(group, count, nowMs),
+    ...statsOf(group, count, nowMs),
     countMax: count,
     openedMs: nowMs,
     endedMs: null,
@@ -50,11 +50,11 @@ export function advancedAlert(
   const isDue = hasNews && nowMs - message.timeMs >= updateIntervalMs;
   if (!isDue && !isStale) return undefined;
   const countMax = Math.max(alert.countMax, count);
-  const current = { ...alert, ...figuresOf(group, count, nowMs), countMax };
+  const current = { ...alert, ...statsOf(group, count, nowMs), countMax };
   return isDue ? told('update', current) : current;
 }
 
-function figuresOf(group: Group, count: number, nowMs: number) {
+function statsOf(group: Group, count: number, nowMs: number) {
   let oldestMs = nowMs;
   const gids: string[] = [];
   for (const [gid, createTimeMs] of group.members) {

@@ -57,7 +57,7 @@ export class Health {
     }
   }
 
-  figures(nowMs: number): HealthStats {
+  stats(nowMs: number): HealthStats {
     const slices = this.#recent(nowMs);
     const byKind = new Map<string, number>();
     const upToStep: number[] = [];

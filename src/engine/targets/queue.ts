@@ -146,7 +146,7 @@ export class TargetQueue {
       inflight: this.inflight,
       waiting: this.waitingCount,
       isReleasing: this.#backlog.size > 0 && !this.#isDown && this.#pausedUntilMs <= nowMs,
-      ...this.health.figures(nowMs),
+      ...this.health.stats(nowMs),
     };
   }
 

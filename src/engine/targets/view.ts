@@ -26,7 +26,7 @@ const NEVER_CALLED: LiveTarget = {
   inflight: 0,
   waiting: 0,
   isReleasing: false,
-  ...new Health().figures(0),
+  ...new Health().stats(0),
 };
 
 interface TargetView extends Pick<TargetRecord, 'target' | 'pause' | 'limits' | 'downSinceMs'> {
@@ -35,14 +35,14 @@ interface TargetView extends Pick<TargetRecord, 'target' | 'pause' | 'limits' | 
   readonly live: LiveTarget | null;
 }
 
-/** `figures`: undefined if the leader could not be asked. `alerts`: the open ones. */
+/** `stats`: undefined if the leader could not be asked. `alerts`: the open ones. */
 export function viewOfTarget(
   record: TargetRecord,
-  figures: ReadonlyMap<string, LiveTarget> | undefined,
+  stats: ReadonlyMap<string, LiveTarget> | undefined,
   alerts: readonly Alert[],
 ): TargetView {
   const { target, pause, limits, downSinceMs } = record;
-  const live = figures === undefined ? null : (figures.get(target) ?? NEVER_CALLED);
+  const live = stats === undefined ? null : (stats.get(target) ?? NEVER_CALLED);
   const alert = alerts.find((one) => one.target === target && one.count > 0);
   const [health, words] = judge(record, live, alert);
   const count = live?.waiting ?? 0;

@@ -22,7 +22,7 @@ type Served = Extract<keyof Handlers, `${string} /v1/${'targets' | 'alerts'}${st
 
 interface Survey {
   readonly names: readonly string[];
-  readonly figures: ReadonlyMap<string, LiveTarget> | undefined;
+  readonly stats: ReadonlyMap<string, LiveTarget> | undefined;
   /** The open ones. */
   readonly alerts: readonly Alert[];
 }
@@ -36,20 +36,20 @@ interface Changing {
 
 export const targetHandlers: Pick<Handlers, Served> = {
   'GET /v1/targets': async ({ limit }, call) => {
-    const { names, figures, alerts } = await survey(call);
+    const { names, stats, alerts } = await survey(call);
     const targets = names
-      .map((name) => viewOfTarget(recordOf(call, name), figures, alerts))
+      .map((name) => viewOfTarget(recordOf(call, name), stats, alerts))
       .sort((one, other) => HEALTHS.indexOf(one.health) - HEALTHS.indexOf(other.health));
     return { targets: targets.slice(0, limit), total: targets.length };
   },
   'GET /v1/targets/{target}': async ({ target }, call) => {
-    const { names, figures, alerts } = await survey(call);
+    const { names, stats, alerts } = await survey(call);
     const isKnown = findTarget(target, names).found.length > 0;
     const name = nameOf(target, isKnown ? names : await withStuckTargets(names, call));
     const { admin, raft, targets } = call.replica;
-    const found = figures?.has(name) === true ? await targets.addresses(name) : undefined;
+    const found = stats?.has(name) === true ? await targets.addresses(name) : undefined;
     return {
-      ...viewOfTarget(recordOf(call, name), figures, alerts),
+      ...viewOfTarget(recordOf(call, name), stats, alerts),
       ...found,
       alerts: alerts.filter((alert) => alert.target === name).map(shownAlert),
       history: targetHistory(admin.state, name, raft.logTimeNowMs()),
@@ -108,9 +108,9 @@ async function withStuckTargets(names: readonly string[], call: Call): Promise<s
 function survey(call: Call): Promise<Survey> {
   const { targets, alerts: manager } = call.replica;
   return call.read(async () => {
-    const [figures, all = []] = await Promise.all([targets.live(), manager?.list()]);
-    const names = [...new Set([...targets.records().keys(), ...(figures?.keys() ?? [])])].sort();
-    return { names, figures, alerts: all.filter(({ endedMs }) => endedMs === null) };
+    const [stats, all = []] = await Promise.all([targets.live(), manager?.list()]);
+    const names = [...new Set([...targets.records().keys(), ...(stats?.keys() ?? [])])].sort();
+    return { names, stats, alerts: all.filter(({ endedMs }) => endedMs === null) };
   });
 }
 
@@ -151,7 +151,7 @@ async function change(
   { target: text, reason = '', dryRun, force }: Changing,
   wanted: TargetChange,
 ): Promise<AnswerOf<'POST /v1/targets/{target}/pause'>> {
-  const { names, figures, alerts } = await survey(call);
+  const { names, stats, alerts } = await survey(call);
   const { targets, raft } = call.replica;
   const target = nameOf(text, names, force);
   if (dryRun) {
@@ -161,7 +161,7 @@ async function change(
       actor: call.actor,
       reason,
     });
-    return { target: viewOfTarget(after, figures, alerts), changed: after !== before, index: null };
+    return { target: viewOfTarget(after, stats, alerts), changed: after !== before, index: null };
   }
   const { index, answer } = await call.propose(changeTarget, { target, change: wanted }, reason);
   // This node can have applied a pause before the leader, which would then still start calls.

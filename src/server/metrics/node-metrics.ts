@@ -16,225 +16,225 @@ import type {
   StoreStatus,
 } from './status-source.ts';
 
-interface Figure<S> {
+interface Metric<S> {
   readonly name: string;
   readonly help: string;
   /** Undefined: it is not known. */
   readonly read: (status: S) => number | undefined;
 }
 
-const NODE: readonly Figure<NodeStatusSource>[] = [
-  figure('node_id', "The node's id, or 0 before it has one.", (node) => node.nodeId),
-  figure(
+const NODE: readonly Metric<NodeStatusSource>[] = [
+  metric('node_id', "The node's id, or 0 before it has one.", (node) => node.nodeId),
+  metric(
     'node_started',
     '0 while the node waits for a cluster or opens its data.',
     (node) => +(node.startup().phase === 'running'),
   ),
-  figure(
+  metric(
     'raft_failure_tolerance',
     'How many more reachable voters can fail without losing the quorum. Leader only.',
     (node) => node.failureTolerance(),
   ),
 ];
-const RAFT: readonly Figure<RaftStatus>[] = [
-  figure('raft_has_leader', '1 while a leader is known.', (raft) => +(raft.leaderId !== undefined)),
-  figure('raft_is_leader', '1 on the leader.', (raft) => +(raft.role === 'leader')),
-  figure('raft_term', 'Current term.', (raft) => raft.term),
-  figure('raft_commit_index', 'Index of the last committed entry.', (raft) => raft.commitIndex),
-  figure(
+const RAFT: readonly Metric<RaftStatus>[] = [
+  metric('raft_has_leader', '1 while a leader is known.', (raft) => +(raft.leaderId !== undefined)),
+  metric('raft_is_leader', '1 on the leader.', (raft) => +(raft.role === 'leader')),
+  metric('raft_term', 'Current term.', (raft) => raft.term),
+  metric('raft_commit_index', 'Index of the last committed entry.', (raft) => raft.commitIndex),
+  metric(
     'raft_applied_index',
     'Index of the last entry applied on this node.',
     (raft) => raft.appliedIndex,
   ),
-  figure('raft_first_index', 'First entry in the log.', (raft) => raft.firstIndex),
-  figure('raft_last_index', 'Last entry in the log.', (raft) => raft.lastIndex),
-  figure(
+  metric('raft_first_index', 'First entry in the log.', (raft) => raft.firstIndex),
+  metric('raft_last_index', 'Last entry in the log.', (raft) => raft.lastIndex),
+  metric(
     'raft_durable_index',
     'Index of the last entry synced to disk.',
     (raft) => raft.durableIndex,
   ),
-  figure('raft_voters', 'Voting members.', (raft) => raft.configuration.voters.length),
-  figure('raft_learners', 'Non-voting members.', (raft) => raft.configuration.learners.length),
-  figure(
+  metric('raft_voters', 'Voting members.', (raft) => raft.configuration.voters.length),
+  metric('raft_learners', 'Non-voting members.', (raft) => raft.configuration.learners.length),
+  metric(
     'raft_cluster_version',
     'The cluster version. It rises when an upgrade is finalized.',
     (raft) => clusterVersionOf(raft.configuration),
   ),
-  figure(
+  metric(
     'raft_cluster_version_max',
     'Highest cluster version that this build supports.',
     () => CLUSTER_VERSION_MAX,
   ),
-  figure('raft_uncommitted_bytes', 'Size of uncommitted entries.', (raft) => raft.uncommittedBytes),
-  figure('raft_recovering', "1 while peers repair this node's data.", (raft) => +raft.recovering),
-  figure(
+  metric('raft_uncommitted_bytes', 'Size of uncommitted entries.', (raft) => raft.uncommittedBytes),
+  metric('raft_recovering', "1 while peers repair this node's data.", (raft) => +raft.recovering),
+  metric(
     'raft_clock_suspect',
     '1 on a leader whose clock disagrees with the others, until it steps down.',
     (raft) => +raft.clockSuspect,
   ),
-  figure(
+  metric(
     'raft_time_adrift',
     '1 on a leader that finds no majority of clocks that agree with cluster time.',
     (raft) => +raft.timeAdrift,
   ),
 ];
-const LOG: readonly Figure<LogStatus>[] = [
-  figure('log_segments', 'Log segment files.', (log) => log.segments),
-  figure('log_bytes', 'Bytes written in the segments of the log.', (log) => log.bytes),
-  figure(
+const LOG: readonly Metric<LogStatus>[] = [
+  metric('log_segments', 'Log segment files.', (log) => log.segments),
+  metric('log_bytes', 'Bytes written in the segments of the log.', (log) => log.bytes),
+  metric(
     'log_disk_free_bytes',
     'Free space on the disk of the data directory.',
     (log) => log.freeBytes,
   ),
-  figure(
+  metric(
     'log_write_pending_seconds',
     'Age of the write in progress.',
     (log) => log.writePendingMs / 1_000,
   ),
-  figure('log_segments_ahead', 'Preallocated segments.', (log) => log.segmentsAhead),
-  figure(
+  metric('log_segments_ahead', 'Preallocated segments.', (log) => log.segmentsAhead),
+  metric(
     'log_admission_open',
     '0 while new transactions are rejected for lack of disk space.',
     (log) => +log.admissionOpen,
   ),
 ];
-const STORE: readonly Figure<StoreStatus>[] = [
-  figure(
+const STORE: readonly Metric<StoreStatus>[] = [
+  metric(
     'store_applied_index',
     'Last entry applied to the state, in memory or on disk.',
     (store) => store.appliedIndex,
   ),
-  figure('store_flushed_index', 'Last entry flushed to LevelDB.', (store) => store.flushedIndex),
-  figure(
+  metric('store_flushed_index', 'Last entry flushed to LevelDB.', (store) => store.flushedIndex),
+  metric(
     'store_damaged_at_start',
     '1 if this process started by rebuilding a corrupt or diverged state.',
     (store) => +store.wasDamagedAtStart,
   ),
-  figure('store_overlay_bytes', 'Size of unflushed changes.', (store) => store.overlayBytes),
-  figure(
+  metric('store_overlay_bytes', 'Size of unflushed changes.', (store) => store.overlayBytes),
+  metric(
     'store_generation',
     'Number of the database directory in use.',
     (store) => store.generation,
   ),
-  figure(
+  metric(
     'quarantined',
     '1 while a restored cluster waits for an operator to release it.',
     (store) => +store.isQuarantined,
   ),
 ];
-const STORE_TOTALS: readonly Figure<StoreStatus>[] = [
-  figure('store_flushes_total', 'Flushes to LevelDB.', (store) => store.flushesTotal),
-  figure(
+const STORE_TOTALS: readonly Metric<StoreStatus>[] = [
+  metric('store_flushes_total', 'Flushes to LevelDB.', (store) => store.flushesTotal),
+  metric(
     'store_flushed_bytes_total',
     'Bytes flushed to LevelDB.',
     (store) => store.flushedBytesTotal,
   ),
-  figure(
+  metric(
     'store_disk_reads_total',
     'Values read from disk while applying entries.',
     (store) => store.diskReadsTotal,
   ),
-  figure(
+  metric(
     'store_scrub_passes_total',
     'Completed scrubs of all stored data.',
     (store) => store.scrubPassesTotal,
   ),
-  figure(
+  metric(
     'store_damaged_values_total',
     'Corrupt values found.',
     (store) => store.damagedValuesTotal,
   ),
-  figure(
+  metric(
     'store_comparisons_total',
     'Replica comparisons to which every node responded. Leader only.',
     (store) => store.comparisonsTotal,
   ),
-  figure(
+  metric(
     'store_differences_total',
     'Comparisons that found diverged replicas.',
     (store) => store.differencesTotal,
   ),
-  figure(
+  metric(
     'store_undecided_differences_total',
     'Divergences for which no node could be chosen to rebuild.',
     (store) => store.undecidedDifferencesTotal,
   ),
 ];
-const SCHEDULER: readonly Figure<SchedulerStatus>[] = [
-  figure('scheduler_running', 'Transactions being processed.', (scheduler) => scheduler.running),
-  figure(
+const SCHEDULER: readonly Metric<SchedulerStatus>[] = [
+  metric('scheduler_running', 'Transactions being processed.', (scheduler) => scheduler.running),
+  metric(
     'scheduler_due',
     'Transactions waiting for their next scheduled call.',
     (scheduler) => scheduler.due,
   ),
-  figure(
+  metric(
     'scheduler_calls_inflight',
     'In-flight branch calls.',
     (scheduler) => scheduler.callsInflight,
   ),
-  figure(
+  metric(
     'scheduler_lease_waiting',
     "Transactions waiting for the leader's lease to be renewed.",
     (status) => status.leaseWaiting,
   ),
-  figure(
+  metric(
     'scheduler_resuming',
     'Transactions that a new leader has yet to resume.',
     (status) => status.resuming,
   ),
-  figure(
+  metric(
     'scheduler_memory_bytes',
     'Bytes of the transactions in memory.',
     (status) => status.memoryBytes,
   ),
 ];
-const OPERATIONS: readonly Figure<OperationsStatus>[] = [
-  figure('api_open_operations', 'Requests waiting to be committed.', (status) => status.operations),
-  figure(
+const OPERATIONS: readonly Metric<OperationsStatus>[] = [
+  metric('api_open_operations', 'Requests waiting to be committed.', (status) => status.operations),
+  metric(
     'api_open_waits',
     'Requests waiting for a transaction to finish.',
     (status) => status.waits,
   ),
-  figure(
+  metric(
     'api_session_open',
     '1 while the cluster accepts requests from this node.',
     (status) => +status.sessionOpen,
   ),
 ];
-const TARGETS: readonly Figure<TargetStats>[] = [
-  figure('targets_paused', 'Paused targets.', (targets) => targets.pausedCount),
-  figure(
+const TARGETS: readonly Metric<TargetStats>[] = [
+  metric('targets_paused', 'Paused targets.', (targets) => targets.pausedCount),
+  metric(
     'targets_limited',
     'Targets with a rate or concurrency limit.',
     (targets) => targets.limitedCount,
   ),
-  figure(
+  metric(
     'targets_held_back_transactions',
     "Transactions held by a pause, a limit, a circuit breaker or the backlog's release rate.",
     (targets) => targets.heldBackCount,
   ),
 ];
-const ALERTS: readonly Figure<AlertStats>[] = [
-  figure('alerts_open', 'Open alerts.', (alerts) => alerts.openCount),
-  figure('alerts_queued', 'Notifications waiting for delivery.', (alerts) => alerts.queuedCount),
-  figure('alerts_inflight', 'Notifications being delivered.', (alerts) => alerts.inflightCount),
+const ALERTS: readonly Metric<AlertStats>[] = [
+  metric('alerts_open', 'Open alerts.', (alerts) => alerts.openCount),
+  metric('alerts_queued', 'Notifications waiting for delivery.', (alerts) => alerts.queuedCount),
+  metric('alerts_inflight', 'Notifications being delivered.', (alerts) => alerts.inflightCount),
 ];
-const PEER: readonly Figure<PeerLinkStatus>[] = [
-  figure('peer_connected', '1 while connected to the peer.', (peer) => +peer.connected),
-  figure('peer_queued_bytes', 'Bytes queued for the peer.', (peer) => peer.queuedBytes),
-  figure(
+const PEER: readonly Metric<PeerLinkStatus>[] = [
+  metric('peer_connected', '1 while connected to the peer.', (peer) => +peer.connected),
+  metric('peer_queued_bytes', 'Bytes queued for the peer.', (peer) => peer.queuedBytes),
+  metric(
     'peer_forwards_inflight',
     'In-flight requests forwarded to the peer.',
     (peer) => peer.forwardsInflight,
   ),
 ];
-function figure<S>(name: string, help: string, read: Figure<S>['read']): Figure<S> {
+function metric<S>(name: string, help: string, read: Metric<S>['read']): Metric<S> {
   return { name: `assent_${name}`, help, read };
 }
 
 function gauges<S>(
   registry: Registry,
-  list: readonly Figure<S>[],
+  list: readonly Metric<S>[],
   read: () => S | undefined,
 ): void {
   for (const { name, help, read: value } of list) {
@@ -254,7 +254,7 @@ function gauges<S>(
 
 function counters<S>(
   registry: Registry,
-  list: readonly Figure<S>[],
+  list: readonly Metric<S>[],
   read: () => S | undefined,
 ): void {
   for (const { name, help, read: value } of list) {

@@ -37,7 +37,7 @@ describe('the health of a target', () => {
     const health = new Health();
     for (let ms = 1; ms <= 100; ms += 1)
       health.count(ms * 300, ms, ms > 90 ? 'timeout' : undefined);
-    expect(health.figures(30_000)).toEqual({
+    expect(health.stats(30_000)).toEqual({
       calls: 100,
       errors: 10,
       errorsByKind: { timeout: 10 },
@@ -45,6 +45,6 @@ describe('the health of a target', () => {
       lastAnswerMs: 27_000,
       lastErrorMs: 30_000,
     });
-    expect(health.figures(90_000)).toMatchObject({ calls: 0, errors: 0, latencyMs: null });
+    expect(health.stats(90_000)).toMatchObject({ calls: 0, errors: 0, latencyMs: null });
   });
 });
