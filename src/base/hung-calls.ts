@@ -1,6 +1,7 @@
 // File system calls that may hang, as on a network mount, and how the process exits despite them.
 //
-// Such a call cannot be cancelled. It keeps a thread of Node's pool, and a normal exit waits for all of these threads.
+// Such a call cannot be cancelled. It keeps a thread of Node's pool, and a normal exit waits for
+// all of these threads.
 
 /** Of the pool's 16 threads, the log and the store need the rest. */
 const HUNG_MAX = 4;
@@ -9,7 +10,10 @@ const EXIT_PATIENCE_MS = 1_000;
 
 const running = new Set<{ readonly place: string; readonly sinceMs: number; isHung: boolean }>();
 
-/** Rejects when `call` has not ended in time, and at once while an earlier call at the same place still hangs. */
+/**
+ * Rejects when `call` has not ended in time, and at once while an earlier call at the same place
+ * still hangs.
+ */
 export function watched<T>(place: string, timeoutMs: number, call: () => Promise<T>): Promise<T> {
   const hung = [...running].filter(({ isHung }) => isHung);
   const blocking = hung.length >= HUNG_MAX ? hung[0] : hung.find((one) => one.place === place);

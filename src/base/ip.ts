@@ -8,7 +8,10 @@ export function parseIp(address: string): ipaddr.IPv4 | ipaddr.IPv6 | undefined 
   return isIP(plain) !== 0 && ipaddr.isValid(plain) ? ipaddr.process(plain) : undefined;
 }
 
-/** What counts as one client in limits. With IPv6, one machine can choose among all addresses of its /64. */
+/**
+ * What counts as one client in limits. With IPv6, one machine can choose among all addresses of its
+ * /64.
+ */
 export function networkOf(address: string): string {
   return (
     (address.includes(':') ? parseIp(address)?.toByteArray().slice(0, 8).join() : undefined) ??
@@ -17,9 +20,10 @@ export function networkOf(address: string): string {
 }
 
 /**
- * If nobody listens at a port of this machine, the system may give the same port to the connection that is being
- * made there. Then it is connected to itself, and nobody else can listen at that port. To be asked as soon as it
- * stands: whoever sees it resets it, because the port would stay taken for a minute after a usual end.
+ * If nobody listens at a port of this machine, the system may give the same port to the connection
+ * that is being made there. Then it is connected to itself, and nobody else can listen at that
+ * port. To be asked as soon as it stands: whoever sees it resets it, because the port would stay
+ * taken for a minute after a usual end.
  */
 export function isToItself({
   localPort,

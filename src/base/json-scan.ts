@@ -1,7 +1,7 @@
 // Scans JSON text in one pass without parsing it, for its depth, value count and members.
 //
-// Owns: the limits that JSON.parse does not have. Does not own: syntax. The parser may still refuse what
-// passes here.
+// Owns: the limits that JSON.parse does not have. Does not own: syntax. The parser may still refuse
+// what passes here.
 
 export interface JsonLimits {
   readonly depthMax: number;
@@ -16,8 +16,8 @@ const COMMA = 0x2c;
 const COLON = 0x3a;
 
 /**
- * The index behind the string that starts at `start` (a quote). A long string is skipped at once. If it has
- * an escaped quote, it is read character by character from there.
+ * The index behind the string that starts at `start` (a quote). A long string is skipped at once.
+ * If it has an escaped quote, it is read character by character from there.
  */
 function skipString(text: string, start: number): number {
   const quote = text.indexOf('"', start + 1);
@@ -62,7 +62,9 @@ export interface JsonMember {
   readonly value: string;
 }
 
-/** The members of the outermost object of valid JSON, in the order of the text, repeats included. */
+/**
+ * The members of the outermost object of valid JSON, in the order of the text, repeats included.
+ */
 export function topLevelMembers(text: string): readonly JsonMember[] {
   const members: JsonMember[] = [];
   let key = '';

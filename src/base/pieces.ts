@@ -5,7 +5,9 @@ import { Buffer } from 'node:buffer';
 /** To join pieces of this length would save no memory, and costs a copy of every byte. */
 const LONG_BYTES = 32 * 1024;
 
-/** Small pieces are joined: thousands of one byte each would take hundreds of times as much memory. */
+/**
+ * Small pieces are joined: thousands of one byte each would take hundreds of times as much memory.
+ */
 export function addPiece(pieces: Buffer[], piece: Buffer): void {
   let from = pieces.length;
   let length = piece.length;

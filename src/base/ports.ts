@@ -1,4 +1,5 @@
-// Time, randomness and logging as ports, so that the simulator can replace them (system.ts has the real ones).
+// Time, randomness and logging as ports, so that the simulator can replace them (system.ts has the
+// real ones).
 
 export type Cancel = () => void;
 

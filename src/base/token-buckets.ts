@@ -29,7 +29,10 @@ export class Recent<T> {
 
 const CLIENTS_MIN = 10_000;
 
-/** Each key may take `count` at once, and gets them back evenly over `periodMs`. A count of 0 means no limit. */
+/**
+ * Each key may take `count` at once, and gets them back evenly over `periodMs`. A count of 0 means
+ * no limit.
+ */
 export class Buckets {
   readonly #count: number;
   readonly #refillMs: number;

@@ -1,15 +1,17 @@
 // The leader's alert manager: opens, updates and resolves alerts, replicates them, and has
 // notifications sent.
 //
-// Does not own: who is stuck (tally.ts), what an alert says (lifecycle.ts), the attempts of a delivery (notifier.ts).
+// Does not own: who is stuck (tally.ts), what an alert says (lifecycle.ts), the attempts of a
+// delivery (notifier.ts).
 //
 // What is promised
 //   L1. No transaction waits for an alert.
-//   L2. A message is committed before it is sent, and its delivery afterwards. So the next leader opens no alert
-//       a second time, and sends what may not have arrived.
-//   L3. A new leader changes no alert that it has inherited before it has seen all unfinished transactions.
-//   L4. Until an upgrade is finalized nothing can be recorded. Alerts are then sent all the same, and live in
-//       the memory of the leader.
+//   L2. A message is committed before it is sent, and its delivery afterwards. So the next leader
+//       opens no alert a second time, and sends what may not have arrived.
+//   L3. A new leader changes no alert that it has inherited before it has seen all unfinished
+//       transactions.
+//   L4. Until an upgrade is finalized nothing can be recorded. Alerts are then sent all the same,
+//       and live in the memory of the leader.
 
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
 import { ALERTS, type Alert, CLUSTER_ACTOR, isUnreached, recordAlerts } from '../machine/index.ts';
@@ -23,7 +25,9 @@ import type { AlertOutcome, AlertSender, AlertStats, AlertsConfig } from './type
 
 const LOOK_MS = 250;
 const RECORDED_AT_ONCE_MAX = 16;
-/** Calls of a target that is down are held back, so none of them may ever reach the limit of errors. */
+/**
+ * Calls of a target that is down are held back, so none of them may ever reach the limit of errors.
+ */
 const DOWN_MS_MAX = 60_000;
 
 interface AlertManagerPorts {
@@ -66,7 +70,10 @@ export class AlertManager {
     });
   }
 
-  /** On any node, the oldest first. Undefined: only the leader has them (L4), and it does not answer. */
+  /**
+   * On any node, the oldest first. Undefined: only the leader has them (L4), and it does not
+   * answer.
+   */
   async list(): Promise<readonly Alert[] | undefined> {
     const { admin, questions } = this.#ports;
     if (admin.isAvailable) return this.#readRecorded();
@@ -92,7 +99,10 @@ export class AlertManager {
     for (const id of this.#alerts.keys()) this.#forget(id);
   }
 
-  /** To be called on the leader with the newest state of each transaction that has changed or was read. */
+  /**
+   * To be called on the leader with the newest state of each transaction that has changed or was
+   * read.
+   */
   see(transaction: Transaction): void {
     this.#tally.see(transaction);
     if (!this.#tally.isEmpty) this.#lookSoon();

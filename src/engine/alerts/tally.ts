@@ -1,7 +1,7 @@
 // Counts on the leader which transactions are stuck, by target and kind of error. Pure.
 //
-// Every call without a usable answer counts: of branches, check-backs of messages, and callbacks of workflows. dtm
-// alerts about branches only (docs/protocol.md §12.36).
+// Every call without a usable answer counts: of branches, check-backs of messages, and callbacks of
+// workflows. dtm alerts about branches only (docs/protocol.md §12.36).
 //
 // The tally sees each transaction that changes or that the scheduler reads. A new leader reads all
 // unfinished ones anyway, so alerts cause no extra reads.
@@ -123,7 +123,10 @@ function hasHadError({ unknownCount }: BranchProgress): boolean {
   return unknownCount > 0;
 }
 
-/** These are the obstacles (machine/obstacles.ts) that are errors. No pattern is asked, because this runs while entries are applied. */
+/**
+ * These are the obstacles (machine/obstacles.ts) that are errors. No pattern is asked, because this
+ * runs while entries are applied.
+ */
 function causesOf(transaction: Transaction, rule: Rule): readonly Cause[] {
   const { definition, state } = transaction;
   const { gid, status, parked } = state;
@@ -158,8 +161,9 @@ function causesOf(transaction: Transaction, rule: Rule): readonly Cause[] {
 }
 
 /**
- * Only the errors since the workflow's last step count. Each has doubled the interval, unless somebody asked for the
- * attempt early, or the interval has reached its longest value (docs/protocol.md §12.16).
+ * Only the errors since the workflow's last step count. Each has doubled the interval, unless
+ * somebody asked for the attempt early, or the interval has reached its longest value
+ * (docs/protocol.md §12.16).
  */
 function callbackErrorsOf(
   { definition, state }: Transaction,

@@ -1,4 +1,5 @@
-// An alert tells an operator that calls of one target keep failing in the same way. This file has types only.
+// An alert tells an operator that calls of one target keep failing in the same way. This file has
+// types only.
 
 import type { Alert } from '../machine/index.ts';
 

@@ -1,4 +1,5 @@
-// The format of a backup. It does not depend on that of snapshots, because backups are kept for years.
+// The format of a backup. It does not depend on that of snapshots, because backups are kept for
+// years.
 //
 //   file  = "ASSENTBK" · format u16 · a frame with the header · frames with pairs · an empty frame
 //   frame = length u32 · content · SHA-256 of the hash before it, the length and the content
@@ -6,8 +7,8 @@
 //
 // The header is JSON. The first ten bytes of the file stand in for the hash before the first frame.
 //
-// Invariant: nothing is given out before its frame is checked. A frame that is missing, repeated or from
-// another backup breaks the chain, and a file that is cut off lacks the empty frame.
+// Invariant: nothing is given out before its frame is checked. A frame that is missing, repeated or
+// from another backup breaks the chain, and a file that is cut off lacks the empty frame.
 
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';

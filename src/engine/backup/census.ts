@@ -1,8 +1,8 @@
 // Scans a whole state and counts its contents.
 //
-// Checksums show that a value is as it was written, but not that none has vanished. Every transaction has a
-// definition, a state, a place in the listing, and a due time or an expiry. So these four counts must agree, and
-// the parts that the states name must be there.
+// Checksums show that a value is as it was written, but not that none has vanished. Every
+// transaction has a definition, a state, a place in the listing, and a due time or an expiry. So
+// these four counts must agree, and the parts that the states name must be there.
 
 import {
   activeRange,
@@ -24,7 +24,10 @@ export interface Census {
   readonly keyCount: number;
   readonly transactionCount: number;
   readonly unfinishedCount: number;
-  /** Transactions that were created in the last minute of the state. It tells how fast new ones came. */
+  /**
+   * Transactions that were created in the last minute of the state. It tells how fast new ones
+   * came.
+   */
   readonly lastMinuteCount: number;
   readonly origin: Origin | undefined;
   readonly problems: readonly string[];

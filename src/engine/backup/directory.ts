@@ -2,12 +2,14 @@
 //
 // Invariants
 //   D1. The new cluster has another id, so that no node of the old one can take part in it.
-//   D2. Its log begins behind the state. So every node that joins gets a snapshot, and with it the quarantine.
-//   D3. Index, term and cluster time go on from those of the state, because transactions remember terms and times.
-//   D4. The sessions of the old nodes are left out. A new node with the same id counts its starts from 1 again,
-//       and would be refused, or be given the results of another node's operations.
-//   D5. After a crash at any moment, the directory is complete or no node starts on it, and the command can be
-//       repeated.
+//   D2. Its log begins behind the state. So every node that joins gets a snapshot, and with it the
+//       quarantine.
+//   D3. Index, term and cluster time go on from those of the state, because transactions remember
+//       terms and times.
+//   D4. The sessions of the old nodes are left out. A new node with the same id counts its starts
+//       from 1 again, and would be refused, or be given the results of another node's operations.
+//   D5. After a crash at any moment, the directory is complete or no node starts on it, and the
+//       command can be repeated.
 
 import { Buffer } from 'node:buffer';
 import {
@@ -32,11 +34,17 @@ import { isWithin } from './census.ts';
 import type { Survivor } from './survivor.ts';
 import { BackupError, type DataPorts, type Source } from './types.ts';
 
-/** For the operator; no node reads it. Each line is a gid as a JSON string, because a gid may have any character. */
+/**
+ * For the operator; no node reads it. Each line is a gid as a JSON string, because a gid may have
+ * any character.
+ */
 export const UNCERTAIN_NAME = 'uncertain-gids';
 const FIRST_GENERATION = 1;
 const STATE_NAME = /^state-\d+$/;
-/** Everything that a node puts into its directory. The setting may name a folder that has other things as well. */
+/**
+ * Everything that a node puts into its directory. The setting may name a folder that has other
+ * things as well.
+ */
 const OWN_NAME =
   /^(identity(\.new|\.home)?|birth|removed|slots|formatting|ballast|rebuild-state|unverified-copy|uncertain-gids|(segment-\d+\.log|state-\d+)(\.damaged)?)$/;
 
@@ -127,8 +135,8 @@ async function* firstPairs(source: Source | Survivor): AsyncGenerator<StatePair,
 }
 
 /**
- * Deletes the data of a node, and returns how many files and folders that were. The identity goes first and the
- * slots go last: in between, the directory can be neither opened nor formatted (D5).
+ * Deletes the data of a node, and returns how many files and folders that were. The identity goes
+ * first and the slots go last: in between, the directory can be neither opened nor formatted (D5).
  * @throws {STATE_LOCKED}
  */
 export async function resetDirectory(ports: DataPorts, directory: string): Promise<number> {

@@ -1,9 +1,10 @@
 // Reconstructs the newest state from a surviving node's data directory: the stored state plus the
 // rest of the log.
 //
-// The node does not know which of its last entries were committed. All are kept, because dropping a committed one
-// would break a promise (P1). But that is not harmless: a leader that was cut off may have appended a decision,
-// while the majority carried out the opposite. Only the services know, so an operator is given these gids.
+// The node does not know which of its last entries were committed. All are kept, because dropping a
+// committed one would break a promise (P1). But that is not harmless: a leader that was cut off may
+// have appended a decision, while the majority carried out the opposite. Only the services know, so
+// an operator is given these gids.
 //
 // Invariants
 //   SV1. Entries are laid only on a state that they continue, by index and term.
@@ -26,11 +27,16 @@ export interface Survivor extends Source {
   readonly problems: readonly string[];
 }
 
-/** The rest of the log is held in memory. It is that of about a second, unless the stored state is lost. */
+/**
+ * The rest of the log is held in memory. It is that of about a second, unless the stored state is
+ * lost.
+ */
 const REST_BYTES_MAX = 2 * 1024 ** 3;
 const REST_KEYS_MAX = 4_000_000;
 
-/** @throws {DATA_REFUSED} if there is no state to be had; what `inspectLog` and `openImage` throw. */
+/**
+ * @throws {DATA_REFUSED} if there is no state to be had; what `inspectLog` and `openImage` throw.
+ */
 export async function openSurvivor(ports: DataPorts, directory: string): Promise<Survivor> {
   const log = await inspectLog(ports.files, directory);
   let stored: StoredImage | undefined;

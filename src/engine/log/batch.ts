@@ -1,10 +1,10 @@
 // The format of a batch: the unit of one write and one fsync (group commit).
 //
-// Owns: the layout of the headers of batches and records, and their checksums. Does not own: what the records
-// mean (records.ts), and where batches are written (log-writer.ts).
+// Owns: the layout of the headers of batches and records, and their checksums. Does not own: what
+// the records mean (records.ts), and where batches are written (log-writer.ts).
 //
-// A batch begins at a sector and fills whole sectors: header, records (each padded to 8 bytes), padding. All
-// integers are big-endian.
+// A batch begins at a sector and fills whole sectors: header, records (each padded to 8 bytes),
+// padding. All integers are big-endian.
 //   header  crc u32 · magic u32 · format u16 · zero u16 · sector u32 · segment u64 · sectors u32 ·
 //           records u32 · bytes of records u32 · thin sectors u32 · previous chain u32 ·
 //           end of chain u32 · lowest index touched u64 · zero u64
@@ -12,14 +12,15 @@
 //           index u64 · term u64 · time u64 · payload
 //
 // Invariants
-//   C1. Every byte of a batch is covered by a checksum. That of the header begins with the identity of the
-//       directory, so that no payload can look like a header. Each record has its own. The padding belongs to
-//       the one at the end.
-//   C2. Each record contains the checksum of the record before it, and the first record of a batch that of
-//       the last record of the batch before. So a batch is valid in one place only.
-//   C3. The header says how long the batch is, and how many of its sectors are almost empty by their content.
-//       If there are more empty ones, a sector was lost in a crash.
-//   C4. A batch ends with padding, which is not zero. So a write that ended within its last sector shows.
+//   C1. Every byte of a batch is covered by a checksum. That of the header begins with the identity
+//       of the directory, so that no payload can look like a header. Each record has its own. The
+//       padding belongs to the one at the end.
+//   C2. Each record contains the checksum of the record before it, and the first record of a batch
+//       that of the last record of the batch before. So a batch is valid in one place only.
+//   C3. The header says how long the batch is, and how many of its sectors are almost empty by
+//       their content. If there are more empty ones, a sector was lost in a crash.
+//   C4. A batch ends with padding, which is not zero. So a write that ended within its last sector
+//       shows.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
@@ -213,14 +214,20 @@ export function parseBatchHeader(
   };
 }
 
-/** Whether the write of this batch stopped within its last sector (C4). Older versions did not always pad. */
+/**
+ * Whether the write of this batch stopped within its last sector (C4). Older versions did not
+ * always pad.
+ */
 export function endsEarly(extent: Uint8Array, { recordsBytes, extentBytes }: BatchHeader): boolean {
   if (HEADER_BYTES + recordsBytes === extentBytes) return false;
   // The padding has four bits in each byte, so no bit flip makes a zero of it.
   return extent[extentBytes - 1] === 0;
 }
 
-/** Whether the write of a batch stopped within its header. Otherwise a record or padding follows that. */
+/**
+ * Whether the write of a batch stopped within its header. Otherwise a record or padding follows
+ * that.
+ */
 export function endsInHeader(sector: Uint8Array): boolean {
   return sector.subarray(HEADER_BYTES).every((byte) => byte === 0);
 }

@@ -1,9 +1,10 @@
 // In-memory index of each log entry's position in the segment files.
 //
-// Owns: for every entry its segment, offset, length and time. They take 16 bytes an entry in typed arrays.
-// Does not own: the files, and the terms (log-state.ts).
+// Owns: for every entry its segment, offset, length and time. They take 16 bytes an entry in typed
+// arrays. Does not own: the files, and the terms (log-state.ts).
 //
-// Invariants: indexes are contiguous from `firstIndex` to `lastIndex`; within a segment offsets grow.
+// Invariants: indexes are contiguous from `firstIndex` to `lastIndex`; within a segment offsets
+// grow.
 
 import type { LogIndex, LogTimeMs } from '../../raft/index.ts';
 import { LogError } from './errors.ts';

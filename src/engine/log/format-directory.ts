@@ -1,11 +1,12 @@
 // Formats a data directory, which happens once.
 //
-// Owns: the order in which the files are written. Does not own: who the node is (the caller generates the birth
-// id).
+// Owns: the order in which the files are written. Does not own: who the node is (the caller
+// generates the birth id).
 //
-// Invariants: the identity file is written last, so a directory is formatted completely or not at all. If
-// formatting was interrupted, a marker says so, and what was written may be replaced. A node never formats a
-// directory under an identity that it has had: an empty one may have been wiped, and the node would vote twice.
+// Invariants: the identity file is written last, so a directory is formatted completely or not at
+// all. If formatting was interrupted, a marker says so, and what was written may be replaced. A
+// node never formats a directory under an identity that it has had: an empty one may have been
+// wiped, and the node would vote twice.
 
 import { LogError } from './errors.ts';
 import {
@@ -36,8 +37,9 @@ export interface FormatOptions {
   /** Size of a segment file; the one that the log is opened with. */
   readonly segmentBytes: number;
   /**
-   * Writes the state with which the node begins. The log then begins behind it, as behind a snapshot. The
-   * generation must not be 0, or an empty node would take what an interruption has left for its own state.
+   * Writes the state with which the node begins. The log then begins behind it, as behind a
+   * snapshot. The generation must not be 0, or an empty node would take what an interruption has
+   * left for its own state.
    */
   readonly begin?: () => Promise<Installed>;
 }

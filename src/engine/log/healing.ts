@@ -1,11 +1,11 @@
 // Recovery of a corrupt log.
 //
-// Owns: saying what was lost, and continuing the log in a new segment. The header of this segment names the
-// exact place where the readable part ends, so everything behind it counts no more. Does not own: finding the
-// damage (tail.ts), and the decision to vote again (consensus).
+// Owns: saying what was lost, and continuing the log in a new segment. The header of this segment
+// names the exact place where the readable part ends, so everything behind it counts no more. Does
+// not own: finding the damage (tail.ts), and the decision to vote again (consensus).
 //
-// Nothing that is damaged is overwritten. A file that can be read in part stays as it is, and the ones behind
-// it are put aside (aside.ts).
+// Nothing that is damaged is overwritten. A file that can be read in part stays as it is, and the
+// ones behind it are put aside (aside.ts).
 
 import type { RecoveringInfo } from '../../raft/index.ts';
 import { putAside } from './aside.ts';
@@ -68,7 +68,10 @@ async function assess(
   return { ...damage, lostFromIndex: Math.min(lostFromIndex, earlier) };
 }
 
-/** For a directory whose first segment cannot be read: an empty log, with the voters of the formatting. */
+/**
+ * For a directory whose first segment cannot be read: an empty log, with the voters of the
+ * formatting.
+ */
 function emptyState({ identity, slots }: WriterContext): LogState {
   const { hardState, generation } = slots.fields;
   const configuration = initialConfiguration(identity);
@@ -120,8 +123,8 @@ export async function heal(
 }
 
 /**
- * Restarts the log at index 0, as `recovering`, because the state that it continues is lost. A leader
- * sends what is missing. HardState, identity and generation are kept.
+ * Restarts the log at index 0, as `recovering`, because the state that it continues is lost. A
+ * leader sends what is missing. HardState, identity and generation are kept.
  */
 export async function startOver(
   context: HealingContext,
@@ -142,7 +145,9 @@ export async function startOver(
   return goOn(context, state, info, found, undefined);
 }
 
-/** Opens the segment that continues the readable part, or that begins the log when there is none. */
+/**
+ * Opens the segment that continues the readable part, or that begins the log when there is none.
+ */
 async function goOn(
   context: HealingContext,
   state: LogState,
@@ -155,8 +160,8 @@ async function goOn(
   const segments = replay?.segments ?? [];
   const chain = replay?.chain ?? context.seed;
   const last = segments.at(-1);
-  // This must happen before the slots name another first segment, because opening deletes everything before
-  // that one.
+  // This must happen before the slots name another first segment, because opening deletes
+  // everything before that one.
   if (last === undefined) await putAside(context.writer, [...found.path, ...found.unlinked]);
   const writer = new LogWriter(context.writer, state, segments, chain);
   const blank = await createBlank(context, found.highestSequence + 1);

@@ -1,9 +1,10 @@
 // The identity file: which node and cluster own a data directory.
 //
-// Owns: the identity file. It is written once, by formatting, and holds two copies, so that one bit flip
-// does not make the node useless. Does not own: votes and boot ids (slots.ts).
+// Owns: the identity file. It is written once, by formatting, and holds two copies, so that one bit
+// flip does not make the node useless. Does not own: votes and boot ids (slots.ts).
 //
-// A copy: crc u32 · magic u32 · format u16 · zero u16 · length u32 · JSON. The crc covers all behind it.
+// A copy: crc u32 · magic u32 · format u16 · zero u16 · length u32 · JSON. The crc covers all
+// behind it.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
@@ -30,8 +31,8 @@ const HEADER_BYTES = 16;
 const COPY_BYTES_MAX = 32 * 1024;
 
 /**
- * The start value of the checksums of batches and slots, so that bytes of another directory are never valid
- * here.
+ * The start value of the checksums of batches and slots, so that bytes of another directory are
+ * never valid here.
  */
 export function identitySeed(identity: Identity): number {
   return crc32(`${identity.clusterId}\n${identity.nodeId}\n${identity.birthId}`);

@@ -10,8 +10,8 @@ import { Buffer } from 'node:buffer';
 
 export const SECTOR_BYTES = 512;
 /**
- * 2: entries carry effects, which the leader has executed. Versions 0.1 and 0.2 wrote 1, which can no longer
- * be read.
+ * 2: entries carry effects, which the leader has executed. Versions 0.1 and 0.2 wrote 1, which can
+ * no longer be read.
  */
 export const FORMAT_VERSION = 2;
 
@@ -46,8 +46,9 @@ function nonZeroBytes(bytes: Uint8Array, from: number, to: number, enough: numbe
 }
 
 /**
- * Whether the sector at `offset` is thin: empty except for at most one byte. One bit flip can make a thin
- * sector of an empty one and the other way round, so both count as empty. A header is never thin.
+ * Whether the sector at `offset` is thin: empty except for at most one byte. One bit flip can make
+ * a thin sector of an empty one and the other way round, so both count as empty. A header is never
+ * thin.
  */
 export function isThinSector(bytes: Uint8Array, offset: number): boolean {
   return nonZeroBytes(bytes, offset, Math.min(offset + SECTOR_BYTES, bytes.length), 2) < 2;

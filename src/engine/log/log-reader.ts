@@ -69,7 +69,8 @@ export async function readEntries(
   to: LogIndex,
   bytesMax: number,
 ): Promise<readonly Entry[]> {
-  // All at once: a file that is being read is not closed when the log before an entry is deleted meanwhile.
+  // All at once: a file that is being read is not closed when the log before an entry is deleted
+  // meanwhile.
   const groups = await Promise.all(spans(choose(writer, from, to, bytesMax)).map(readTogether));
   return groups.flat();
 }

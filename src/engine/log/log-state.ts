@@ -1,8 +1,8 @@
 // The state that results from replaying the log's records.
 //
-// Owns: base, last entry, terms, configurations, HardState, flush mark, generation, recovering state, and the
-// place of every entry. One function takes in a record, both when the log is opened and while it runs, so the
-// two always agree. Does not own: files, batches.
+// Owns: base, last entry, terms, configurations, HardState, flush mark, generation, recovering
+// state, and the place of every entry. One function takes in a record, both when the log is opened
+// and while it runs, so the two always agree. Does not own: files, batches.
 //
 // Invariants
 //   Entries have no gap, and their terms never decrease (raft paper Fig. 3, Log Matching). Term and vote
@@ -119,7 +119,8 @@ export class LogState {
 
   /**
    * Whether the log goes on behind the snapshot. One below the base is met when reading begins at a
-   * segment whose base was already above it: it was kept when it was installed, or that base is void.
+   * segment whose base was already above it: it was kept when it was installed, or that base is
+   * void.
    */
   keepsBehind(meta: SnapshotMeta): boolean {
     return meta.index < this.base.index || this.termAt(meta.index) === meta.term;

@@ -1,13 +1,14 @@
 // Appends records with one write and one fsync per batch, and rolls over to the next segment when
 // one is full.
 //
-// Owns: the segments of the log, the chain of checksums, and the order: write, flush, count. Does not own:
-// the queue of what is to be written (segmented-log.ts), and what opening has found (opening.ts).
+// Owns: the segments of the log, the chain of checksums, and the order: write, flush, count. Does
+// not own: the queue of what is to be written (segmented-log.ts), and what opening has found
+// (opening.ts).
 //
 // Invariants
 //   W1. A record counts only when it is on disk.
-//   W2. Before a batch is written to a segment, the header of the segment is on disk, and the slots name the
-//       segment.
+//   W2. Before a batch is written to a segment, the header of the segment is on disk, and the slots
+//       name the segment.
 //   W3. Calls do not overlap. The caller makes sure of this.
 
 import type { Logger } from '../../base/ports.ts';
@@ -124,7 +125,10 @@ export class LogWriter {
     this.#chain = parsed.chain;
   }
 
-  /** Deletes the segments before `first`. The slots say so first, on disk, and then the files are removed. */
+  /**
+   * Deletes the segments before `first`. The slots say so first, on disk, and then the files are
+   * removed.
+   */
   async dropBefore(first: Segment): Promise<void> {
     const { files, directory, slots, logger } = this.#context;
     await slots.writeBoth({ firstSegment: first.sequence });

@@ -1,8 +1,8 @@
 // The `Files` port on a real file system.
 //
-// Owns: reads and writes at a position, flushes, and flushes of directories. It wraps callbacks and does not
-// use node:fs/promises, because a FileHandle costs an extra event loop iteration for every call, and
-// writing to the log takes only two calls.
+// Owns: reads and writes at a position, flushes, and flushes of directories. It wraps callbacks and
+// does not use node:fs/promises, because a FileHandle costs an extra event loop iteration for every
+// call, and writing to the log takes only two calls.
 
 import * as fs from 'node:fs';
 import { LogError } from './errors.ts';
@@ -11,19 +11,22 @@ import type { FileHandle, Files } from './ports.ts';
 const OPEN_FLAGS = { create: 'wx+', write: 'r+', read: 'r' } as const;
 
 /**
- * A write of up to this size is made synchronously. It only copies bytes into the page cache, which takes
- * less time than to have another thread do it. Flushes, which wait for the disk, are never synchronous.
+ * A write of up to this size is made synchronously. It only copies bytes into the page cache, which
+ * takes less time than to have another thread do it. Flushes, which wait for the disk, are never
+ * synchronous.
  */
 const SYNC_WRITE_BYTES_MAX = 64 * 1024;
 /**
- * When the disk has more to do than it can, the kernel also holds up those who write into the page cache. A
- * synchronous write that took this long was held up. Then other threads write for a while, so that the event
- * loop does not wait.
+ * When the disk has more to do than it can, the kernel also holds up those who write into the page
+ * cache. A synchronous write that took this long was held up. Then other threads write for a while,
+ * so that the event loop does not wait.
  */
 const SLOW_WRITE_MS = 2;
 const AVOID_SYNC_WRITES_MS = 500;
 
-/** Until when writes are left to other threads. One time for all files, because they share the disk. */
+/**
+ * Until when writes are left to other threads. One time for all files, because they share the disk.
+ */
 let isDiskBusyUntilMs = 0;
 
 function writeSync(descriptor: number, bytes: Uint8Array, offset: number): number {

@@ -1,16 +1,17 @@
 // Opens the log of a data directory.
 //
-// Owns: the order of the steps: identity, slots, the chain of segments, the classification of its end, what is
-// done about it, a new boot id. Does not own: the steps themselves (identity.ts, slots.ts, survey.ts,
-// reading.ts, healing.ts).
+// Owns: the order of the steps: identity, slots, the chain of segments, the classification of its
+// end, what is done about it, a new boot id. Does not own: the steps themselves (identity.ts,
+// slots.ts, survey.ts, reading.ts, healing.ts).
 //
 // Invariants
-//   O1. Everything that this node has confirmed is in the opened log. Otherwise the node is `recovering`, and
-//       says from where on entries may be missing.
-//   O2. What is reported is on disk. To be sure, the last part that was read is written again and flushed:
-//       after a killed process or a failed flush it may only be in the page cache.
+//   O1. Everything that this node has confirmed is in the opened log. Otherwise the node is
+//       `recovering`, and says from where on entries may be missing.
+//   O2. What is reported is on disk. To be sure, the last part that was read is written again and
+//       flushed: after a killed process or a failed flush it may only be in the page cache.
 //   O3. The boot id is on disk before anybody hears of it.
-//   O4. If the log and one of the slots are damaged, the last vote is unknown, and the node does not start.
+//   O4. If the log and one of the slots are damaged, the last vote is unknown, and the node does
+//       not start.
 
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
 import type { OpenedLog } from '../../raft/index.ts';
@@ -84,8 +85,8 @@ async function requireFormatted(files: Files, directory: string): Promise<readon
 
 async function openIdentity({ files, directory, logger }: OpenLogOptions): Promise<Identity> {
   const names = await requireFormatted(files, directory);
-  // Formatting was interrupted just before its last step. If this marker stayed and the directory lost its
-  // identity later, it would look as if it could be formatted again.
+  // Formatting was interrupted just before its last step. If this marker stayed and the directory
+  // lost its identity later, it would look as if it could be formatted again.
   if (names.includes(FORMATTING_NAME)) await files.remove(`${directory}/${FORMATTING_NAME}`);
   const handle = await files.open(`${directory}/${IDENTITY_NAME}`, 'write');
   try {
@@ -212,11 +213,13 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedSegmentedL
   state.generation = Math.max(state.generation, slots.fields.generation);
   const active = writer.segments.at(-1)?.sequence ?? 0;
   const firstSegment = writer.segments[0]?.sequence ?? slots.fields.firstSegment;
-  // The state has not been checked yet. If it is damaged too, these may be the last copy, so this opening deletes none of them.
+  // The state has not been checked yet. If it is damaged too, these may be the last copy, so this
+  // opening deletes none of them.
   const leftBehind = found.unlinked.filter(({ sequence }) => sequence < firstSegment);
   await putAside(writerContext, leftBehind);
   await slots.writeBoth({
-    // A crash may have come between the header of this segment and its place in the slots (log-writer.ts W2).
+    // A crash may have come between the header of this segment and its place in the slots
+    // (log-writer.ts W2).
     activeSegment: active,
     firstSegment,
     bootId: slots.fields.bootId + (options.bootStep ?? 1),

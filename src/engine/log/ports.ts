@@ -1,7 +1,7 @@
 // The file system interface of the log. The simulator's implementation injects disk faults.
 //
-// A write is on disk when `datasync` of its file resolves, and a name (after create, rename or remove) when
-// `syncDirectory` does. Errors have a `code` (`ENOSPC`, `EIO`, …).
+// A write is on disk when `datasync` of its file resolves, and a name (after create, rename or
+// remove) when `syncDirectory` does. Errors have a `code` (`ENOSPC`, `EIO`, …).
 
 export interface FileHandle {
   readonly path: string;

@@ -1,10 +1,12 @@
 // Reads the segments on disk, skipping corrupt ones whose entries are not needed.
 //
-// Owns: with which segment the log begins. Does not own: the reading itself (replay.ts), the judgement
-// (tail.ts), and what is done about damage that matters (healing.ts). Nothing is written here.
+// Owns: with which segment the log begins. Does not own: the reading itself (replay.ts), the
+// judgement (tail.ts), and what is done about damage that matters (healing.ts). Nothing is written
+// here.
 //
-// Invariant: segments are left out only if a compaction could have deleted them (segmented-log.ts L3), and
-// everything behind them is intact. So the node has lost nothing that it has confirmed, and keeps its vote.
+// Invariant: segments are left out only if a compaction could have deleted them
+// (segmented-log.ts L3), and everything behind them is intact. So the node has lost nothing that it
+// has confirmed, and keeps its vote.
 
 import { errorCode } from './errors.ts';
 import { type Replay, Replayer, TailWindow } from './replay.ts';
@@ -55,14 +57,17 @@ export async function readBehindDamage(
     const reading = await tryToRead({ ...found, path, unlinked, brokenAt: undefined }, context);
     if (reading?.replay !== undefined && reading.verdict.kind !== 'damage') {
       const { provenIndex, recovering } = reading.replay.state;
-      // A node that is recovering has no vote to keep, and its marks may speak of entries that it has lost.
+      // A node that is recovering has no vote to keep, and its marks may speak of entries that it
+      // has lost.
       return recovering === undefined && first.base.index <= provenIndex ? reading : undefined;
     }
     stoppedIn = reading?.replay?.stop.segment.sequence ?? first.sequence;
   }
 }
 
-/** The newest segment and those that lead to it, as far as they come after `sequence`; oldest first. */
+/**
+ * The newest segment and those that lead to it, as far as they come after `sequence`; oldest first.
+ */
 function newestChain(files: readonly SurveyedFile[], sequence: number): readonly Segment[] {
   const chain: Segment[] = [];
   let wanted = files.at(-1)?.sequence;
@@ -75,7 +80,10 @@ function newestChain(files: readonly SurveyedFile[], sequence: number): readonly
   return chain;
 }
 
-/** Undefined if the log cannot begin there, because a later record takes back the base of the first segment. */
+/**
+ * Undefined if the log cannot begin there, because a later record takes back the base of the first
+ * segment.
+ */
 async function tryToRead(found: Survey, context: ReadingContext): Promise<Reading | undefined> {
   try {
     return await readLog(found, context);

@@ -1,13 +1,15 @@
 // The header of a segment file has everything that is needed to begin reading the log there.
 //
-// Owns: its layout. Each header repeats format, identity, HardState, base, generation, flush mark, recovering
-// state and the chain of checksums. So older segments can be deleted, and damaged parts can be declared void.
+// Owns: its layout. Each header repeats format, identity, HardState, base, generation, flush mark,
+// recovering state and the chain of checksums. So older segments can be deleted, and damaged parts
+// can be declared void.
 //
-// crc u32 over the rest of the extent · magic u32 · format u16 · zero u16 · sectors u32 · segment u64 ·
-// body bytes u32 · zero u32 · body (JSON; metadata as base64 of its own codec) · padding
+// crc u32 over the rest of the extent · magic u32 · format u16 · zero u16 · sectors u32 · segment
+// u64 · body bytes u32 · zero u32 · body (JSON; metadata as base64 of its own codec) · padding
 //
-// Invariants: before the first batch behind a header is written, the header is on disk and the slots name its
-// segment. So there is nothing behind a torn header. The first batch continues the checksum of the header.
+// Invariants: before the first batch behind a header is written, the header is on disk and the
+// slots name its segment. So there is nothing behind a torn header. The first batch continues the
+// checksum of the header.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';

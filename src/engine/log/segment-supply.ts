@@ -1,7 +1,8 @@
 // Preallocates segment files.
 //
-// Owns: creating the next files in the background and filling them with zeros, slice by slice, so that no
-// write waits for a new file. Does not own: their headers, which are written when a segment is used.
+// Owns: creating the next files in the background and filling them with zeros, slice by slice, so
+// that no write waits for a new file. Does not own: their headers, which are written when a segment
+// is used.
 //
 // Segments are zero-filled because an fsync of allocated blocks writes no metadata, which makes it
 // a third faster, and because a torn write then reads as zeros. Failing to create a file is not
@@ -55,8 +56,8 @@ export async function createZeroed(
 }
 
 /**
- * Writes zeroes over `[from, to)`, slice by slice; `pause` runs between slices. Each slice is synced
- * by itself: one flush of a whole segment would hold up the appends behind it.
+ * Writes zeroes over `[from, to)`, slice by slice; `pause` runs between slices. Each slice is
+ * synced by itself: one flush of a whole segment would hold up the appends behind it.
  */
 export async function fillWithZeroes(
   handle: FileHandle,

@@ -1,7 +1,7 @@
 // One segment file in use.
 //
-// Owns: the open file, where its batches end, how many reads are in progress, and whether the log may begin
-// with it. Does not own: which segments make up the log (log-writer.ts).
+// Owns: the open file, where its batches end, how many reads are in progress, and whether the log
+// may begin with it. Does not own: which segments make up the log (log-writer.ts).
 
 import type { SnapshotMeta } from '../../raft/index.ts';
 import { alignUp, SECTOR_BYTES } from './layout.ts';
@@ -20,8 +20,8 @@ export class Segment {
   /** Where the next batch goes. */
   endOffset: number;
   /**
-   * Whether the log may begin with this segment. It is false when entries below its base were taken back, or
-   * a snapshot was installed there: then the header describes an entry that is void.
+   * Whether the log may begin with this segment. It is false when entries below its base were taken
+   * back, or a snapshot was installed there: then the header describes an entry that is void.
    */
   baseIsLive = true;
   #readers = 0;

@@ -1,16 +1,18 @@
 // The write-ahead log (WAL) of a running node, which stores the Raft log in segments.
 //
-// Owns: the order of everything that is written (one batch at a time), the mark after a pause, whether new
-// work is admitted, and the end of the process when a write fails. Does not own: bytes (log-writer.ts),
-// opening (opening.ts), what entries mean (engine), when old entries are deleted (the node).
+// Owns: the order of everything that is written (one batch at a time), the mark after a pause,
+// whether new work is admitted, and the end of the process when a write fails. Does not own: bytes
+// (log-writer.ts), opening (opening.ts), what entries mean (engine), when old entries are deleted
+// (the node).
 //
 // Invariants
-//   L1. `done` runs when the batch and its HardState are on disk, in the log and in the slot (P1; Raft paper
-//       §5.1).
-//   L2. The first write or flush that fails ends the process. It is not repeated, because the system may then
-//       report data as written that never reached the disk.
+//   L1. `done` runs when the batch and its HardState are on disk, in the log and in the slot (P1;
+//       Raft paper §5.1).
+//   L2. The first write or flush that fails ends the process. It is not repeated, because the
+//       system may then report data as written that never reached the disk.
 //   L3. Entries are deleted only if a flush mark on disk or an installed snapshot covers them.
-//   L4. After a failure nothing is reported any more. Promises stay open, as if the process had died.
+//   L4. After a failure nothing is reported any more. Promises stay open, as if the process had
+//       died.
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
@@ -178,7 +180,9 @@ export class SegmentedLog implements LogStorage {
     });
   }
 
-  /** Writes a record that says that the state on disk contains everything up to `mark.appliedIndex`. */
+  /**
+   * Writes a record that says that the state on disk contains everything up to `mark.appliedIndex`.
+   */
   flushMark(mark: FlushMark): Promise<void> {
     return this.#job(async () => {
       const { lastIndex } = this.#parts.writer.state;
@@ -223,11 +227,15 @@ export class SegmentedLog implements LogStorage {
     this.#parts.space.onCheck(listener);
   }
 
-  /** How far to compact so that the log is within its bytes. Undefined if no segment should and can go. */
+  /**
+   * How far to compact so that the log is within its bytes. Undefined if no segment should and can
+   * go.
+   */
   surplusIndex(indexMax: LogIndex): LogIndex | undefined {
     const { writer, config, space } = this.#parts;
     const { trailingBytesMax, segmentBytes } = config;
-    // Some is kept even below the floor, so that a follower that is a moment behind needs no snapshot.
+    // Some is kept even below the floor, so that a follower that is a moment behind needs no
+    // snapshot.
     const keptBytes = space.belowFloor
       ? Math.min(segmentBytes, trailingBytesMax)
       : trailingBytesMax;
@@ -246,8 +254,8 @@ export class SegmentedLog implements LogStorage {
   }
 
   /**
-   * Ends when everything that was asked for is on disk, and the end of the log is marked. Later calls are
-   * refused.
+   * Ends when everything that was asked for is on disk, and the end of the log is marked. Later
+   * calls are refused.
    */
   async close(): Promise<void> {
     if (this.#status === 'closed') return;

@@ -1,7 +1,7 @@
 // A file with two slots, for the few facts that must survive corruption of the log itself.
 //
-// Owns: HardState, boot id, the first and the active segment, and the generation. Each write goes to the
-// older slot, with a checksum and a number, and is reported when it is on disk.
+// Owns: HardState, boot id, the first and the active segment, and the generation. Each write goes
+// to the older slot, with a checksum and a number, and is reported when it is on disk.
 //
 // Invariants
 //   Term and vote never go back (raft paper §5.1, §5.4; thesis §3.8). Segments before `firstSegment` are not

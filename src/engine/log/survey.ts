@@ -1,11 +1,11 @@
 // Lists the segment files, and determines which of them form the log.
 //
-// Owns: reading all headers and putting the segments in order. Each header names the segment that it
-// continues, and the exact place. So a segment that was begun after damage makes everything void that it does
-// not continue. Does not own: the batches (replay.ts).
+// Owns: reading all headers and putting the segments in order. Each header names the segment that
+// it continues, and the exact place. So a segment that was begun after damage makes everything void
+// that it does not continue. Does not own: the batches (replay.ts).
 //
-// If the number of a file is above the newest one in the slots (log-writer.ts W2), and it has no batch,
-// its header may be unfinished. Every other file must have a complete header.
+// If the number of a file is above the newest one in the slots (log-writer.ts W2), and it has no
+// batch, its header may be unfinished. Every other file must have a complete header.
 
 import type { Logger } from '../../base/ports.ts';
 import { parseBatchHeader } from './batch.ts';
@@ -31,7 +31,8 @@ export interface Survey {
   /** The log, oldest first. Empty when its first segment cannot be read. */
   readonly path: readonly Segment[];
   /**
-   * Files that are neither part of the log nor empty: a later segment made them void, or damage cut them off.
+   * Files that are neither part of the log nor empty: a later segment made them void, or damage cut
+   * them off.
    */
   readonly unlinked: readonly SurveyedFile[];
   /** Made ahead, never used. */

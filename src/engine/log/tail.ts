@@ -1,15 +1,15 @@
 // Classifies an unreadable end of the log: a torn write, or corruption.
 //
-// Owns: the decision between clean, torn, damaged and ambiguous (docs/architecture.md §Storage, "When a node
-// starts"). Does not own: what is done about it (opening.ts).
+// Owns: the decision between clean, torn, damaged and ambiguous (docs/architecture.md §Storage,
+// "When a node starts"). Does not own: what is done about it (opening.ts).
 //
 //   clean      nothing follows
 //   torn       the last batch, with a sector inside its extent that never reached the disk, or only in part
 //   damaged    something valid follows, so this was acknowledged
 //   ambiguous  the last batch, complete, and its checksums do not match
 //
-// A sector with a single bit counts as empty. The bit was flipped where nothing had been written, and does no
-// harm (layout.ts isThinSector).
+// A sector with a single bit counts as empty. The bit was flipped where nothing had been written,
+// and does no harm (layout.ts isThinSector).
 
 import { Buffer } from 'node:buffer';
 import type { RecoveringInfo } from '../../raft/index.ts';
@@ -130,8 +130,8 @@ async function inspectTail(
 // ------------------------------------------------------------------------------------------------
 // Decides whether everything that was ever confirmed has been read.
 //
-// Owns: putting together what the files say (survey.ts), where reading stopped (replay.ts), and what stands
-// there. Does not own: what is done about it (healing.ts).
+// Owns: putting together what the files say (survey.ts), where reading stopped (replay.ts), and
+// what stands there. Does not own: what is done about it (healing.ts).
 
 export interface Damage {
   readonly reason: RecoveringInfo['reason'];

@@ -2,16 +2,17 @@
 // transaction, and delete expired ones.
 //
 // Invariants
-//   A1. A result is recorded as long as its row is open, whatever has become of the transaction: also after a
-//       forced stop (docs/protocol.md §12.25), and when the result comes late from an earlier leader.
-//   A2. A decision takes effect only if the transaction still has the status that the leader expected, and if
-//       the recorded rows justify it. A row that was once marked for compensation stays marked
-//       (docs/protocol.md §12.20).
-//   A3. If the result of an action arrives while the transaction is rolled back, the row that compensates it
-//       is marked as well.
+//   A1. A result is recorded as long as its row is open, whatever has become of the transaction:
+//       also after a forced stop (docs/protocol.md §12.25), and when the result comes late from an
+//       earlier leader.
+//   A2. A decision takes effect only if the transaction still has the status that the leader
+//       expected, and if the recorded rows justify it. A row that was once marked for compensation
+//       stays marked (docs/protocol.md §12.20).
+//   A3. If the result of an action arrives while the transaction is rolled back, the row that
+//       compensates it is marked as well.
 //   A4. A transaction is deleted only when it has ended and its retention time is over.
-//   A5. If the code of the pattern throws an error, the transaction is parked. What was recorded before the
-//       error is kept.
+//   A5. If the code of the pattern throws an error, the transaction is parked. What was recorded
+//       before the error is kept.
 
 import { type Pattern, type Patterns, rowEnd } from '../patterns/index.ts';
 import { endedMs, type MutableState, withLostActions } from '../state/index.ts';
@@ -80,8 +81,8 @@ export function advance(
     return undefined;
   } catch (error) {
     if (!(error instanceof PatternFault)) throw error;
-    // The leader proposes again what could not be recorded. That is no reason to park the transaction for
-    // longer.
+    // The leader proposes again what could not be recorded. That is no reason to park the
+    // transaction for longer.
     const isStill = isParked(stored, timeMs) && after.state.status === stored.state.status;
     const parked = isStill ? after : withParked(after, { reason: error.reason, timeMs });
     if (parked !== stored) table.save(stored, parked);
@@ -107,8 +108,8 @@ function recordResults(
       timeMs,
       rowCount: branches.length,
       ended: rowEnd(pattern, op, result.outcome),
-      // If the workflow reported progress while its callback ran, the next callback comes later than the
-      // leader has planned.
+      // If the workflow reported progress while its callback ran, the next callback comes later
+      // than the leader has planned.
       leasedUntilMs: op === 'callback' ? progress.retryAtMs : undefined,
     };
     const next = recordResult(progress, result, how);
@@ -149,7 +150,8 @@ export function decide(
     case 'failed':
       draft.rollbackTimeMs = timeMs;
       if (decision.reason !== '') draft.rollbackReason = bounded(decision.reason);
-      // Only its client can undo the steps of a workflow: one that expires shows them as not undone.
+      // Only its client can undo the steps of a workflow: one that expires shows them as not
+      // undone.
       if (definition.type === 'workflow')
         draft.forced = { by: 'expiry', reason: draft.rollbackReason };
       break;

@@ -107,7 +107,10 @@ function isValid({ state, timeMs, aheadMs = 0 }: OperationContext, actor: Actor)
   return stands(state, actor, timeMs - aheadMs);
 }
 
-/** Work outside of the state, such as a change of members, begins only after such a note. So this is its check. */
+/**
+ * Work outside of the state, such as a change of members, begins only after such a note. So this is
+ * its check.
+ */
 function isBeginning(auditEvent: string): boolean {
   return (JSON.parse(auditEvent) as { readonly outcome?: string }).outcome === 'begun';
 }
@@ -168,7 +171,10 @@ function ofTransactions(
   return { action, subject: gids.join(', '), look };
 }
 
-/** A record is too short for all subscribers. So it has their number, and those that the request is about. */
+/**
+ * A record is too short for all subscribers. So it has their number, and those that the request is
+ * about.
+ */
 function ofTopic(
   { topics }: OperationContext,
   action: string,

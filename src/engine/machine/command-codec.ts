@@ -30,7 +30,8 @@ const COMMAND_KINDS = [
   'operation',
   'advance',
   'purge',
-  // It never leaves the leader. In notifications, its number marks the answers (comparison-codec.ts).
+  // It never leaves the leader. In notifications, its number marks the answers
+  // (comparison-codec.ts).
   'compare',
   'park',
   'postpone',
@@ -97,8 +98,8 @@ function commandFields(command: Command): readonly unknown[] {
 }
 
 /**
- * About how many bytes `encodeCommand` would make, without encoding. It counts everything whose size clients
- * decide.
+ * About how many bytes `encodeCommand` would make, without encoding. It counts everything whose
+ * size clients decide.
  */
 export function sizeOfCommand(command: Command): number {
   switch (command.kind) {

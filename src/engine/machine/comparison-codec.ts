@@ -6,10 +6,16 @@
 import { packVersioned, unpackVersioned } from '../state/index.ts';
 import type { Comparison, ComparisonAnswer } from './types.ts';
 
-/** Versions 0.3 and 0.4 read these as an index and two halves of a digest. They compare nothing at index 0. */
+/**
+ * Versions 0.3 and 0.4 read these as an index and two halves of a digest. They compare nothing at
+ * index 0.
+ */
 const NO_DIGEST = [0, 0, 0] as const;
 
-/** Versions 0.3 and 0.4 read an answer as a command of this version and kind, and drop it if it comes as a notification. */
+/**
+ * Versions 0.3 and 0.4 read an answer as a command of this version and kind, and drop it if it
+ * comes as a notification.
+ */
 const ANSWER_VERSION = 1;
 const ANSWER_KIND = 4;
 
@@ -28,7 +34,9 @@ export function packComparison({ range, rebuild }: Comparison): readonly unknown
     : [...fields, [rebuild.nodeId, rebuild.bootId, rebuild.index]];
 }
 
-/** False for the digest of a leader of version 0.3 or 0.4, which alone does not say who is wrong. */
+/**
+ * False for the digest of a leader of version 0.3 or 0.4, which alone does not say who is wrong.
+ */
 export function isComparison(fields: readonly unknown[] | undefined): fields is readonly unknown[] {
   return fields !== undefined && fields.length > NO_DIGEST.length;
 }
@@ -44,7 +52,8 @@ export function unpackComparison(fields: readonly unknown[]): Comparison {
 }
 
 export function encodeAnswer({ index, checksum, bootId }: ComparisonAnswer): Uint8Array {
-  // Written as two halves, because msgpack libraries for JavaScript differ in how they read integers of 64 bits.
+  // Written as two halves, because msgpack libraries for JavaScript differ in how they read
+  // integers of 64 bits.
   const high = Number(BigInt.asUintN(32, checksum >> 32n));
   const low = Number(BigInt.asUintN(32, checksum));
   return packVersioned(ANSWER_VERSION, [ANSWER_KIND, index, high, low, bootId]);

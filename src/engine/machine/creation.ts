@@ -28,7 +28,10 @@ export interface OperationContext {
   readonly topics: TopicTable;
   readonly patterns: Patterns;
   readonly timeMs: number;
-  /** How far `timeMs` is ahead of the wall clocks. Dates that clients have named are evaluated without it. */
+  /**
+   * How far `timeMs` is ahead of the wall clocks. Dates that clients have named are evaluated
+   * without it.
+   */
   readonly aheadMs?: number;
   readonly term: number;
   /** Of the entry in the log. */
@@ -74,8 +77,8 @@ export function validateInput(
 }
 
 /**
- * Refuses rows that could never be called successfully. The node that receives a request cannot see all of them: it knows
- * neither the subscribers of a topic, nor the protocol that was prepared.
+ * Refuses rows that could never be called successfully. The node that receives a request cannot see
+ * all of them: it knows neither the subscribers of a topic, nor the protocol that was prepared.
  */
 export function uncallable(
   transaction: Transaction,
@@ -124,7 +127,8 @@ export function create(
   replaced?: Transaction,
 ): OperationResult {
   const { topics } = context;
-  // Read before the pattern is called, so that an error of the storage is not taken for one of the pattern.
+  // Read before the pattern is called, so that an error of the storage is not taken for one of the
+  // pattern.
   const subscribers = subscribersFor(topics, input);
   const refused =
     validateInput(input, context.patterns) ?? publishProblem(subscribers, input, defaults.rowsMax);

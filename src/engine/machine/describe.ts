@@ -42,7 +42,9 @@ export function describeTransaction(
   };
 }
 
-/** The pattern of a parked transaction is not asked, because it might cause the same error again. */
+/**
+ * The pattern of a parked transaction is not asked, because it might cause the same error again.
+ */
 export function plannedActions(transaction: Transaction, nowMs: number): NextActions | undefined {
   const { type, parked } = transaction.state;
   return parked === undefined
@@ -61,14 +63,14 @@ function nextOf(
 }
 
 /**
- * Branches that have a recorded action (or a local XA transaction of a workflow), and no recorded success of
- * what undoes it.
+ * Branches that have a recorded action (or a local XA transaction of a workflow), and no recorded
+ * success of what undoes it.
  */
 export function notUndone({ definition, state }: Transaction): readonly string[] {
   const phases = twoPhaseOf(definition.type);
   if (phases !== undefined) {
-    // The client itself calls `try`, or makes the local changes, and nothing of that is recorded here. So
-    // everything registered may have run.
+    // The client itself calls `try`, or makes the local changes, and nothing of that is recorded
+    // here. So everything registered may have run.
     return definition.branches.flatMap(({ branchId, op }, row) =>
       op === phases.backward && state.branches[row]?.status !== 'succeed' ? [branchId] : [],
     );
@@ -94,8 +96,8 @@ export function notUndone({ definition, state }: Transaction): readonly string[]
 // ------------------------------------------------------------------------------------------------
 // What went wrong last, in words for an operator: on one row, and on a whole transaction.
 //
-// For an attempt without a result, a whole sentence is stored (participants/call-error.ts). The answer of a
-// participant is stored as it came, and a sentence is made of it here.
+// For an attempt without a result, a whole sentence is stored (participants/call-error.ts). The
+// answer of a participant is stored as it came, and a sentence is made of it here.
 
 /** Undefined: it was not called, or its last call succeeded. */
 export function rowError(branch: BranchDefinition, progress: BranchProgress): string | undefined {
@@ -127,9 +129,9 @@ export interface LastError {
 }
 
 /**
- * The latest error of the rows that hold the transaction up. If there are none, it is the latest error of all
- * open rows, which is why the transaction was given up. Undefined if nothing went wrong, or if the rollback
- * reason says it all.
+ * The latest error of the rows that hold the transaction up. If there are none, it is the latest
+ * error of all open rows, which is why the transaction was given up. Undefined if nothing went
+ * wrong, or if the rollback reason says it all.
  */
 export function lastError({ definition, state }: Transaction): LastError | undefined {
   if (state.status === 'succeed') return undefined;
@@ -172,8 +174,8 @@ export function holdsUp(
   progress: BranchProgress,
 ): boolean {
   if (progress.status !== 'prepared' || progress.attemptCount === 0) return false;
-  // During a rollback, only compensations are needed. The check-back of a message is needed only until the
-  // submit.
+  // During a rollback, only compensations are needed. The check-back of a message is needed only
+  // until the submit.
   if (status === 'aborting' && !progress.wanted) return false;
   if (status !== 'prepared' && isOwnCall(branch)) return false;
   return (progress.lastAttempts.at(-1) ?? progress.firstAttempts.at(-1))?.outcome !== 'success';

@@ -62,7 +62,9 @@ function matchesState(filter: TransactionFilter, { state }: Transaction): boolea
   );
 }
 
-/** Without finished transactions, a search goes by creation time, and their number costs nothing. */
+/**
+ * Without finished transactions, a search goes by creation time, and their number costs nothing.
+ */
 export function unfinishedOf(filter: TransactionFilter): TransactionFilter {
   const { statuses = ['prepared', 'submitted', 'aborting'] } = filter;
   return { ...filter, statuses: statuses.filter((status) => !isFinal(status)) };

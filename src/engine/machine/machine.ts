@@ -1,15 +1,16 @@
 // The state machine: commands in, changes of the state and outcomes out.
 //
 // Owns: the order in which an entry's commands take effect, and what becomes of one that fails.
-// Does not own: what a command does (operations.ts, advance.ts, sessions.ts), where the state is kept, or
-// who executes: a leader does, once, and the log carries what came out (replica/leader-execution.ts).
+// Does not own: what a command does (operations.ts, advance.ts, sessions.ts), where the state is
+// kept, or who executes: a leader does, once, and the log carries what came out
+// (replica/leader-execution.ts).
 //
 // Invariants
-//   M1. The result depends only on the commands, their place in the log, and the state. No clock and no
-//       randomness are used.
-//   M2. A command that throws an error changes nothing. An operation is then answered with an error, and a
-//       transaction whose results were to be recorded is parked. So an internal error concerns one
-//       transaction only.
+//   M1. The result depends only on the commands, their place in the log, and the state. No clock
+//       and no randomness are used.
+//   M2. A command that throws an error changes nothing. An operation is then answered with an
+//       error, and a transaction whose results were to be recorded is parked. So an internal error
+//       concerns one transaction only.
 
 import { asError } from '../../base/errors.ts';
 import { createPatterns, type Patterns } from '../patterns/index.ts';
@@ -66,7 +67,10 @@ export class Machine {
     };
   }
 
-  /** Another leader executes from now on, so nothing needs to be kept in memory for the next command. */
+  /**
+   * Another leader executes from now on, so nothing needs to be kept in memory for the next
+   * command.
+   */
   forget(): void {
     this.#basis.running.clear();
     forgetCaches(this.#basis);
@@ -235,7 +239,9 @@ export class Execution {
     this.#try(gid, () => park(this.#context, { kind: 'park', gid, reason, untilMs }));
   }
 
-  /** Returns what `run` returns, or undefined if it threw: then nothing of its changes is left (M2). */
+  /**
+   * Returns what `run` returns, or undefined if it threw: then nothing of its changes is left (M2).
+   */
   #try<T>(gid: string, run: () => T): T | undefined {
     const takeBack = this.#state.savepoint?.();
     const changeCount = this.#changes.length;

@@ -1,6 +1,7 @@
 // Which calls a transaction waits for, and whether it is stuck on them.
 //
-// This follows from the committed state alone. So every node says the same, and a command can ask it too.
+// This follows from the committed state alone. So every node says the same, and a command can ask
+// it too.
 
 import {
   awaitsOperator,
@@ -30,7 +31,9 @@ export type IsHeld = (target: string) => boolean;
 /** The time that a result may take to be recorded, beyond the timeout of its call. */
 const RECORDING_MS = 1_000;
 
-/** The rows whose calls it needs next: first those that have failed, then those whose turn has come. */
+/**
+ * The rows whose calls it needs next: first those that have failed, then those whose turn has come.
+ */
 export function awaitedRows(transaction: Transaction, nowMs: number): readonly number[] {
   const { definition, state } = transaction;
   if (isFinal(state.status)) return [];
@@ -45,7 +48,8 @@ export function isFailing({ definition, state }: Transaction, row: number): bool
   const progress = state.branches[row];
   if (progress === undefined) return false;
   if (branch?.op !== 'callback') return holdsUp(state.status, branch, progress);
-  // No answer ends a workflow. What counts is whether it has recorded a step since it was called back.
+  // No answer ends a workflow. What counts is whether it has recorded a step since it was called
+  // back.
   const last = lastAttempt(progress);
   if (last === undefined) return false;
   const endMs = last.atMs + (last.outcome === 'success' ? 0 : last.durationMs);
@@ -57,8 +61,8 @@ export function targetOfRow({ definition }: Transaction, row: number): string {
 }
 
 /**
- * One for each row on which it is stuck. A row without a failed attempt is `not_called` if its target is held back, or if a call
- * that had begun in time would have been recorded by now.
+ * One for each row on which it is stuck. A row without a failed attempt is `not_called` if its
+ * target is held back, or if a call that had begun in time would have been recorded by now.
  */
 export function obstaclesOf(
   transaction: Transaction,

@@ -118,7 +118,10 @@ function cannotPrepare({ state }: Transaction, differsIn: string | undefined): O
   return failure(`current status '${state.status}', cannot prepare.`, differsIn);
 }
 
-/** No success, because the request would be ignored. No failure, because its work is on record and may be done (P7). */
+/**
+ * No success, because the request would be ignored. No failure, because its work is on record and
+ * may be done (P7).
+ */
 function otherSchedule(input: TransactionInput, stored: Transaction): OperationResult | undefined {
   const field = differingSchedule(input, stored);
   if (field === undefined) return undefined;
@@ -160,7 +163,10 @@ function submit(
   }
 }
 
-/** It would succeed without doing anything, although a restore may have lost what was prepared under its gid. */
+/**
+ * It would succeed without doing anything, although a restore may have lost what was prepared under
+ * its gid.
+ */
 function lostPrepare(
   { state }: OperationContext,
   { gid, type, steps = [] }: TransactionInput,
@@ -184,7 +190,8 @@ function refusalOfRepeat(
 }
 
 /**
- * What was given to the prepare is kept, and what is given to the submit replaces it (docs/protocol.md §5.3).
+ * What was given to the prepare is kept, and what is given to the submit replaces it
+ * (docs/protocol.md §5.3).
  */
 function submitPrepared(
   context: OperationContext,
@@ -195,8 +202,8 @@ function submitPrepared(
   const { definition, state } = stored;
   const strict = defaults.strictResubmit;
   // A prepared transaction is submitted only if the request states its type, also with `strict`
-  // (docs/protocol.md §12.12). Otherwise other steps than those of the request would run after a 200, or none
-  // (P1).
+  // (docs/protocol.md §12.12). Otherwise other steps than those of the request would run after a
+  // 200, or none (P1).
   const differsIn = differingWork(input, definition);
   if (differsIn === 'trans_type' || (!strict && differsIn !== undefined)) {
     return cannotSubmit(stored, strict, differsIn);
@@ -208,7 +215,8 @@ function submitPrepared(
   if (refused !== undefined || pattern === undefined) return refused ?? cannotSubmit(stored, true);
   const at = { timeMs: state.createTimeMs, term: context.term, submitted: true };
   const created = pattern.create(merged, defaults, at);
-  // The rows are those that were prepared or registered since, never generated again (docs/protocol.md §1.4).
+  // The rows are those that were prepared or registered since, never generated again
+  // (docs/protocol.md §1.4).
   const { branches, payloads, trace } = definition;
   const submitted = { ...created.definition, branches, payloads };
   const { intervalMs } = created.state;
@@ -227,8 +235,8 @@ function submitPrepared(
 }
 
 /**
- * The rows were checked with the protocol that was prepared. With another one, some could be called only in
- * vain, and the transaction would never end.
+ * The rows were checked with the protocol that was prepared. With another one, some could be called
+ * only in vain, and the transaction would never end.
  */
 function protocolProblem(
   { branches, protocol: stored }: TransactionDefinition,
@@ -273,8 +281,8 @@ function tryAgain(context: OperationContext, stored: Transaction): OperationResu
 }
 
 /**
- * Makes dtm's checks, in its order (docs/protocol.md §1.4). A saga or a workflow cannot be aborted by a
- * request.
+ * Makes dtm's checks, in its order (docs/protocol.md §1.4). A saga or a workflow cannot be aborted
+ * by a request.
  */
 function abort(context: OperationContext, request: Request<'abort'>): OperationResult {
   const stored = load(context, request.gid);
@@ -292,8 +300,8 @@ function abort(context: OperationContext, request: Request<'abort'>): OperationR
 }
 
 /**
- * The transaction must have the type that the request states. Branch ids have no meaning here: clients pad
- * and nest them as they like.
+ * The transaction must have the type that the request states. Branch ids have no meaning here:
+ * clients pad and nest them as they like.
  */
 function registerBranch(context: OperationContext, request: RegisterRequest): OperationResult {
   const { branchId, gid, registration } = request;
@@ -317,7 +325,8 @@ function registerBranch(context: OperationContext, request: RegisterRequest): Op
 }
 
 /**
- * Also finds an existing workflow, whatever its status is. The client then looks at the recorded progress.
+ * Also finds an existing workflow, whatever its status is. The client then looks at the recorded
+ * progress.
  */
 function prepareWorkflow(
   context: OperationContext,
@@ -335,7 +344,10 @@ function prepareWorkflow(
     : error(`trans type '${input.type}' cannot be prepared as a workflow`);
 }
 
-/** Ends a transaction at once, wherever it is (the one exception of P3). Who did it, and why, is recorded. */
+/**
+ * Ends a transaction at once, wherever it is (the one exception of P3). Who did it, and why, is
+ * recorded.
+ */
 function forceStop(context: OperationContext, request: Request<'forceStop'>): OperationResult {
   const stored = load(context, request.gid);
   if (stored === undefined) return unknownGid(request.gid);

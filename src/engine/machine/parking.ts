@@ -2,11 +2,11 @@
 // that it stops neither a node nor other transactions.
 //
 // Invariants
-//   K1. Parking changes when the transaction is due. The error may also have lost the result of a call. So
-//       from then on the transaction is treated as if another leader had worked on it: if it is rolled back,
-//       everything that this leader may have started is compensated.
-//   K2. Parking ends with the first result or decision that is recorded after its time is over. It ends at
-//       once when somebody asks for a retry, or when the status of the transaction changes.
+//   K1. Parking changes when the transaction is due. The error may also have lost the result of a
+//       call. So from then on the transaction is treated as if another leader had worked on it: if
+//       it is rolled back, everything that this leader may have started is compensated.
+//   K2. Parking ends with the first result or decision that is recorded after its time is over. It
+//       ends at once when somebody asks for a retry, or when the status of the transaction changes.
 
 import type { Pattern, Patterns } from '../patterns/index.ts';
 import {
@@ -20,7 +20,10 @@ import {
 const FIRST_MS = 60_000;
 const LONGEST_MS = 86_400_000;
 
-/** Until when a transaction is parked that was parked `count` times in a row before. Exponential backoff. */
+/**
+ * Until when a transaction is parked that was parked `count` times in a row before. Exponential
+ * backoff.
+ */
 export function parkedUntilMs(count: number | undefined, nowMs: number): number {
   return nowMs + Math.min(FIRST_MS * 2 ** Math.min(count ?? 0, 20), LONGEST_MS);
 }
@@ -62,11 +65,13 @@ export function settled(before: Transaction | undefined, after: Transaction): Tr
 // ------------------------------------------------------------------------------------------------
 // The patterns as commands call them: an error of a pattern is told apart from every other error.
 //
-// Only the leader executes commands. If one throws, its changes are taken back, and its transaction is parked
-// or its request is answered with an error. If the state cannot be read, the node stops.
+// Only the leader executes commands. If one throws, its changes are taken back, and its transaction
+// is parked or its request is answered with an error. If the state cannot be read, the node stops.
 
 export class PatternFault extends Error {
-  /** Without the text of the cause, which differs between versions of Node: the reason is stored. */
+  /**
+   * Without the text of the cause, which differs between versions of Node: the reason is stored.
+   */
   readonly reason: string;
 
   constructor(type: TransactionType, step: keyof Pattern, cause: unknown) {
@@ -77,7 +82,9 @@ export class PatternFault extends Error {
   }
 }
 
-/** Wraps every function that is called while a command is executed. The scheduler calls the others. */
+/**
+ * Wraps every function that is called while a command is executed. The scheduler calls the others.
+ */
 export function guardPatterns(patterns: Patterns): Patterns {
   return {
     saga: guard('saga', patterns.saga),

@@ -5,8 +5,8 @@
 //   schedule  when and in which order the work is done. A repeat cannot change it, but is the same transaction.
 //   the rest  headers, timeouts and retries. Clients renew these between repeats, so they are not compared.
 //
-// A field that is absent, empty, zero or false is not compared (docs/protocol.md §5.3): after a prepare, the
-// clients for PHP, Python and Node submit only the gid and the type.
+// A field that is absent, empty, zero or false is not compared (docs/protocol.md §5.3): after a
+// prepare, the clients for PHP, Python and Node submit only the gid and the type.
 
 import { OWN_CALL_ROW, parseDelivery, sagaOrderOf, startsSameWorkflow } from '../patterns/index.ts';
 import {
@@ -21,7 +21,10 @@ import {
 
 const NO_BYTES = new Uint8Array();
 
-/** The first field of the work that differs, as requests call it. Undefined: it is the same work (P6, docs/protocol.md §12.41). */
+/**
+ * The first field of the work that differs, as requests call it. Undefined: it is the same work
+ * (P6, docs/protocol.md §12.41).
+ */
 export function differingWork(
   { type, steps, payloads, customData }: TransactionInput,
   definition: TransactionDefinition,
@@ -81,7 +84,10 @@ function hasSameCustomData(input: TransactionInput, stored: Transaction): boolea
   );
 }
 
-/** Clients give the delay of a message when they submit it. If the check-back was first, the delay comes too late. */
+/**
+ * Clients give the delay of a message when they submit it. If the check-back was first, the delay
+ * comes too late.
+ */
 function isSubmittedByCheckBack({ state }: Transaction): boolean {
   return state.branches[OWN_CALL_ROW]?.status === 'succeed';
 }
@@ -90,7 +96,10 @@ function isAbsent(text: string | undefined): text is '' | undefined {
   return text === undefined || text === '';
 }
 
-/** The stored transaction, with the fields that the submit gives. The steps stay as they were prepared. */
+/**
+ * The stored transaction, with the fields that the submit gives. The steps stay as they were
+ * prepared.
+ */
 export function mergeSubmit(
   definition: TransactionDefinition,
   submit: TransactionInput,

@@ -1,7 +1,9 @@
-// The limit of retries at which a transaction is parked until an operator retries it (transaction/header-options.ts).
+// The limit of retries at which a transaction is parked until an operator retries it
+// (transaction/header-options.ts).
 //
-// Each row counts its own recorded calls, so the count survives a change of leader. After an operator's retry the row has
-// as many calls again as it had at first. No result is lost by this parking, so parking.ts K1 does not apply.
+// Each row counts its own recorded calls, so the count survives a change of leader. After an
+// operator's retry the row has as many calls again as it had at first. No result is lost by this
+// parking, so parking.ts K1 does not apply.
 
 import {
   awaitsOperator,
@@ -31,7 +33,8 @@ export function withRetryLimit(
       : 0;
   };
   if (awaitsOperator(state)) {
-    // Calls that were on their way can still bring the missing success, or a refusal that rolls a saga back.
+    // Calls that were on their way can still bring the missing success, or a refusal that rolls a
+    // saga back.
     const isRefused =
       state.type === 'saga' &&
       state.status === 'submitted' &&

@@ -1,19 +1,19 @@
 // Client sessions for deduplication: an operation takes effect once, however often its command is
 // executed.
 //
-// Owns: which boot of each node may send operations, and the results of those that the node may still ask
-// for.
+// Owns: which boot of each node may send operations, and the results of those that the node may
+// still ask for.
 //
 // Invariants
 //   O1. A command of a session that is not open is not executed.
-//   O2. Each node numbers its operations, and says with each of them which is the lowest number that it still
-//       waits for. An operation with a lower number is not executed, and its result is not given again: the
-//       node has the answer, or no longer waits for it.
-//   O3. Every other operation is executed at most once. Its result is kept until O2 makes it useless, and is
-//       not dropped for lack of time or space.
+//   O2. Each node numbers its operations, and says with each of them which is the lowest number
+//       that it still waits for. An operation with a lower number is not executed, and its result
+//       is not given again: the node has the answer, or no longer waits for it.
+//   O3. Every other operation is executed at most once. Its result is kept until O2 makes it
+//       useless, and is not dropped for lack of time or space.
 //
-// The results of 16 operations share one key. With one key for all, every operation would rewrite all open
-// results. With one key for each, every operation would cost a write and a deletion.
+// The results of 16 operations share one key. With one key for all, every operation would rewrite
+// all open results. With one key for each, every operation would cost a write and a deletion.
 
 import {
   allocateBytes,

@@ -1,11 +1,13 @@
 // Tracks jumps of cluster time, so that retention counts only elapsed time.
 //
-// A gid is new again after its retention, so a transaction that is deleted too early can run twice. A jump therefore
-// postpones the deletion of everything that ended before it. One exception: after an outage of all nodes, only their
-// clocks can say how long it took. That time counts for what ended before the outage, once the clocks have stood by it.
-// While the clocks do not confirm cluster time, an outage may be over already. So none counts for what ends then.
+// A gid is new again after its retention, so a transaction that is deleted too early can run twice.
+// A jump therefore postpones the deletion of everything that ended before it. One exception: after
+// an outage of all nodes, only their clocks can say how long it took. That time counts for what
+// ended before the outage, once the clocks have stood by it. While the clocks do not confirm
+// cluster time, an outage may be over already. So none counts for what ends then.
 //
-// Invariant: a jump is recorded by the first entry that has the new time, before its commands (raft/core/cluster-time.ts).
+// Invariant: a jump is recorded by the first entry that has the new time, before its commands
+// (raft/core/cluster-time.ts).
 
 import { Catalog, type MutableState, type ReadableState } from '../state/index.ts';
 import type { ClockCheck, TimeJump } from './types.ts';

@@ -1,15 +1,15 @@
 // Topics: named lists of subscribers, to which messages are sent (docs/protocol.md §6).
 //
-// Owns: subscribe, unsubscribe and deleteTopic, and by which subscribers a topic is replaced when a message
-// is created.
+// Owns: subscribe, unsubscribe and deleteTopic, and by which subscribers a topic is replaced when a
+// message is created.
 //
 // Invariants
-//   O1. A change counts from the next command on. No node keeps a copy of a topic that would have to be
-//       refreshed, and a topic that is created again is a new one (docs/protocol.md §12.10).
-//   O2. The version starts at 1 and grows with every subscribe and unsubscribe. The URLs of a topic differ
-//       from each other, and are kept in the order of their subscription.
-//   O3. Names, URLs, remarks and the number of subscribers are limited, and so are all subscribers of one
-//       message together (P8).
+//   O1. A change counts from the next command on. No node keeps a copy of a topic that would have
+//       to be refreshed, and a topic that is created again is a new one (docs/protocol.md §12.10).
+//   O2. The version starts at 1 and grows with every subscribe and unsubscribe. The URLs of a topic
+//       differ from each other, and are kept in the order of their subscription.
+//   O3. Names, URLs, remarks and the number of subscribers are limited, and so are all subscribers
+//       of one message together (P8).
 
 import { MSG_ROWS_MAX, topicOf } from '../patterns/index.ts';
 import {
@@ -169,11 +169,12 @@ export function publishProblem(
     const urls = urlsOf(subscribers, step);
     if (urls.length === 0) return error('topic not found');
     const isTopic = topicOf(step) !== undefined;
-    // dtm would call such a URL forever (docs/protocol.md §12.13). The subscriber may be meant for messages
-    // over gRPC.
+    // dtm would call such a URL forever (docs/protocol.md §12.13). The subscriber may be meant for
+    // messages over gRPC.
     const odd = byHttpOnly && isTopic ? urls.find((url) => !isHttpUrl(url)) : undefined;
     if (odd !== undefined) return error(`steps: the subscriber ${odd} is not called by HTTP`);
-    // The request was checked for this with the URLs that it named itself (docs/protocol.md §12.33).
+    // The request was checked for this with the URLs that it named itself
+    // (docs/protocol.md §12.33).
     if (isTopic && !byHttpOnly && !isMetadataText(input.gid) && !urls.every(isHttpUrl)) {
       return error('gid: a subscriber is called by gRPC, which cannot send it');
     }

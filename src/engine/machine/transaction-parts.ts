@@ -1,15 +1,16 @@
-// Large transactions while an entry is executed: they are read from their parts, and written back part by
-// part.
+// Large transactions while an entry is executed: they are read from their parts, and written back
+// part by part.
 //
 // Owns: which transactions are large, and the difference that a change makes to their records.
 //
 // Invariants
-//   L1. A command writes the two heads, and those parts whose rows or payloads it has changed. So its cost
-//       does not grow with what earlier commands brought.
-//   L2. A row counts as changed when it is another object than before. So code that makes a new version of a
-//       transaction must reuse the objects of all rows that it does not change.
-//   L3. Decoded parts are cached. One is used only while the state still returns the same byte array (the
-//       same object) that belongs to it. So the cache saves time and never changes a result (P3).
+//   L1. A command writes the two heads, and those parts whose rows or payloads it has changed. So
+//       its cost does not grow with what earlier commands brought.
+//   L2. A row counts as changed when it is another object than before. So code that makes a new
+//       version of a transaction must reuse the objects of all rows that it does not change.
+//   L3. Decoded parts are cached. One is used only while the state still returns the same byte
+//       array (the same object) that belongs to it. So the cache saves time and never changes a
+//       result (P3).
 
 import {
   decodeDefinitionHead,
@@ -142,8 +143,8 @@ export class TransactionParts {
       rows.push(readRows);
       progress.push(readProgress);
     }
-    // If nothing has changed, the same object is returned as before, because patterns remember what they have
-    // derived from it.
+    // If nothing has changed, the same object is returned as before, because patterns remember what
+    // they have derived from it.
     if (!isSame) {
       definition = {
         ...definition,

@@ -1,14 +1,15 @@
-// Transactions while one entry is executed: they are read from their records, saved with their index keys,
-// and reported as changes.
+// Transactions while one entry is executed: they are read from their records, saved with their
+// index keys, and reported as changes.
 //
 // Invariants
-//   T1. The index keys of a transaction follow from its content. Saving it replaces the old keys by the new
-//       ones, so no old key is left.
+//   T1. The index keys of a transaction follow from its content. Saving it replaces the old keys by
+//       the new ones, so no old key is left.
 //   T2. The definition is written only when it changes.
-//   T3. Decoded transactions are cached. One is used only while the state still returns the same byte arrays
-//       (the same objects) that belong to it. So the cache saves time and never changes a result.
-//   T4. A large transaction is stored in parts (transaction-parts.ts), and stays so. Every other one is
-//       stored in two records.
+//   T3. Decoded transactions are cached. One is used only while the state still returns the same
+//       byte arrays (the same objects) that belong to it. So the cache saves time and never changes
+//       a result.
+//   T4. A large transaction is stored in parts (transaction-parts.ts), and stays so. Every other
+//       one is stored in two records.
 
 import { SlotMap } from '../../base/slot-map.ts';
 import type { Patterns } from '../patterns/index.ts';
@@ -200,8 +201,9 @@ export class TransactionTable {
   }
 
   /**
-   * Writes `after` in place of `before`, with its index keys, and reports the change. The pattern says when
-   * the transaction is due, unless the command does. If the pattern throws, nothing is written.
+   * Writes `after` in place of `before`, with its index keys, and reports the change. The pattern
+   * says when the transaction is due, unless the command does. If the pattern throws, nothing is
+   * written.
    */
   save(
     before: Transaction | undefined,
@@ -298,7 +300,10 @@ export function expiresMs({ definition, state }: Transaction): number | undefine
   return endedMs(state) + definition.retentionMs;
 }
 
-/** What the index keys of a transaction begin with (T1), without duplicates. Each key ends with the gid. */
+/**
+ * What the index keys of a transaction begin with (T1), without duplicates. Each key ends with the
+ * gid.
+ */
 function indexesOf(transaction: Transaction): readonly string[] {
   const { definition, state } = transaction;
   const listing = listingIndex(state.status, definition.type, state.createTimeMs);
@@ -329,7 +334,8 @@ function stuckIndexes({ definition, state }: Transaction): readonly string[] {
     const errorClass = lastAttempt(progress)?.outcome;
     if (errorClass === undefined || errorClass === 'success') continue;
     const { url } = branch;
-    // Most rows are on a target that has been found already. This is cheaper than to parse their URLs.
+    // Most rows are on a target that has been found already. This is cheaper than to parse their
+    // URLs.
     if (found.some((one) => one.errorClass === errorClass && isAt(url, one.target))) continue;
     const target = targetOf(url);
     if (found.some((one) => one.errorClass === errorClass && one.target === target)) continue;

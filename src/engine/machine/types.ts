@@ -15,7 +15,10 @@ import type {
 } from '../transaction/index.ts';
 import type { Actor, Asker } from './admin/types.ts';
 
-/** The id of an operation: the node that received it, which start of that node it was, and a counter. */
+/**
+ * The id of an operation: the node that received it, which start of that node it was, and a
+ * counter.
+ */
 export interface OperationId {
   readonly nodeId: number;
   readonly bootId: number;
@@ -33,7 +36,10 @@ export interface AdminRequest {
 }
 
 export type OperationRequest = BareRequest & {
-  /** Absent in the daily work of anonymous clients, and until the cluster knows admin commands (authority.ts). */
+  /**
+   * Absent in the daily work of anonymous clients, and until the cluster knows admin commands
+   * (authority.ts).
+   */
   readonly asker?: Asker;
 };
 
@@ -91,9 +97,9 @@ export type Command =
       readonly request: OperationRequest;
     }
   /**
-   * From the leader itself: records results of calls, with or without a decision. The decision counts only
-   * while the transaction has the status `expectStatus`, and each result only while its row is open. After a
-   * forced stop, results are still recorded, but no decision (P3).
+   * From the leader itself: records results of calls, with or without a decision. The decision
+   * counts only while the transaction has the status `expectStatus`, and each result only while its
+   * row is open. After a forced stop, results are still recorded, but no decision (P3).
    */
   | {
       readonly kind: 'advance';
@@ -112,8 +118,8 @@ export type Command =
       readonly untilMs: number;
     }
   /**
-   * The leader cannot go on before `untilMs`, because a target does not take the call. Only the due time
-   * changes, and only while the transaction has the status `expectStatus`.
+   * The leader cannot go on before `untilMs`, because a target does not take the call. Only the due
+   * time changes, and only while the transaction has the status `expectStatus`.
    */
   | {
       readonly kind: 'postpone';
@@ -189,7 +195,9 @@ export interface CommandEntry {
   readonly aheadMs?: number;
   /** The targets that have as many unfinished transactions as they may. Absent: none. */
   readonly fullTargets?: ReadonlySet<string> | undefined;
-  /** Present in the first entry of a leader, when it changes, and while cluster time is far ahead. */
+  /**
+   * Present in the first entry of a leader, when it changes, and while cluster time is far ahead.
+   */
   readonly clockCheck?: ClockCheck | undefined;
   /** To be recorded before the commands run. */
   readonly timeJump?: TimeJump | undefined;
@@ -201,9 +209,13 @@ export interface AppliedEntry {
   readonly index: number;
   readonly term: number;
   readonly timeMs: number;
-  /** How transactions changed. Empty where another node executed the commands: see `changedGids`. */
+  /**
+   * How transactions changed. Empty where another node executed the commands: see `changedGids`.
+   */
   readonly changes: readonly TransactionChange[];
-  /** Transactions that have changed, if the entry does not say how. Their new states can be read. */
+  /**
+   * Transactions that have changed, if the entry does not say how. Their new states can be read.
+   */
   readonly changedGids: readonly string[];
   readonly operations: readonly AppliedOperation[];
   /** Commands of sessions that are not open. They were not executed. */
@@ -216,7 +228,9 @@ export interface AppliedEntry {
   readonly faults: readonly { readonly gid: string; readonly fault: Error }[];
 }
 
-/** Runs inside the command that changes a status, so its writes commit atomically with the change. */
+/**
+ * Runs inside the command that changes a status, so its writes commit atomically with the change.
+ */
 export interface StatusListener {
   /** On the hot path. `before` is undefined for a new transaction. */
   statusChanged(

@@ -1,10 +1,12 @@
-// Transactions that a restored cluster has inherited unfinished. The old cluster may have taken them further, or
-// another way, so each needs a release of its own.
+// Transactions that a restored cluster has inherited unfinished. The old cluster may have taken
+// them further, or another way, so each needs a release of its own.
 //
 // Invariants
-//   U1. Before a quarantine ends, every unfinished transaction is either released or held (backup/recovery.ts).
-//   U2. A held transaction is parked without an end: it makes no call and does not time out. Clients cannot change it,
-//       and no retry wakes it. Only an operator's release or decision for its gid does.
+//   U1. Before a quarantine ends, every unfinished transaction is either released or held
+//       (backup/recovery.ts).
+//   U2. A held transaction is parked without an end: it makes no call and does not time out.
+//       Clients cannot change it, and no retry wakes it. Only an operator's release or decision for
+//       its gid does.
 
 import type { Origin } from '../state/index.ts';
 import {

@@ -3,11 +3,14 @@
 // It is stateless between requests, so the next leader can continue from the configuration alone.
 //
 // Invariants
-//   L1. A request is checked only against a configuration that is committed, by a leader that a majority has just confirmed.
-//   L2. The voters do not change while one that stays is recovering. It would be counted, but could not elect anybody.
-//   L3. The cluster version rises only when every member has just said that it knows the new one, or a majority has and the
-//       operator gives up the others.
-//   L4. A leader that is to lose its vote hands over first if it can, so that its running calls are not repeated.
+//   L1. A request is checked only against a configuration that is committed, by a leader that a
+//       majority has just confirmed.
+//   L2. The voters do not change while one that stays is recovering. It would be counted, but could
+//       not elect anybody.
+//   L3. The cluster version rises only when every member has just said that it knows the new one,
+//       or a majority has and the operator gives up the others.
+//   L4. A leader that is to lose its vote hands over first if it can, so that its running calls are
+//       not repeated.
 
 import {
   type Configuration,
@@ -51,15 +54,18 @@ export interface LeaderStepsDeps {
 }
 
 /**
- * For so many election timeouts the core waits for its roll call. Then the request must be repeated, so that
- * nothing happens long after its time is up.
+ * For so many election timeouts the core waits for its roll call. Then the request must be
+ * repeated, so that nothing happens long after its time is up.
  */
 const CATCH_UP_TIMEOUTS = 3;
 
 const ELECTION = unfinished('no majority of the voters follows a leader');
 const COMMIT = unfinished('a change of the members is not committed yet');
 
-/** The committed configuration, not older than this call. Undefined: no majority confirmed that in time. */
+/**
+ * The committed configuration, not older than this call. Undefined: no majority confirmed that in
+ * time.
+ */
 export async function confirmedConfiguration(
   raft: MembersConsensus,
   timeoutMs: number,
@@ -141,7 +147,8 @@ export class LeaderSteps {
       const members = await survey([...staying, ...roles.promote]);
       const recovering = members.find(({ state }) => state === 'recovering');
       if (recovering !== undefined) return unfinished(`node ${recovering.id} is recovering`);
-      // While the core waits for a node, it takes no other change. So it is asked only when that wait will be short.
+      // While the core waits for a node, it takes no other change. So it is asked only when that
+      // wait will be short.
       if (members.some(({ role, state }) => role === 'learner' && state !== 'well')) return waiting;
       const heir = leaving.includes(nodeId) ? members.find(canLead) : undefined;
       if (heir !== undefined && (await handOver(heir.id))) return ELECTION;
@@ -180,7 +187,10 @@ export class LeaderSteps {
     return COMMIT;
   }
 
-  /** An attempt holds up all transactions for a moment. So none is made uselessly, and one that fails is not repeated. */
+  /**
+   * An attempt holds up all transactions for a moment. So none is made uselessly, and one that
+   * fails is not repeated.
+   */
   async #handOver(to: NodeId | undefined, { voters }: Configuration): Promise<MembershipOutcome> {
     const { nodeId, survey, handOver } = this.#deps;
     const members = await survey(to === undefined ? voters.filter((id) => id !== nodeId) : [to]);

@@ -43,7 +43,10 @@ export interface MembersDeps {
 
 /** A request is repeated so often within one election timeout. */
 const REPEATS_PER_TIMEOUT = 20;
-/** A step confirms the leader, asks the members, and may hand over. This takes at most so many election timeouts. */
+/**
+ * A step confirms the leader, asks the members, and may hand over. This takes at most so many
+ * election timeouts.
+ */
 const STEP_TIMEOUTS = 6;
 /** A member that has applied so many entries fewer than this node is called behind. */
 const LAG_ENTRIES_MAX = 1_000;
@@ -78,7 +81,10 @@ export class Members {
     return confirmedConfiguration(this.#deps.raft, timeoutMs);
   }
 
-  /** Needs no majority, because it is wanted most when there is none. It then shows what this node knows. */
+  /**
+   * Needs no majority, because it is wanted most when there is none. It then shows what this node
+   * knows.
+   */
   async describe(): Promise<ClusterDescription> {
     const { raft, electionTimeoutMs } = this.#deps;
     const configuration =
@@ -157,7 +163,8 @@ export class Members {
   async #survey(ids: readonly NodeId[]): Promise<readonly MemberDescription[]> {
     const { raft, addresses, electionTimeoutMs } = this.#deps;
     const { current } = raft.members.view();
-    // Read before the others answer, so that a busy cluster does not make an early answer look behind.
+    // Read before the others answer, so that a busy cluster does not make an early answer look
+    // behind.
     const ownIndex = raft.appliedIndex;
     const members = membersOf(current).filter(({ nodeId }) => ids.includes(nodeId));
     const reports = await Promise.all(

@@ -1,7 +1,7 @@
 // Computes the next step from a configuration towards a membership request. Pure.
 //
-// Owns: the next step towards a request, and the words of refusals. Does not own: whether a change of the voters is
-// safe at this moment (raft/core/members).
+// Owns: the next step towards a request, and the words of refusals. Does not own: whether a change
+// of the voters is safe at this moment (raft/core/members).
 
 import {
   type Amendment,
@@ -169,7 +169,10 @@ function addressTaken(
   );
 }
 
-/** Says why nodes with these addresses could not all reach each other. A node that is alone may have any. */
+/**
+ * Says why nodes with these addresses could not all reach each other. A node that is alone may have
+ * any.
+ */
 export function uselessAddress(addresses: readonly string[]): string | undefined {
   if (addresses.length < 2) return undefined;
   const wildcard = addresses.find((address) => WILDCARD.test(address));

@@ -2,7 +2,10 @@
 
 import type { FailureTolerance, LogIndex, NodeId } from '../../raft/index.ts';
 
-/** A request names the end that is wanted, and not the way to it. So it may be repeated, also to another leader. */
+/**
+ * A request names the end that is wanted, and not the way to it. So it may be repeated, also to
+ * another leader.
+ */
 export type MembershipRequest =
   | {
       readonly kind: 'add';
@@ -12,7 +15,9 @@ export type MembershipRequest =
       readonly asLearner: boolean;
       /** This node is removed in the step in which the new one gets its role. */
       readonly replaces?: NodeId;
-      /** The id that it has got, once that is known. If somebody removes it, it is not added again. */
+      /**
+       * The id that it has got, once that is known. If somebody removes it, it is not added again.
+       */
       readonly id?: NodeId;
     }
   | { readonly kind: 'promote'; readonly id: NodeId }
@@ -31,7 +36,10 @@ export type MembershipRequest =
 export interface Finalization {
   readonly kind: 'finalize';
   readonly clusterVersion: number;
-  /** A minority need not answer. Without this, a cluster that has lost a node before its upgrade could never replace it. */
+  /**
+   * A minority need not answer. Without this, a cluster that has lost a node before its upgrade
+   * could never replace it.
+   */
   readonly acceptsUnreachable?: boolean;
 }
 
@@ -55,7 +63,9 @@ export interface Done {
   readonly tolerance?: FailureTolerance | undefined;
 }
 
-/** The request is not fulfilled yet. A part of it may be, and a step that was begun may still end. */
+/**
+ * The request is not fulfilled yet. A part of it may be, and a step that was begun may still end.
+ */
 export interface Unfinished {
   readonly kind: 'unfinished';
   /** What it waits for, in words. */

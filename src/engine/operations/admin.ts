@@ -65,7 +65,10 @@ export class Admin {
     return this.#deps.store.apply;
   }
 
-  /** The request in the name of the asker, so that the leader checks and audits it, if the cluster knows how. */
+  /**
+   * The request in the name of the asker, so that the leader checks and audits it, if the cluster
+   * knows how.
+   */
   signed(request: OperationRequest, asker: Asker): OperationRequest {
     return this.isAvailable ? { asker, ...request } : request;
   }
@@ -107,8 +110,8 @@ export class Admin {
   }
 
   /**
-   * Calls `listener` at once, after every entry that changes the catalog or journal, and after a snapshot. It hears of an
-   * entry before the scheduler and the clients do.
+   * Calls `listener` at once, after every entry that changes the catalog or journal, and after a
+   * snapshot. It hears of an entry before the scheduler and the clients do.
    */
   watch({ name }: { readonly name: string }, listener: (state: ReadableState) => void): Cancel {
     const watcher = { name, listener };

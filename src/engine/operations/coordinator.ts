@@ -61,11 +61,19 @@ export interface CoordinatorDeps {
   readonly clock: Clock;
   readonly logTimeNowMs: () => number;
   readonly isQuarantined: () => boolean;
-  /** Whether this node has applied the cluster version from which every leader knows the options in headers. */
+  /**
+   * Whether this node has applied the cluster version from which every leader knows the options in
+   * headers.
+   */
   readonly knowsHeaderOptions: () => boolean;
-  /** Whether sagas that are submitted here get the option. Only if every leader knows and obeys it. */
+  /**
+   * Whether sagas that are submitted here get the option. Only if every leader knows and obeys it.
+   */
   readonly commitsEachResult?: () => boolean;
-  /** Whether this node has applied the cluster version from which every node knows the leases of workflows. */
+  /**
+   * Whether this node has applied the cluster version from which every node knows the leases of
+   * workflows.
+   */
   readonly knowsLeases: () => boolean;
   readonly onLateResult: LateResult;
   readonly onAnswer: AnswerHandler;
@@ -165,7 +173,10 @@ export class LocalCoordinator implements Coordinator {
     return this.execute(read.value ? request : { ...request, transaction }, timeoutMs);
   }
 
-  /** An older leader would ignore the options. This node may only be behind, so it catches up before it refuses. */
+  /**
+   * An older leader would ignore the options. This node may only be behind, so it catches up before
+   * it refuses.
+   */
   async #executeIfUpgraded(
     request: OperationRequest,
     timeoutMs: number,

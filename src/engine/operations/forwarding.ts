@@ -1,11 +1,11 @@
-// How a node hands a command to the leader: the port to the other nodes, what is sent over it, and the
-// leader's side. (server/peer/peer-network.ts implements the port.)
+// How a node hands a command to the leader: the port to the other nodes, what is sent over it, and
+// the leader's side. (server/peer/peer-network.ts implements the port.)
 //
 // Owns: what a request without a reply may mean for the caller. Does not own: connections.
 //
-// Invariants: `done` runs exactly once for each request, never from inside `forward`, and within a limited
-// time. The result is `notSent` only if no byte of the request can have reached the other node, because the
-// outcome of an operation depends on it (docs/architecture.md §Consensus).
+// Invariants: `done` runs exactly once for each request, never from inside `forward`, and within a
+// limited time. The result is `notSent` only if no byte of the request can have reached the other
+// node, because the outcome of an operation depends on it (docs/architecture.md §Consensus).
 
 import { Buffer } from 'node:buffer';
 import { apart } from '../../base/bytes.ts';
@@ -40,12 +40,15 @@ export interface ForwardTransport {
   /** Replaces the handler. Requests that arrive without one are left unanswered. */
   onForward(handler: ForwardHandler): void;
   /**
-   * Sends bytes without a reply. They may get lost. They arrive in order with everything else that is
-   * forwarded to this node.
+   * Sends bytes without a reply. They may get lost. They arrive in order with everything else that
+   * is forwarded to this node.
    */
   notify(to: NodeId, bytes: Uint8Array): void;
   onNotify(handler: (from: NodeId, bytes: Uint8Array) => void): void;
-  /** The highest cluster version that the process knows to which `forward` would send now. Undefined: there is no connection. */
+  /**
+   * The highest cluster version that the process knows to which `forward` would send now.
+   * Undefined: there is no connection.
+   */
   clusterVersionMaxOf(to: NodeId): number | undefined;
 }
 
@@ -121,7 +124,8 @@ export function decodeForwardReply(bytes: Uint8Array): ProposeResult {
 // The leader's side: commands that other nodes have received, results of calls that a former leader has
 // made, and checksums of the state.
 //
-// If a node that does not lead gets such a command, it refuses it and says who leads. It never sends it on.
+// If a node that does not lead gets such a command, it refuses it and says who leads. It never
+// sends it on.
 
 /** Takes a result that a former leader has sent: the scheduler. */
 export type LateResult = (gid: string, result: BranchResult) => void;

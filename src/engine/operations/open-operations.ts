@@ -1,16 +1,16 @@
 // This node's pending operations.
 //
-// Owns: the ids of operations, the session that they belong to, handing each command to the leader, and
-// repeating it until this node has applied its result. If there were several attempts, it makes one outcome
-// of them.
+// Owns: the ids of operations, the session that they belong to, handing each command to the leader,
+// and repeating it until this node has applied its result. If there were several attempts, it makes
+// one outcome of them.
 // Does not own: what an operation does (machine), connections (the forwarding port).
 //
 // Invariants
-//   O1. A result is given only after this node has applied it. Otherwise the answer is "refused" or "unknown"
-//       (P6).
-//   O2. The answer is "refused" only if no attempt can be in a log. If one attempt ended as unknown, a later
-//       refusal changes nothing: the operation stays unknown until its result is read (docs/architecture.md
-//       §Consensus).
+//   O1. A result is given only after this node has applied it. Otherwise the answer is "refused" or
+//       "unknown" (P6).
+//   O2. The answer is "refused" only if no attempt can be in a log. If one attempt ended as
+//       unknown, a later refusal changes nothing: the operation stays unknown until its result is
+//       read (docs/architecture.md §Consensus).
 //   O3. A repeated command has the same operation id, so that it is executed at most once.
 //
 // Sources: docs/architecture.md §Transactions (operations, waits); Raft paper §8; thesis §6.3.
@@ -38,11 +38,14 @@ interface OpenOperation {
   readonly done: (outcome: OperationOutcome) => void;
   state: 'waiting' | 'handedOver' | 'appended';
   /**
-   * The number of the current attempt. An answer to an earlier one only says whether the command may be in a
-   * log.
+   * The number of the current attempt. An answer to an earlier one only says whether the command
+   * may be in a log.
    */
   attempt: number;
-  /** The term in which it was proposed or appended. When another term begins, it must be proposed again. */
+  /**
+   * The term in which it was proposed or appended. When another term begins, it must be proposed
+   * again.
+   */
   offeredTerm: number;
   /** An attempt may be in some log (O2). */
   maybeAppended: boolean;
@@ -61,7 +64,10 @@ export class OpenOperations {
   readonly #config: OperationsConfig;
   readonly #open = new SlotMap<number, OpenOperation>();
   #nextSeq = 1;
-  /** Before `start`, an entry with this boot id may come from an earlier life of a restored directory. */
+  /**
+   * Before `start`, an entry with this boot id may come from an earlier life of a restored
+   * directory.
+   */
   #session: 'unverified' | 'closed' | 'opening' | 'open' | 'ended' = 'unverified';
   #sessionAttemptAtMs = Number.NEGATIVE_INFINITY;
   #pumpScheduled = false;
@@ -102,8 +108,8 @@ export class OpenOperations {
 
   /**
    * Resolves exactly once, at most SWEEP_MS later than `timeoutMs`.
-   * @param isHeldBack whether a quarantine forbids it. This is asked only when the session is open, because before
-   * that a new node may not have the state that tells.
+   * @param isHeldBack whether a quarantine forbids it. This is asked only when the session is open,
+   * because before that a new node may not have the state that tells.
    */
   execute(
     request: OperationRequest,
@@ -179,8 +185,8 @@ export class OpenOperations {
   /** A snapshot was installed. The results that it contains are not announced one by one. */
   snapshotInstalled(): void {
     for (const operation of [...this.#open.values()]) {
-      // So the operation is proposed again. If it was executed already, the session in the new state has its
-      // result.
+      // So the operation is proposed again. If it was executed already, the session in the new
+      // state has its result.
       if (operation.state === 'waiting') continue;
       operation.maybeAppended = true;
       operation.state = 'waiting';
@@ -208,13 +214,17 @@ export class OpenOperations {
     operation.done(outcome);
   }
 
-  /** A command of a closed session was not executed. A later start of this node has closed the session. */
+  /**
+   * A command of a closed session was not executed. A later start of this node has closed the
+   * session.
+   */
   #sessionRefused(seq: number): void {
     this.#finish(seq, unknown('the session of this node has ended, because it was started again'));
   }
 
   #lowestOpenSeq(): number {
-    // The map keeps the order of insertion, and sequences only grow, so the first key is the lowest.
+    // The map keeps the order of insertion, and sequences only grow, so the first key is the
+    // lowest.
     for (const seq of this.#open.keys()) return seq;
     return this.#nextSeq;
   }
@@ -338,7 +348,8 @@ export class OpenOperations {
   }
 
   /**
-   * An idle node does not wake up for this: no operation is open, and nothing is to be done for the session.
+   * An idle node does not wake up for this: no operation is open, and nothing is to be done for the
+   * session.
    */
   #sweepWhileNeeded(): void {
     const isSettled = this.#session === 'open' || this.#session === 'ended';
@@ -384,9 +395,10 @@ export class OpenOperations {
 }
 
 /**
- * When there is too much to do, only new transactions are refused (docs/architecture.md §Transactions,
- * priorities). What ends or completes a running one is treated like the results of its calls. If a branch, an
- * abort or the end of a workflow were refused, the client could only wait for the timeout.
+ * When there is too much to do, only new transactions are refused
+ * (docs/architecture.md §Transactions, priorities). What ends or completes a running one is treated
+ * like the results of its calls. If a branch, an abort or the end of a workflow were refused, the
+ * client could only wait for the timeout.
  */
 function priorityOf(request: OperationRequest): Priority {
   switch (request.kind) {
@@ -409,8 +421,8 @@ function priorityOf(request: OperationRequest): Priority {
 }
 
 /**
- * For the other types, the submit ends what was prepared. TCC and XA have no branches to run without a
- * prepare.
+ * For the other types, the submit ends what was prepared. TCC and XA have no branches to run
+ * without a prepare.
  */
 function isNewBySubmit(type: TransactionType): boolean {
   return type === 'saga' || type === 'msg';

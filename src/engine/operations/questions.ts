@@ -3,8 +3,8 @@
 // These RPCs ("questions") use the channel of forwarded commands, and are distinguished by their
 // first byte. They are rare, so the rest is JSON.
 //
-// Invariant: no question is sent to a node of 0.3 or 0.4, whose process would end at a first byte that it does not know.
-// A later version refuses a question that it does not know, and goes on.
+// Invariant: no question is sent to a node of 0.3 or 0.4, whose process would end at a first byte
+// that it does not know. A later version refuses a question that it does not know, and goes on.
 
 import { Buffer } from 'node:buffer';
 import type { Clock } from '../../base/ports.ts';
@@ -47,7 +47,10 @@ export class Questions {
     this.#answerers.set(kind, answerer);
   }
 
-  /** The same for `askLeader`. `list` is asked only if this node leads and has applied all that was committed before. */
+  /**
+   * The same for `askLeader`. `list` is asked only if this node leads and has applied all that was
+   * committed before.
+   */
   answerAsLeader(kind: string, list: (question: Question) => readonly unknown[]): void {
     const { raft, leaderTimeoutMs } = this.#deps;
     this.answer(kind, (question) =>

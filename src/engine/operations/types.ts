@@ -84,8 +84,8 @@ export type ReadOutcome<T> = Read<T> | { readonly kind: 'badPosition' };
 export interface Coordinator {
   execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome>;
   /**
-   * Waits until this node has applied the end of the transaction. So it does not matter if the leader
-   * changes.
+   * Waits until this node has applied the end of the transaction. So it does not matter if the
+   * leader changes.
    */
   waitResult(gid: string): Promise<WaitOutcome>;
   /** Shows the newest state (ReadIndex). */

@@ -1,11 +1,12 @@
 // When a client that waits for a result is told that the transaction is not finished
 // (docs/architecture.md §Transactions, waits; docs/protocol.md §5.4).
 //
-// Every node can decide this from its own state. The client is told "not finished" when a recorded call has
-// left its row open, and nothing is to be done within the next 500 ms. To find out, we ask the pattern what a
-// leader would do that knows only the log. If a call is running, its result is not in the log, so such a
-// leader would make the call: the client then goes on waiting. The 500 ms cover the quick retries of
-// `retry_limit`. Nobody waits for a message that is to be delivered later.
+// Every node can decide this from its own state. The client is told "not finished" when a recorded
+// call has left its row open, and nothing is to be done within the next 500 ms. To find out, we ask
+// the pattern what a leader would do that knows only the log. If a call is running, its result is
+// not in the log, so such a leader would make the call: the client then goes on waiting. The 500 ms
+// cover the quick retries of `retry_limit`. Nobody waits for a message that is to be delivered
+// later.
 
 import { holdsUp } from '../machine/index.ts';
 import { createPatterns, isDelayed, type Knowledge } from '../patterns/index.ts';

@@ -1,12 +1,12 @@
-// Waits for the end of a transaction. This node looks at its own applied state, so the wait goes on when the
-// leader changes.
+// Waits for the end of a transaction. This node looks at its own applied state, so the wait goes on
+// when the leader changes.
 //
-// Owns: who waits for which gid, and when a wait ends. It ends when the transaction has ended, when it is not
-// finished and nothing is to be done soon (wait-rule.ts), or when time is up. If time is up and a leader was
-// missing meanwhile, the answer is "unknown", and never 409 (P7).
+// Owns: who waits for which gid, and when a wait ends. It ends when the transaction has ended, when
+// it is not finished and nothing is to be done soon (wait-rule.ts), or when time is up. If time is
+// up and a leader was missing meanwhile, the answer is "unknown", and never 409 (P7).
 //
-// Sources: docs/architecture.md §Transactions (waits); docs/protocol.md §5.4, §11.36 (clients give up after
-// 8–10 s, so RequestTimeout + 4 s is the most that a wait may last).
+// Sources: docs/architecture.md §Transactions (waits); docs/protocol.md §5.4, §11.36 (clients give
+// up after 8–10 s, so RequestTimeout + 4 s is the most that a wait may last).
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { SlotMap } from '../../base/slot-map.ts';
@@ -43,7 +43,10 @@ export class Waits {
    */
   readonly #recent = new SlotMap<string, Recent>();
   #count = 0;
-  /** How many periods without a known leader have begun. `#leaderMissing` says whether one lasts now. */
+  /**
+   * How many periods without a known leader have begun. `#leaderMissing` says whether one lasts
+   * now.
+   */
   #leaderGaps = 0;
   #leaderMissing = true;
 
@@ -212,8 +215,8 @@ function isIdle(transaction: Transaction, nowMs: number): boolean {
 // The leader remembers which node has a client that waits for a transaction. It tells this node at once of a
 // commit that may end the wait, and not only with the next heartbeat.
 //
-// This only saves time. Whoever is not remembered, after a change of leader or because there are too many,
-// hears of the commit with the next heartbeat.
+// This only saves time. Whoever is not remembered, after a change of leader or because there are
+// too many, hears of the commit with the next heartbeat.
 
 const WAITED_GIDS_MAX = 10_000;
 
@@ -241,7 +244,10 @@ export class RemoteWaits {
     }
   }
 
-  /** A command of the leader itself was appended at `index`. Successes without a decision end no wait. */
+  /**
+   * A command of the leader itself was appended at `index`. Successes without a decision end no
+   * wait.
+   */
   appended(command: Command, index: LogIndex): void {
     if (command.kind !== 'advance') return;
     const node = this.#nodeOf.get(command.gid);

@@ -29,10 +29,11 @@ export function rowEnd(
 // ------------------------------------------------------------------------------------------------
 // When a call that did not succeed is tried again.
 //
-// These are dtm's rules (docs/protocol.md §5.6): an unknown error doubles the interval of the row, beginning
-// with the transaction's base interval, and an ongoing answer keeps it. Unlike dtm's, the interval has a
-// longest value (§12.16), and an attempt that was asked for before its time keeps it, too. A random part spreads rows that failed together. The scheduler computes this, and
-// the command carries it, so that no randomness is needed when the command is executed (machine.ts M1).
+// These are dtm's rules (docs/protocol.md §5.6): an unknown error doubles the interval of the row,
+// beginning with the transaction's base interval, and an ongoing answer keeps it. Unlike dtm's, the
+// interval has a longest value (§12.16), and an attempt that was asked for before its time keeps
+// it, too. A random part spreads rows that failed together. The scheduler computes this, and the
+// command carries it, so that no randomness is needed when the command is executed (machine.ts M1).
 
 /** The random part: an attempt comes up to this share of the interval earlier or later. */
 const JITTER = 0.1;
@@ -67,7 +68,8 @@ export function nextAttempt(end: AttemptEnd): {
 }
 
 /**
- * True if it waits for a planned time. If not, its calls are running or will start without being asked for.
+ * True if it waits for a planned time. If not, its calls are running or will start without being
+ * asked for.
  */
 export function hasPlannedAttempt({ state }: Transaction, nowMs: number): boolean {
   // A client's retry must not substitute for the operator's.
@@ -88,9 +90,9 @@ export function retryNow({ definition, state }: Transaction, nowMs: number): Tra
 // ------------------------------------------------------------------------------------------------
 // Results that arrived and are not committed yet: when they are proposed, and in what form.
 //
-// A success may wait for the next command of the transaction, but no longer than HOLD_MS. Every other result
-// is proposed at once, so that a new leader knows when to call again (docs/architecture.md §Transactions,
-// "Held successes").
+// A success may wait for the next command of the transaction, but no longer than HOLD_MS. Every
+// other result is proposed at once, so that a new leader knows when to call again
+// (docs/architecture.md §Transactions, "Held successes").
 
 const HOLD_MS = 20;
 
@@ -141,8 +143,9 @@ export function earliest(times: readonly (number | undefined)[]): number | undef
 // The call that Assent makes for itself: it asks the client of a message whether its local transaction was
 // committed (`query_prepared`), or calls the client of a workflow back.
 //
-// It is a row like any other, and always the first one. So attempts, pauses, held results and changes of
-// leader need no extra code for it. dtm has no such row, so it is left out where rows are shown to clients.
+// It is a row like any other, and always the first one. So attempts, pauses, held results and
+// changes of leader need no extra code for it. dtm has no such row, so it is left out where rows
+// are shown to clients.
 
 /** Fixed, because rows that are registered or expanded come after it. */
 export const OWN_CALL_ROW = 0;
@@ -160,10 +163,10 @@ export function isOwnCall(branch: { readonly op: BranchOp } | undefined): boolea
 }
 
 /**
- * The outcome that decides on the pause before the next call. A callback that answers success has not ended
- * its workflow, because only its client does that. So the pause is as long as after an error
- * (docs/protocol.md §12.8). A check-back that is answered with ongoing is repeated after the base interval
- * (§4.5).
+ * The outcome that decides on the pause before the next call. A callback that answers success has
+ * not ended its workflow, because only its client does that. So the pause is as long as after an
+ * error (docs/protocol.md §12.8). A check-back that is answered with ongoing is repeated after the
+ * base interval (§4.5).
  */
 export function backoffOf(
   op: BranchOp | undefined,

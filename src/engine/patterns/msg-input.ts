@@ -1,9 +1,9 @@
 // Validates the input of a message: steps, payloads and the JSON of `custom_data`.
 //
 // `custom_data` is `{"delay":N}`: deliver no earlier than N whole seconds after the creation
-// (docs/protocol.md §5.8). As an extension, it can be `{"deliver_at":T}`: deliver no earlier than the Unix
-// time T in milliseconds. It cannot be both. A message that can never finish is not accepted
-// (docs/protocol.md §12.13).
+// (docs/protocol.md §5.8). As an extension, it can be `{"deliver_at":T}`: deliver no earlier than
+// the Unix time T in milliseconds. It cannot be both. A message that can never finish is not
+// accepted (docs/protocol.md §12.13).
 
 import type {
   OperationResult,
@@ -19,15 +19,17 @@ export type DeliveryTime =
   | { readonly kind: 'at'; readonly timeMs: number };
 
 /**
- * Each subscriber, and each step without a topic, is one row. This limit is for requests of versions in which
- * it was not a setting.
+ * Each subscriber, and each step without a topic, is one row. This limit is for requests of
+ * versions in which it was not a setting.
  */
 export const MSG_ROWS_MAX = 10_000;
 
 const AT_ONCE: DeliveryTime = { kind: 'atOnce' };
 /** Ten years: a longer delay is a mistake in the unit. */
 const DELAY_S_MAX = 315_360_000;
-/** The limits are in the years 1973 and 5138. A time in seconds or microseconds would lie outside. */
+/**
+ * The limits are in the years 1973 and 5138. A time in seconds or microseconds would lie outside.
+ */
 const DELIVER_AT_MS_MIN = 100_000_000_000;
 const DELIVER_AT_MS_MAX = 100_000_000_000_000;
 
@@ -110,8 +112,8 @@ export function deliverAtMs({ definition, state }: Transaction): number | undefi
 }
 
 /**
- * How long a message must still wait by the wall clocks, although its `deliver_at` has come in cluster time, which is
- * `aheadMs` ahead of them. 0 for everything else.
+ * How long a message must still wait by the wall clocks, although its `deliver_at` has come in
+ * cluster time, which is `aheadMs` ahead of them. 0 for everything else.
  */
 export function earlyByMs(
   { definition, state }: Transaction,
@@ -126,7 +128,8 @@ export function earlyByMs(
 }
 
 /**
- * Whether a message is still to be delivered later. Without `nowMs`, the time of its last change is taken.
+ * Whether a message is still to be delivered later. Without `nowMs`, the time of its last change is
+ * taken.
  */
 export function isDelayed(transaction: Transaction, nowMs?: number): boolean {
   const { type, status, updateTimeMs } = transaction.state;

@@ -1,7 +1,7 @@
 // What a message does next (docs/protocol.md §5.8; invariants in msg.ts).
 //
-// Rows are called one after the other. Of the successes before a row, one may still be uncommitted. If the
-// client asked for `concurrent`, all rows are called at once.
+// Rows are called one after the other. Of the successes before a row, one may still be uncommitted.
+// If the client asked for `concurrent`, all rows are called at once.
 
 import {
   actionFailedReason,
@@ -37,7 +37,8 @@ export function nextMsg(
     case 'aborting':
     case 'succeed':
     case 'failed':
-      // Results that still arrive are recorded, such as after a forced stop (docs/protocol.md §12.25).
+      // Results that still arrive are recorded, such as after a forced stop
+      // (docs/protocol.md §12.25).
       return {
         call: [],
         record: view.held.length === 0 ? undefined : recordOf(view, undefined),
@@ -56,7 +57,8 @@ export function checkBackAtMs({ definition, state }: Transaction): number {
 }
 
 /**
- * The check-back decides. If a client gave none, its change is taken to be committed (docs/protocol.md §5.8).
+ * The check-back decides. If a client gave none, its change is taken to be committed
+ * (docs/protocol.md §5.8).
  */
 function nextPrepared(view: MsgView, nowMs: number): NextActions {
   const { transaction, knowledge } = view;
@@ -102,9 +104,10 @@ function nextSubmitted(view: MsgView, nowMs: number): NextActions {
 }
 
 /**
- * The rows whose turn it is. If the client asked for `concurrent`, these are all open ones. Otherwise it is
- * the first open one. If it has no URL, it needs no call, and the rows behind it follow up to the first one
- * that has a URL. `blocked`: they wait until the successes before them are committed.
+ * The rows whose turn it is. If the client asked for `concurrent`, these are all open ones.
+ * Otherwise it is the first open one. If it has no URL, it needs no call, and the rows behind it
+ * follow up to the first one that has a URL. `blocked`: they wait until the successes before them
+ * are committed.
  */
 function openRows(view: MsgView): { readonly open: readonly number[]; readonly blocked: boolean } {
   const { transaction, knowledge } = view;

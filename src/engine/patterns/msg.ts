@@ -1,16 +1,17 @@
-// The two-phase message: a client prepares it, commits its local transaction, and submits it. If the client
-// falls silent in between, it is asked whether its transaction was committed (docs/protocol.md §5.8).
+// The two-phase message: a client prepares it, commits its local transaction, and submits it. If
+// the client falls silent in between, it is asked whether its transaction was committed
+// (docs/protocol.md §5.8).
 //
 // Owns: what a message is made of, and the check whether a proposed decision fits what is recorded
 // (`checkDecision`). What happens next is in msg-next.ts, what a client may say in msg-input.ts.
 //
 // Invariants
-//   M1. A message is delivered if and only if its client has submitted it or its check-back has succeeded. It
-//       can fail only while it is prepared: a submitted message is never rolled back.
-//   M2. The rows are made when the message is created: each topic is replaced by the subscribers that it has
-//       then. A later submit uses these rows, even if the topic has changed.
-//   M3. Nothing is delivered before its time, even if somebody asks for a retry earlier (docs/protocol.md
-//       §12.21).
+//   M1. A message is delivered if and only if its client has submitted it or its check-back has
+//       succeeded. It can fail only while it is prepared: a submitted message is never rolled back.
+//   M2. The rows are made when the message is created: each topic is replaced by the subscribers
+//       that it has then. A later submit uses these rows, even if the topic has changed.
+//   M3. Nothing is delivered before its time, even if somebody asks for a retry earlier
+//       (docs/protocol.md §12.21).
 
 import {
   type AbortRequest,
@@ -97,8 +98,8 @@ function checkDecision({ state }: Transaction, decision: Decision): Decision | u
 }
 
 /**
- * Possible while it is prepared, also if the request states no type (docs/protocol.md §1.4). Nothing was sent,
- * so it fails at once; why is stored (docs/protocol.md §12.15).
+ * Possible while it is prepared, also if the request states no type (docs/protocol.md §1.4).
+ * Nothing was sent, so it fails at once; why is stored (docs/protocol.md §12.15).
  */
 function abort(stored: Transaction, request: AbortRequest, timeMs: number): Answer | undefined {
   const { definition, state } = stored;

@@ -1,6 +1,6 @@
-// Creates a transaction: the pattern gives its rows. The rest comes from the client, or from the defaults of
-// the node that received the request. These travel with the command, so it does not matter who executes it
-// (P3).
+// Creates a transaction: the pattern gives its rows. The rest comes from the client, or from the
+// defaults of the node that received the request. These travel with the command, so it does not
+// matter who executes it (P3).
 
 import {
   type BranchDefinition,
@@ -111,8 +111,8 @@ export function freshProgress(timeMs: number, intervalMs: number): BranchProgres
 
 const DAY_MS = 86_400_000;
 /**
- * After its retention a transaction is forgotten, and its gid could be used again. That must not happen
- * earlier than this (P6).
+ * After its retention a transaction is forgotten, and its gid could be used again. That must not
+ * happen earlier than this (P6).
  */
 const RETENTION_MS_MIN = DAY_MS;
 /** No limit is longer, so that every time fits into the 48 bits that keys have for it. */
@@ -157,8 +157,8 @@ function resolveLimits(options: TransactionOptions, defaults: TransactionDefault
 }
 
 /**
- * The age at which a prepared transaction is rolled back, or its sender is asked, if the client gave no limit
- * (docs/protocol.md §5.5).
+ * The age at which a prepared transaction is rolled back, or its sender is asked, if the client
+ * gave no limit (docs/protocol.md §5.5).
  */
 export function defaultTimeoutMs(defaults: TransactionDefaults): number {
   return clampMs(defaults.timeoutToFailMs);

@@ -17,7 +17,9 @@ import type { Answer } from './types.ts';
 
 /** For requests of versions in which this was not a setting. */
 export const REGISTERED_ROWS_MAX = 4096;
-/** Payloads, URLs and ids of all registered branches together; a UTF-16 unit of text counts as one. */
+/**
+ * Payloads, URLs and ids of all registered branches together; a UTF-16 unit of text counts as one.
+ */
 export const REGISTERED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** A row to add; its payload is that of the request. */

@@ -1,13 +1,15 @@
-// What a saga compensates: every step whose action may have run (docs/architecture.md §Transactions, "What
-// may have run"; docs/protocol.md §5.7.5, §5.7.6).
+// What a saga compensates: every step whose action may have run
+// (docs/architecture.md §Transactions, "What may have run"; docs/protocol.md §5.7.5, §5.7.6).
 //
 // Invariants
 //   S1. Every action on record is compensated, the failed one included.
-//   S2. Every action that this leader started is compensated, whatever it answered (docs/protocol.md §12.20).
-//   S3. If another leader may have worked on the saga, we do not know which actions it has started. It can
-//       have started every step whose predecessors have succeeded in the committed state, and the steps that
-//       could start directly after these. It cannot have started more. All of them are compensated. A saga
-//       that was submitted with `commitEachResult` binds every leader, so there only the first of the two sets counts.
+//   S2. Every action that this leader started is compensated, whatever it answered
+//       (docs/protocol.md §12.20).
+//   S3. If another leader may have worked on the saga, we do not know which actions it has started.
+//       It can have started every step whose predecessors have succeeded in the committed state,
+//       and the steps that could start directly after these. It cannot have started more. All of
+//       them are compensated. A saga that was submitted with `commitEachResult` binds every leader,
+//       so there only the first of the two sets counts.
 //
 // Without S3, money would be lost after a change of leader. The simulator has a mutant that proves
 // it.
@@ -64,8 +66,8 @@ function startedByEarlierLeader(view: SagaView): ReadonlySet<number> {
     const succeeded = (step: number): boolean =>
       progressOf(view, actionRow(step)).status === 'succeed' || (level > 0 && before.has(step));
     for (let step = 0; step < view.stepCount; step += 1) {
-      // A service may refuse the repeat of a call whose success an earlier leader has held and built on. While the saga
-      // is parked, that refusal is recorded before the decision.
+      // A service may refuse the repeat of a call whose success an earlier leader has held and
+      // built on. While the saga is parked, that refusal is recorded before the decision.
       const open = progressOf(view, actionRow(step)).status !== 'succeed';
       if (open && isRunnable(view, step, succeeded)) reached.add(step);
     }

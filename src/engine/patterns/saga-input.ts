@@ -1,8 +1,9 @@
 // Validates the input of a saga: steps, payloads and the JSON of `custom_data`.
 //
-// A saga that can never finish is not accepted (docs/protocol.md §12.13): too few payloads, an order that
-// names unknown steps or forms a cycle, unreadable `custom_data`. The error messages do not contain the text
-// of the JSON parser, because results are stored, and that text differs between versions of Node (P3).
+// A saga that can never finish is not accepted (docs/protocol.md §12.13): too few payloads, an
+// order that names unknown steps or forms a cycle, unreadable `custom_data`. The error messages do
+// not contain the text of the JSON parser, because results are stored, and that text differs
+// between versions of Node (P3).
 
 import type { OperationResult, TransactionInput } from '../transaction/index.ts';
 import { predecessorsOf } from './saga-view.ts';

@@ -1,16 +1,19 @@
-// What a saga does next: forward while `submitted`, backward while `aborting` (docs/protocol.md §5.7).
+// What a saga does next: forward while `submitted`, backward while `aborting`
+// (docs/protocol.md §5.7).
 //
 // Invariants (S1 to S3 are in saga-compensation.ts)
-//   S4. A step starts only when all steps that it waits for have succeeded. These successes need not be
-//       committed yet, but then everything before them must be. With `commitEachResult`, all must be
-//       committed. What may have run after a change of leader follows from this (saga-compensation.ts S3).
-//   S5. A failure and every decision are proposed at once, in one command with all held results. After a
-//       decision, no call is started until it is committed (P2). One that waits in the queue of its service may still be made.
-//   S6. A compensation waits until the call of its own action has ended, if that call was made by this
-//       leader. The request timeout bounds this wait. dtm does not wait, and relies on the barrier alone. We
-//       still need the barrier for calls of a leader that died.
-//   S7. Held results are proposed at the time that attempts.ts gives, or at once if a step can only start
-//       after they are committed.
+//   S4. A step starts only when all steps that it waits for have succeeded. These successes need
+//       not be committed yet, but then everything before them must be. With `commitEachResult`, all
+//       must be committed. What may have run after a change of leader follows from this
+//       (saga-compensation.ts S3).
+//   S5. A failure and every decision are proposed at once, in one command with all held results.
+//       After a decision, no call is started until it is committed (P2). One that waits in the
+//       queue of its service may still be made.
+//   S6. A compensation waits until the call of its own action has ended, if that call was made by
+//       this leader. The request timeout bounds this wait. dtm does not wait, and relies on the
+//       barrier alone. We still need the barrier for calls of a leader that died.
+//   S7. Held results are proposed at the time that attempts.ts gives, or at once if a step can only
+//       start after they are committed.
 
 import {
   actionFailedReason,
@@ -87,7 +90,8 @@ export function nextAborting(view: SagaView, nowMs: number): NextActions {
   for (let step = 0; step < view.stepCount; step += 1) {
     if (isRolledBack(step)) continue;
     open += 1;
-    // After a correction, the result of the action says which payload is to be undone (machine/repairs/late-results.ts).
+    // After a correction, the result of the action says which payload is to be undone
+    // (machine/repairs/late-results.ts).
     const awaitsRecord = repairs !== undefined && isHeld(view, actionRow(step));
     const ownActionEnded = !view.knowledge.inflight.has(actionRow(step)) && !awaitsRecord;
     if (ownActionEnded && (followers[step] ?? []).every(isRolledBack)) {

@@ -1,14 +1,18 @@
-// `retry_limit`: how often a saga's actions may end without a result before the saga is rolled back.
+// `retry_limit`: how often a saga's actions may end without a result before the saga is rolled
+// back.
 //
-// Unknown errors and ongoing answers both count, over all actions, and a limit of L allows L + 1 calls
-// (docs/protocol.md §5.7). The count is taken from the recorded rows, so it is still known after a crash or a
-// change of leader. The first retry is immediate, and the next ones come with exponential backoff, where dtm
-// makes none (§12.17). Compensations are not counted, and keep their usual pauses.
+// Unknown errors and ongoing answers both count, over all actions, and a limit of L allows L + 1
+// calls (docs/protocol.md §5.7). The count is taken from the recorded rows, so it is still known
+// after a crash or a change of leader. The first retry is immediate, and the next ones come with
+// exponential backoff, where dtm makes none (§12.17). Compensations are not counted, and keep their
+// usual pauses.
 
 import { lastAttempt, type Transaction } from '../transaction/index.ts';
 import { isActionRow, type SagaView } from './saga-view.ts';
 
-/** The second immediate retry of a transaction waits this long, the following ones twice as long. */
+/**
+ * The second immediate retry of a transaction waits this long, the following ones twice as long.
+ */
 const HURRIED_DELAY_MS = 50;
 
 export function hasRetryLimit(transaction: Transaction): boolean {
@@ -16,8 +20,8 @@ export function hasRetryLimit(transaction: Transaction): boolean {
 }
 
 /**
- * How many recorded calls of actions have ended without a result, and those that the client has counted
- * before.
+ * How many recorded calls of actions have ended without a result, and those that the client has
+ * counted before.
  */
 export function endedWithoutResult(transaction: Transaction): number {
   let count = Math.max(0, transaction.definition.options.retryCount);
@@ -28,8 +32,8 @@ export function endedWithoutResult(transaction: Transaction): number {
 }
 
 /**
- * Gives the time before which a row must not be called again. Undefined: at once. It is made once for all
- * rows, because the pause depends on a count over all of them.
+ * Gives the time before which a row must not be called again. Undefined: at once. It is made once
+ * for all rows, because the pause depends on a count over all of them.
  */
 export function notBeforeOf(transaction: Transaction): (row: number) => number | undefined {
   const { branches } = transaction.state;

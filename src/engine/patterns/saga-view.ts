@@ -1,7 +1,8 @@
 // A saga as its leader sees it: the committed rows, and the held results on top of them.
 //
-// A held result has arrived and is not committed yet. It already counts when the next step is chosen. It also
-// counts for a decision, but then one command records both the result and the decision (P2).
+// A held result has arrived and is not committed yet. It already counts when the next step is
+// chosen. It also counts for a decision, but then one command records both the result and the
+// decision (P2).
 
 import type {
   BranchProgress,
@@ -71,8 +72,8 @@ export function everyAction(view: SagaView, holds: (row: number) => boolean): bo
 // ------------------------------------------------------------------------------------------------
 // The order of a saga's steps, forward and backward, and where a step's rows are.
 //
-// Steps are numbered from 0. Each has two rows: compensate, then action (docs/protocol.md §5.2). Sequential
-// mode adds to `orders` that each step waits for the one before (§5.7).
+// Steps are numbered from 0. Each has two rows: compensate, then action (docs/protocol.md §5.2).
+// Sequential mode adds to `orders` that each step waits for the one before (§5.7).
 
 export function compensateRow(step: number): number {
   return 2 * step;
@@ -98,10 +99,16 @@ interface Graph {
 }
 
 const SHARED_STEPS_MAX = 16;
-/** Nearly all sagas are short and have no `orders`. They share their graphs, which are here by the number of steps. */
+/**
+ * Nearly all sagas are short and have no `orders`. They share their graphs, which are here by the
+ * number of steps.
+ */
 const SEQUENTIAL_GRAPHS = sharedGraphs(false);
 const CONCURRENT_GRAPHS = sharedGraphs(true);
-/** The others are remembered, because a definition never changes and its graph is needed for every step. */
+/**
+ * The others are remembered, because a definition never changes and its graph is needed for every
+ * step.
+ */
 const graphs = new WeakMap<TransactionDefinition, Graph>();
 
 export function graphOf(definition: TransactionDefinition): Graph {
@@ -152,11 +159,11 @@ function followersOf(predecessors: Adjacency): Adjacency {
 }
 
 /**
- * How many levels of uncommitted successes lie under a step whose predecessors have all succeeded. 0: all of
- * them are committed. 1: some are not, but everything before these is. 2: something before these is not
- * committed either. That need not be a success that is held: a result which a former leader has sent can arrive
- * without those of the steps before it. This looks at the predecessors of each step once, however many steps
- * wait for it.
+ * How many levels of uncommitted successes lie under a step whose predecessors have all succeeded.
+ * 0: all of them are committed. 1: some are not, but everything before these is. 2: something
+ * before these is not committed either. That need not be a success that is held: a result which a
+ * former leader has sent can arrive without those of the steps before it. This looks at the
+ * predecessors of each step once, however many steps wait for it.
  */
 export function uncommittedLevelsOf(
   adjacency: Adjacency,

@@ -1,7 +1,8 @@
 // The saga pattern: actions forward, compensations backward (docs/protocol.md §5.7).
 //
 // Owns: what a saga is made of, and the check whether a proposed decision fits what is recorded
-// (`checkDecision`). What happens next is in saga-next.ts, what is compensated in saga-compensation.ts.
+// (`checkDecision`). What happens next is in saga-next.ts, what is compensated in
+// saga-compensation.ts.
 
 import type {
   BranchDefinition,
@@ -103,9 +104,9 @@ function checkDecision(
 }
 
 /**
- * Every unfinished saga has a due time. It is the next planned attempt of the rows whose turn has come, or
- * the timeout if that is earlier. A row without a planned attempt counts as due in one interval, because its
- * answer comes before.
+ * Every unfinished saga has a due time. It is the next planned attempt of the rows whose turn has
+ * come, or the timeout if that is earlier. A row without a planned attempt counts as due in one
+ * interval, because its answer comes before.
  */
 function dueMs(transaction: Transaction, nowMs: number): number | undefined {
   const { definition, state } = transaction;
@@ -134,7 +135,10 @@ function dueMs(transaction: Transaction, nowMs: number): number | undefined {
   }
 }
 
-/** Whether everything that a row waits for is committed: steps before it, or those rolled back first. */
+/**
+ * Whether everything that a row waits for is committed: steps before it, or those rolled back
+ * first.
+ */
 function hasTurn({ definition, state }: Transaction, row: number, forward: boolean): boolean {
   const { predecessors, followers } = graphOf(definition);
   const step = stepOfRow(row);

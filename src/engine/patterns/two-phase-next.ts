@@ -1,11 +1,12 @@
 // What a TCC or an XA transaction does next (docs/protocol.md §5.9).
 //
 // Invariants
-//   W3. A row is called only when all rows before it have succeeded, and at most one of these successes is
-//       not committed yet (with `commitEachResult`: none). Rows without a URL need no call and are not
-//       counted.
-//   W4. After a change of leader, the rows without a committed success are called again (P5). Every row of
-//       the direction is called anyway, so it does not matter what an earlier leader has started.
+//   W3. A row is called only when all rows before it have succeeded, and at most one of these
+//       successes is not committed yet (with `commitEachResult`: none). Rows without a URL need no
+//       call and are not counted.
+//   W4. After a change of leader, the rows without a committed success are called again (P5). Every
+//       row of the direction is called anyway, so it does not matter what an earlier leader has
+//       started.
 
 import type { BranchResult, Decision, Transaction } from '../transaction/index.ts';
 import { earliest, heldResults, proposeHeldMs, recordedResults } from './attempts.ts';
@@ -37,7 +38,8 @@ export function nextTwoPhase(view: TwoPhaseView, nowMs: number): NextActions {
       return drive(view, held, nowMs);
     case 'succeed':
     case 'failed':
-      // Results that still arrive are recorded, such as after a forced stop (docs/protocol.md §12.25).
+      // Results that still arrive are recorded, such as after a forced stop
+      // (docs/protocol.md §12.25).
       return {
         call: [],
         record: held.length === 0 ? undefined : recordOf(held, undefined),
@@ -56,8 +58,8 @@ function drive(view: TwoPhaseView, held: readonly BranchResult[], nowMs: number)
     const forward = state.status === 'submitted';
     return decide(held, forward ? { to: 'succeed' } : { to: 'failed', reason: '' });
   }
-  // Only one call at a time. Another row may still be running here, although the late result of another
-  // leader has ended it.
+  // Only one call at a time. Another row may still be running here, although the late result of
+  // another leader has ended it.
   const [running] = knowledge.inflight;
   const blocked = uncommitted > (knowledge.commitEachResult ? 0 : 1);
   const free = running === undefined && !blocked && !knowledge.held.has(turn);
@@ -87,9 +89,9 @@ function describeWait(
 }
 
 /**
- * `turn`: the first row without a success. `uncommitted`: how many rows before it have a success that is not
- * committed (W3). `free`: rows behind it that need no call because they have no URL, as long as `turn` has
- * none either.
+ * `turn`: the first row without a success. `uncommitted`: how many rows before it have a success
+ * that is not committed (W3). `free`: rows behind it that need no call because they have no URL, as
+ * long as `turn` has none either.
  */
 function turnOf({ phases, transaction, knowledge }: TwoPhaseView): {
   readonly turn: number | undefined;

@@ -20,7 +20,9 @@ export interface TwoPhase {
   readonly sendsPayload: boolean;
 }
 
-/** A nested branch is registered after the one that made it. So the innermost one is undone first. */
+/**
+ * A nested branch is registered after the one that made it. So the innermost one is undone first.
+ */
 export const TCC: TwoPhase = {
   type: 'tcc',
   forward: 'confirm',

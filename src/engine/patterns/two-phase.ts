@@ -1,14 +1,14 @@
-// What TCC and XA have in common. Clients register branches while the transaction is prepared. Then one
-// decision sends all of them the same way, one at a time (docs/protocol.md §5.9).
+// What TCC and XA have in common. Clients register branches while the transaction is prepared. Then
+// one decision sends all of them the same way, one at a time (docs/protocol.md §5.9).
 //
-// Owns: what such a transaction is made of, and the check whether a proposed decision fits what is recorded
-// (`checkDecision`). What happens next is in two-phase-next.ts.
+// Owns: what such a transaction is made of, and the check whether a proposed decision fits what is
+// recorded (`checkDecision`). What happens next is in two-phase-next.ts.
 //
 // Invariants
-//   W1. Only a prepared transaction is decided, and only once: `submitted` never becomes `aborting`. So what
-//       is confirmed is never cancelled, and the other way round (P3).
-//   W2. Every row of the chosen direction is called until it succeeds, in the order of its type. Rows of the
-//       other direction are never called. A failure is retried like an unknown error.
+//   W1. Only a prepared transaction is decided, and only once: `submitted` never becomes
+//       `aborting`. So what is confirmed is never cancelled, and the other way round (P3).
+//   W2. Every row of the chosen direction is called until it succeeds, in the order of its type.
+//       Rows of the other direction are never called. A failure is retried like an unknown error.
 
 import type { BranchOp, Decision, Transaction } from '../transaction/index.ts';
 import { defaultTimeoutMs, newTransaction } from './new-transaction.ts';

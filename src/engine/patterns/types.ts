@@ -1,7 +1,8 @@
-// A pattern is a pure function that says what should happen next with a transaction. It gets the transaction,
-// the time, and what this leader knows beyond the committed state.
+// A pattern is a pure function that says what should happen next with a transaction. It gets the
+// transaction, the time, and what this leader knows beyond the committed state.
 //
-// Owns: this interface. The scheduler carries out what a pattern says, and the machine checks and records it.
+// Owns: this interface. The scheduler carries out what a pattern says, and the machine checks and
+// records it.
 
 import type {
   AbortRequest,
@@ -21,8 +22,8 @@ export interface Knowledge {
   /** This leader has driven the transaction in its own term since it was accepted. */
   readonly drivenSinceAccepted: boolean;
   /**
-   * The rows that this leader has called since it took up the transaction, whether the calls have ended or not. None
-   * is removed meanwhile (docs/protocol.md §12.20).
+   * The rows that this leader has called since it took up the transaction, whether the calls have
+   * ended or not. None is removed meanwhile (docs/protocol.md §12.20).
    */
   readonly started: ReadonlySet<number>;
   /** Rows with a call in flight. */
@@ -34,7 +35,10 @@ export interface Knowledge {
 }
 
 export interface NextActions {
-  /** Rows to call now. Those without a URL are included: the scheduler lets them succeed without a call. */
+  /**
+   * Rows to call now. Those without a URL are included: the scheduler lets them succeed without a
+   * call.
+   */
   readonly call: readonly number[];
   /** What to propose now. `results` are the held results that the command records. */
   readonly record:
@@ -56,7 +60,9 @@ export interface NextActions {
   readonly waitingFor: () => string;
 }
 
-/** What becomes of a stored transaction by the request of a client, and the answer to the client. */
+/**
+ * What becomes of a stored transaction by the request of a client, and the answer to the client.
+ */
 export interface Answer {
   readonly result: OperationResult;
   /** Absent, or the stored one: nothing changes. */
@@ -66,8 +72,8 @@ export interface Answer {
 }
 
 /**
- * One type of transaction. Everything that docs/protocol.md §5 says about this type alone is here, and
- * nowhere else. All functions are pure.
+ * One type of transaction. Everything that docs/protocol.md §5 says about this type alone is here,
+ * and nowhere else. All functions are pure.
  */
 export interface Pattern {
   /**
@@ -81,13 +87,13 @@ export interface Pattern {
   /** Whether the answer `failure` ends a row of this op; else it is retried as an unknown error. */
   failureEndsRow(op: BranchOp): boolean;
   /**
-   * Checks a decision that a leader has proposed against the recorded rows, at the time of the entry. Returns
-   * the decision as it takes effect, or undefined if it is not justified.
+   * Checks a decision that a leader has proposed against the recorded rows, at the time of the
+   * entry. Returns the decision as it takes effect, or undefined if it is not justified.
    */
   checkDecision(transaction: Transaction, decision: Decision, timeMs: number): Decision | undefined;
   /**
-   * The row that must be called to compensate `row`, if a result of `row` arrives while the transaction is
-   * rolled back.
+   * The row that must be called to compensate `row`, if a result of `row` arrives while the
+   * transaction is rolled back.
    */
   compensationOf(transaction: Transaction, row: number): number | undefined;
   /** How a row is called, if not as its definition says. */
@@ -96,13 +102,13 @@ export interface Pattern {
     row: number,
   ): { readonly op: string; readonly payload: Uint8Array };
   /**
-   * What becomes of the transaction when a client wants to roll it back. Absent or undefined: it cannot be
-   * aborted (now).
+   * What becomes of the transaction when a client wants to roll it back. Absent or undefined: it
+   * cannot be aborted (now).
    */
   abort?(stored: Transaction, request: AbortRequest, timeMs: number): Answer | undefined;
   /**
-   * What becomes of the transaction when a client adds a branch. Absent or undefined: it takes no branches
-   * (now).
+   * What becomes of the transaction when a client adds a branch. Absent or undefined: it takes no
+   * branches (now).
    */
   register?(stored: Transaction, request: RegisterRequest, timeMs: number): Answer | undefined;
   /**

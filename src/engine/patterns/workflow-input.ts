@@ -33,7 +33,8 @@ export function validateWorkflow(input: TransactionInput): OperationResult | und
   if (typeof start === 'string') return error(`custom_data: ${start}`);
   const { protocol = 'http', queryPrepared = '' } = input;
   const byGrpc = queryPrepared !== '' && transportOf(protocol, queryPrepared) === 'grpc';
-  // Clients read the name from the metadata of the callback, and from nowhere else (docs/protocol.md §12.33).
+  // Clients read the name from the metadata of the callback, and from nowhere else
+  // (docs/protocol.md §12.33).
   return byGrpc && !isMetadataText(start.name)
     ? error('custom_data: name must be printable ASCII without blanks at its ends, for gRPC')
     : undefined;
@@ -58,7 +59,10 @@ export function workflowDataOf(customData: string): Uint8Array | undefined {
   return typeof start === 'string' ? undefined : bytesOfBase64(start.data);
 }
 
-/** Whether two texts of `custom_data` name the same workflow and the same input, however they write them. */
+/**
+ * Whether two texts of `custom_data` name the same workflow and the same input, however they write
+ * them.
+ */
 export function startsSameWorkflow(given: string, stored: string): boolean {
   if (given === stored) return true;
   const [left, right] = [parseWorkflowStart(given), parseWorkflowStart(stored)];

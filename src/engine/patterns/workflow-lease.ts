@@ -1,12 +1,12 @@
-// The lease of a workflow: which run of its client may take steps. A run that names no id, as those of dtm's
-// clients, neither holds a lease nor is stopped by one.
+// The lease of a workflow: which run of its client may take steps. A run that names no id, as those
+// of dtm's clients, neither holds a lease nor is stopped by one.
 //
 // Invariants
 //   L1. A run gets the lease only when the last one was released or has expired.
-//   L2. Only the run that got the lease last can record a step, renew the lease or end the workflow. An expired
-//       lease that nobody has taken over is still its own.
-//   L3. Nobody can renew a lease while there is no leader. So before a lease of an earlier term is taken over,
-//       its holder gets one more period.
+//   L2. Only the run that got the lease last can record a step, renew the lease or end the
+//       workflow. An expired lease that nobody has taken over is still its own.
+//   L3. Nobody can renew a lease while there is no leader. So before a lease of an earlier term is
+//       taken over, its holder gets one more period.
 
 import {
   draftOf,
@@ -17,7 +17,10 @@ import {
   type WorkflowLease,
 } from '../transaction/index.ts';
 
-/** Long enough for a client to give up on a node and ask another, short enough to resume a dead run soon. */
+/**
+ * Long enough for a client to give up on a node and ask another, short enough to resume a dead run
+ * soon.
+ */
 const LEASE_MS_MIN = 5_000;
 const LEASE_MS_MAX = 15_000;
 const INTERVALS_PER_LEASE = 1.5;
@@ -35,7 +38,10 @@ export function leasedUntilMs({ state }: Transaction): number {
   return state.lease?.untilMs ?? 0;
 }
 
-/** What becomes of a running workflow when `run` asks for its lease. Its state says who holds it then. */
+/**
+ * What becomes of a running workflow when `run` asks for its lease. Its state says who holds it
+ * then.
+ */
 export function acquireLease(
   stored: Transaction,
   run: string,
@@ -50,7 +56,10 @@ export function acquireLease(
   return withLease(stored, { run: lease.term === term ? run : lease.run, untilMs, term });
 }
 
-/** The error for a run that may not write (L2). It is no 409, which a client would take for a failed step. */
+/**
+ * The error for a run that may not write (L2). It is no 409, which a client would take for a failed
+ * step.
+ */
 export function fence(
   { state }: Transaction,
   run: string | undefined,

@@ -2,9 +2,9 @@
 // (docs/protocol.md §1.4, §5.10).
 //
 // Invariants
-//   K1. The first result of a step stands. To repeat it is a success. Another result for the same step is an
-//       error. It is not answered with 409, because the client would take this for a failure of the step, and
-//       roll back.
+//   K1. The first result of a step stands. To repeat it is a success. Another result for the same
+//       step is an error. It is not answered with 409, because the client would take this for a
+//       failure of the step, and roll back.
 //   K2. The end is recorded once, when the client says so, together with the result and the reason.
 
 import {
@@ -35,8 +35,8 @@ const STEP_OPS = [
 ] as const satisfies readonly BranchOp[];
 
 /**
- * A sign of life: the next callback is postponed, counted from now. `progress`: the pause also gets its first
- * length again.
+ * A sign of life: the next callback is postponed, counted from now. `progress`: the pause also gets
+ * its first length again.
  */
 export function renewLease(
   transaction: Transaction,
@@ -71,8 +71,8 @@ export function startWorkflow(
 }
 
 /**
- * Records a step (K1), or renews or releases the lease. If the workflow has ended or does not exist, the client gets an error that it cannot
- * take for a failure of the step.
+ * Records a step (K1), or renews or releases the lease. If the workflow has ended or does not
+ * exist, the client gets an error that it cannot take for a failure of the step.
  */
 export function registerStep(
   stored: Transaction,
@@ -107,7 +107,9 @@ export function registerStep(
   return addRows(leased, request, [{ op, url: '', status }], timeMs);
 }
 
-/** Ends a workflow (K2). As in dtm, only a prepared one can be ended, and any other is "not found". */
+/**
+ * Ends a workflow (K2). As in dtm, only a prepared one can be ended, and any other is "not found".
+ */
 export function endWorkflow(
   stored: Transaction | undefined,
   input: TransactionInput,
@@ -147,9 +149,9 @@ function ended(state: TransactionState, end: WorkflowEnd, timeMs: number): Trans
 }
 
 /**
- * Whether a repeated end is the same (P6). An empty result is not compared. The reason of a failure is not
- * compared either, and the first one stands: dtm's Go client words it differently when a run was resumed over
- * gRPC (docs/protocol.md §10.5).
+ * Whether a repeated end is the same (P6). An empty result is not compared. The reason of a failure
+ * is not compared either, and the first one stands: dtm's Go client words it differently when a run
+ * was resumed over gRPC (docs/protocol.md §10.5).
  */
 function saysTheSameEnd(state: TransactionState, end: WorkflowEnd): boolean {
   if (state.forced !== undefined || state.status !== end.status) return false;

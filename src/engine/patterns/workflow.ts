@@ -1,16 +1,17 @@
-// The workflow. Its client runs it. Assent keeps the steps that were done, and calls the client back if it
-// falls silent (docs/protocol.md §5.10).
+// The workflow. Its client runs it. Assent keeps the steps that were done, and calls the client
+// back if it falls silent (docs/protocol.md §5.10).
 //
 // Invariants
-//   F1. A workflow ends only when its client says so, or by a forced stop. No answer to a callback and no
-//       timeout ends it. The exception is one without a callback URL: nobody can resume it, so it is stopped
-//       when its client has been silent for `preparedExpiryMs`.
-//   F2. A callback comes one interval after the last sign of life: the creation, the start of a run, or a
-//       recorded step. So a run that makes progress is left alone, whereas dtm calls while it runs
-//       (docs/protocol.md §12.8). Nor does one come while a run holds the lease (workflow-lease.ts).
-//   F3. If no progress follows a callback, the pause before the next one doubles, up to a longest pause and
-//       with a random part. (After the answer "ongoing" it stays the same.) Progress sets it back to the base
-//       interval.
+//   F1. A workflow ends only when its client says so, or by a forced stop. No answer to a callback
+//       and no timeout ends it. The exception is one without a callback URL: nobody can resume it,
+//       so it is stopped when its client has been silent for `preparedExpiryMs`.
+//   F2. A callback comes one interval after the last sign of life: the creation, the start of a
+//       run, or a recorded step. So a run that makes progress is left alone, whereas dtm calls
+//       while it runs (docs/protocol.md §12.8). Nor does one come while a run holds the lease
+//       (workflow-lease.ts).
+//   F3. If no progress follows a callback, the pause before the next one doubles, up to a longest
+//       pause and with a random part. (After the answer "ongoing" it stays the same.) Progress sets
+//       it back to the base interval.
 
 import type {
   Decision,
@@ -45,7 +46,8 @@ function createWorkflow(
   defaults: TransactionDefaults,
   at: CreatedAt,
 ): Transaction {
-  // A new workflow is always prepared, never submitted: its client has nothing to submit before it ran.
+  // A new workflow is always prepared, never submitted: its client has nothing to submit before it
+  // ran.
   const created = newTransaction(
     input,
     defaults,

@@ -1,7 +1,9 @@
-// One sentence about a transaction: what it waits for, until when, and what would unblock it (P4). Pure.
+// One sentence about a transaction: what it waits for, until when, and what would unblock it (P4).
+// Pure.
 //
 // Invariants
-//   X1. The sentence has nothing that a participant has answered, and of a URL only the target. So everybody may read it.
+//   X1. The sentence has nothing that a participant has answered, and of a URL only the target. So
+//       everybody may read it.
 
 import {
   awaitedRows,
@@ -165,7 +167,9 @@ function failingWait({ state }: Transaction, call: string, obstacle: Obstacle): 
   };
 }
 
-/** A saga can run out of time before its next try, and the client of a message can still decide it. */
+/**
+ * A saga can run out of time before its next try, and the client of a message can still decide it.
+ */
 function withOtherWaysOut({ definition, state }: Transaction, wait: Wait): Wait {
   if (state.type === 'msg' && state.status === 'prepared') {
     return { ...wait, unblock: `its client submits or aborts it, or when ${wait.unblock}` };

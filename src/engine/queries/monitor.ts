@@ -2,7 +2,8 @@
 // on leader and followers.
 //
 // Invariants
-//   I1. While nobody asks, no transaction is decoded or remembered for this. Only the flow is counted, from the index keys.
+//   I1. While nobody asks, no transaction is decoded or remembered for this. Only the flow is
+//       counted, from the index keys.
 
 import type { AppliedEntry, TargetRecord } from '../machine/index.ts';
 import { gidOfBytes, statusOfIndexes } from '../state/index.ts';
@@ -28,7 +29,10 @@ export class Monitor {
   #flow: Flow;
   #survey: Survey | undefined;
   #askedMs = 0;
-  /** By the entry that is being applied. Most transactions end between two counts, and so are never read. */
+  /**
+   * By the entry that is being applied. Most transactions end between two counts, and so are never
+   * read.
+   */
   readonly #ended = new Set<string>();
 
   constructor(deps: MonitorDeps) {

@@ -1,6 +1,8 @@
-// Finds the index keys and parts of a transaction without reading its records, which may be missing.
+// Finds the index keys and parts of a transaction without reading its records, which may be
+// missing.
 //
-// No index leads from a gid to these keys, so all of them are read, a page at a time. Only an operator asks for this.
+// No index leads from a gid to these keys, so all of them are read, a page at a time. Only an
+// operator asks for this.
 
 import { gidBytes, type Key, nameInKey, remainsRanges, type StateReader } from '../state/index.ts';
 

@@ -1,8 +1,9 @@
 // Keeps the log from filling the disk, and frees space if the disk fills anyway.
 //
-// Owns: deleting old log files because of their size, whether the state may be flushed below the floor, and
-// when a running node gives up its ballast. Does not own: measuring (log/space.ts), refusing new transactions
-// (the log), and deleting old entries because of their number (replica.ts).
+// Owns: deleting old log files because of their size, whether the state may be flushed below the
+// floor, and when a running node gives up its ballast. Does not own: measuring (log/space.ts),
+// refusing new transactions (the log), and deleting old entries because of their number
+// (replica.ts).
 //
 // Only a flush allows log segments and finished transactions to be deleted, so flushes continue
 // below the free-space floor as long as they fit.
@@ -40,7 +41,10 @@ function bytesLackingToFlush({ log, store }: OnDisk, config: StoreConfig): numbe
   return changesBytes + MERGED_WRITE_BUFFERS * config.writeBufferBytes - log.spareBytes();
 }
 
-/** Tidies up after every check of the free space. This does not wait for a flush, because none may come. */
+/**
+ * Tidies up after every check of the free space. This does not wait for a flush, because none may
+ * come.
+ */
 export function keepRoom(
   { log, store }: OnDisk,
   config: StoreConfig,
@@ -54,7 +58,8 @@ export function keepRoom(
     if (index !== undefined) {
       await compact(index);
     } else if (store.appliedIndex > store.flushedIndex) {
-      // If the ballast is not enough for a flush, it is kept: without it the node might not be able to start again.
+      // If the ballast is not enough for a flush, it is kept: without it the node might not be able
+      // to start again.
       const lackingBytes = bytesLackingToFlush({ log, store }, config);
       if (lackingBytes > 0 && lackingBytes <= log.ballastBytes) await log.releaseBallast();
     }

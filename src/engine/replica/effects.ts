@@ -80,8 +80,8 @@ export function sizeOf(change: Change): number {
 }
 
 /**
- * Makes the changes of an entry as it is read, and returns its outcomes. `changed` hears of every key that is
- * put. Values are parts of `bytes`, which must not be written to afterwards.
+ * Makes the changes of an entry as it is read, and returns its outcomes. `changed` hears of every
+ * key that is put. Values are parts of `bytes`, which must not be written to afterwards.
  * @throws {FormatError} The node must stop.
  */
 export function applyEffects(

@@ -1,6 +1,8 @@
-// Up to which key of the expiry index transactions may be deleted now. Retention and the archive both ask this.
+// Up to which key of the expiry index transactions may be deleted now. Retention and the archive
+// both ask this.
 //
-// It follows the transaction that expires first. The command that deletes checks each one again (machine/time-jumps.ts).
+// It follows the transaction that expires first. The command that deletes checks each one again
+// (machine/time-jumps.ts).
 
 import { type Now, retentionTimeMs, timeJumpsOf } from '../machine/index.ts';
 import { endedMsOfState, expiryRange, gidOfExpiryKey, stateKey } from '../state/index.ts';

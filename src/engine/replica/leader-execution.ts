@@ -1,18 +1,18 @@
 // The leader executes commands, and appends an entry with their effects.
 //
-// Owns: when this node may execute, what an entry holds, and what was executed here until it is applied.
-// Does not own: what a command does (machine), appending an entry (raft), applying it
+// Owns: when this node may execute, what an entry holds, and what was executed here until it is
+// applied. Does not own: what a command does (machine), appending an entry (raft), applying it
 // (replicated-machine.ts).
 //
 // Invariants
-//   LE1. Nothing is executed before the first entry of the node's own term is applied. Only then does the
-//        applied state contain everything that was committed before.
-//   LE2. When the node stops leading, it forgets everything that it has executed and not applied: another
-//        leader may have put other entries in its place.
-//   LE3. Every outcome travels in the entry, also a refusal, and counts when the entry is committed. So a
-//        leader that was replaced without noticing answers nobody.
-//   LE4. An entry ends when its effects are many or took long to make. Nothing more is executed while too
-//        much is not applied yet.
+//   LE1. Nothing is executed before the first entry of the node's own term is applied. Only then
+//        does the applied state contain everything that was committed before.
+//   LE2. When the node stops leading, it forgets everything that it has executed and not applied:
+//        another leader may have put other entries in its place.
+//   LE3. Every outcome travels in the entry, also a refusal, and counts when the entry is
+//        committed. So a leader that was replaced without noticing answers nobody.
+//   LE4. An entry ends when its effects are many or took long to make. Nothing more is executed
+//        while too much is not applied yet.
 
 import type { Clock } from '../../base/ports.ts';
 import { SlotMap } from '../../base/slot-map.ts';
@@ -27,7 +27,9 @@ export interface LeaderExecutionLimits {
   readonly sliceMsMax: number;
   /** Effects that were made here and are not applied yet. */
   readonly unappliedBytesMax: number;
-  /** For so long the clocks must stand by the length of an outage, before it counts for retention. */
+  /**
+   * For so long the clocks must stand by the length of an outage, before it counts for retention.
+   */
   readonly outageProbationMs?: number | undefined;
 }
 
@@ -141,7 +143,10 @@ export class LeaderExecution implements EntryBuilder<Command> {
     return timeMs + (this.#limits.outageProbationMs ?? OUTAGE_PROBATION_MS);
   }
 
-  /** Returns the entry if this leader executed it and still remembers it. Otherwise the caller must decode it. */
+  /**
+   * Returns the entry if this leader executed it and still remembers it. Otherwise the caller must
+   * decode it.
+   */
   find({ index, term }: Pick<EntryPosition, 'index' | 'term'>): ExecutedEntry | undefined {
     const [first] = this.#unapplied;
     return first?.applied.index === index && first.applied.term === term ? first : undefined;
@@ -162,8 +167,9 @@ export class LeaderExecution implements EntryBuilder<Command> {
 // Nobody else reads it: clients, the scheduler and flushes see only what is committed and applied.
 //
 // Invariants
-//   LV1. The changes of an entry stay in the view until this node has applied the entry. If they left it at
-//        the commit, they would for a moment be neither in the view nor in the applied state.
+//   LV1. The changes of an entry stay in the view until this node has applied the entry. If they
+//        left it at the commit, they would for a moment be neither in the view nor in the applied
+//        state.
 //   LV2. Nothing is left of changes that were taken back (`savepoint`).
 
 interface Pending {
@@ -204,7 +210,10 @@ class LeaderView implements MutableState {
     this.#bytes = 0;
   }
 
-  /** The changes since `begin`, in order. @throws what reading the applied state threw meanwhile. */
+  /**
+   * The changes since `begin`, in order.
+   * @throws what reading the applied state threw meanwhile.
+   */
   end(): readonly Change[] {
     if (this.#readFailure !== undefined) throw this.#readFailure.error;
     this.#before = [];
@@ -225,7 +234,8 @@ class LeaderView implements MutableState {
     try {
       return this.#applied(key);
     } catch (error) {
-      // The machine would take this for the failure of one command, but it is a failure of this node.
+      // The machine would take this for the failure of one command, but it is a failure of this
+      // node.
       if (!(error instanceof IncompleteTransactionError)) this.#readFailure ??= { error };
       throw error;
     }

@@ -1,8 +1,8 @@
 // Starts and stops the background work that only the leader does.
 //
 // Invariants
-//   LT1. A task runs from the moment the no-op entry of this node's term is applied until the node stops
-//        leading. So it sees everything that earlier leaders committed.
+//   LT1. A task runs from the moment the no-op entry of this node's term is applied until the node
+//        stops leading. So it sees everything that earlier leaders committed.
 //   LT2. During a quarantine, only tasks that ask for it run. The others start at the release.
 //   LT3. Tasks start in the order of their list, and stop in the order in which they started.
 
@@ -25,7 +25,10 @@ export interface Leader {
   /** For range reads. A snapshot replaces it, so it must not be kept. */
   readonly reader: () => StateReader;
   readonly loggerOf: (part: LoggingPart) => Logger;
-  /** Ends the process. For a state that cannot be read, never for a failure that each next leader would meet. */
+  /**
+   * Ends the process. For a state that cannot be read, never for a failure that each next leader
+   * would meet.
+   */
   readonly fatal: Fatal;
 }
 

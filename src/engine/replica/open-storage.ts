@@ -1,9 +1,9 @@
 // Opens what a replica has on disk: the log, and then the state, which is checked against the log.
 //
-// Owns: what is done when the state on disk is too old or damaged. If the log still has every entry, the
-// state is rebuilt from it. Otherwise the log is restarted, as `recovering`: a leader then sends a
-// snapshot and the entries after it, and this node does not vote before that. So no entry is lost that a
-// majority has confirmed (docs/architecture.md §Storage).
+// Owns: what is done when the state on disk is too old or damaged. If the log still has every
+// entry, the state is rebuilt from it. Otherwise the log is restarted, as `recovering`: a leader
+// then sends a snapshot and the entries after it, and this node does not vote before that. So no
+// entry is lost that a majority has confirmed (docs/architecture.md §Storage).
 
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
 import {
@@ -43,8 +43,8 @@ export interface StorageConfig {
 
 export interface StorageOwner {
   /**
-   * Up to this index, the log on disk is final. Entries behind it may be taken back by a record that is not
-   * written yet.
+   * Up to this index, the log on disk is final. Entries behind it may be taken back by a record
+   * that is not written yet.
    */
   durableIndex(): number;
   /** A flush mark is on disk: old log entries may be deleted. */
@@ -60,7 +60,9 @@ export interface Storage extends OpenedSegmentedLog {
   readonly isCopy: boolean;
 }
 
-/** A copy may have missed many starts of its original. If it has missed more, it is noticed again. */
+/**
+ * A copy may have missed many starts of its original. If it has missed more, it is noticed again.
+ */
 const COPY_BOOT_STEP = 1_000;
 
 /**
@@ -142,9 +144,10 @@ async function makingRoom<T>({ log }: OpenedSegmentedLog, open: () => Promise<T>
 }
 
 /**
- * If an old part of the log is damaged, the log can end before the index that the state has reached. Or it
- * has another entry there, because the record that took this one back is lost. The state is committed and
- * checked, so the log may begin behind it, as behind a snapshot. It stays `recovering`.
+ * If an old part of the log is damaged, the log can end before the index that the state has
+ * reached. Or it has another entry there, because the record that took this one back is lost. The
+ * state is committed and checked, so the log may begin behind it, as behind a snapshot. It stays
+ * `recovering`.
  */
 async function liftLog({ log }: OpenedSegmentedLog, store: Store, logger: Logger): Promise<void> {
   const { appliedIndex: index, appliedTerm: term, appliedTimeMs: timeMs } = store.apply;
@@ -195,8 +198,8 @@ function hex(key: string): string {
 // A state that is too old or damaged, and that the log of this node cannot rebuild. It is kept until the node
 // is healed.
 //
-// Owns: one directory beside the state. If no other node can heal this one, it may be the last copy. Then a
-// person must decide what becomes of it.
+// Owns: one directory beside the state. If no other node can heal this one, it may be the last
+// copy. Then a person must decide what becomes of it.
 
 const ASIDE_NAME = /^state-\d+[.]damaged$/;
 

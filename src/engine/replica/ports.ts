@@ -12,8 +12,8 @@ import type { LeaderTask, LoggingPart } from './leader-tasks.ts';
 import type { StorageConfig, StoragePorts } from './open-storage.ts';
 
 /**
- * Who this replica is. It is known when its log is open, and is the first thing that connections to other
- * nodes say.
+ * Who this replica is. It is known when its log is open, and is the first thing that connections to
+ * other nodes say.
  */
 export interface ReplicaSelf {
   readonly identity: Identity;
@@ -54,7 +54,10 @@ export interface ReplicaConfig extends StorageConfig {
   /** Absent: there are no alerts. */
   readonly alerts?: AlertsConfig;
   readonly coordinator: CoordinatorConfig;
-  /** Where the nodes are by the settings. A cluster of version 1 records them when its upgrade is finalized. */
+  /**
+   * Where the nodes are by the settings. A cluster of version 1 records them when its upgrade is
+   * finalized.
+   */
   readonly addresses?: ReadonlyMap<NodeId, string>;
   /** For the simulator, whose runs are shorter than the default. */
   readonly outageProbationMs?: number;

@@ -1,15 +1,15 @@
 // One replica: log, state, consensus, scheduler and operations, put together on given ports.
 //
-// Owns: which part knows which, and the order of opening and closing. The server and the simulator use the
-// same replica, and only the ports differ.
+// Owns: which part knows which, and the order of opening and closing. The server and the simulator
+// use the same replica, and only the ports differ.
 // Does not own: any decision of its parts.
 //
 // Invariants
 //   C1. The scheduler, like every leader task, works only while this node leads (leader-tasks.ts).
 //   C2. Whoever is told of an applied entry can already see its changes in the state.
-//   C3. Old log entries are deleted only when the state on disk contains them and a flush mark on disk says
-//       so. The last `trailingEntries` of them are kept for followers that are behind, if there is room
-//       (disk-room.ts).
+//   C3. Old log entries are deleted only when the state on disk contains them and a flush mark on
+//       disk says so. The last `trailingEntries` of them are kept for followers that are behind, if
+//       there is room (disk-room.ts).
 
 import type { Fatal, Logger } from '../../base/ports.ts';
 import {
@@ -194,8 +194,8 @@ export class LocalReplica {
   }
 
   /**
-   * Resolves to true when another node leads. Running calls get `settleTimeoutMs` to end first, so that the
-   * next leader does not repeat them.
+   * Resolves to true when another node leads. Running calls get `settleTimeoutMs` to end first, so
+   * that the next leader does not repeat them.
    */
   async handOverLeadership(settleTimeoutMs: number, to?: NodeId): Promise<boolean> {
     if (!this.raft.leadership().isLeader) return true;
@@ -245,7 +245,9 @@ export class LocalReplica {
     });
   }
 
-  /** If the state cannot be read, a note to rebuild it is written to disk before the process ends. */
+  /**
+   * If the state cannot be read, a note to rebuild it is written to disk before the process ends.
+   */
   #fatal(error: Error, context: Readonly<Record<string, unknown>>): void {
     if (isStateLost(error)) restartWith(REBUILD_MARK, this.#ports, this.#config.directory, context);
     else this.#ports.fatal(error, context);
@@ -316,7 +318,8 @@ export class LocalReplica {
     const { electionTimeoutMs } = this.#config.raft;
     this.raft.onRole((change) => this.#roleChanged(change));
     this.raft.onHandOver((to, reason) => {
-      // With a disk that hangs, it is no use to wait for calls: their results could not be recorded.
+      // With a disk that hangs, it is no use to wait for calls: their results could not be
+      // recorded.
       void this.handOverLeadership(reason === 'diskHangs' ? 0 : electionTimeoutMs, to);
     });
     this.raft.onInstalled(() => {

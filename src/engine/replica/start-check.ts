@@ -1,16 +1,21 @@
-// Makes sure at every start that the data directory is not an older copy of itself, such as a restored disk snapshot.
+// Makes sure at every start that the data directory is not an older copy of itself, such as a
+// restored disk snapshot.
 //
-// Such a node has forgotten entries that it confirmed, and uses a boot id for the second time. It could help to elect a
-// leader that lacks a commit, and take the results of old operations for those of its new ones.
+// Such a node has forgotten entries that it confirmed, and uses a boot id for the second time. It
+// could help to elect a leader that lacks a commit, and take the results of old operations for
+// those of its new ones.
 //
-// Owns: which votes may pass until the node has caught up, when its session may open, and noticing a boot id that was
-// used before. Does not own: noticing that the files were copied (server/cluster/directory-home.ts).
+// Owns: which votes may pass until the node has caught up, when its session may open, and noticing
+// a boot id that was used before. Does not own: noticing that the files were copied
+// (server/cluster/directory-home.ts).
 //
 // Invariants
-//   SK1. The session opens only after this node has applied everything that was committed before its start, and has
-//        found no session of its own with this boot id or a later one there.
-//   SK2. Until then it helps elect nobody, itself included, whose log is behind that of a voter that it can reach.
-//   SK3. A directory that is known to be a copy helps elect nobody until every other voter has said where its log ends.
+//   SK1. The session opens only after this node has applied everything that was committed before
+//        its start, and has found no session of its own with this boot id or a later one there.
+//   SK2. Until then it helps elect nobody, itself included, whose log is behind that of a voter
+//        that it can reach.
+//   SK3. A directory that is known to be a copy helps elect nobody until every other voter has said
+//        where its log ends.
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
@@ -51,7 +56,9 @@ const QUESTION = 'startCheck';
 const RETRY_MS = 25;
 /** In election timeouts. A peer that has answered and died must not block elections for long. */
 const ANSWER_COUNTS_FOR = 1;
-/** In election timeouts. Only a peer that no other node can reach could block elections for longer. */
+/**
+ * In election timeouts. Only a peer that no other node can reach could block elections for longer.
+ */
 const HOLDS_VOTES_FOR = 10;
 
 export class StartCheck {
@@ -91,12 +98,17 @@ export class StartCheck {
     this.#cancel?.();
   }
 
-  /** A peer has seen a later start of this node. A process that was verified is the one that has been replaced. */
+  /**
+   * A peer has seen a later start of this node. A process that was verified is the one that has
+   * been replaced.
+   */
   calledOutdated(): void {
     this.#rolledBack({ reason: 'a peer knows a later start' });
   }
 
-  /** `transport` without the messages that SK2 and SK3 hold back. To consensus they are simply lost. */
+  /**
+   * `transport` without the messages that SK2 and SK3 hold back. To consensus they are simply lost.
+   */
   guard(transport: Transport): Transport {
     return {
       send: (messages) => transport.send(messages),

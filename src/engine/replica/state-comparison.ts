@@ -4,16 +4,18 @@
 // index. Each sends it a checksum. If one differs, the next request orders that node to rebuild.
 //
 // Owns: when the leader asks, when a node answers, and when it obeys.
-// Does not own: the checksum (store/range-checksum.ts), who is wrong (verdict.ts), rebuilding (open-storage.ts).
+// Does not own: the checksum (store/range-checksum.ts), who is wrong (verdict.ts), rebuilding
+// (open-storage.ts).
 //
 // Invariants
-//   SC1. A node is ordered to rebuild only if it was wrong about the same range twice in a row. A bit that flips while a
-//        checksum is made or checked costs nobody its state.
-//   SC2. An order counts only in the question that directly follows the one on which it rests, and whoever obeys or
-//        recovers answers nothing. As every verdict needs a majority that agrees (verdict.ts V1), a majority never rebuilds
-//        because of it, whoever leads.
-//   SC3. An order counts only for the start of the node and for the state that gave the answer, and only for a short time.
-//        So it is not obeyed again when the log is applied once more, nor when other nodes may have failed since.
+//   SC1. A node is ordered to rebuild only if it was wrong about the same range twice in a row. A
+//        bit that flips while a checksum is made or checked costs nobody its state.
+//   SC2. An order counts only in the question that directly follows the one on which it rests, and
+//        whoever obeys or recovers answers nothing. As every verdict needs a majority that agrees
+//        (verdict.ts V1), a majority never rebuilds because of it, whoever leads.
+//   SC3. An order counts only for the start of the node and for the state that gave the answer, and
+//        only for a short time. So it is not obeyed again when the log is applied once more, nor
+//        when other nodes may have failed since.
 //   SC4. A node reads one range at a time. Questions that come meanwhile get no answer.
 
 import { asError } from '../../base/errors.ts';
@@ -69,7 +71,10 @@ interface Asked {
 const RANGE_BYTES_MAX = 4 * 1024 * 1024;
 /** One interval is for the answers, and one for the order. */
 const ORDER_INTERVALS_MAX = 2;
-/** For this long after an order, a silent voter is probably rebuilding, and the next one waits for it. */
+/**
+ * For this long after an order, a silent voter is probably rebuilding, and the next one waits for
+ * it.
+ */
 const REBUILD_INTERVALS = 60;
 
 export class StateComparison {
@@ -154,7 +159,8 @@ export class StateComparison {
       if (leaderId === nodeId) this.answered(nodeId, answer);
       else send(leaderId, answer);
     } catch (error) {
-      // The store has reported it if it is damage. A read that failed says nothing about what is stored.
+      // The store has reported it if it is damage. A read that failed says nothing about what is
+      // stored.
       if (error instanceof StoreError) return;
       fatal(asError(error), { index });
     } finally {
@@ -197,7 +203,8 @@ export class StateComparison {
     this.#schedule();
     consensus.propose({ kind: 'compare', comparison }, 'progress', (result) => {
       this.#isProposing = false;
-      // The answers to an order are not checked. If it is not obeyed, questions would follow each other without a pause.
+      // The answers to an order are not checked. If it is not obeyed, questions would follow each
+      // other without a pause.
       if (!result.accepted || comparison.rebuild !== undefined) return;
       this.#round = { index: result.index, range: comparison.range, suspect, answers: new Map() };
     });

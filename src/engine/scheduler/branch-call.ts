@@ -49,7 +49,10 @@ export interface StartedCall {
   readonly attempt: number;
   readonly term: number;
   readonly repairSeq: number | undefined;
-  /** Cluster time at which the request was written. Before that, the time at which the call was asked for. */
+  /**
+   * Cluster time at which the request was written. Before that, the time at which the call was
+   * asked for.
+   */
   atMs: number;
 }
 
@@ -61,7 +64,10 @@ export function progressOf(transaction: Transaction, row: number): BranchProgres
   return progress;
 }
 
-/** Whether its row was corrected or resolved, or its transaction has reached its retry limit, since the call was asked for. */
+/**
+ * Whether its row was corrected or resolved, or its transaction has reached its retry limit, since
+ * the call was asked for.
+ */
 export function isWithdrawn({ state }: Transaction, call: StartedCall): boolean {
   return (
     awaitsOperator(state) ||

@@ -1,18 +1,21 @@
-// The calls of the transactions that are being driven: when one starts, when its request may be written, and
-// how it ended.
+// The calls of the transactions that are being driven: when one starts, when its request may be
+// written, and how it ended.
 //
 // Does not own: which rows are to be called (the patterns), what follows from a result (driver.ts).
 //
 // Invariants
-//   C1. Just before a request is written, four things are checked: this node has led without a break since
-//       the call was asked for, it holds the dispatch lease, the transaction has the same status as then, and
-//       no later time for the call has been committed. (A workflow that reports progress postpones its
-//       callback in this way.) Nor is a call written that a repair has withdrawn.
-//   C2. A transaction has at most `callsPerTransactionMax` calls in progress. It may start a further call to a
-//       target only while it has fewer calls there than it has places left. With a limit of 8, one target gets at most 4.
-//   C3. The same rule holds for the transactions in memory that call a target. A transaction that finds no
-//       place need not stay in memory: it is woken when a call to that target ends.
-//   C4. Every call passes the throttle of its target (targets/throttle.ts). One that is held back there is no attempt.
+//   C1. Just before a request is written, four things are checked: this node has led without a
+//       break since the call was asked for, it holds the dispatch lease, the transaction has the
+//       same status as then, and no later time for the call has been committed. (A workflow that
+//       reports progress postpones its callback in this way.) Nor is a call written that a repair
+//       has withdrawn.
+//   C2. A transaction has at most `callsPerTransactionMax` calls in progress. It may start a
+//       further call to a target only while it has fewer calls there than it has places left. With
+//       a limit of 8, one target gets at most 4.
+//   C3. The same rule holds for the transactions in memory that call a target. A transaction that
+//       finds no place need not stay in memory: it is woken when a call to that target ends.
+//   C4. Every call passes the throttle of its target (targets/throttle.ts). One that is held back
+//       there is no attempt.
 
 import type { Cancel } from '../../base/ports.ts';
 import type { Pattern } from '../patterns/index.ts';
@@ -33,13 +36,16 @@ import { type Room, TargetPlaces } from './target-places.ts';
 
 export interface CallEvents {
   /**
-   * A call has ended, so there is something to do for the transaction. `result` undefined: nothing was sent,
-   * or the result is lost.
+   * A call has ended, so there is something to do for the transaction. `result` undefined: nothing
+   * was sent, or the result is lost.
    */
   ended(run: Run, result: BranchResult | undefined): void;
   /** Calls may start again: the dispatch lease is back. */
   mayCall(run: Run): void;
-  /** Returns what `step` returns. If it throws, the transaction is parked, and the result is undefined. */
+  /**
+   * Returns what `step` returns. If it throws, the transaction is parked, and the result is
+   * undefined.
+   */
   guard<T>(run: Run, step: () => T): T | undefined;
   /** How many transactions wait for a due time in memory, and whether that is the limit. */
   waitingCount(): number;
@@ -65,7 +71,8 @@ export class Calls {
   readonly #throttle: TargetThrottle;
   #term = 0;
   /**
-   * Changes when this node begins or stops leading, so that calls of an earlier leadership are recognised.
+   * Changes when this node begins or stops leading, so that calls of an earlier leadership are
+   * recognised.
    */
   #leadershipId = 0;
   readonly #places: TargetPlaces;
@@ -289,8 +296,8 @@ export class Calls {
   #notSent(run: Run, target: string, { reason, retryAfterMs }: NotSent): undefined {
     // The throttle holds it back from now on.
     if (reason === 'circuitOpen' && this.#throttle.queues.get(target)?.isDown === true) return;
-    // Without the lease, the transaction waits for the lease. All other reasons are about the target, and
-    // hold for the other calls to it as well.
+    // Without the lease, the transaction waits for the lease. All other reasons are about the
+    // target, and hold for the other calls to it as well.
     if (reason !== 'lease') this.#defer(run, target, retryAfterMs ?? 0);
   }
 

@@ -1,17 +1,18 @@
-// Drives transactions: asks the pattern of a transaction what is next, has calls started, proposes results
-// and decisions, and goes on when they are applied.
+// Drives transactions: asks the pattern of a transaction what is next, has calls started, proposes
+// results and decisions, and goes on when they are applied.
 //
 // Does not own: which transactions are in memory, when they are looked at (scheduler.ts); what is
 // right to do (the patterns); calls (calls.ts); the pace of wide transactions (wide-turns.ts).
 //
 // Invariants
-//   D1. Nothing follows from a decision before it is applied (P2). Until then, no new call of the transaction
-//       is started.
-//   D2. Each transaction has at most one command in progress. So its commands are applied in the order in which
-//       they were decided.
-//   D3. A result is held until it is recorded, or until its row has ended and needs no result any more.
-//   D4. If the work on a transaction throws an error, no other transaction is concerned. This one is parked,
-//       and its pattern is not asked again until the parking is over.
+//   D1. Nothing follows from a decision before it is applied (P2). Until then, no new call of the
+//       transaction is started.
+//   D2. Each transaction has at most one command in progress. So its commands are applied in the
+//       order in which they were decided.
+//   D3. A result is held until it is recorded, or until its row has ended and needs no result any
+//       more.
+//   D4. If the work on a transaction throws an error, no other transaction is concerned. This one
+//       is parked, and its pattern is not asked again until the parking is over.
 
 import { backoffMs } from '../../base/backoff.ts';
 import { asError } from '../../base/errors.ts';
@@ -34,11 +35,17 @@ import { type LeaderCommand, needsNoRecording, type Outstanding, type Run } from
 import type { Room } from './target-places.ts';
 import { WideTurns } from './wide-turns.ts';
 
-/** While cluster time is ahead of the clocks, these may be set again at any moment. So a date is looked at with exponential backoff. */
+/**
+ * While cluster time is ahead of the clocks, these may be set again at any moment. So a date is
+ * looked at with exponential backoff.
+ */
 const DATE_RECHECK_MS_MIN = 1000;
 const DATE_RECHECK_MS_MAX = 10 * 60_000;
 const PROPOSE_RETRY_MS_MAX = 1000;
-/** The most results in one command. Each can have a kilobyte of text, and the size of a command is limited. */
+/**
+ * The most results in one command. Each can have a kilobyte of text, and the size of a command is
+ * limited.
+ */
 const RESULTS_AT_ONCE_MAX = 512;
 
 /** What became of a run after it was driven. */
@@ -143,8 +150,8 @@ export class Driver {
   }
 
   /**
-   * To be called when everything up to `index` is applied, and each `run.transaction` is up to date. Goes on
-   * with the runs whose own command was in that entry, and returns them.
+   * To be called when everything up to `index` is applied, and each `run.transaction` is up to
+   * date. Goes on with the runs whose own command was in that entry, and returns them.
    */
   applied(index: number): readonly Run[] {
     this.#appliedIndex = index;
@@ -157,8 +164,8 @@ export class Driver {
   }
 
   /**
-   * Holds the result of a call that this node or another one has made. A success or failure is never
-   * replaced.
+   * Holds the result of a call that this node or another one has made. A success or failure is
+   * never replaced.
    */
   accept(run: Run, result: BranchResult): void {
     const before = run.held.get(result.row)?.outcome;
@@ -180,7 +187,8 @@ export class Driver {
     if (run.fault !== undefined) {
       lookMs = this.#park(run, run.fault, nowMs);
     }
-    // Without the lease it keeps its turn. Otherwise the whole backlog would be read, one after the other.
+    // Without the lease it keeps its turn. Otherwise the whole backlog would be read, one after the
+    // other.
     if (!run.waitsForLease) this.#throttle.looked(run.gid, run.heldBackAt);
     if (run.isAtRest) {
       this.#postpone(run, lookMs, nowMs);
@@ -239,7 +247,10 @@ export class Driver {
 
   // ---------------------------------------------------------------------------------- faults
 
-  /** Returns what `step` returns. If it throws, only `run` is concerned (D4), and the result is undefined. */
+  /**
+   * Returns what `step` returns. If it throws, only `run` is concerned (D4), and the result is
+   * undefined.
+   */
   #guard<T>(run: Run, step: () => T): T | undefined {
     try {
       return step();
@@ -274,8 +285,9 @@ export class Driver {
 
   /** Returns when to try again, if not now. */
   #record(run: Run, record: ToRecord, nowMs: number): number | undefined {
-    // A new leader delays decisions that come only from a timeout, so that a submit which waited during the election
-    // comes first. That includes the sending of a message whose client gave no URL to ask.
+    // A new leader delays decisions that come only from a timeout, so that a submit which waited
+    // during the election comes first. That includes the sending of a message whose client gave no
+    // URL to ask.
     const { branches } = run.transaction.definition;
     const asksNobody = ({ row }: BranchResult): boolean =>
       isOwnCall(branches[row]) && branches[row]?.url === '';
@@ -299,8 +311,8 @@ export class Driver {
   }
 
   /**
-   * If so many transactions wait that memory cannot keep their times, the log keeps the time of one that is
-   * due but cannot go on.
+   * If so many transactions wait that memory cannot keep their times, the log keeps the time of one
+   * that is due but cannot go on.
    */
   #postpone(run: Run, lookMs: number | undefined, nowMs: number): void {
     if (run.heldBackAt !== undefined) return;

@@ -1,4 +1,5 @@
-// What the scheduler needs from outside. It is kept small, because tests and the simulator implement it, too.
+// What the scheduler needs from outside. It is kept small, because tests and the simulator
+// implement it, too.
 
 import type { Clock, Fatal, Random } from '../../base/ports.ts';
 import type { AlertManager } from '../alerts/index.ts';
@@ -21,9 +22,9 @@ export interface Page<T> {
 }
 
 /**
- * Reads the applied state of this node. A read sees every entry that was applied before it was asked for. If
- * it is rejected, the state is damaged or there is a bug, and the node stops. A transaction that lacks records
- * stops nothing.
+ * Reads the applied state of this node. A read sees every entry that was applied before it was
+ * asked for. If it is rejected, the state is damaged or there is a bug, and the node stops. A
+ * transaction that lacks records stops nothing.
  */
 export interface TransactionSource {
   load(gid: string): Promise<Transaction | undefined>;
@@ -65,7 +66,9 @@ export interface SchedulerPorts {
   readonly forwardResult: (gid: string, result: BranchResult) => void;
   readonly targets: Targets;
   readonly alerts: AlertManager | undefined;
-  /** Called when the work on a transaction has caused an error, and it is parked. Must not throw. */
+  /**
+   * Called when the work on a transaction has caused an error, and it is parked. Must not throw.
+   */
   readonly drivingFailed?: (transaction: Transaction, error: Error) => void;
   /** Told of a transaction that lacks records, each time it is due. Must not throw. */
   readonly incomplete?: (error: IncompleteTransactionError) => void;

@@ -1,5 +1,5 @@
-// A queue of transactions that have just changed and are to be driven, in order of arrival. They are kept
-// whole, so that they need not be read. Their number and their bytes are limited.
+// A queue of transactions that have just changed and are to be driven, in order of arrival. They
+// are kept whole, so that they need not be read. Their number and their bytes are limited.
 
 import { SlotMap } from '../../base/slot-map.ts';
 import { GidQueue } from '../../base/unique-queue.ts';

@@ -1,9 +1,10 @@
-// A run is a transaction that the leader is working on: its committed state, and what this leader knows
-// beyond it.
+// A run is a transaction that the leader is working on: its committed state, and what this leader
+// knows beyond it.
 //
-// Nothing is ever removed from `started`. A run leaves memory only when all its calls have ended and their
-// results are committed. So a new run for the same transaction can begin with an empty `started`: the state
-// says what was called (docs/architecture.md §Transactions, "What may have run").
+// Nothing is ever removed from `started`. A run leaves memory only when all its calls have ended
+// and their results are committed. So a new run for the same transaction can begin with an empty
+// `started`: the state says what was called (docs/architecture.md §Transactions, "What may have
+// run").
 
 import type { Command } from '../machine/index.ts';
 import type { Knowledge, NextActions } from '../patterns/index.ts';
@@ -14,7 +15,10 @@ import type {
   TransactionState,
 } from '../transaction/index.ts';
 
-/** From this many rows on, a transaction is wide: looking at it after every event would take too long. */
+/**
+ * From this many rows on, a transaction is wide: looking at it after every event would take too
+ * long.
+ */
 const WIDE_ROWS_MIN = 64;
 
 /** What a leader proposes about a transaction that it drives. */
@@ -36,8 +40,8 @@ export class Run implements Knowledge {
   readonly drivenSinceAccepted: boolean;
   readonly commitEachResult: boolean;
   /**
-   * Resumed after a change of leader, and not because of a command of this term. Only few of these run at
-   * first (takeover.ts).
+   * Resumed after a change of leader, and not because of a command of this term. Only few of these
+   * run at first (takeover.ts).
    */
   readonly resumed: boolean;
   readonly started = new Set<number>();
@@ -58,7 +62,10 @@ export class Run implements Knowledge {
   waitsForLease = false;
   /** What its pattern last asked for; undefined: this leader does not know the pattern. */
   actions: NextActions | undefined;
-  /** The error that the work on it has caused: it is to be parked, and its pattern is not asked again. */
+  /**
+   * The error that the work on it has caused: it is to be parked, and its pattern is not asked
+   * again.
+   */
   fault: string | undefined;
   lookAtMs: number | undefined;
   memoryBytes: number;
@@ -72,8 +79,8 @@ export class Run implements Knowledge {
     this.transaction = transaction;
     this.commitEachResult = options.commitEachResult;
     this.resumed = options.resumed;
-    // A term has only one leader, and no node leads again in a term that it has led before. So if the saga
-    // was accepted in this term, this node has led since then.
+    // A term has only one leader, and no node leads again in a term that it has led before. So if
+    // the saga was accepted in this term, this node has led since then.
     this.drivenSinceAccepted = transaction.state.acceptedTerm === term;
     this.memoryBytes = memoryBytesOf(transaction);
   }
@@ -109,7 +116,10 @@ export class Run implements Knowledge {
     return `a leader that knows the pattern ${this.transaction.definition.type}`;
   }
 
-  /** Since when it has got no further, leaving out a wait that was planned. Infinite: it has a new result. */
+  /**
+   * Since when it has got no further, leaving out a wait that was planned. Infinite: it has a new
+   * result.
+   */
   get stalledSinceMs(): number {
     if (this.held.size > 0) return Number.POSITIVE_INFINITY;
     const { definition, state } = this.transaction;

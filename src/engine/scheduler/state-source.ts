@@ -1,4 +1,5 @@
-// The scheduler's reads, answered from the replicated state. Pages continue after the last key read.
+// The scheduler's reads, answered from the replicated state. Pages continue after the last key
+// read.
 
 import {
   activeRange,

@@ -11,8 +11,8 @@
 import { GidQueue } from '../../base/unique-queue.ts';
 
 /**
- * A call that ends wakes this many. It is more than one, so that a target that works again is soon used
- * fully.
+ * A call that ends wakes this many. It is more than one, so that a target that works again is soon
+ * used fully.
  */
 const WOKEN_PER_CALL = 2;
 

@@ -1,11 +1,12 @@
-// What the cluster keeps for its operators, besides transactions and topics: catalogs of named documents, and
-// journals of numbered records. Both are called collections.
+// What the cluster keeps for its operators, besides transactions and topics: catalogs of named
+// documents, and journals of numbered records. Both are called collections.
 //
-// These change seldom, so they are stored as JSON. A newer version can then add a field without a new format.
+// These change seldom, so they are stored as JSON. A newer version can then add a field without a
+// new format.
 //
 // Invariants
-//   D1. Every collection is bounded, and can be read by single keys. So a command can read all of it, although
-//       it cannot ask for a range.
+//   D1. Every collection is bounded, and can be read by single keys. So a command can read all of
+//       it, although it cannot ask for a range.
 //   D2. The numbers of a journal have no gaps. Only its oldest records are ever deleted.
 
 import { packVersioned, unpackVersioned } from './format.ts';

@@ -1,16 +1,16 @@
 // The keys of the replicated state, below the store's own (0x00).
 //
-// Owns: every key that commands write, the ranges that answer questions, and how to find the gid in a key.
-// Does not own: values (record-codec.ts), paging through the listing (listing.ts).
+// Owns: every key that commands write, the ranges that answer questions, and how to find the gid in
+// a key. Does not own: values (record-codec.ts), paging through the listing (listing.ts).
 //
 // Invariants
-//   K1. A gid is stored as its UTF-8 bytes. It is always the last part of a key, and the parts before it have
-//       a fixed width or a marked end. So no gid can be mistaken for another or hide it, whatever bytes it
-//       has (docs/protocol.md §12.5).
-//   K2. Keys are sorted by their bytes. So a time is written as 48 bits, highest byte first. Where the newest
-//       comes first, the complement of the time is written.
-//   K3. Every unfinished transaction has exactly one due key. So the due index is also the list of unfinished
-//       transactions.
+//   K1. A gid is stored as its UTF-8 bytes. It is always the last part of a key, and the parts
+//       before it have a fixed width or a marked end. So no gid can be mistaken for another or hide
+//       it, whatever bytes it has (docs/protocol.md §12.5).
+//   K2. Keys are sorted by their bytes. So a time is written as 48 bits, highest byte first. Where
+//       the newest comes first, the complement of the time is written.
+//   K3. Every unfinished transaction has exactly one due key. So the due index is also the list of
+//       unfinished transactions.
 //
 //   0x01 gid                              definition
 //   0x02 gid                              state
@@ -73,8 +73,9 @@ export interface KeyRange {
 }
 
 /**
- * For a walk through all keys that begins again at its end: those from `from` on that are of the same kind. A range over
- * several kinds would have all recent changes sorted. The last kind includes whatever lies behind it.
+ * For a walk through all keys that begins again at its end: those from `from` on that are of the
+ * same kind. A range over several kinds would have all recent changes sorted. The last kind
+ * includes whatever lies behind it.
  */
 export function restOfKind(from: Key): KeyRange {
   const gte = from < DEFINITION || from >= END ? DEFINITION : from;
@@ -161,7 +162,10 @@ export function isIndexKey(key: Key): boolean {
   return key >= LISTING && key < SESSION;
 }
 
-/** The definition and the state of the transaction to which a record, a part or a listing key belongs. */
+/**
+ * The definition and the state of the transaction to which a record, a part or a listing key
+ * belongs.
+ */
 export function recordKeysOf(key: Key): readonly [Key, Key] | undefined {
   const isPart = key >= ROWS && key < ORIGIN_KEY;
   if (!isPart && (key < DEFINITION || key >= DUE)) return undefined;
@@ -209,8 +213,8 @@ export function listingPrefix(status: TransactionStatus, type: TransactionType):
 }
 
 /**
- * The part of a listing key by which lists over several statuses and types are sorted: creation time, then
- * gid.
+ * The part of a listing key by which lists over several statuses and types are sorted: creation
+ * time, then gid.
  */
 export function listingOrder(key: Key): string {
   return key.slice(LISTING_TIME_AT);
@@ -221,7 +225,10 @@ export function createTimeOfListingKey(key: Key): number | undefined {
   return key.startsWith(LISTING) ? U48_MAX - readU48(key, LISTING_TIME_AT) : undefined;
 }
 
-/** Of all prefixes of a transaction, that of the listing comes first. Undefined: it has none, so it does not exist. */
+/**
+ * Of all prefixes of a transaction, that of the listing comes first. Undefined: it has none, so it
+ * does not exist.
+ */
 export function statusOfIndexes(prefixes: readonly string[]): TransactionStatus | undefined {
   return prefixes.length === 0 ? undefined : TRANSACTION_STATUSES[prefixes[0]?.charCodeAt(1) ?? 0];
 }
@@ -303,8 +310,8 @@ export function stuckOfKey(key: Key): {
 }
 
 /**
- * Zero bytes are escaped, and the end is marked by bytes that sort before every escape. So no target is the
- * beginning of another.
+ * Zero bytes are escaped, and the end is marked by bytes that sort before every escape. So no
+ * target is the beginning of another.
  */
 function stuckPrefix(target: string): string {
   return `${STUCK}${gidBytes(target).replaceAll('\x00', '\x00\xff')}\x00\x01`;

@@ -1,9 +1,9 @@
 // Paging through transactions, newest first, by any status and type.
 //
-// One index serves every filter. A page merges the ranges of the statuses and types that were asked for, at
-// most 25. The cursor is the place of the last transaction in the order (creation time, gid), which never
-// changes. So a transaction that exists from the first page to the last is seen exactly once, unless its
-// status enters or leaves the filter.
+// One index serves every filter. A page merges the ranges of the statuses and types that were asked
+// for, at most 25. The cursor is the place of the last transaction in the order (creation time,
+// gid), which never changes. So a transaction that exists from the first page to the last is seen
+// exactly once, unless its status enters or leaves the filter.
 
 import {
   TRANSACTION_STATUSES,
@@ -37,8 +37,8 @@ export interface ListQuery {
 }
 
 /**
- * The ranges to read. Of each, `limit` + 1 keys are needed. Undefined: `mergeListing` has not given out this
- * position.
+ * The ranges to read. Of each, `limit` + 1 keys are needed. Undefined: `mergeListing` has not given
+ * out this position.
  */
 export function listRanges(query: ListQuery): readonly KeyRange[] | undefined {
   const after = query.position === '' ? '' : decodePosition(query.position);
@@ -83,7 +83,10 @@ export function listingPlaces(keys: readonly Key[], limit: number): readonly Pla
   return orders.map((order) => ({ gid: gidOfListingOrder(order), position: toOpaque(order) }));
 }
 
-/** The states of the gids that begin so, behind the position. Undefined: `gidPlace` has not given it out for such a gid. */
+/**
+ * The states of the gids that begin so, behind the position. Undefined: `gidPlace` has not given it
+ * out for such a gid.
+ */
 export function gidPrefixRange(prefix: string, position: string): KeyRange | undefined {
   const first = stateKey(prefix);
   // UTF-8 never has this byte.
@@ -132,8 +135,8 @@ export interface TopicPage {
 }
 
 /**
- * The range to read, of which `limit` + 1 topics are needed. Undefined: `topicPage` has not given out this
- * position.
+ * The range to read, of which `limit` + 1 topics are needed. Undefined: `topicPage` has not given
+ * out this position.
  */
 export function topicPageRange(position: string): KeyRange | undefined {
   if (position === '') return topicRange();

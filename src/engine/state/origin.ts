@@ -1,9 +1,10 @@
 // The origin record of a cluster that was restored from a backup or recovered from a survivor.
 //
-// The old cluster may have gone on after the state that the new one began with. So the services may have been
-// told things of which the new one has no record.
+// The old cluster may have gone on after the state that the new one began with. So the services may
+// have been told things of which the new one has no record.
 //
-// Invariant: the record is written only when a cluster is bootstrapped. So a quarantine can end, but never begin.
+// Invariant: the record is written only when a cluster is bootstrapped. So a quarantine can end,
+// but never begin.
 
 import type { Decision, OperationResult, Transaction } from '../transaction/index.ts';
 import { packVersioned, unpackVersioned } from './format.ts';
@@ -17,7 +18,10 @@ export interface Origin {
   readonly index: number;
   readonly timeMs: number;
   readonly isQuarantined: boolean;
-  /** During the quarantine after a recovery: the gids whose last changes may not have been committed. */
+  /**
+   * During the quarantine after a recovery: the gids whose last changes may not have been
+   * committed.
+   */
   readonly uncommitted?: readonly string[] | 'all' | undefined;
 }
 
@@ -71,8 +75,9 @@ export function releaseQuarantine(state: MutableState): OperationResult {
 }
 
 /**
- * An earlier leader can be only two steps ahead of the record (patterns/saga-compensation.ts S3). But the old
- * cluster may have run all steps of a saga, so all are compensated. The barriers know which ones have run.
+ * An earlier leader can be only two steps ahead of the record (patterns/saga-compensation.ts S3).
+ * But the old cluster may have run all steps of a saga, so all are compensated. The barriers know
+ * which ones have run.
  */
 export function withLostActions(
   state: Pick<MutableState, 'get'>,

@@ -1,8 +1,10 @@
-// The records of a large transaction. It is stored in parts, so that a command rewrites only what it changes:
-// 64 rows share a record, their progress shares another one, and every larger payload has its own.
+// The records of a large transaction. It is stored in parts, so that a command rewrites only what
+// it changes: 64 rows share a record, their progress shares another one, and every larger payload
+// has its own.
 //
-// A large transaction also has the two usual records, definition and state, but without rows and with another
-// version number. The state record says how many parts there are, because every change rewrites it anyway.
+// A large transaction also has the two usual records, definition and state, but without rows and
+// with another version number. The state record says how many parts there are, because every change
+// rewrites it anyway.
 
 import type {
   BranchDefinition,

@@ -22,8 +22,9 @@ export type WithPayloads = 'withPayloads' | 'withoutPayloads';
 type Reading<T> = Generator<readonly Key[], T, readonly (Uint8Array | undefined)[]>;
 
 /**
- * Returns undefined if there is no such transaction. `withoutPayloads` leaves out the payloads that are
- * stored apart, because lists do not show them. The reads are made by the store (state-reader.ts).
+ * Returns undefined if there is no such transaction. `withoutPayloads` leaves out the payloads that
+ * are stored apart, because lists do not show them. The reads are made by the store
+ * (state-reader.ts).
  */
 export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transaction | undefined> {
   let revisionBefore: number | undefined;
@@ -64,7 +65,10 @@ export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transac
   }
 }
 
-/** No entry can be applied between this read and the use of what it gives. @throws {IncompleteTransactionError} */
+/**
+ * No entry can be applied between this read and the use of what it gives.
+ * @throws {IncompleteTransactionError}
+ */
 export function readNow(
   state: Pick<MutableState, 'get'>,
   gid: string,
@@ -140,7 +144,9 @@ export function endedMs(state: Transaction['state']): number {
   return state.finishTimeMs ?? state.rollbackTimeMs ?? state.updateTimeMs;
 }
 
-/** Keys of the rows and their progress. A command reads these of a large transaction, and its heads. */
+/**
+ * Keys of the rows and their progress. A command reads these of a large transaction, and its heads.
+ */
 export function partKeys(gid: string, state: Uint8Array): readonly Key[] {
   const keys: Key[] = [];
   const count = partCount(decodeStateHead(state).extent);

@@ -1,8 +1,8 @@
-// The two records of a transaction: its definition, which is written once, and its state, which every step
-// rewrites. Payloads are in the definition, so that they are not written again.
+// The two records of a transaction: its definition, which is written once, and its state, which
+// every step rewrites. Payloads are in the definition, so that they are not written again.
 //
-// Times in a state are counted from its creation, and an untouched row is a single number. So the state of a
-// saga with two steps takes about 60 bytes before it starts.
+// Times in a state are counted from its creation, and an untouched row is a single number. So the
+// state of a saga with two steps takes about 60 bytes before it starts.
 
 import { isOwnCall } from '../patterns/index.ts';
 import {
@@ -26,7 +26,9 @@ import { absent, codeOf, packVersioned, unpackVersioned, wordOf } from './format
 import { packOptions, packSteps, unpackOptions, unpackSteps } from './input-codec.ts';
 import { packTrace, withTrace } from './trace-codec.ts';
 
-/** For transactions that are stored in two records. The parts of large ones are in parts-codec.ts. */
+/**
+ * For transactions that are stored in two records. The parts of large ones are in parts-codec.ts.
+ */
 const DEFINITION_VERSION = 1;
 const STATE_VERSION = 1;
 /** Before those of the trace. */
@@ -90,14 +92,14 @@ export function packRows(
 }
 
 /**
- * Where the URL of a row probably stands already, so that it is not written twice: a position in the flat
- * list of the URLs of all steps. The position behind the list stands for `queryPrepared`.
+ * Where the URL of a row probably stands already, so that it is not written twice: a position in
+ * the flat list of the URLs of all steps. The position behind the list stands for `queryPrepared`.
  */
 function knownUrlAt({ type, branches, steps }: TransactionDefinition, position: number): number {
   const branch = branches[position];
   if (isOwnCall(branch)) return 2 * steps.length;
-  // A saga has two rows for each step, the compensation first. The rows of a message are the actions of its
-  // steps.
+  // A saga has two rows for each step, the compensation first. The rows of a message are the
+  // actions of its steps.
   return type === 'msg' ? 2 * (branch?.payload ?? 0) : position ^ 1;
 }
 
@@ -316,8 +318,8 @@ export function decodeTransaction(
 }
 
 /**
- * An untouched row is written as its interval alone. If it was registered after the transaction was created,
- * that time is added.
+ * An untouched row is written as its interval alone. If it was registered after the transaction was
+ * created, that time is added.
  */
 export function packProgress(progress: BranchProgress, baseMs: number): unknown {
   const untouched =

@@ -1,11 +1,15 @@
-// Finds the trace of a transaction. Every request asks this while tracing is on, so a transaction that is not recorded is not decoded.
+// Finds the trace of a transaction. Every request asks this while tracing is on, so a transaction
+// that is not recorded is not decoded.
 
 import type { TransactionTrace } from '../transaction/index.ts';
 import { definitionKey, gidProblem } from './keyspace.ts';
 import { DEFINITION_FIELDS, decodeDefinition } from './record-codec.ts';
 import type { MutableState } from './types.ts';
 
-/** Behind the version, msgpack begins an array of 16 fields or more with a mark and two bytes for their number. */
+/**
+ * Behind the version, msgpack begins an array of 16 fields or more with a mark and two bytes for
+ * their number.
+ */
 const FIELD_COUNT_AT = 3;
 
 /** Undefined: the transaction is unknown, or not recorded. */

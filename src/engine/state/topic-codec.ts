@@ -1,4 +1,5 @@
-// A topic as stored under its name: version, times, and URLs and remarks in the order of subscription.
+// A topic as stored under its name: version, times, and URLs and remarks in the order of
+// subscription.
 
 import { packVersioned, unpackVersioned } from './format.ts';
 

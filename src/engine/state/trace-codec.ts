@@ -1,5 +1,5 @@
-// The trace of a transaction as the last fields of a command or of a definition: none if it has no context, one if the context
-// is only passed on, and two if the transaction is recorded.
+// The trace of a transaction as the last fields of a command or of a definition: none if it has no
+// context, one if the context is only passed on, and two if the transaction is recorded.
 
 import type { TransactionTrace } from '../transaction/index.ts';
 import { absent } from './format.ts';

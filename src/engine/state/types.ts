@@ -10,11 +10,14 @@ export interface MutableState {
   put(key: Key, value: Uint8Array, isNew?: boolean): void;
   delete(key: Key): void;
   /**
-   * Changes index keys. Such a key is a prefix and then a name, and has no value. The keys of `name` with the
-   * prefixes `before` are deleted, and those with the prefixes `after` are added.
+   * Changes index keys. Such a key is a prefix and then a name, and has no value. The keys of
+   * `name` with the prefixes `before` are deleted, and those with the prefixes `after` are added.
    */
   reindex(name: string, before: readonly string[], after: readonly string[]): void;
-  /** Returns a function that takes back everything since this call. Absent: nothing can be taken back. */
+  /**
+   * Returns a function that takes back everything since this call. Absent: nothing can be taken
+   * back.
+   */
   savepoint?(): () => void;
 }
 

@@ -5,8 +5,8 @@
 // Does not own: when the layers are flushed (flusher.ts).
 //
 // Invariants
-//   AS1. An entry is applied within one event loop iteration, from its first change to its end. So no
-//        reader and no flush ever sees a part of it.
+//   AS1. An entry is applied within one event loop iteration, from its first change to its end. So
+//        no reader and no flush ever sees a part of it.
 //   AS2. The applied index only grows.
 
 import type { Configuration } from '../../raft/index.ts';
@@ -23,7 +23,8 @@ import type { StateLayers } from './state-layers.ts';
 /** What entries are applied to: for each entry its changes, and then `commitBatch`. */
 export interface ApplyTarget extends MutableState {
   /**
-   * The next values are parts of an entry of this many bytes. Each of them keeps the whole entry in memory.
+   * The next values are parts of an entry of this many bytes. Each of them keeps the whole entry in
+   * memory.
    */
   takeEntry(bytes: number): void;
   /**
@@ -116,7 +117,8 @@ export class ApplyState implements ApplyTarget {
 
   /**
    * Reads LevelDB where memory does not know the key, which takes some microseconds.
-   * @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED, IncompleteTransactionError}
+   * @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED,
+   * IncompleteTransactionError}
    */
   get(key: Key): Uint8Array | undefined {
     const known = this.#layers.lookup(key);
@@ -163,7 +165,8 @@ export class ApplyState implements ApplyTarget {
   backpressure(): Promise<void> | undefined {
     const layers = this.#layers;
     if (layers.activeBytes < this.#overlayBytesMax) return undefined;
-    // Where the same keys are written again and again, little is left of the entries that wrote them.
+    // Where the same keys are written again and again, little is left of the entries that wrote
+    // them.
     if (layers.changedBytes < this.#overlayBytesMax / 2) {
       layers.letGoOfEntries();
       return undefined;

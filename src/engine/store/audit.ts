@@ -1,9 +1,9 @@
 // Checks on opening that a state is complete and matches the log.
 //
-// LevelDB can silently lose acknowledged writes: after a full disk, after a power failure between two
-// of its log files, and after a bit flip. A loss in the middle leaves a gap in the ledger. A loss
-// at the end shows against the log's last flush mark. A state older than the first log entry cannot
-// be brought up to date. In each case the state is `stale`: it is rebuilt and never used.
+// LevelDB can silently lose acknowledged writes: after a full disk, after a power failure between
+// two of its log files, and after a bit flip. A loss in the middle leaves a gap in the ledger. A
+// loss at the end shows against the log's last flush mark. A state older than the first log entry
+// cannot be brought up to date. In each case the state is `stale`: it is rebuilt and never used.
 
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
@@ -91,7 +91,9 @@ export async function auditState(
   return { kind: 'sound', meta, configuration, scrubPosition };
 }
 
-/** There is no meta record. Either nothing was ever flushed, or the batches that wrote it are lost. */
+/**
+ * There is no meta record. Either nothing was ever flushed, or the batches that wrote it are lost.
+ */
 async function auditEmpty(kv: OrderedKv, expected: AuditExpectation): Promise<Sound | Stale> {
   const ledger = await kv.range({ gte: LEDGER_FROM, lt: LEDGER_TO, limit: 1 });
   const keys = await kv.range({ gte: toBytes(KEYS_FROM), lt: toBytes(KEYS_TO), limit: 1 });
@@ -161,7 +163,8 @@ function compareWithLog(
   { lastMark, logBaseIndex }: AuditExpectation,
 ): Stale | undefined {
   const index = meta?.index ?? 0;
-  // The numbers of the ledger restart with each generation, but the applied index does not, so it decides.
+  // The numbers of the ledger restart with each generation, but the applied index does not, so it
+  // decides.
   if (lastMark !== undefined && index < lastMark.appliedIndex) {
     return stale(
       'lostTail',

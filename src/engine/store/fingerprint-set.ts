@@ -1,5 +1,5 @@
-// A set of keys that stores a 45-bit hash of each, in about five bytes. Unlike a Bloom filter it supports deletion, and
-// with ten million keys it takes one new key in three million for a member.
+// A set of keys that stores a 45-bit hash of each, in about five bytes. Unlike a Bloom filter it
+// supports deletion, and with ten million keys it takes one new key in three million for a member.
 
 import type { Key } from '../state/index.ts';
 
@@ -60,7 +60,10 @@ export class FingerprintSet {
   }
 }
 
-/** Two independent 32-bit hashes of the key that was taken last. Reused, so that hashing allocates nothing. */
+/**
+ * Two independent 32-bit hashes of the key that was taken last. Reused, so that hashing allocates
+ * nothing.
+ */
 export class KeyHash {
   first = 0;
   second = 0;

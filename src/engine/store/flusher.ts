@@ -5,13 +5,14 @@
 // Does not own: the layers themselves, the audit at open.
 //
 // Invariants
-//   FL1. The applied index is written in the same batch as the changes up to it. Otherwise, after a crash
-//        between the two, entries would be applied twice or not at all.
-//   FL2. No batch contains an entry that the node's own log does not have on disk. Otherwise the state could
-//        contain an entry that a new leader replaces.
+//   FL1. The applied index is written in the same batch as the changes up to it. Otherwise, after a
+//        crash between the two, entries would be applied twice or not at all.
+//   FL2. No batch contains an entry that the node's own log does not have on disk. Otherwise the
+//        state could contain an entry that a new leader replaces.
 //   FL3. A flush mark is written only after its batch is on disk, and before the next batch.
-//   FL4. After the first write that fails, nothing more is written. LevelDB may have written half a record to
-//        its log. It would confirm what it writes behind that, and lose it at the next start.
+//   FL4. After the first write that fails, nothing more is written. LevelDB may have written half a
+//        record to its log. It would confirm what it writes behind that, and lose it at the next
+//        start.
 //
 // Sources: docs/architecture.md §Storage.
 
@@ -126,8 +127,8 @@ export class Flusher {
   }
 
   /**
-   * Flushes what is applied now. Resolves to true when it is on disk and its mark is written. Resolves to
-   * false when it is postponed, because space is low or the store closes.
+   * Flushes what is applied now. Resolves to true when it is on disk and its mark is written.
+   * Resolves to false when it is postponed, because space is low or the store closes.
    */
   flush(): Promise<boolean> {
     const { appliedIndex } = this.#parts.apply;
@@ -220,8 +221,8 @@ export class Flusher {
     const frozen = layers.freeze();
     apply.admit();
     const batch = await this.#prepare(frozen, configuration);
-    // The state can be ahead of this node's own log, when a majority of the others has the entries on disk
-    // (FL2).
+    // The state can be ahead of this node's own log, when a majority of the others has the entries
+    // on disk (FL2).
     while (this.#isOpen() && this.#ports.durableIndex() < applied.index) {
       await this.#sleep(this.#config.flushPollMs);
     }
@@ -330,7 +331,8 @@ export class Flusher {
   }
 
   #fail(error: Error): void {
-    // If the log is closed while the store stops, it may refuse the mark. Nothing depends on the mark then.
+    // If the log is closed while the store stops, it may refuse the mark. Nothing depends on the
+    // mark then.
     if (this.#status === 'stopping') return;
     this.#status = 'failed';
     this.#settleWaiters({ postponed: true });

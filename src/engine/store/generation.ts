@@ -131,8 +131,9 @@ export class Generation {
 
   /** @throws {SNAPSHOT_EMPTY, STORE_CLOSED} */
   async snapshot(): Promise<SnapshotSource & StateImage> {
-    // The snapshot should be new, so a flush is made first. If that has to wait, the last flushed state will
-    // do. Old log entries are deleted only behind a flush mark, so the log continues every flushed state.
+    // The snapshot should be new, so a flush is made first. If that has to wait, the last flushed
+    // state will do. Old log entries are deleted only behind a flush mark, so the log continues
+    // every flushed state.
     if (!this.#spaceLow()) await this.#flusher.flush();
     return this.#flusher.atFlushed(async () => {
       const { index, term, timeMs, digest } = this.#flusher.flushed;
@@ -191,8 +192,8 @@ const EMPTY_META: StateMeta = {
 // ------------------------------------------------------------------------------------------------
 // An open key-value store, which is closed when its last user is done with it.
 //
-// Reads and snapshots may still be in progress when another generation takes over. LevelDB must not be closed
-// meanwhile.
+// Reads and snapshots may still be in progress when another generation takes over. LevelDB must not
+// be closed meanwhile.
 
 export class KvLease {
   readonly #kv: OrderedKv;

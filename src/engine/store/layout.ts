@@ -1,8 +1,9 @@
 // The store's own keys, under the prefix byte 0x00, and what their values hold.
 //
-// Owns: the format version of a generation, `meta` (what the last flush contained), the ledger (one entry for
-// each flush), the configuration at the applied index, and how far the scrub has come.
-// Does not own: shadow checksums (shadow-sums.ts); keys of the machine, which start with a byte from 0x01 to 0xfe.
+// Owns: the format version of a generation, `meta` (what the last flush contained), the ledger (one
+// entry for each flush), the configuration at the applied index, and how far the scrub has come.
+// Does not own: shadow checksums (shadow-sums.ts); keys of the machine, which start with a byte
+// from 0x01 to 0xfe.
 //
 // Every value here is sealed like any other (see `seal` below).
 
@@ -158,9 +159,9 @@ export function batchBytes(operations: readonly KvOperation[]): number {
 // ------------------------------------------------------------------------------------------------
 // Values as they lie on disk: the bytes, then a CRC-32 over the key and the bytes.
 //
-// LevelDB does not verify its own checksums when it rewrites its files, so it can copy a bit flip into a
-// file with a valid checksum. Our checksum includes the key, so a value under a wrong key is noticed as well
-// (docs/architecture.md §Storage).
+// LevelDB does not verify its own checksums when it rewrites its files, so it can copy a bit flip
+// into a file with a valid checksum. Our checksum includes the key, so a value under a wrong key is
+// noticed as well (docs/architecture.md §Storage).
 
 export const CHECKSUM_BYTES = 4;
 

@@ -1,15 +1,15 @@
-// The ledger: a numbered list of all flushes, without a gap. This decides which entry the next batch adds,
-// and which old ones it deletes.
+// The ledger: a numbered list of all flushes, without a gap. This decides which entry the next
+// batch adds, and which old ones it deletes.
 //
 // Each flush adds one entry with the next number. LevelDB can silently lose a batch from the middle
 // of its own log (an unsynced log file, a bit flip). The entry is then missing too, and the audit
 // at the next start finds the gap.
 //
 // Invariant
-//   LE1. Every batch that may still be in a log file of LevelDB has its entry in the ledger. There are at
-//        most two such files, because one is closed only when the table before it is written. Each holds at
-//        most one write buffer and one batch. Opening rewrites both into tables, so only batches since then
-//        count.
+//   LE1. Every batch that may still be in a log file of LevelDB has its entry in the ledger. There
+//        are at most two such files, because one is closed only when the table before it is
+//        written. Each holds at most one write buffer and one batch. Opening rewrites both into
+//        tables, so only batches since then count.
 
 import type { StoreConfig } from './config.ts';
 import { type Applied, encodeLedger, ledgerKey, type StateMeta, sealedPut } from './layout.ts';

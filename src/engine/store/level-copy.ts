@@ -1,4 +1,5 @@
-// Copies of a LevelDB directory: a scratch copy of a closed one, and a checkpoint of one that is in use.
+// Copies of a LevelDB directory: a scratch copy of a closed one, and a checkpoint of one that is in
+// use.
 //
 // LevelDB has no read-only mode. On opening a directory it rewrites its log, and deletes every
 // table that its manifest does not name. After corruption, these may be the last copy of the data.
@@ -29,14 +30,15 @@ export async function copyLevel(original: string, scratch: string): Promise<void
     const from = resolve(original, name);
     if (COPIED_NAME.test(name)) await copyFile(from, join(scratch, name));
     else if (TABLE_NAME.test(name)) await symlink(from, join(scratch, linkName(name)));
-    // The lock is shared, so that a node which runs on the original is noticed. Nothing is written to it.
+    // The lock is shared, so that a node which runs on the original is noticed. Nothing is written
+    // to it.
     else if (name === 'LOCK' && (await isWritable(from))) await symlink(from, join(scratch, name));
   }
 }
 
 /**
- * Fills the empty directory `checkpoint` from a LevelDB that takes no writes meanwhile, but may compact. Tables are
- * hard links, so they outlive their deletion in the original.
+ * Fills the empty directory `checkpoint` from a LevelDB that takes no writes meanwhile, but may
+ * compact. Tables are hard links, so they outlive their deletion in the original.
  */
 export async function linkCheckpoint(original: string, checkpoint: string): Promise<void> {
   const current = await readFile(join(original, 'CURRENT'), 'latin1');
@@ -48,7 +50,8 @@ export async function linkCheckpoint(original: string, checkpoint: string): Prom
     for (const name of names) taken.add(name);
     const results = await Promise.allSettled(names.map((name) => take(original, checkpoint, name)));
     for (const result of results) if (result.status === 'rejected') ifAbsent(0)(result.reason);
-    // LevelDB deletes a file only after the manifest has dropped it. So if that has not grown, nothing is missing.
+    // LevelDB deletes a file only after the manifest has dropped it. So if that has not grown,
+    // nothing is missing.
     if ((await stat(manifestPath)).size !== manifest.length) continue;
     await writeFile(join(checkpoint, current.trim()), manifest);
     await writeFile(join(checkpoint, 'CURRENT'), current);
@@ -64,8 +67,8 @@ async function take(original: string, checkpoint: string, name: string): Promise
 }
 
 /**
- * LevelDB reads both endings, but writes only .ldb. So it never writes through a link, not even when it uses the
- * number of a table again that its manifest does not name.
+ * LevelDB reads both endings, but writes only .ldb. So it never writes through a link, not even
+ * when it uses the number of a table again that its manifest does not name.
  */
 function linkName(table: string): string {
   return table.replace('.ldb', '.sst');

@@ -77,7 +77,8 @@ export class LevelKvOpener implements CopyingKvOpener {
   async open(directory: string): Promise<OrderedKv> {
     await translated(requireReadableLogs(directory));
     const isRepairNeeded = await translated(needsRepair(directory));
-    // A compaction would give damage new checksums, and some damage makes LevelDB abort the process, again and again.
+    // A compaction would give damage new checksums, and some damage makes LevelDB abort the
+    // process, again and again.
     if (isRepairNeeded || (await translated(hasCrashedSoon(directory))))
       await checkTables(directory);
     const db = await this.#openDb(directory);
@@ -107,7 +108,8 @@ export class LevelKvOpener implements CopyingKvOpener {
     const discard = () => rm(scratch, { recursive: true, force: true });
     try {
       await translated(copyLevel(directory, scratch));
-      // The original tables are the ones to check: a compaction of the copy gives damage new checksums.
+      // The original tables are the ones to check: a compaction of the copy gives damage new
+      // checksums.
       return new LevelKv(await this.#openDb(scratch), directory, { afterClose: discard });
     } catch (error) {
       await discard();
@@ -144,8 +146,8 @@ export class LevelKvOpener implements CopyingKvOpener {
       keyEncoding: 'view',
       valueEncoding: 'view',
       writeBufferSize: this.#config.writeBufferBytes,
-      // The check of table files must be able to read index blocks, and CPU time is scarcer than disk
-      // space.
+      // The check of table files must be able to read index blocks, and CPU time is scarcer than
+      // disk space.
       compression: false,
     });
     await translated(db.open());
@@ -276,8 +278,8 @@ async function collect(db: Db, range: KvRange, snapshot: DbSnapshot): Promise<re
   const first = await read(db.iterator({ ...options, gte, lt, limit }), limit, bytesMax);
   const last = first.pairs.at(-1)?.[0];
   if (first.isEnd || last === undefined) return first.pairs;
-  // LevelDB passes over a table that it cannot read, and tells of it only at the end of an iteration. So what
-  // was read without coming to an end is read again, up to the same key.
+  // LevelDB passes over a table that it cannot read, and tells of it only at the end of an
+  // iteration. So what was read without coming to an end is read again, up to the same key.
   const ended = reverse ? { gte: last, lt } : { gte, lte: last };
   const count = first.pairs.length;
   const { pairs } = await read(db.iterator({ ...options, ...ended }), count + 1, Infinity);
@@ -286,7 +288,9 @@ async function collect(db: Db, range: KvRange, snapshot: DbSnapshot): Promise<re
   throw new LevelKvError('KV_NO_RESOURCES', new Error('a table could not be opened for a moment'));
 }
 
-/** Until there are `countMax` pairs, or they have `bytesMax` bytes, or the iterator is at its end. */
+/**
+ * Until there are `countMax` pairs, or they have `bytesMax` bytes, or the iterator is at its end.
+ */
 async function read(
   iterator: { nextv(count: number): Promise<readonly KvPair[]>; close(): Promise<void> },
   countMax: number,
@@ -337,8 +341,8 @@ export function classify(error: unknown): KvErrorCode {
 }
 
 /**
- * Code and message of the error and of its causes: when opening fails, the error of LevelDB itself is a
- * cause.
+ * Code and message of the error and of its causes: when opening fails, the error of LevelDB itself
+ * is a cause.
  */
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);

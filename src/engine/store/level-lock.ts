@@ -1,7 +1,8 @@
 // A file lock (fcntl), which works across containers and on most network file systems.
 //
-// Node has no call for it, but LevelDB locks the file LOCK of a database. So an empty one is opened in a scratch
-// directory, in which LOCK is a link to the file that is meant. Nothing is written to that file.
+// Node has no call for it, but LevelDB locks the file LOCK of a database. So an empty one is opened
+// in a scratch directory, in which LOCK is a link to the file that is meant. Nothing is written to
+// that file.
 
 import { mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,7 +12,10 @@ import { classify } from './level-kv.ts';
 
 export type FileLock =
   | { readonly kind: 'held'; release(): Promise<void> }
-  /** By another process. A process is never refused its own lock, and loses it when it closes the file anywhere. */
+  /**
+   * By another process. A process is never refused its own lock, and loses it when it closes the
+   * file anywhere.
+   */
   | { readonly kind: 'taken' }
   /** The file cannot be written, or there is no space for the scratch directory. */
   | { readonly kind: 'unavailable' };

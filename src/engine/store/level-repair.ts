@@ -26,8 +26,8 @@ const SOON_MS = 5 * 60_000;
 const SPARE_DESCRIPTORS = 16;
 
 /**
- * LevelDB skips a write-ahead log that it cannot open or read, and then deletes it. So this fails first, while
- * nothing is lost.
+ * LevelDB skips a write-ahead log that it cannot open or read, and then deletes it. So this fails
+ * first, while nothing is lost.
  */
 export async function requireReadableLogs(directory: string): Promise<void> {
   const logs = (await readdir(directory).catch(ifAbsent([]))).filter((name) => LOG_NAME.test(name));
@@ -69,8 +69,8 @@ export async function markOpen(directory: string): Promise<void> {
 /** Afterwards `Get` returns the newest version of every key. Safe to interrupt. */
 export async function repair(db: Db): Promise<void> {
   const native = db as unknown as NativeMethods;
-  // The compaction could itself separate two versions at the end of a table, so these keys are rewritten first.
-  // Iterators merge by sequence number, so they read the right one.
+  // The compaction could itself separate two versions at the end of a table, so these keys are
+  // rewritten first. Iterators merge by sequence number, so they read the right one.
   for (const key of splitKeys(native.getProperty('leveldb.sstables'))) {
     const [value] = await db.values({ gte: key, lte: key }).all();
     if (value === undefined) await db.del(key, { sync: true });
@@ -81,7 +81,10 @@ export async function repair(db: Db): Promise<void> {
   await db.del(Uint8Array.of(0), { sync: true });
 }
 
-/** The keys with which one table ends and another begins, from lines like ` 7:2113['a' @ 1 : 1 .. 'z' @ 9 : 1]`. */
+/**
+ * The keys with which one table ends and another begins, from lines like ` 7:2113['a' @ 1 : 1 ..
+ * 'z' @ 9 : 1]`.
+ */
 function splitKeys(tables: string): readonly Uint8Array[] {
   const bounds = [...tables.matchAll(/^ \d+:\d+\['(.*)' @ \d+ : \d \.\. '(.*)' @ \d+ : \d\]$/gm)];
   const firsts = new Set(bounds.map(([, first]) => first));

@@ -1,12 +1,12 @@
-// Notices that a record of a transaction has vanished from LevelDB, because another key of the transaction is still there,
-// or because this process has seen it there.
+// Notices that a record of a transaction has vanished from LevelDB, because another key of the
+// transaction is still there, or because this process has seen it there.
 //
-// This alone does not say whose fault it is: a restored backup can lack the record on every node. So it is reported, and
-// the replica asks its peers (replica/lost-record-check.ts).
+// This alone does not say whose fault it is: a restored backup can lack the record on every node.
+// So it is reported, and the replica asks its peers (replica/lost-record-check.ts).
 //
 // Invariant
-//   LR1. A transaction that has lost both records does not read as absent, so its gid is not taken for a new one
-//        until an operator has discarded it.
+//   LR1. A transaction that has lost both records does not read as absent, so its gid is not taken
+//        for a new one until an operator has discarded it.
 
 import { Buffer } from 'node:buffer';
 import { IncompleteTransactionError, type Key, recordKeysOf } from '../state/index.ts';
@@ -18,7 +18,10 @@ import type { StateLayers } from './state-layers.ts';
 export interface LostRecord {
   readonly gid: string;
   readonly key: Key;
-  /** False once the transaction is intact again, or deleted. @throws {STORE_CLOSED}, errors of LevelDB */
+  /**
+   * False once the transaction is intact again, or deleted.
+   * @throws {STORE_CLOSED}, errors of LevelDB
+   */
   readonly isStillLost: () => boolean;
 }
 

@@ -1,15 +1,15 @@
 // Applied changes that are not yet in LevelDB. A deleted key is kept as a tombstone.
 //
-// New changes go into the active overlay. When a flush begins, it is frozen: the flush writes it, and nothing
-// changes it any more.
+// New changes go into the active overlay. When a flush begins, it is frozen: the flush writes it,
+// and nothing changes it any more.
 //
 // Nearly every transaction ends before the next flush, and range reads are rare in between. So
 // sorting the keys and building index keys are done lazily. If a name has moved five times, only
 // its first and last positions matter.
 //
 // Invariant
-//   O1. If an entry has `absentBelow`, no layer below has its key. So when it is deleted, no tombstone is
-//       needed.
+//   O1. If an entry has `absentBelow`, no layer below has its key. So when it is deleted, no
+//       tombstone is needed.
 
 import { createRequire } from 'node:module';
 import type sortedBtree from 'sorted-btree';
@@ -29,8 +29,8 @@ interface Move {
 /** What an entry takes in memory besides its bytes, about. */
 const ENTRY_OVERHEAD_BYTES = 160;
 /**
- * So many keys may wait to be sorted until a range is read, which then takes some ten milliseconds. Beyond that
- * they are sorted in portions, while changes are applied.
+ * So many keys may wait to be sorted until a range is read, which then takes some ten milliseconds.
+ * Beyond that they are sorted in portions, while changes are applied.
  */
 const UNSORTED_MAX = 16_384;
 const SORTED_AT_ONCE = 4_096;
@@ -49,7 +49,10 @@ export class Overlay {
   #unsorted: Key[] = [];
   /** Names whose index keys are not among the entries yet. */
   #moves = new Map<string, Move>();
-  /** The first bytes of the keys that were sorted for the last range, as long as nothing has changed since. */
+  /**
+   * The first bytes of the keys that were sorted for the last range, as long as nothing has changed
+   * since.
+   */
   #sortedKinds: { readonly first: number; readonly last: number } | undefined;
   #bytes = 0;
 
@@ -95,8 +98,9 @@ export class Overlay {
   }
 
   /**
-   * An image that does not change with later changes. It is right only within `range`. A new leader, for example, asks for the
-   * few unfinished transactions, and no client should wait while the keys of thousands of finished ones are sorted.
+   * An image that does not change with later changes. It is right only within `range`. A new
+   * leader, for example, asks for the few unfinished transactions, and no client should wait while
+   * the keys of thousands of finished ones are sorted.
    */
   image({ gte, lt }: KeyRange): SortedMap<OverlayEntry> {
     // The first byte of a key says of which kind it is.
@@ -180,7 +184,10 @@ export class Overlay {
     return this.#byKey.entries();
   }
 
-  /** If this overlay does not have the index key, a layer below does: whoever moved the name has seen it. */
+  /**
+   * If this overlay does not have the index key, a layer below does: whoever moved the name has
+   * seen it.
+   */
   #deleteIndexKey(key: Key): void {
     const entry = this.#byKey.get(key);
     if (entry?.absentBelow === true) this.remove(key, entry);
@@ -201,9 +208,9 @@ function sizeOf(entry: OverlayEntry): number {
 // A sorted map with latin1 keys. It is a B+ tree that can be cloned at once, and copies its parts only when
 // they change.
 //
-// Owns: how the package is loaded (it is in CommonJS, and its default export looks different with different
-// loaders), and the order of keys. They are sorted by code unit, which for latin1 strings is the order of
-// bytes, as in LevelDB.
+// Owns: how the package is loaded (it is in CommonJS, and its default export looks different with
+// different loaders), and the order of keys. They are sorted by code unit, which for latin1 strings
+// is the order of bytes, as in LevelDB.
 
 const { default: BTree } = createRequire(import.meta.url)('sorted-btree') as typeof sortedBtree;
 

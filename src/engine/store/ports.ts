@@ -1,8 +1,9 @@
-// What the store needs from outside: a sorted key-value store with batches, such as LevelDB, the directories
-// for its generations, and the log, which remembers the flushes.
+// What the store needs from outside: a sorted key-value store with batches, such as LevelDB, the
+// directories for its generations, and the log, which remembers the flushes.
 //
-// Keys are compared as unsigned bytes. The simulator has a store that fails as LevelDB does: it loses
-// confirmed writes after a full disk, records after a bit flip, and the end of what was not flushed.
+// Keys are compared as unsigned bytes. The simulator has a store that fails as LevelDB does: it
+// loses confirmed writes after a full disk, records after a bit flip, and the end of what was not
+// flushed.
 
 export type KvOperation =
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
@@ -35,7 +36,10 @@ export interface OrderedKv {
   range(range: KvRange): Promise<readonly KvPair[]>;
   /** For short reads: the second batch after it waits until it is closed (snapshot-fence.ts). */
   snapshot(): KvSnapshot;
-  /** A view that may be held for long. It has the batches that were given before the call, and no later one. */
+  /**
+   * A view that may be held for long. It has the batches that were given before the call, and no
+   * later one.
+   */
   checkpoint(): Promise<KvSnapshot>;
   /** Atomic. `sync`: resolves after it is on stable storage. Errors carry a `KvErrorCode`. */
   batch(operations: readonly KvOperation[], options: { readonly sync: boolean }): Promise<void>;
@@ -54,9 +58,9 @@ export type KvFileCheck =
   | { readonly kind: 'end' };
 
 /**
- * `code` of an error of an `OrderedKv` or its opener: no space, another failure of the disk, files that
- * contradict each other, a directory that another process holds, or no file descriptors or memory left. The
- * last says nothing about the disk.
+ * `code` of an error of an `OrderedKv` or its opener: no space, another failure of the disk, files
+ * that contradict each other, a directory that another process holds, or no file descriptors or
+ * memory left. The last says nothing about the disk.
  */
 export type KvErrorCode = 'ENOSPC' | 'EIO' | 'KV_CORRUPT' | 'KV_LOCKED' | 'KV_NO_RESOURCES';
 
@@ -81,8 +85,8 @@ export interface Directories {
 }
 
 /**
- * Written to the log after a flush is on disk. At the next start it proves that no flush is missing at the
- * end.
+ * Written to the log after a flush is on disk. At the next start it proves that no flush is missing
+ * at the end.
  */
 export interface FlushMark {
   readonly appliedIndex: number;

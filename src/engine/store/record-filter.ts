@@ -8,11 +8,13 @@
 // There are no false negatives (RF1).
 //
 // Invariants
-//   RF1. The filter answers only when it contains every record that LevelDB has. If one was missing, a finished
-//        transaction would run again when its client repeats the submit.
+//   RF1. The filter answers only when it contains every record that LevelDB has. If one was
+//        missing, a finished transaction would run again when its client repeats the submit.
 //   RF2. What a flush has written is in the filter before the flushed overlay is dropped.
-//   RF3. Nothing can be taken out of a filter. When it is full, a new one is filled in the background.
-//   RF4. `#stored` has no definition that a flush has deleted. Otherwise an expired gid could not be used again.
+//   RF3. Nothing can be taken out of a filter. When it is full, a new one is filled in the
+//        background.
+//   RF4. `#stored` has no definition that a flush has deleted. Otherwise an expired gid could not
+//        be used again.
 
 import type { Clock } from '../../base/ports.ts';
 import {
@@ -56,7 +58,10 @@ export class RecordFilter {
   #cancel: (() => void) | undefined;
   #isStopped = false;
 
-  /** Whenever the filter has been filled, `onListed` is given all listing keys, to check that their records exist. */
+  /**
+   * Whenever the filter has been filled, `onListed` is given all listing keys, to check that their
+   * records exist.
+   */
   constructor(
     clock: Clock,
     parts: { readonly lease: KvLease; readonly reader: SealedReader },
@@ -100,8 +105,8 @@ export class RecordFilter {
   }
 
   /**
-   * Reads which records LevelDB has, in the background. Those that are flushed from now on are added by `add`, so
-   * it does not matter whether they are read as well.
+   * Reads which records LevelDB has, in the background. Those that are flushed from now on are
+   * added by `add`, so it does not matter whether they are read as well.
    */
   fill(): void {
     if (this.#filling !== undefined || this.#isStopped) return;
@@ -178,8 +183,8 @@ const FIRST_PART_KEYS = 2 ** 16;
 const BITS_PER_KEY = 16;
 const BITS_SET = 7;
 /**
- * Together 32 MiB, for 16 million keys: the records of 8 million transactions. Beyond that, more and more new keys
- * are taken for old ones.
+ * Together 32 MiB, for 16 million keys: the records of 8 million transactions. Beyond that, more
+ * and more new keys are taken for old ones.
  */
 const PARTS_MAX = 8;
 

@@ -1,11 +1,11 @@
 // The background scrub: slowly and repeatedly reads all values of a generation, so that corruption
 // is found before a value is needed and while other nodes still have it.
 //
-// After the keys, each pass checks the files of LevelDB. A damaged file can make keys disappear, which is not
-// noticed when keys are read.
+// After the keys, each pass checks the files of LevelDB. A damaged file can make keys disappear,
+// which is not noticed when keys are read.
 //
-// Each step reads a limited number of keys and bytes, or one file. The position is written with the next
-// flush, so a node goes on there after a restart.
+// Each step reads a limited number of keys and bytes, or one file. The position is written with the
+// next flush, so a node goes on there after a restart.
 
 import type { Clock } from '../../base/ports.ts';
 import type { Key } from '../state/index.ts';

@@ -1,13 +1,15 @@
-// Shadow checksums: a second key for each value that was overwritten on disk, with the checksum of its newest version.
+// Shadow checksums: a second key for each value that was overwritten on disk, with the checksum of
+// its newest version.
 //
-// An old version of a value has a valid checksum of its own, so only another key can show that it is stale. A value
-// that was written once has no older version, and so costs nothing here. The shadows are local: they are not replicated,
-// so a mismatch proves that this node's disk is at fault.
+// An old version of a value has a valid checksum of its own, so only another key can show that it
+// is stale. A value that was written once has no older version, and so costs nothing here. The
+// shadows are local: they are not replicated, so a mismatch proves that this node's disk is at
+// fault.
 //
 // Invariants
 //   SS1. A value and its shadow change in the same batch.
-//   SS2. Shadows count only in the epoch in which they were written. A flush by a program that does not keep them
-//        (0.8, after a rollback) begins a new epoch.
+//   SS2. Shadows count only in the epoch in which they were written. A flush by a program that does
+//        not keep them (0.8, after a rollback) begins a new epoch.
 
 import { Buffer } from 'node:buffer';
 import { isIndexKey, isRecordKey, type Key } from '../state/index.ts';
@@ -46,7 +48,8 @@ export class ShadowSums {
   /** What must be written together with `change` (SS1). */
   changeFor(key: Key, change: KvOperation, isNew: boolean): KvOperation | undefined {
     if (isIndexKey(key) || (isNew && isRecordKey(key))) return undefined;
-    // Other keys are called new without a read, and may replace what a removed transaction has left behind.
+    // Other keys are called new without a read, and may replace what a removed transaction has left
+    // behind.
     if (change.type === 'del' || isNew) return { type: 'del', key: shadowKey(key) };
     const bytes = Buffer.allocUnsafe(NUMBER_BYTES + CHECKSUM_BYTES);
     bytes.writeUIntBE(this.#epoch, 0, NUMBER_BYTES);
@@ -54,14 +57,20 @@ export class ShadowSums {
     return sealedPut(shadowKey(key), bytes);
   }
 
-  /** Whether `sealed` is the newest version of `key`, or rightly absent. No batch with this key may be in progress. */
+  /**
+   * Whether `sealed` is the newest version of `key`, or rightly absent. No batch with this key may
+   * be in progress.
+   */
   isCurrent(kv: OrderedKv, key: Key, sealed: Uint8Array | undefined): boolean {
     const name = shadowKey(key);
     const shadow = kv.getSync(name);
     return shadow === undefined || this.#agrees([name, shadow], sealed);
   }
 
-  /** The first key from `gte` up to the end of `page` whose value is stale or missing. An empty page reaches to `lt`. */
+  /**
+   * The first key from `gte` up to the end of `page` whose value is stale or missing. An empty page
+   * reaches to `lt`.
+   */
   async findStale(
     snapshot: KvSnapshot,
     { gte, lt }: { readonly gte: Key; readonly lt: Key },

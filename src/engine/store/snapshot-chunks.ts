@@ -1,5 +1,5 @@
-// The format of a snapshot: chunks with checksums. One has the header, then come the data, and one marks the
-// end.
+// The format of a snapshot: chunks with checksums. One has the header, then come the data, and one
+// marks the end.
 //
 //   chunk  = magic u32 · format u16 · kind u8 · 0 u8 · sequence u32 · length u32 · payload · crc u32
 //   header = JSON: index, term, timeMs, digest, configuration

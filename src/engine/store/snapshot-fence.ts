@@ -1,11 +1,14 @@
-// Keeps LevelDB 1.20 from returning stale values (google/leveldb#320), by never letting it keep two versions of a key.
+// Keeps LevelDB 1.20 from returning stale values (google/leveldb#320), by never letting it keep two
+// versions of a key.
 //
-// A compaction keeps an old version only for an open snapshot that predates the new one. It may then end a table between
-// the two and move the newer one down alone, after which `Get` finds the older one. A batch reaches a table only when a
-// later batch begins, so it is enough that no snapshot outlives two batches.
+// A compaction keeps an old version only for an open snapshot that predates the new one. It may
+// then end a table between the two and move the newer one down alone, after which `Get` finds the
+// older one. A batch reaches a table only when a later batch begins, so it is enough that no
+// snapshot outlives two batches.
 //
 // Invariants
-//   SF1. A batch begins only when every open snapshot contains all earlier batches. Readers never wait.
+//   SF1. A batch begins only when every open snapshot contains all earlier batches. Readers never
+//        wait.
 //   SF2. Batches and checkpoints run one at a time, in the order of their calls.
 
 export class SnapshotFence {
@@ -16,7 +19,9 @@ export class SnapshotFence {
   #onOlderClosed: (() => void) | undefined;
   #queue: Promise<unknown> = Promise.resolve();
 
-  /** Call this before a snapshot is taken, also an implicit one, and the result when it is released. */
+  /**
+   * Call this before a snapshot is taken, also an implicit one, and the result when it is released.
+   */
   enter(): () => void {
     const turn = this.#turnCount;
     let isOpen = true;

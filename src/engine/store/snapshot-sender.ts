@@ -1,7 +1,8 @@
-// A snapshot that is being sent: an image of LevelDB at the flushed index, in chunks with checksums.
+// A snapshot that is being sent: an image of LevelDB at the flushed index, in chunks with
+// checksums.
 //
-// Meanwhile entries are applied and flushed, because the image is a checkpoint. Each value is checked
-// when it is read, so that damage does not spread to other nodes.
+// Meanwhile entries are applied and flushed, because the image is a checkpoint. Each value is
+// checked when it is read, so that damage does not spread to other nodes.
 
 import type { SnapshotMeta, SnapshotSource } from '../../raft/index.ts';
 import type { StoreConfig } from './config.ts';
@@ -56,7 +57,8 @@ export class SnapshotSender implements SnapshotSource, StateImage {
   }
 
   /**
-   * Also checks the files of LevelDB, because a damaged block can hide keys, which no checksum of a value shows.
+   * Also checks the files of LevelDB, because a damaged block can hide keys, which no checksum of a
+   * value shows.
    * @throws as `chunks` does.
    */
   pairs(): AsyncIterable<StatePair> {
@@ -76,7 +78,8 @@ export class SnapshotSender implements SnapshotSource, StateImage {
     let from = KEYS_FROM;
     try {
       for (;;) {
-        // One file for each page, so that the reader of a large state is not left without a byte for minutes.
+        // One file for each page, so that the reader of a large state is not left without a byte
+        // for minutes.
         const isChecked = checks === undefined || (await checks.next()).done === true;
         const page = await this.#reader.page(this.#snapshot, from, {
           limit: this.#config.pageKeysMax,

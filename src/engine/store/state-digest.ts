@@ -1,9 +1,10 @@
 // A running 64-bit digest of all applied changes, by which nodes detect divergence.
 //
-// It includes the changes (kind, key, checksum of the value) in the order in which they are applied, and
-// nothing else. How they are grouped does not matter, so nodes that apply the same entries in other batches
-// have the same digest. There are two halves of 32 bits with different multipliers and rotations. (Two CRCs of
-// everything would not do: they are linear, so with different start values they still collide together.)
+// It includes the changes (kind, key, checksum of the value) in the order in which they are
+// applied, and nothing else. How they are grouped does not matter, so nodes that apply the same
+// entries in other batches have the same digest. There are two halves of 32 bits with different
+// multipliers and rotations. (Two CRCs of everything would not do: they are linear, so with
+// different start values they still collide together.)
 //
 // It detects accidents, not attacks.
 

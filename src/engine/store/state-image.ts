@@ -1,7 +1,7 @@
 // A whole state as a stream of key-value pairs, for backups and offline tools.
 //
-// Owns: reading a generation without a flusher, and writing a new one. Both go the way of snapshots, and so
-// have all their checks.
+// Owns: reading a generation without a flusher, and writing a new one. Both go the way of
+// snapshots, and so have all their checks.
 
 import type { SnapshotMeta } from '../../raft/index.ts';
 import type { Key } from '../state/index.ts';

@@ -1,13 +1,14 @@
 // The layers of the state: the active overlay, the frozen one that is being flushed, and LevelDB.
 //
-// Owns: what is in memory, how a key is looked up, and when a layer is frozen or dropped. Synchronous.
-// Does not own: reading LevelDB, writing it, the digest.
+// Owns: what is in memory, how a key is looked up, and when a layer is frozen or dropped.
+// Synchronous. Does not own: reading LevelDB, writing it, the digest.
 //
 // Invariants
-//   SL1. What `#cache` contains is what LevelDB has, except for keys in the frozen overlay. Only synchronous
-//        reads and flushes write to it, so nothing in it is older than what was written since.
-//   SL2. Memory is counted in whole entries of the log, because a value may be a part of an entry and keeps
-//        all of it in memory.
+//   SL1. What `#cache` contains is what LevelDB has, except for keys in the frozen overlay. Only
+//        synchronous reads and flushes write to it, so nothing in it is older than what was written
+//        since.
+//   SL2. Memory is counted in whole entries of the log, because a value may be a part of an entry
+//        and keeps all of it in memory.
 
 import { apart } from '../../base/bytes.ts';
 import type { Key, KeyRange } from '../state/index.ts';
@@ -102,7 +103,9 @@ export class StateLayers {
     return frozen;
   }
 
-  /** LevelDB has this entry of the frozen overlay now. To be called for all of them before `thaw`. */
+  /**
+   * LevelDB has this entry of the frozen overlay now. To be called for all of them before `thaw`.
+   */
   written(key: Key, { value, absentBelow }: OverlayEntry): void {
     if (value === undefined) this.#records.delete(key);
     else this.#records.add(key);

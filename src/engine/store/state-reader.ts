@@ -1,7 +1,7 @@
 // Reads from outside the state machine. Each read sees the state at one applied index.
 //
-// The images (the overlays and a snapshot of LevelDB) are taken in the same event loop iteration. So a read
-// never sees half of a flush or of an entry, however many pages it takes.
+// The images (the overlays and a snapshot of LevelDB) are taken in the same event loop iteration.
+// So a read never sees half of a flush or of an entry, however many pages it takes.
 
 import type { Clock } from '../../base/ports.ts';
 import {
@@ -51,7 +51,10 @@ export class LayeredReader implements StateReader {
     this.#config = config;
   }
 
-  /** @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED, IncompleteTransactionError} */
+  /**
+   * @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED,
+   * IncompleteTransactionError}
+   */
   async get(key: Key): Promise<Uint8Array | undefined> {
     const known = this.#layers.lookup(key);
     if (known !== undefined) return this.#inTurn(known.value);
@@ -63,7 +66,10 @@ export class LayeredReader implements StateReader {
     }
   }
 
-  /** Large values are handed out one for each event loop iteration, so that a burst of them delays no heartbeat. */
+  /**
+   * Large values are handed out one for each event loop iteration, so that a burst of them delays
+   * no heartbeat.
+   */
   #inTurn<T extends Uint8Array | undefined>(value: T): T | Promise<T> {
     if (value === undefined || value.length < LARGE_VALUE_BYTES) return value;
     this.#largeTurn = this.#largeTurn.then(() => new Promise((done) => this.#clock.defer(done)));

@@ -2,13 +2,14 @@
 //
 // Owns: the directories `state-<generation>` under one parent; opening, receiving, installing and
 // deleting them.
-// Does not own: what is in the state (machine), and which generation is the current one. The last `Installed`
-// record of the log says that, and the caller passes it in.
+// Does not own: what is in the state (machine), and which generation is the current one. The last
+// `Installed` record of the log says that, and the caller passes it in.
 //
 // Invariants
 //   ST1. A generation is used only if the check at its opening has found no fault.
-//   ST2. The directory of the current generation is deleted only after another one was installed. The caller
-//        writes the `Installed` record to disk first, so the generation that the log names always exists.
+//   ST2. The directory of the current generation is deleted only after another one was installed.
+//        The caller writes the `Installed` record to disk first, so the generation that the log
+//        names always exists.
 //   ST3. Only one snapshot is received at a time. Otherwise two could replace each other's state.
 //
 // Sources: docs/architecture.md §Storage.
@@ -46,7 +47,9 @@ export interface StorePorts {
    * the key, or with an empty key when a file of LevelDB is damaged.
    */
   onDamage(key: Key, generation: number): void;
-  /** A transaction lacks a record here, and perhaps on every node. Called in the middle of a read. */
+  /**
+   * A transaction lacks a record here, and perhaps on every node. Called in the middle of a read.
+   */
   onLostRecord?(record: LostRecord): void;
 }
 
@@ -65,8 +68,8 @@ export interface OpenExpectation {
   /** The log holds entries above `index` only. Its configuration is that of an empty state. */
   readonly logBase: Pick<SnapshotMeta, 'index' | 'configuration'>;
   /**
-   * Deletes what the generation contains and begins with an empty state. Used after `stale`, if the log still
-   * has every entry, or while the node waits for a snapshot.
+   * Deletes what the generation contains and begins with an empty state. Used after `stale`, if the
+   * log still has every entry, or while the node waits for a snapshot.
    */
   readonly rebuild?: boolean;
 }
@@ -84,7 +87,8 @@ interface Environment {
 
 /**
  * Opens the state. `stale`: it must be rebuilt, from the log or from a peer; nothing was changed.
- * @throws {STATE_FORMAT_UNKNOWN, STATE_LOCKED, STATE_NO_SPACE, STATE_NO_RESOURCES, STATE_UNREADABLE}
+ * @throws {STATE_FORMAT_UNKNOWN, STATE_LOCKED, STATE_NO_SPACE, STATE_NO_RESOURCES,
+ * STATE_UNREADABLE}
  */
 export async function openStore(
   location: StoreLocation,
@@ -192,9 +196,9 @@ export class Store {
   }
 
   /**
-   * Switches to a received generation. To be called while nothing is being applied, after the `Installed`
-   * record is on disk (ST2). The old generation is closed and deleted when its readers and outgoing snapshots
-   * are done.
+   * Switches to a received generation. To be called while nothing is being applied, after the
+   * `Installed` record is on disk (ST2). The old generation is closed and deleted when its readers
+   * and outgoing snapshots are done.
    * @throws {STATE_DAMAGED} what was received is not what lies there.
    */
   async install(meta: SnapshotMeta, generation: number): Promise<void> {

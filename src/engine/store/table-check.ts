@@ -1,8 +1,9 @@
 // Checks a LevelDB table file against the checksums of its own blocks.
 //
-// LevelDB does not check them when it reads or rewrites its files, and our own checksums protect values, but
-// cannot show that one is missing. One bit flip can turn a value into a deletion, or hide a key from every
-// lookup, and then there is nothing left to check. The scrub calls this. The layout is that of LevelDB:
+// LevelDB does not check them when it reads or rewrites its files, and our own checksums protect
+// values, but cannot show that one is missing. One bit flip can turn a value into a deletion, or
+// hide a key from every lookup, and then there is nothing left to check. The scrub calls this. The
+// layout is that of LevelDB:
 //
 //   data blocks · filter block · metaindex block · index block · footer (48 bytes)
 //   block  = contents · type u8 · masked CRC-32C of contents and type u32le
@@ -13,7 +14,9 @@
 const FOOTER_BYTES = 48;
 const TRAILER_BYTES = 5;
 const MAGIC = 0xdb4775248b80fb57n;
-/** LevelDB stores checksums rotated and with this number added, so that a CRC over CRCs still works. */
+/**
+ * LevelDB stores checksums rotated and with this number added, so that a CRC over CRCs still works.
+ */
 const MASK_DELTA = 0xa282ead8;
 /** Bytes checked per event loop iteration: about half a millisecond. */
 const BYTES_PER_TURN = 128 * 1024;
@@ -38,8 +41,8 @@ interface BlockHandle {
 }
 
 /**
- * Undefined: every block is intact, or there is no footer. Then LevelDB is still writing the file, or the
- * footer is damaged, which LevelDB itself notices. Otherwise says what is wrong.
+ * Undefined: every block is intact, or there is no footer. Then LevelDB is still writing the file,
+ * or the footer is damaged, which LevelDB itself notices. Otherwise says what is wrong.
  */
 export async function checkTable(
   table: Buffer,

@@ -1,12 +1,17 @@
-// Counts on the leader the unfinished transactions that wait for each target, so that a dead service cannot fill every disk.
+// Counts on the leader the unfinished transactions that wait for each target, so that a dead
+// service cannot fill every disk.
 //
-// A transaction is counted when the scheduler puts it to rest, so those that end at once cost nothing here. A new leader
-// looks at every unfinished transaction, and so has counted them all when its takeover ends.
+// A transaction is counted when the scheduler puts it to rest, so those that end at once cost
+// nothing here. A new leader looks at every unfinished transaction, and so has counted them all
+// when its takeover ends.
 
 import { type Transaction, targetNameOf } from '../transaction/index.ts';
 
 export interface BacklogConfig {
-  /** From this many unfinished transactions on, or this many bytes of them, a target gets no new ones. */
+  /**
+   * From this many unfinished transactions on, or this many bytes of them, a target gets no new
+   * ones.
+   */
   readonly unfinishedMax: number;
   readonly unfinishedBytesMax: number;
 }
@@ -19,7 +24,9 @@ interface Share {
 
 /** One transaction counts for so many targets at most. */
 const TARGETS_OF_ONE_MAX = 4;
-/** So many full targets are counted exactly. Beyond that, the floor of free disk space is the limit. */
+/**
+ * So many full targets are counted exactly. Beyond that, the floor of free disk space is the limit.
+ */
 const FULL_TARGETS_MAX = 4;
 
 export class TargetBacklog {

@@ -23,8 +23,8 @@ export interface BranchCall {
 
 export type CallOutcome =
   /**
-   * `detail`: the text of the answer without the space around it. For an unknown outcome, it is a sentence
-   * that says what went wrong, followed by this text. The text has at most 64 KiB.
+   * `detail`: the text of the answer without the space around it. For an unknown outcome, it is a
+   * sentence that says what went wrong, followed by this text. The text has at most 64 KiB.
    */
   | {
       readonly kind: 'success' | 'failure' | 'ongoing' | 'unknown';
@@ -37,20 +37,25 @@ export type CallOutcome =
   | {
       readonly kind: 'notSent';
       readonly reason: 'lease' | 'queueFull' | 'circuitOpen' | 'stopped';
-      /** A call that comes before this time has passed would be refused again. Absent: not known. */
+      /**
+       * A call that comes before this time has passed would be refused again. Absent: not known.
+       */
       readonly retryAfterMs?: number;
     };
 
 export interface ParticipantCaller {
   /**
-   * Queues a call for its target. `mayWrite` is called just before the request is written. It says whether
-   * this node may still call services (docs/architecture.md §Consensus, "Who may call services"). `done` runs
-   * once, and never inside this call.
+   * Queues a call for its target. `mayWrite` is called just before the request is written. It says
+   * whether this node may still call services (docs/architecture.md §Consensus, "Who may call
+   * services"). `done` runs once, and never inside this call.
    */
   call(call: BranchCall, mayWrite: () => boolean, done: (outcome: CallOutcome) => void): void;
   /** What each busy or broken target is doing, for metrics and operators. */
   targets(): readonly TargetStatus[];
-  /** `target`: as `targetNameOf` spells it. Undefined: it was not called lately. Absent where calls need no addresses. */
+  /**
+   * `target`: as `targetNameOf` spells it. Undefined: it was not called lately. Absent where calls
+   * need no addresses.
+   */
   addresses?(target: string): TargetAddresses | undefined;
   close(): Promise<void>;
 }
@@ -69,7 +74,10 @@ export interface TargetAddresses {
   readonly lookupError: string | null;
 }
 
-/** One of several addresses is left out for this reason, or a lookup has failed and old addresses stay in use. */
+/**
+ * One of several addresses is left out for this reason, or a lookup has failed and old addresses
+ * stay in use.
+ */
 export type DiscoveryEvent = 'unreachable' | 'failing' | 'stale';
 
 export interface TargetStatus {
@@ -95,5 +103,8 @@ export interface EgressPolicy {
   refusalToDial(origin: URL, address: string): string | undefined;
 }
 
-/** An error begins with these words if no byte of the request has left this node, and the service is not to blame. */
+/**
+ * An error begins with these words if no byte of the request has left this node, and the service is
+ * not to blame.
+ */
 export const NOT_SENT = 'the request was not sent';

@@ -1,12 +1,14 @@
 // The leader's queue and rate limiter for one target: whether a call may start now, and which is
 // next. Pure: the time is passed in.
 //
-// Transactions wait in two queues, by their gids alone. The *backlog* has gathered while the target was paused or
-// down, and leaves at the rate of release. The *line* waits only for the limits. A new call need not wait for the
-// backlog, so a busy service that has come back is not held to the rate of release.
+// Transactions wait in two queues, by their gids alone. The *backlog* has gathered while the target
+// was paused or down, and leaves at the rate of release. The *line* waits only for the limits. A
+// new call need not wait for the backlog, so a busy service that has come back is not held to the
+// rate of release.
 //
-// A transaction whose turn has come is *invited*. It must be read from the state first, and its place is kept
-// meanwhile. The limits are applied only when its call starts, so a slow read cannot lead to a burst.
+// A transaction whose turn has come is *invited*. It must be read from the state first, and its
+// place is kept meanwhile. The limits are applied only when its call starts, so a slow read cannot
+// lead to a burst.
 
 import { GidQueue } from '../../base/unique-queue.ts';
 import type { Reach, TargetRecord } from '../machine/index.ts';
@@ -15,7 +17,9 @@ import { Health, type HealthStats } from './health.ts';
 const NEVER = Number.POSITIVE_INFINITY;
 /** Those that are invited are read in the same queue as the transactions of all other targets. */
 const INVITED_MAX = 64;
-/** Calls that a rate would have allowed in so much time can be made up for, because timers are late. */
+/**
+ * Calls that a rate would have allowed in so much time can be made up for, because timers are late.
+ */
 const BURST_MS = 50;
 /** A target counts as having gone down or come back when it has stayed so for this long. */
 export const STEADY_MS = 1_000;
@@ -76,7 +80,10 @@ export class TargetQueue {
     return { target: this.record.target, isDown: this.#isDown, sinceMs };
   }
 
-  /** True: the call may start, and is counted against the rates. `sinceMs`: since when the transaction has waited. */
+  /**
+   * True: the call may start, and is counted against the rates. `sinceMs`: since when the
+   * transaction has waited.
+   */
   admit(gid: string, sinceMs: number, nowMs: number): boolean {
     const isEmpty = this.waitingCount === 0;
     const invitation = isEmpty ? undefined : this.#invited.get(gid);
@@ -124,8 +131,9 @@ export class TargetQueue {
   }
 
   /**
-   * Each spelling of a host has its own circuit, and `bank.` may be unknown where `bank` is found. So only the spelling
-   * that has answered last can bring the target down. Otherwise one wrong URL would hold back the calls of everybody.
+   * Each spelling of a host has its own circuit, and `bank.` may be unknown where `bank` is found.
+   * So only the spelling that has answered last can bring the target down. Otherwise one wrong URL
+   * would hold back the calls of everybody.
    */
   circuitRefused(url: string, retryAfterMs: number, nowMs: number): void {
     if (!this.#isDown && spellingOf(url) !== spellingOf(this.answeredUrl ?? url)) return;
@@ -160,7 +168,10 @@ export class TargetQueue {
     return callsPerSecond !== null || concurrency !== null;
   }
 
-  /** This follows from replicated times, so that a new leader goes on with a release at the same rate. */
+  /**
+   * This follows from replicated times, so that a new leader goes on with a release at the same
+   * rate.
+   */
   #isBacklog(sinceMs: number, nowMs: number): boolean {
     const untilMs = this.#pausedUntilMs;
     if (this.#isDown || nowMs < untilMs) return true;

@@ -1,15 +1,17 @@
 // The throttle through which the scheduler starts every call, whatever its protocol.
 //
-// Owns: the queues of a leader, their timers, and which transaction is held back at which of them. Does not own: whose
-// turn it is (queue.ts), and when a circuit opens (participants/target.ts).
+// Owns: the queues of a leader, their timers, and which transaction is held back at which of them.
+// Does not own: whose turn it is (queue.ts), and when a circuit opens (participants/target.ts).
 //
 // Invariants
-//   G1. From the moment in which the leader has applied a pause or new limits, no request is written that was
-//       admitted before. Such a call comes to the throttle again.
-//   G2. A transaction that is held back costs neither a command nor a read. It is woken when its turn has come.
-//   G3. A target may hold back one more transaction only while it has fewer than there are still places.
-//   G4. A target with a record always has a queue. When there is no room for others, they have no statistics, and
-//       nothing is held back for them.
+//   G1. From the moment in which the leader has applied a pause or new limits, no request is
+//       written that was admitted before. Such a call comes to the throttle again.
+//   G2. A transaction that is held back costs neither a command nor a read. It is woken when its
+//       turn has come.
+//   G3. A target may hold back one more transaction only while it has fewer than there are still
+//       places.
+//   G4. A target with a record always has a queue. When there is no room for others, they have no
+//       statistics, and nothing is held back for them.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { errorKindOf, isUnreached, plainTarget, type TargetRecord } from '../machine/index.ts';

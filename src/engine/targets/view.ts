@@ -87,8 +87,9 @@ function judgeCalls(live: LiveTarget): Verdict {
 }
 
 /**
- * Which of the known targets an operator can mean, who may have left out the scheme or the port. `name` is what the
- * text says if it is taken literally, and is undefined if that is no complete name.
+ * Which of the known targets an operator can mean, who may have left out the scheme or the port.
+ * `name` is what the text says if it is taken literally, and is undefined if that is no complete
+ * name.
  */
 export function findTarget(
   text: string,

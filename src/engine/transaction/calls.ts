@@ -17,8 +17,8 @@ export function transportOf(protocol: Protocol, url: string): Protocol {
 }
 
 /**
- * Why a transaction with this protocol could never call the URL successfully, and would retry forever
- * (docs/protocol.md §12.13). Undefined: it can be called.
+ * Why a transaction with this protocol could never call the URL successfully, and would retry
+ * forever (docs/protocol.md §12.13). Undefined: it can be called.
  */
 export function urlProblem(protocol: Protocol, url: string): string | undefined {
   return url === '' || protocol !== 'http' || isHttpUrl(url)
@@ -49,12 +49,15 @@ export function isJsonPayload(payload: Uint8Array): boolean {
 }
 
 /**
- * Blanks at the ends may get lost on the way (the gRPC specification of ASCII-Value), and an id would become
- * another one.
+ * Blanks at the ends may get lost on the way (the gRPC specification of ASCII-Value), and an id
+ * would become another one.
  */
 const METADATA_TEXT = /^(?:[!-~](?:[ -~]*[!-~])?)?$/;
 
-/** Whether the text can be sent as metadata of a gRPC call, and arrives as it is (docs/protocol.md §12.33). */
+/**
+ * Whether the text can be sent as metadata of a gRPC call, and arrives as it is
+ * (docs/protocol.md §12.33).
+ */
 export function isMetadataText(text: string): boolean {
   return METADATA_TEXT.test(text);
 }

@@ -1,7 +1,8 @@
-// The URLs by which clients name a gRPC service that is listed in etcd (docs/protocol.md §3.4). Pure.
+// The URLs by which clients name a gRPC service that is listed in etcd (docs/protocol.md §3.4).
+// Pure.
 //
-// The form of a URL says which framework has listed the service. No setting has a say, because all nodes must come to the same
-// name for its target.
+// The form of a URL says which framework has listed the service. No setting has a say, because all
+// nodes must come to the same name for its target.
 
 export type Framework = 'gozero' | 'kratos' | 'ego';
 

@@ -1,5 +1,5 @@
-// The options that dtm does not have. They are written as branch headers, because every client of dtm can send
-// those, in every pattern and protocol (docs/protocol.md §13).
+// The options that dtm does not have. They are written as branch headers, because every client of
+// dtm can send those, in every pattern and protocol (docs/protocol.md §13).
 
 import type { TransactionDefinition, TransactionInput, TransactionState } from './types.ts';
 
@@ -25,7 +25,10 @@ interface HeaderOptions {
   parkAfterRetries?: number;
   /** By `01` or `01.compensate`. */
   timeoutsMs?: Map<string, number>;
-  /** What could not be read. An earlier version may have stored such a header, which then has no effect. */
+  /**
+   * What could not be read. An earlier version may have stored such a header, which then has no
+   * effect.
+   */
   problem?: string;
 }
 
@@ -72,7 +75,9 @@ function readTimeouts(value: string, options: HeaderOptions): void {
   }
 }
 
-/** The timeout of a step also counts for each subscriber of its topic, whose ids are like `01-02`. */
+/**
+ * The timeout of a step also counts for each subscriber of its topic, whose ids are like `01-02`.
+ */
 export function callTimeoutMs(
   { options, branches, requestTimeoutMs }: TransactionDefinition,
   row: number,

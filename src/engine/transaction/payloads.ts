@@ -1,5 +1,5 @@
-// How payloads are compared and read. A payload may be stored apart from its transaction. Then a hash stands
-// for its bytes.
+// How payloads are compared and read. A payload may be stored apart from its transaction. Then a
+// hash stands for its bytes.
 
 import type { Payload, Transaction, TransactionDefinition } from './types.ts';
 
@@ -30,8 +30,9 @@ export function payloadBytes(payload: Payload): Uint8Array {
 }
 
 /**
- * Adds to `transaction` the payloads that `earlier`, an earlier state of it, has and that are stored apart.
- * They never change. Needed because listeners hear only of the payloads that came with a command.
+ * Adds to `transaction` the payloads that `earlier`, an earlier state of it, has and that are
+ * stored apart. They never change. Needed because listeners hear only of the payloads that came
+ * with a command.
  */
 export function withPayloadsOf(transaction: Transaction, earlier: Transaction): Transaction {
   const { definition, state } = transaction;
@@ -49,8 +50,9 @@ export function isWhole({ payloads }: TransactionDefinition): boolean {
 }
 
 /**
- * 128 bits as 32 hexadecimal digits: MurmurHash3_x86_128 with seed 0, as its author published it. It
- * guards against accidents; who builds a collision on purpose deceives only their own transaction.
+ * 128 bits as 32 hexadecimal digits: MurmurHash3_x86_128 with seed 0, as its author published it.
+ * It guards against accidents; who builds a collision on purpose deceives only their own
+ * transaction.
  */
 export function hashPayload(bytes: Uint8Array): string {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);

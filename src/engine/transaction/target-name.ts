@@ -1,7 +1,9 @@
-// The name of the target that a URL belongs to: `scheme://host:port` for HTTP, and `host:port` for gRPC.
+// The name of the target that a URL belongs to: `scheme://host:port` for HTTP, and `host:port` for
+// gRPC.
 //
-// Invariant: URLs that lead to the same host and port have the same name, however they are spelled. Otherwise a
-// client could get past a pause. A name has no user, password, path or query, so it can be shown to everybody.
+// Invariant: URLs that lead to the same host and port have the same name, however they are spelled.
+// Otherwise a client could get past a pause. A name has no user, password, path or query, so it can
+// be shown to everybody.
 
 import { parseEtcdUrl } from './etcd-url.ts';
 
@@ -12,7 +14,10 @@ export const INVALID_TARGET = 'invalid';
 const HOST_LENGTH_MAX = 253;
 const REMEMBERED_MAX = 256;
 
-/** Transactions name the same few URLs again and again, and maps find a name much faster if it is the very same text. */
+/**
+ * Transactions name the same few URLs again and again, and maps find a name much faster if it is
+ * the very same text.
+ */
 const remembered = new Map<string, string>();
 
 /** The name of a name is the name itself. An empty URL has an empty name. */
@@ -26,7 +31,10 @@ export function targetNameOf(url: string): string {
   return name;
 }
 
-/** gRPC's `dns:///host:port` means `host:port`. The form with a name server is not served, because a client must not choose one. */
+/**
+ * gRPC's `dns:///host:port` means `host:port`. The form with a name server is not served, because a
+ * client must not choose one.
+ */
 export function withoutDnsScheme(url: string): string {
   return url.replace(/^dns:\/\/\/(?!.*:\/\/)/, '');
 }

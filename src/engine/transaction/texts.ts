@@ -1,5 +1,6 @@
-// Texts that clients and services get to read, exactly as dtm words them: answers to operations, and the
-// reasons of a rollback (docs/protocol.md §1.4, §5.12). Programs look for them, down to their spelling.
+// Texts that clients and services get to read, exactly as dtm words them: answers to operations,
+// and the reasons of a rollback (docs/protocol.md §1.4, §5.12). Programs look for them, down to
+// their spelling.
 //
 // Every text has a longest length, counted in bytes of UTF-8, as it is stored. A cut never splits a
 // character.
@@ -25,8 +26,8 @@ export function truncateText(text: string, bytesMax: number): string {
 }
 
 /**
- * Says what is wrong with the text, or undefined. Half a surrogate pair is refused, because it cannot be
- * written in UTF-8.
+ * Says what is wrong with the text, or undefined. Half a surrogate pair is refused, because it
+ * cannot be written in UTF-8.
  */
 export function textProblem(what: string, text: string, bytesMax: number): string | undefined {
   if (/[\ud800-\udfff]/u.test(text)) return `${what} is not well-formed text`;
@@ -40,8 +41,8 @@ export function textProblem(what: string, text: string, bytesMax: number): strin
 const SUFFIX = ' FAILURE';
 
 /**
- * The reason of a saga whose action has answered with a failure. The word FAILURE stands at the end only
- * once.
+ * The reason of a saga whose action has answered with a failure. The word FAILURE stands at the end
+ * only once.
  */
 export function actionFailedReason(url: string, detail: string): string {
   const text = detail.trim();
@@ -52,7 +53,9 @@ export function actionFailedReason(url: string, detail: string): string {
 /** A failed row whose answer is not on record. */
 export const FAIL_MESSAGE_LOST = 'fail message lost';
 
-/** Names the limit that counted, where dtm says 0 if it was the default (docs/protocol.md §12.14). */
+/**
+ * Names the limit that counted, where dtm says 0 if it was the default (docs/protocol.md §12.14).
+ */
 export function timeoutReason(timeoutMs: number): string {
   return `Timeout after ${Math.round(timeoutMs / 1000)} seconds`;
 }

@@ -1,7 +1,8 @@
 // What a transaction is: the types that the whole engine shares.
 //
-// Owns: the types that the patterns decide on, the machine stores, the scheduler works with and the server
-// shows. Statuses and ops are dtm's words (docs/glossary.md). All times are cluster time, in milliseconds.
+// Owns: the types that the patterns decide on, the machine stores, the scheduler works with and the
+// server shows. Statuses and ops are dtm's words (docs/glossary.md). All times are cluster time, in
+// milliseconds.
 //
 // Sources: docs/architecture.md §Transactions; docs/protocol.md §1.3, §1.5, §5.
 
@@ -35,7 +36,10 @@ export interface TransactionOptions {
   readonly branchHeaders: Readonly<Record<string, string>>;
   /** Top-level `concurrent` as sent (msg honours it; saga reads `customData`). */
   readonly concurrent: boolean;
-  /** Of a saga: every leader commits each result before the next step. Never set below cluster version 5. */
+  /**
+   * Of a saga: every leader commits each result before the next step. Never set below cluster
+   * version 5.
+   */
   readonly commitEachResult?: true;
 }
 
@@ -51,8 +55,8 @@ export interface TransactionDefaults {
   /** dtm's answer to a resubmit of a finished transaction (P6). */
   readonly strictResubmit: boolean;
   /**
-   * The limit of rows of one transaction, after topics were replaced by their subscribers. Absent: the
-   * command is of a version in which this was not a setting.
+   * The limit of rows of one transaction, after topics were replaced by their subscribers. Absent:
+   * the command is of a version in which this was not a setting.
    */
   readonly rowsMax?: number;
   /** For the option of this name. */
@@ -67,11 +71,17 @@ export interface SpanContext {
   readonly state: string;
 }
 
-/** The request that creates a transaction decides this permanently. There is none below cluster version 4. */
+/**
+ * The request that creates a transaction decides this permanently. There is none below cluster
+ * version 4.
+ */
 export interface TransactionTrace {
   /** That of the anchor, or else that of the client. */
   readonly context: SpanContext;
-  /** The span from which all others hang. Undefined: nothing is recorded, and the context is only passed on. */
+  /**
+   * The span from which all others hang. Undefined: nothing is recorded, and the context is only
+   * passed on.
+   */
   readonly anchor:
     | {
         readonly parentId: string | undefined;
@@ -151,7 +161,9 @@ export interface PayloadStub {
   /** Number of the record that has them. */
   readonly part: number;
 }
-/** A whole transaction has bytes only. When a command is executed, a large one has stubs instead. */
+/**
+ * A whole transaction has bytes only. When a command is executed, a large one has stubs instead.
+ */
 export type Payload = Uint8Array | PayloadStub;
 
 /** A branch row: what only an operator's correction changes. */
@@ -170,7 +182,9 @@ export interface BranchProgress {
   readonly createTimeMs: number;
   readonly updateTimeMs: number;
   readonly finishTimeMs: number | undefined;
-  /** It has been decided that this row must be called to undo something. Once true, it stays true. */
+  /**
+   * It has been decided that this row must be called to undo something. Once true, it stays true.
+   */
   readonly wanted: boolean;
   /** Not before this time; undefined = at once. */
   readonly retryAtMs: number | undefined;
@@ -196,7 +210,8 @@ export interface TransactionDefinition {
   readonly options: TransactionOptions;
   readonly branches: readonly BranchDefinition[];
   /**
-   * For sagas, taken from `customData`: the steps that must have succeeded first, by the number of the step.
+   * For sagas, taken from `customData`: the steps that must have succeeded first, by the number of
+   * the step.
    */
   readonly concurrent: boolean;
   readonly orders: ReadonlyMap<number, readonly number[]>;
@@ -222,8 +237,8 @@ export interface TransactionState {
   /** Workflow: what its client submitted, as sent; empty otherwise. */
   readonly result: string;
   /**
-   * The term in which it was submitted. By this a leader knows whether it has driven the transaction since
-   * then. 0: not submitted yet, or parked since then.
+   * The term in which it was submitted. By this a leader knows whether it has driven the
+   * transaction since then. 0: not submitted yet, or parked since then.
    */
   readonly acceptedTerm: number;
   /** Calls repeated because of `retry_limit`, over all leaders (docs/protocol.md §12.17). */
@@ -291,7 +306,9 @@ export interface Transaction {
 export interface AbortRequest {
   readonly kind: 'abort';
   readonly gid: string;
-  /** The type that the request states. It is compared with the stored one (docs/protocol.md §12.12). */
+  /**
+   * The type that the request states. It is compared with the stored one (docs/protocol.md §12.12).
+   */
   readonly type: string;
   readonly rollbackReason: string;
   /** If true, a repeated request is answered as dtm answers it, and not as P6 promises. */
@@ -328,7 +345,10 @@ export type OperationResult =
   | {
       readonly kind: 'failure';
       readonly message: string;
-      /** The request is about another transaction than the one of this gid: a field that tells them apart. */
+      /**
+       * The request is about another transaction than the one of this gid: a field that tells them
+       * apart.
+       */
       readonly differsIn?: string;
     }
   /** 500 on the wire: the request cannot be carried out. */

@@ -76,12 +76,14 @@ export function lastAttempt(progress: BranchProgress): Attempt | undefined {
   return progress.lastAttempts.at(-1) ?? progress.firstAttempts.at(-1);
 }
 
-/** The next state of a transaction while it is being made. Once others can see it, it never changes. */
+/**
+ * The next state of a transaction while it is being made. Once others can see it, it never changes.
+ */
 export type StateDraft = { -readonly [Field in keyof TransactionState]: TransactionState[Field] };
 
 /**
- * A copy to be changed. The fields are named because a spread gives each copy of a copy another hidden class, and V8 then
- * takes its slow way wherever a state is read or copied.
+ * A copy to be changed. The fields are named because a spread gives each copy of a copy another
+ * hidden class, and V8 then takes its slow way wherever a state is read or copied.
  */
 export function draftOf(state: TransactionState): StateDraft {
   return {

@@ -1,6 +1,8 @@
-// A transaction as one line of the archive (docs/operations/archive.md). Files are kept for years, so fields are only ever added.
+// A transaction as one line of the archive (docs/operations/archive.md). Files are kept for years,
+// so fields are only ever added.
 //
-// Credentials are left out where they can be told from data: in the values of headers, and before the host of a URL.
+// Credentials are left out where they can be told from data: in the values of headers, and before
+// the host of a URL.
 
 import { isUtf8 } from 'node:buffer';
 import type { Transaction } from '../../engine/transaction/index.ts';

@@ -1,12 +1,13 @@
-// What the cluster remembers of its archive and its scheduled backups, and the deletion of what has been archived.
+// What the cluster remembers of its archive and its scheduled backups, and the deletion of what has
+// been archived.
 //
 // Does not own: the files. The leader writes them (loop.ts).
 //
 // Invariants
-//   F1. While the settings of the cluster name an archive, only `purgeArchived` deletes transactions. So it does not matter
-//       with which settings a leader was started.
-//   F2. It deletes a transaction only if its state is still the one that was archived. Every change writes the state, and
-//       a gid that is used again has another time of creation.
+//   F1. While the settings of the cluster name an archive, only `purgeArchived` deletes
+//       transactions. So it does not matter with which settings a leader was started.
+//   F2. It deletes a transaction only if its state is still the one that was archived. Every change
+//       writes the state, and a gid that is used again has another time of creation.
 
 import {
   type AdminContext,
@@ -67,7 +68,9 @@ export const recordExport = adminCommand({
   },
 });
 
-/** Answers with the number of those that it has dealt with. It ends early when it has read enough. */
+/**
+ * Answers with the number of those that it has dealt with. It ends early when it has read enough.
+ */
 export const purgeArchived = adminCommand({
   name: 'purgeArchived',
   needs: 'cluster:admin',

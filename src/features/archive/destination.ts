@@ -1,6 +1,7 @@
 // The port through which files leave the cluster: a folder, or a prefix in a bucket.
 //
-// Each is for one use by one cluster, so only its leader writes there. It is made with a signal that ends its work.
+// Each is for one use by one cluster, so only its leader writes there. It is made with a signal
+// that ends its work.
 
 import { createHash } from 'node:crypto';
 import type { LocalReplica } from '../../engine/replica/index.ts';
@@ -14,8 +15,8 @@ export interface Destination {
   /** As people name it, with a slash at the end. */
   readonly place: string;
   /**
-   * Resolves to the size of the file when it is complete and durable. It is not visible before it is complete, and never replaces another.
-   * The name may begin with a folder.
+   * Resolves to the size of the file when it is complete and durable. It is not visible before it
+   * is complete, and never replaces another. The name may begin with a folder.
    */
   put(name: string, content: AsyncIterable<Uint8Array>): Promise<number>;
   /** The whole files that are in no further folder. */
@@ -23,7 +24,9 @@ export interface Destination {
   /** Up to `length` bytes from `offset`, which lies within the file. */
   read(name: string, offset: number, length: number): Promise<Uint8Array>;
   remove(name: string): Promise<void>;
-  /** Removes what is left if a process has died during the `put` of this name. A whole file stays. */
+  /**
+   * Removes what is left if a process has died during the `put` of this name. A whole file stays.
+   */
   tidy(name: string): Promise<void>;
 }
 
@@ -41,8 +44,9 @@ export class DestinationError extends Error {
 }
 
 /**
- * People choose the id of a cluster, and choose it again for the next one, which must not delete the backups of the first.
- * So the name also depends on the random birth ids of the initial members, which every member knows.
+ * People choose the id of a cluster, and choose it again for the next one, which must not delete
+ * the backups of the first. So the name also depends on the random birth ids of the initial
+ * members, which every member knows.
  */
 export function folderOfCluster({
   clusterId,
@@ -53,7 +57,10 @@ export function folderOfCluster({
   return `${id}-${createHash('sha256').update(births.join()).digest('hex').slice(0, 8)}`;
 }
 
-/** A time for the name of a file, such as 2026-12-25T10-49-31.123Z. Not every file system allows colons. */
+/**
+ * A time for the name of a file, such as 2026-12-25T10-49-31.123Z. Not every file system allows
+ * colons.
+ */
 export function stampOf(timeMs: number): string {
   return new Date(timeMs).toISOString().replaceAll(':', '-');
 }

@@ -1,7 +1,7 @@
 // Reads the transactions whose retention is over, for the archive.
 //
-// Small ones are fetched many at a time, because each read takes an event loop iteration. Large ones are fetched one by one,
-// and so are their payloads.
+// Small ones are fetched many at a time, because each read takes an event loop iteration. Large
+// ones are fetched one by one, and so are their payloads.
 
 import {
   decodePayloadPart,
@@ -22,7 +22,10 @@ const PAGE_LENGTH = 256;
 
 export interface Expired {
   readonly transaction: Transaction;
-  /** The state is read before all else. So if it still has this hash later, nothing has changed since. */
+  /**
+   * The state is read before all else. So if it still has this hash later, nothing has changed
+   * since.
+   */
   readonly stateHash: string;
   /** Reads a payload that is stored apart. */
   readonly payload: (part: number) => Promise<Uint8Array>;
@@ -34,7 +37,10 @@ export async function firstExpiryMs(reader: StateReader, nowMs: number): Promise
   return first === undefined ? null : timeOfExpiryKey(first[0]);
 }
 
-/** In the order in which they have expired. One that lacks records, as after the restore of damaged data, goes to `onDamaged`. */
+/**
+ * In the order in which they have expired. One that lacks records, as after the restore of damaged
+ * data, goes to `onDamaged`.
+ */
 export async function* readExpired(
   reader: StateReader,
   nowMs: number,

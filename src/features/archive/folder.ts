@@ -1,6 +1,7 @@
 // A destination in the file system. Only the user of this process can read what is written there.
 //
-// The folder that the operator names is never made. If it is missing, so is probably the volume that was meant.
+// The folder that the operator names is never made. If it is missing, so is probably the volume
+// that was meant.
 
 import { randomUUID } from 'node:crypto';
 import { link, lstat, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
@@ -10,7 +11,10 @@ import { NodeFiles } from '../../engine/log/index.ts';
 import { type Destination, DestinationError, type StoredFile } from './destination.ts';
 
 const PART = '.part-';
-/** If the Raft log is on the same disk, its flushes may have to wait for all that is not flushed here. */
+/**
+ * If the Raft log is on the same disk, its flushes may have to wait for all that is not flushed
+ * here.
+ */
 const UNFLUSHED_BYTES_MAX = 8 * 1_024 * 1_024;
 const CALL_MS_MAX = 60_000;
 const files = new NodeFiles();
@@ -75,7 +79,9 @@ export class Folder implements Destination {
     await this.#io(() => rm(this.place + name, { force: true }));
   }
 
-  /** It removes all parts, because the leaders in between may have had the folder on other machines. */
+  /**
+   * It removes all parts, because the leaders in between may have had the folder on other machines.
+   */
   async tidy(): Promise<void> {
     for (const name of await this.#io(() => files.list(this.place))) {
       if (name.startsWith(PART)) await this.remove(name);

@@ -1,4 +1,5 @@
-// The metrics of the archive and of scheduled backups. Every node has them, from its own copy of the state.
+// The metrics of the archive and of scheduled backups. Every node has them, from its own copy of
+// the state.
 
 import { Gauge, type Registry } from 'prom-client';
 import type { Clock } from '../../base/ports.ts';

@@ -1,6 +1,7 @@
 // Signed requests to an S3-compatible object store.
 //
-// A library signs them. They are sent by our own client, so that they obey the egress policy and end at a stop.
+// A library signs them. They are sent by our own client, so that they obey the egress policy and
+// end at a stop.
 
 import { createHash } from 'node:crypto';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
@@ -36,7 +37,10 @@ interface S3Answer {
 
 export type AskS3 = (request: S3Request, signal: AbortSignal) => Promise<S3Answer>;
 
-/** The contents of the elements of this name. Nothing is unescaped, because our keys and the ids of uploads need no escapes. */
+/**
+ * The contents of the elements of this name. Nothing is unescaped, because our keys and the ids of
+ * uploads need no escapes.
+ */
 export function elementsOf(xml: string, name: string): readonly string[] {
   const rests = xml.split(`<${name}>`, ELEMENTS_MAX + 2).slice(1);
   if (rests.length > ELEMENTS_MAX)
@@ -75,7 +79,10 @@ export function s3Requests(config: Config['s3'], bucket: string, egress: Egress)
   };
 }
 
-/** The store refuses a body that does not fit them. A bucket with Object Lock insists on `content-md5`. */
+/**
+ * The store refuses a body that does not fit them. A bucket with Object Lock insists on
+ * `content-md5`.
+ */
 async function checksumsOf(body: Uint8Array): Promise<Record<string, string>> {
   const sha256 = createHash('sha256');
   const md5 = createHash('md5');
@@ -120,7 +127,8 @@ function failureOf(
   status: number,
   { xml, etag }: S3Answer,
 ): DestinationError | undefined {
-  // Transactions are deleted on the strength of this answer, so the 200 of some other server is not enough.
+  // Transactions are deleted on the strength of this answer, so the 200 of some other server is not
+  // enough.
   const isConfirmed =
     method === 'PUT'
       ? etag !== '' && xml.trim() === ''

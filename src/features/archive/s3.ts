@@ -136,7 +136,10 @@ export class Bucket implements Destination {
   }
 }
 
-/** All parts but the last have the same size, as some stores demand. Each is overwritten by the next. */
+/**
+ * All parts but the last have the same size, as some stores demand. Each is overwritten by the
+ * next.
+ */
 async function* partsOf(content: AsyncIterable<Uint8Array>): AsyncGenerator<Part, void> {
   const body = Buffer.allocUnsafe(PART_BYTES);
   let length = 0;

@@ -1,4 +1,5 @@
-// The leader task of the archive, or of scheduled backups. It restarts its loop when the settings change.
+// The leader task of the archive, or of scheduled backups. It restarts its loop when the settings
+// change.
 //
 // Invariant: for each use, a node has one run at a time, also across terms. So a file system that
 // hangs holds at most two of its threads.
@@ -9,7 +10,10 @@ import type { ExportDeps, ExportIo } from './context.ts';
 import { work } from './loop.ts';
 import type { ExportConfig } from './status.ts';
 
-/** A shutdown waits so long for an unfinished file to be removed. After that it is left to the next leader. */
+/**
+ * A shutdown waits so long for an unfinished file to be removed. After that it is left to the next
+ * leader.
+ */
 const STOP_MS = 1_000;
 
 export interface ExportTaskDeps extends Pick<ExportDeps, 'backup' | 'logger'> {

@@ -1,6 +1,7 @@
 // Parses the responses of etcd's JSON gateway. Pure.
 //
-// Invariant: no error quotes an answer. A client can name any host as its etcd, and would read there through our errors.
+// Invariant: no error quotes an answer. A client can name any host as its etcd, and would read
+// there through our errors.
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -23,7 +24,10 @@ const WORDS = {
 } as const;
 type Refusal = keyof typeof WORDS;
 
-/** The codes of gRPC that come with them are too coarse, so etcd's own client goes by these texts as well. */
+/**
+ * The codes of gRPC that come with them are too coarse, so etcd's own client goes by these texts as
+ * well.
+ */
 const TEXTS: readonly (readonly [RegExp, Refusal])[] = [
   [/authentication failed/, 'ETCD_WRONG_PASSWORD'],
   [/user name is empty|invalid auth token|revision .{1,20} is old/, 'ETCD_NOT_SIGNED_IN'],
@@ -35,7 +39,10 @@ const TEXTS: readonly (readonly [RegExp, Refusal])[] = [
   [/etcdserver: (?:no leader|leader changed|request timed out|too many)/, 'ETCD_NO_LEADER'],
 ];
 
-/** The longest list has half as many. To parse a megabyte of brackets would take a tenth of a second. */
+/**
+ * The longest list has half as many. To parse a megabyte of brackets would take a tenth of a
+ * second.
+ */
 const VALUES_MAX = 4_096;
 
 export class EtcdError extends Error {

@@ -1,7 +1,9 @@
 // A client for one etcd cluster, through its JSON gateway and under the egress policy.
 //
-// Owns: going on to the next member, and signing in. Every request here may be made twice without harm.
-// Invariant: the password, the token and the certificate go to the given members only. No redirect is followed.
+// Owns: going on to the next member, and signing in. Every request here may be made twice without
+// harm.
+// Invariant: the password, the token and the certificate go to the given members only. No redirect
+// is followed.
 
 import { setMaxListeners } from 'node:events';
 import type { ConnectionOptions } from 'node:tls';
@@ -62,7 +64,10 @@ export class EtcdClient {
     return this.#parts.members.includes(member);
   }
 
-  /** `prefix` ends with a slash. The read needs a majority, so a member that is cut off gives no old list. */
+  /**
+   * `prefix` ends with a slash. The read needs a majority, so a member that is cut off gives no old
+   * list.
+   */
   async list(prefix: string): Promise<readonly Entry[]> {
     const end = `${prefix.slice(0, -1)}0`;
     const range = { key: encoded(prefix), range_end: encoded(end), limit: ENTRIES_MAX };
@@ -111,7 +116,8 @@ export class EtcdClient {
         return answer;
       } catch (error) {
         if (hasCode(error, 'ETCD_FORBIDDEN', 'ETCD_LEASE_GONE')) throw error;
-        // An etcd that has lost its data does not refuse an old token, but leaves the request unanswered.
+        // An etcd that has lost its data does not refuse an old token, but leaves the request
+        // unanswered.
         this.#tokens.delete(member);
         if (hasCode(error, 'ETCD_WRONG_PASSWORD')) throw error;
         failures.push(messageOf(error));

@@ -1,4 +1,5 @@
-// etcd as a node uses it: to be found by clients, and to find the services that their URLs name (docs/operations/etcd.md).
+// etcd as a node uses it: to be found by clients, and to find the services that their URLs name
+// (docs/operations/etcd.md).
 //
 // The rest of this folder is loaded lazily.
 
@@ -37,7 +38,10 @@ export class Etcd implements Directory {
     return url === undefined ? [] : (await this.#loading).lookups.find(url);
   }
 
-  /** From now on the node is listed while it is ready, if its settings ask for that. This does not wait for etcd. */
+  /**
+   * From now on the node is listed while it is ready, if its settings ask for that. This does not
+   * wait for etcd.
+   */
   async register(isReady: () => boolean): Promise<void> {
     const own = this.#own;
     if (own === undefined || own.service === '') return;

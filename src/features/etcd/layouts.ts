@@ -1,7 +1,9 @@
-// How go-zero, kratos and ego write an instance of a service into etcd (docs/operations/etcd.md). Pure.
+// How go-zero, kratos and ego write an instance of a service into etcd (docs/operations/etcd.md).
+// Pure.
 //
-// Invariant: only an entry that has the whole shape of a registration becomes an instance. A client chooses the keys that are
-// read, and the address of an instance shows in errors, so a password such as `admin:1234` must not pass for one.
+// Invariant: only an entry that has the whole shape of a registration becomes an instance. A client
+// chooses the keys that are read, and the address of an instance shows in errors, so a password
+// such as `admin:1234` must not pass for one.
 
 import { parseAddress, splitAddresses } from '../../base/addresses.ts';
 import type { Framework } from '../../engine/transaction/index.ts';

@@ -1,8 +1,9 @@
 // Finds the instances of a service in the etcd that its URL names.
 //
-// Does not own: when to ask, the last good list, and judging the instances (server/participants/discovery/directory.ts).
-// Invariant: a URL that names one member of this node's own etcd is looked up there, and its other hosts are not asked. So a
-// client cannot put a host of its own beside it to get the password.
+// Does not own: when to ask, the last good list, and judging the instances
+// (server/participants/discovery/directory.ts).
+// Invariant: a URL that names one member of this node's own etcd is looked up there, and its other
+// hosts are not asked. So a client cannot put a host of its own beside it to get the password.
 
 import { messageOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';

@@ -1,7 +1,7 @@
 // Keeps this node registered in etcd while it is ready.
 //
-// Invariants: the entry always has a lease, so that of a dead node goes by itself, and a write that comes after the withdrawal
-// fails. Nothing here throws, and nothing but the stop waits for etcd.
+// Invariants: the entry always has a lease, so that of a dead node goes by itself, and a write that
+// comes after the withdrawal fails. Nothing here throws, and nothing but the stop waits for etcd.
 
 import { messageOf } from '../../base/errors.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
@@ -81,7 +81,10 @@ export class Registration {
     }
   }
 
-  /** True: the entry had to be written. Each write wakes all clients, so it is not made without need. */
+  /**
+   * True: the entry had to be written. Each write wakes all clients, so it is not made without
+   * need.
+   */
   async #renew(): Promise<boolean> {
     const { client, own } = this.#parts;
     let lease = this.#lease;

@@ -1,14 +1,16 @@
-// Jobs: one repair for all unfinished transactions that match a filter. The leader finds them (jobs/runner.ts), and
-// these admin commands change them.
+// Jobs: one repair for all unfinished transactions that match a filter. The leader finds them
+// (jobs/runner.ts), and these admin commands change them.
 //
 // Invariants
-//   J1. A job goes through the transactions by their time of creation and their gid, which nothing changes.
-//   J2. One command changes some transactions, the counters and the cursor. It counts only if it begins at the cursor. So no
-//       transaction is touched twice, whichever leaders give such commands, and however late these arrive.
+//   J1. A job goes through the transactions by their time of creation and their gid, which nothing
+//       changes.
+//   J2. One command changes some transactions, the counters and the cursor. It counts only if it
+//       begins at the cursor. So no transaction is touched twice, whichever leaders give such
+//       commands, and however late these arrive.
 //   J3. A transaction is changed only if it matches at that moment, and was created before the job.
 //   J4. A command ends early when it has written much (P8).
-//   J5. A saga can reach a step without a compensation while it waits for its turn. A job aborts no more of those than
-//       its operator was warned of.
+//   J5. A saga can reach a step without a compensation while it waits for its turn. A job aborts no
+//       more of those than its operator was warned of.
 //   J6. A job that was started with the members of its preview changes no others.
 
 import {

@@ -1,4 +1,5 @@
-// Jobs: one repair applied to all unfinished transactions that match a filter (docs/operations/repair.md).
+// Jobs: one repair applied to all unfinished transactions that match a filter
+// (docs/operations/repair.md).
 
 import type { Feature } from '../../server/admin/feature.ts';
 import { JOBS_ENGINE } from './engine.ts';

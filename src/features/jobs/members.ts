@@ -1,12 +1,16 @@
 // The transactions that an operator saw in the preview of a job. The job changes no others.
 //
-// Each is kept as a fingerprint of fixed width, in one sorted text, so that a step of the job reads one record.
+// Each is kept as a fingerprint of fixed width, in one sorted text, so that a step of the job reads
+// one record.
 
 import { Catalog } from '../../engine/state/index.ts';
 import { hashPayload } from '../../engine/transaction/index.ts';
 
 export interface JobMembers {
-  /** Each fingerprint is followed by `!` if the preview warned that something is not undone, or else by a blank. */
+  /**
+   * Each fingerprint is followed by `!` if the preview warned that something is not undone, or else
+   * by a blank.
+   */
   readonly sorted: string;
   readonly warnedCount: number;
 }

@@ -22,7 +22,10 @@ export function readContext(traceparent: unknown, tracestate?: unknown): SpanCon
   return { traceId, spanId, flags: Number.parseInt(flags, 16) & KNOWN_FLAGS, state };
 }
 
-/** Keeps the members that are well-formed and fit. So the result can be sent over HTTP and gRPC alike. */
+/**
+ * Keeps the members that are well-formed and fit. So the result can be sent over HTTP and gRPC
+ * alike.
+ */
 function boundedState(text: string): string {
   let kept = '';
   for (const member of text.split(',', STATE_MEMBERS_MAX).map((one) => one.trim())) {
@@ -45,8 +48,9 @@ export function newSpanId(): string {
 }
 
 /**
- * What is stored with a new transaction. The decision is made by `lot`, which is in [0, 1), and not by the trace id, because a
- * client can choose that. If nothing is recorded, the client's context is still passed on to the services.
+ * What is stored with a new transaction. The decision is made by `lot`, which is in [0, 1), and not
+ * by the trace id, because a client can choose that. If nothing is recorded, the client's context
+ * is still passed on to the services.
  */
 export function traceFor(
   client: SpanContext | undefined,

@@ -1,6 +1,7 @@
 // A collector that is reached by OTLP over HTTP. This file is loaded only if tracing is on.
 //
-// OpenTelemetry's library encodes the spans. The request is our own, so that it obeys the egress policy and can be ended at a stop.
+// OpenTelemetry's library encodes the spans. The request is our own, so that it obeys the egress
+// policy and can be ended at a stop.
 
 import { type HrTime, SpanKind, SpanStatusCode, TraceFlags } from '@opentelemetry/api';
 import { JsonTraceSerializer, ProtobufTraceSerializer } from '@opentelemetry/otlp-transformer';

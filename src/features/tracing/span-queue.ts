@@ -54,7 +54,10 @@ export class SpanQueue {
     if (this.#sending === undefined) this.#sendAfter(GATHER_MS);
   }
 
-  /** Sends what is left. A collector that has failed, or has been silent for `FLUSH_MS_MAX`, is not waited for. */
+  /**
+   * Sends what is left. A collector that has failed, or has been silent for `FLUSH_MS_MAX`, is not
+   * waited for.
+   */
   async stop(): Promise<void> {
     const { clock } = this.#ports;
     this.#isStopped = true;

@@ -1,4 +1,5 @@
-// A span that has ended, and what those who make spans need. No span has a payload, a header, a query or the words of a service.
+// A span that has ended, and what those who make spans need. No span has a payload, a header, a
+// query or the words of a service.
 
 import type { Clock, Random } from '../../base/ports.ts';
 import type { SpanContext, TransactionTrace } from '../../engine/transaction/index.ts';

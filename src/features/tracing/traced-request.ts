@@ -1,7 +1,8 @@
 // Wraps the engine for one request while tracing is on: gives a new transaction its trace context,
 // and creates the request's spans.
 //
-// The trace to which they belong is chosen at the end. Only then is it known whether the request has created the transaction.
+// The trace to which they belong is chosen at the end. Only then is it known whether the request
+// has created the transaction.
 
 import type { OperationRequest } from '../../engine/machine/index.ts';
 import type {
@@ -188,7 +189,10 @@ export class TracedRequest implements WrappedRequest {
   }
 }
 
-/** A request is always in the trace of its transaction. If its client is in another one, a link leads there. */
+/**
+ * A request is always in the trace of its transaction. If its client is in another one, a link
+ * leads there.
+ */
 function placeIn({ traceId, spanId }: SpanContext, client: SpanContext | undefined): Place {
   return client?.traceId === traceId && isSampled(client)
     ? { traceId, parentId: client.spanId }

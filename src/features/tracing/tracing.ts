@@ -1,4 +1,5 @@
-// The tracing of a node. It exists only if a collector is set, so that nothing of it runs otherwise.
+// The tracing of a node. It exists only if a collector is set, so that nothing of it runs
+// otherwise.
 //
 // Owns: putting its parts together, and what they may ask of the replica.
 
@@ -61,7 +62,10 @@ export class Tracing {
     await this.#queue?.stop();
   }
 
-  /** Undefined until the upgrade is finalized, because an older node would lose the context when it rewrites a transaction. */
+  /**
+   * Undefined until the upgrade is finalized, because an older node would lose the context when it
+   * rewrites a transaction.
+   */
   request(engine: Coordinator, header: (name: string) => unknown): TracedRequest | undefined {
     const state = this.#parts.replica()?.store.apply;
     if (state === undefined || clusterVersionOf(state.configuration) < PLATFORM_VERSION)
@@ -78,7 +82,8 @@ export class Tracing {
       const state = this.#parts.replica()?.store.apply;
       return state && recordedTraceOf(state, gid);
     } catch {
-      // The state is closed or damaged. Those who need it deal with that, and no answer shall fail for the sake of a span.
+      // The state is closed or damaged. Those who need it deal with that, and no answer shall fail
+      // for the sake of a span.
       return undefined;
     }
   }

@@ -37,7 +37,10 @@ export class TransactionSpans implements TransactionObserver {
     this.#ports = ports;
   }
 
-  /** Only the node that has executed an entry is told its changes, so no two nodes report the same end. */
+  /**
+   * Only the node that has executed an entry is told its changes, so no two nodes report the same
+   * end.
+   */
   applied({ changes, term }: AppliedEntry): void {
     for (const { before, after } of changes) {
       if (after?.definition.trace?.anchor === undefined) continue;

@@ -1,6 +1,7 @@
 // The admin commands for webhooks and their outboxes.
 //
-// Does not own: how events get into an outbox (webhooks/outbox.ts), and when they are sent (delivery.ts).
+// Does not own: how events get into an outbox (webhooks/outbox.ts), and when they are sent
+// (delivery.ts).
 
 import {
   type AdminContext,
@@ -13,7 +14,10 @@ import { Catalog, type ReadableState } from '../../engine/state/index.ts';
 import { shownUrl } from '../../engine/transaction/index.ts';
 import { DEAD_QUEUE, NEW_QUEUE, Outbox, WEBHOOKS, type Webhook } from './outbox.ts';
 
-/** The ids of removed hooks. An outbox can be too large for one command, so the leader deletes it piece by piece. */
+/**
+ * The ids of removed hooks. An outbox can be too large for one command, so the leader deletes it
+ * piece by piece.
+ */
 export const ABANDONED_OUTBOXES = new Catalog<true>('abandonedOutboxes', 100);
 
 /** One command works on no more events than this. */
@@ -224,7 +228,8 @@ export const settleDeadLetters = adminCommand({
       outbox.delete(DEAD_QUEUE, number);
       if (choice.action === 'redeliver') outbox.append(NEW_QUEUE, { event });
     }
-    // Those that were chosen by their numbers leave a gap, which would grow until the first pages are empty.
+    // Those that were chosen by their numbers leave a gap, which would grow until the first pages
+    // are empty.
     const rest = outbox.page(DEAD_QUEUE, first, 1, EVENTS_AT_ONCE_MAX);
     outbox.beginAt(DEAD_QUEUE, rest.letters[0]?.number ?? rest.next);
     outbox.save();

@@ -1,9 +1,11 @@
-// The leader's work for one webhook: it sends the events that are due, and records the results in batches.
+// The leader's work for one webhook: it sends the events that are due, and records the results in
+// batches.
 //
 // Invariants
-//   WD1. Only committed events are sent, and an event stays in the outbox until its result is committed. So the next leader sends
-//        whatever may not have arrived.
-//   WD2. A receiver that keeps failing gets one request at a time. The events that wait meanwhile use up no attempts.
+//   WD1. Only committed events are sent, and an event stays in the outbox until its result is
+//        committed. So the next leader sends whatever may not have arrived.
+//   WD2. A receiver that keeps failing gets one request at a time. The events that wait meanwhile
+//        use up no attempts.
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
@@ -15,7 +17,10 @@ import { QueueReader, type Taken } from './queue-reader.ts';
 
 /** The way to the URL of one hook. */
 export interface WebhookReceiver {
-  /** One attempt. `done` runs once and never synchronously, with the reason if the event was not delivered. */
+  /**
+   * One attempt. `done` runs once and never synchronously, with the reason if the event was not
+   * delivered.
+   */
   send(hook: Webhook, event: StatusEvent, done: (reason: string | undefined) => void): void;
   close(): void;
 }
@@ -74,7 +79,9 @@ export class Delivery {
     };
   }
 
-  /** There may be something to send. This is done later, so that clients get their answers first. */
+  /**
+   * There may be something to send. This is done later, so that clients get their answers first.
+   */
   wake(): void {
     if (this.#isWoken || this.#isStopped) return;
     this.#isWoken = true;
@@ -182,7 +189,8 @@ export class Delivery {
     const { admin, clock, fail } = this.#ports;
     const { id, name } = this.hook;
     const readers = [this.#new, ...this.#retries];
-    // A batch that was not recorded is the beginning of the next one, so what is closed here is never passed over.
+    // A batch that was not recorded is the beginning of the next one, so what is closed here is
+    // never passed over.
     const results = this.#results.slice(0, EVENTS_AT_ONCE_MAX);
     for (const [queue, number] of results) readers[queue - NEW_QUEUE]?.close(number);
     const firsts = readers.map(({ queue, first }) => [queue, first] as const);

@@ -1,4 +1,5 @@
-// Keeps one delivery running for each webhook while this node leads, and deletes the outboxes of removed hooks.
+// Keeps one delivery running for each webhook while this node leads, and deletes the outboxes of
+// removed hooks.
 //
 // The deliveries share nothing, so no receiver can hold up another.
 
@@ -61,7 +62,9 @@ export class WebhookDispatcher implements RunningTask {
     this.#deliveries = deliveries;
   }
 
-  /** It goes on with this outbox until it is called again, which happens when the outbox is gone. */
+  /**
+   * It goes on with this outbox until it is called again, which happens when the outbox is gone.
+   */
   #sweep(id: string | undefined): void {
     const { clock, admin, fail } = this.#ports;
     this.#cancelSweep?.();

@@ -9,8 +9,8 @@ import type { StatusEvent, Webhook } from './outbox.ts';
 const TIMEOUT_MS = 10_000;
 
 /**
- * A transaction enters each status at most once. A counter would not do: a restored cluster would give the numbers of the old one to
- * other events, and receivers would take these for repetitions.
+ * A transaction enters each status at most once. A counter would not do: a restored cluster would
+ * give the numbers of the old one to other events, and receivers would take these for repetitions.
  */
 export function eventIdOf({ gid, createdMs, status }: StatusEvent): string {
   return `evt_${hash('sha256', `${createdMs} ${status} ${gid}`).slice(0, 32)}`;
@@ -38,7 +38,8 @@ function posterOf(
   try {
     return new SignedPoster({ url, timeoutMs: TIMEOUT_MS, connectionsMax: inflightMax }, egress);
   } catch {
-    // Versions of Node.js disagree about hosts such as xn--a. An error would end every leader, and nobody could remove the hook.
+    // Versions of Node.js disagree about hosts such as xn--a. An error would end every leader, and
+    // nobody could remove the hook.
     return {
       post: (_message, done) =>
         process.nextTick(done, 'this version of Node.js cannot use the URL'),

@@ -5,9 +5,12 @@
 // blocks a new one (no head-of-line blocking).
 //
 // Invariants
-//   OB1. An event is written by the command that changes the status. So neither is ever committed without the other.
-//   OB2. A queue never gives a number twice. So a report about an event can be repeated, or come late.
-//   OB3. An event for which there is no room is counted. Its transaction is never refused or held up.
+//   OB1. An event is written by the command that changes the status. So neither is ever committed
+//        without the other.
+//   OB2. A queue never gives a number twice. So a report about an event can be repeated, or come
+//        late.
+//   OB3. An event for which there is no room is counted. Its transaction is never refused or held
+//        up.
 
 import type { StatusListener } from '../../engine/machine/index.ts';
 import {
@@ -26,7 +29,9 @@ import type {
 } from '../../engine/transaction/index.ts';
 
 export interface Webhook {
-  /** Names its outbox. It is random, so a hook inherits nothing from a former one of the same name. */
+  /**
+   * Names its outbox. It is random, so a hook inherits nothing from a former one of the same name.
+   */
   readonly id: string;
   readonly name: string;
   readonly url: string;
@@ -38,7 +43,10 @@ export interface Webhook {
   /** So many events can wait, and so many can be dead letters. */
   readonly eventsMax: number;
   readonly secret: string;
-  /** The secret before the last rotation. It ends by the wall clock, because the cluster's time can be far behind after a restore. */
+  /**
+   * The secret before the last rotation. It ends by the wall clock, because the cluster's time can
+   * be far behind after a restore.
+   */
   readonly previous: { readonly secret: string; readonly expiresAtMs: number } | null;
 }
 
@@ -215,7 +223,10 @@ export class Outbox<State extends ReadableState = ReadableState> {
   }
 }
 
-/** Puts the changes of status into the outboxes. It remembers the hooks, so that a transaction reads nothing if there are none. */
+/**
+ * Puts the changes of status into the outboxes. It remembers the hooks, so that a transaction reads
+ * nothing if there are none.
+ */
 export class OutboxWriter implements StatusListener {
   #hooks: readonly Webhook[] | undefined;
 

@@ -1,10 +1,14 @@
 // The leader's cursor in one queue of an outbox.
 //
-// Invariant: every event below `#next` is either open or gone. So the queue begins at the lowest of these numbers.
+// Invariant: every event below `#next` is either open or gone. So the queue begins at the lowest of
+// these numbers.
 
 import { NEW_QUEUE, type Outbox, type StatusEvent } from './outbox.ts';
 
-/** The pauses before the second attempt, the third, and so on. The last one is for all further attempts. */
+/**
+ * The pauses before the second attempt, the third, and so on. The last one is for all further
+ * attempts.
+ */
 const PAUSES_SECONDS = [1, 5, 30, 120, 600, 1_800, 3_600, 4 * 3_600, 8 * 3_600];
 /** An earlier leader can have left a long gap. It is passed in several turns. */
 const LOOKS_MAX = 256;

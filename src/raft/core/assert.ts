@@ -1,7 +1,10 @@
-// Assertions of the core. They are also checked in production, because a node with a broken invariant must
-// stop before it says anything more.
+// Assertions of the core. They are also checked in production, because a node with a broken
+// invariant must stop before it says anything more.
 
-/** A broken invariant: a mistake here, or in the node at the other end. It is never an ordinary failure. */
+/**
+ * A broken invariant: a mistake here, or in the node at the other end. It is never an ordinary
+ * failure.
+ */
 export class InvariantViolation extends Error {
   override readonly name = 'InvariantViolation';
 }

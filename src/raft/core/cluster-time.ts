@@ -1,20 +1,22 @@
 // Cluster time, which is written into the entries of the log, as the leader keeps it.
 //
-// Owns: the cluster time of the leader, and what it knows of the clocks of the other nodes. Does not own: the
-// last time in the log (state.ts), and handing over to another leader (fitness.ts).
+// Owns: the cluster time of the leader, and what it knows of the clocks of the other nodes. Does
+// not own: the last time in the log (state.ts), and handing over to another leader (fitness.ts).
 //
-// Cluster time goes on from the last time in the log, by the monotonic clock of the leader. It is slewed
-// towards the median of the voters' wall clocks (the lower one of two), by running at most a tenth faster or
-// slower, and only while a majority with the leader agrees. When a majority first agrees after a change of
-// leader, it steps forward by up to a minute.
+// Cluster time goes on from the last time in the log, by the monotonic clock of the leader. It is
+// slewed towards the median of the voters' wall clocks (the lower one of two), by running at most a
+// tenth faster or slower, and only while a majority with the leader agrees. When a majority first
+// agrees after a change of leader, it steps forward by up to a minute.
 //
-// More than that is a jump. One bad time server can move a majority of the clocks, and cluster time cannot come back.
-// So it jumps at once only in a new or restored cluster, and after an outage of up to a week, which no monotonic clock
-// has measured. Otherwise the clocks must stay ahead for a quarter of an hour first.
+// More than that is a jump. One bad time server can move a majority of the clocks, and cluster time
+// cannot come back. So it jumps at once only in a new or restored cluster, and after an outage of
+// up to a week, which no monotonic clock has measured. Otherwise the clocks must stay ahead for a
+// quarter of an hour first.
 //
 // Invariants
-//   CT1. The time is an integer and never decreases. It never depends on one wall clock alone, except in a cluster
-//        with one voter, and in a new cluster until a majority first agrees (`firstTimeMs` in leader.ts).
+//   CT1. The time is an integer and never decreases. It never depends on one wall clock alone,
+//        except in a cluster with one voter, and in a new cluster until a majority first agrees
+//        (`firstTimeMs` in leader.ts).
 //   CT2. A jump reaches the log only in an entry with commands, whose builder is told of it.
 
 import { voterIds } from './membership.ts';
@@ -50,8 +52,8 @@ const AT_ONCE_MS_MAX: Readonly<Record<Continuity, number>> = {
 
 interface Sample {
   /**
-   * The wall clock of the other node minus the monotonic clock of this one. So it does not matter if our own
-   * wall clock jumps.
+   * The wall clock of the other node minus the monotonic clock of this one. So it does not matter
+   * if our own wall clock jumps.
    */
   readonly offsetMs: number;
   readonly atMs: MonotonicMs;
@@ -94,13 +96,19 @@ export class ClusterClock {
     return this.#tookOver;
   }
 
-  /** No majority has agreed for some seconds, or it is far from cluster time. That goes on by itself. */
+  /**
+   * No majority has agreed for some seconds, or it is far from cluster time. That goes on by
+   * itself.
+   */
   get isAdrift(): boolean {
     const isFar = this.#heldSinceMs !== undefined || this.#aheadMs > STEP_MS_MAX;
     return isFar || this.#atMs - this.#agreedAtMs > SAMPLE_AGE_MS_MAX;
   }
 
-  /** How far cluster time is ahead of the clocks, if by more than they may differ. Dates are evaluated without it. */
+  /**
+   * How far cluster time is ahead of the clocks, if by more than they may differ. Dates are
+   * evaluated without it.
+   */
   get aheadMs(): number {
     return this.#aheadMs;
   }
@@ -151,7 +159,9 @@ export class ClusterClock {
     return Math.abs(wallMs - medianMs) <= CLOCK_AGREEMENT_MS;
   }
 
-  /** Compares the clocks again. Called with each heartbeat, and when a majority may first be known. */
+  /**
+   * Compares the clocks again. Called with each heartbeat, and when a majority may first be known.
+   */
   evaluate(configuration: Configuration, self: NodeId, now: Instant): void {
     this.#timeMs = this.#exact(now.monotonicMs);
     this.#atMs = now.monotonicMs;
@@ -216,8 +226,8 @@ export class ClusterClock {
 }
 
 /**
- * The median, or the lower one of the two in the middle: at least half of the clocks show this time or a
- * later one.
+ * The median, or the lower one of the two in the middle: at least half of the clocks show this time
+ * or a later one.
  */
 export function lowerMedian(walls: Iterable<WallMs>): WallMs | undefined {
   const ascending = [...walls].sort((left, right) => left - right);

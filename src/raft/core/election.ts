@@ -1,21 +1,23 @@
 // Elections: pre-vote, vote, stickiness.
 //
-// Owns: candidates, giving votes, and counting them. Does not own: leadership (leader.ts), following
-// (follower.ts).
+// Owns: candidates, giving votes, and counting them. Does not own: leadership (leader.ts),
+// following (follower.ts).
 //
 // Invariants
-//   E1. A pre-vote changes neither term nor vote of the node that is asked, and nothing at all while that node has a leader
-//       (thesis §9.6).
-//   E2. A request for votes is sent, and the node's own vote counts, only when term and vote are on disk.
-//   E3. A node that has heard from a leader within the election timeout helps nobody else to become the
-//       leader, and does not try it itself. The promise is about time, so a new term does not end it. There are two
-//       exceptions: a planned transfer (thesis §4.2.3, §6.4.1), and a refused connection to the leader's port, because
-//       nobody listens there.
-//   E4. After a restart, a node may have forgotten such a promise. So it keeps quiet for one election
-//       timeout.
-//   E5. A node that recovers, installs a snapshot or has no vote never tries to become the leader. One that
-//       recovers never votes. But an outgoing voter tries until it knows that the end of the joint
-//       configuration is committed, because it may be the only one with that entry (thesis §4.2.2).
+//   E1. A pre-vote changes neither term nor vote of the node that is asked, and nothing at all
+//       while that node has a leader (thesis §9.6).
+//   E2. A request for votes is sent, and the node's own vote counts, only when term and vote are on
+//       disk.
+//   E3. A node that has heard from a leader within the election timeout helps nobody else to become
+//       the leader, and does not try it itself. The promise is about time, so a new term does not
+//       end it. There are two exceptions: a planned transfer (thesis §4.2.3, §6.4.1), and a refused
+//       connection to the leader's port, because nobody listens there.
+//   E4. After a restart, a node may have forgotten such a promise. So it keeps quiet for one
+//       election timeout.
+//   E5. A node that recovers, installs a snapshot or has no vote never tries to become the leader.
+//       One that recovers never votes. But an outgoing voter tries until it knows that the end of
+//       the joint configuration is committed, because it may be the only one with that entry
+//       (thesis §4.2.2).
 
 import { becomeLeader } from './leader.ts';
 import { isSoleVoter, isVoter, voterIds } from './membership.ts';
@@ -61,7 +63,8 @@ export function onElectionTimeout(state: CoreState): void {
     becomeFollower(state, state.term, undefined);
     return;
   }
-  // A message with a later term may have shortened the wait, but the promise to the leader still holds.
+  // A message with a later term may have shortened the wait, but the promise to the leader still
+  // holds.
   if (isSticky(state, state.nodeId)) {
     state.electionDeadlineMs = (state.promisedAtMs ?? 0) + state.config.electionTimeoutMs;
     return;
@@ -73,7 +76,8 @@ export function onElectionTimeout(state: CoreState): void {
 export function onRefused(state: CoreState, peer: NodeId): void {
   if (state.promisedTo === peer) state.promisedAtMs = undefined;
   if (state.role !== 'follower' || state.leaderId !== peer) return;
-  // Two nodes that ask each other at the same moment agree who goes first (`settleRivalry`). More could split the votes.
+  // Two nodes that ask each other at the same moment agree who goes first (`settleRivalry`). More
+  // could split the votes.
   const delayMsMax = voterIds(state.configuration).length > 3 ? state.config.refusedDelayMsMax : 0;
   const atMs = state.nowMs + state.random() * delayMsMax;
   state.electionDeadlineMs = Math.min(state.electionDeadlineMs, atMs);
@@ -124,7 +128,10 @@ function newBallot(round: number, granted: readonly NodeId[]): Ballot {
   };
 }
 
-/** Becomes a candidate in the next term. The requests and the node's own vote wait for the disk (E2). */
+/**
+ * Becomes a candidate in the next term. The requests and the node's own vote wait for the disk
+ * (E2).
+ */
 function startElection(state: CoreState, transferId: number): void {
   state.setHardState(state.term + 1, state.nodeId);
   state.role = 'candidate';
@@ -215,8 +222,8 @@ export function retryLater(state: CoreState, term: Term): void {
 export function isSticky(state: CoreState, candidate: NodeId): boolean {
   if (state.role === 'leader') return true;
   if (state.promisedAtMs === undefined || state.promisedTo === candidate) return false;
-  // The sum, as where the timer is set: a difference could be rounded to less when this very moment has come, and
-  // the timer would run again and again.
+  // The sum, as where the timer is set: a difference could be rounded to less when this very moment
+  // has come, and the timer would run again and again.
   return state.nowMs < state.promisedAtMs + state.config.electionTimeoutMs;
 }
 
@@ -238,8 +245,9 @@ export function onPreVote(state: CoreState, message: PreVote): void {
 }
 
 /**
- * This node asks for pre-votes, and a rival does so too. The one with more of the log goes first, or else the one with the lower
- * id. Otherwise both could become candidates and vote for themselves, or both could wait for their next attempt.
+ * This node asks for pre-votes, and a rival does so too. The one with more of the log goes first,
+ * or else the one with the lower id. Otherwise both could become candidates and vote for
+ * themselves, or both could wait for their next attempt.
  */
 function settleRivalry(state: CoreState, rival: PreVote, granted: boolean): void {
   if (state.role !== 'preCandidate') return;
@@ -249,7 +257,8 @@ function settleRivalry(state: CoreState, rival: PreVote, granted: boolean): void
     if (!isEqual || rival.from < state.nodeId) retryLater(state, state.term);
     return;
   }
-  // The rival has refused this node because it still believed in the old leader. Its request shows that it no longer does.
+  // The rival has refused this node because it still believed in the old leader. Its request shows
+  // that it no longer does.
   const isBehind = !isUpToDate(state, rival.lastLogIndex, rival.lastLogTerm);
   if (isBehind && state.ballot?.refused.has(rival.from) === true) startPreVote(state);
 }

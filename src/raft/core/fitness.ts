@@ -1,15 +1,18 @@
 // Detects a leader that should step down: its disk hangs, its disk is full, or its clock is wrong.
 //
-// Such a leader still sends heartbeats, so nobody would replace it. It has to notice by itself that another node would do better.
+// Such a leader still sends heartbeats, so nobody would replace it. It has to notice by itself that
+// another node would do better.
 //
-// Owns: when a leader asks for a hand-over, and to whom. Does not own: the transfer (transfer.ts). That begins from outside,
-// because the leader first lets its calls end. It needs no write on the old leader.
+// Owns: when a leader asks for a hand-over, and to whom. Does not own: the transfer (transfer.ts).
+// That begins from outside, because the leader first lets its calls end. It needs no write on the
+// old leader.
 //
-// Invariant: leadership only goes to a node that is known not to have the same trouble, so that it does not go round in a circle
-// when all disks are slow or full.
+// Invariant: leadership only goes to a node that is known not to have the same trouble, so that it
+// does not go round in a circle when all disks are slow or full.
 //
-// A node whose disk hangs cannot be elected again, because its own vote has to be on that disk. A node with a full disk can, because
-// it may be the only one with the whole log. It then hands over again as soon as it hears of a node with room.
+// A node whose disk hangs cannot be elected again, because its own vote has to be on that disk. A
+// node with a full disk can, because it may be the only one with the whole log. It then hands over
+// again as soon as it hears of a node with room.
 
 import type { LeaderState } from './leader-state.ts';
 import type { Progress } from './replication/progress.ts';
@@ -81,7 +84,10 @@ function hasRoom(peer: Progress): boolean {
   return peer.ackedRound > 0 && !peer.lacksRoom;
 }
 
-/** The time counts from when the others have committed an entry without this node. That proves that they can do without it. */
+/**
+ * The time counts from when the others have committed an entry without this node. That proves that
+ * they can do without it.
+ */
 function watchOwnDisk(state: CoreState, leader: LeaderState): void {
   const { durableIndex } = state.writes;
   if (state.commitIndex <= durableIndex) leader.overtaken = undefined;

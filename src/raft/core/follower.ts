@@ -1,19 +1,19 @@
 // The follower: accepts the leader's entries, commit index and snapshots, and recovers lost
 // entries.
 //
-// Owns: the check that its log fits to the leader's, taking back entries that do not, confirming entries,
-// installing snapshots, and the end of `recovering`. Does not own: votes (election.ts).
+// Owns: the check that its log fits to the leader's, taking back entries that do not, confirming
+// entries, installing snapshots, and the end of `recovering`. Does not own: votes (election.ts).
 //
 // Invariants
-//   F1. Entries are taken back only from the first one that really conflicts. So a shorter append that comes
-//       late never removes what was confirmed (paper §5.3).
-//   F2. commitIndex never exceeds the leader's commit index, nor the last entry of which this message proves
-//       that it is the same as the leader's.
+//   F1. Entries are taken back only from the first one that really conflicts. So a shorter append
+//       that comes late never removes what was confirmed (paper §5.3).
+//   F2. commitIndex never exceeds the leader's commit index, nor the last entry of which this
+//       message proves that it is the same as the leader's.
 //   F3. Entries are confirmed only when all of them are on disk here.
-//   F4. A node that recovers may vote again when it has on disk everything up to a certain commit index. It
-//       asks a leader for this index with a ReadIndexRequest. So the answer is not older than the start of
-//       this node, and comes from a leader that has committed an entry of its own term. Everything that this
-//       node may ever have confirmed is below that index.
+//   F4. A node that recovers may vote again when it has on disk everything up to a certain commit
+//       index. It asks a leader for this index with a ReadIndexRequest. So the answer is not older
+//       than the start of this node, and comes from a leader that has committed an entry of its own
+//       term. Everything that this node may ever have confirmed is below that index.
 
 import { assertThat } from './assert.ts';
 import { entryBytes } from './log/window.ts';
@@ -38,7 +38,9 @@ const RECOVERING_FLAG_VERSION = 5;
 
 // ------------------------------------------------------------------------------------- the leader
 
-/** A message of the present leader: the node follows it, and keeps to it for an election timeout. */
+/**
+ * A message of the present leader: the node follows it, and keeps to it for an election timeout.
+ */
 function follow(state: CoreState, leaderId: NodeId): void {
   assertThat(state.role !== 'leader', `node ${leaderId} also leads term ${state.term}`);
   assertThat(
@@ -57,8 +59,9 @@ function follow(state: CoreState, leaderId: NodeId): void {
 export function onHeartbeat(state: CoreState, message: Heartbeat): void {
   follow(state, message.from);
   noteEndedTransfers(state, message);
-  // If this log has the entry with this index and term, everything before it is the same, too. A leader that
-  // still counts on an earlier start of this node may announce more than is left here (F2).
+  // If this log has the entry with this index and term, everything before it is the same, too. A
+  // leader that still counts on an earlier start of this node may announce more than is left here
+  // (F2).
   const { commitIndex, commitTerm } = message;
   if (commitIndex > state.commitIndex && state.trail.termAt(commitIndex) === commitTerm) {
     state.commitTo(commitIndex);
@@ -82,15 +85,15 @@ function answerHeartbeat(state: CoreState, message: Heartbeat): void {
 
 export function onAppendEntries(state: CoreState, message: AppendEntries): void {
   follow(state, message.from);
-  // The log is about to be replaced, and a write that is queued now would come after the snapshot. When the
-  // snapshot is confirmed, the leader learns where to continue.
+  // The log is about to be replaced, and a write that is queued now would come after the snapshot.
+  // When the snapshot is confirmed, the leader learns where to continue.
   if (state.installing !== undefined) return;
   const { entries, prevLogIndex, prevLogTerm } = message;
   assertContiguous(entries, prevLogIndex);
   const coveredIndex = prevLogIndex + entries.length;
   if (coveredIndex <= state.commitIndex) {
-    // The message is late or was repeated. Everything that is committed here is in the log of every leader
-    // (paper §5.4.3).
+    // The message is late or was repeated. Everything that is committed here is in the log of every
+    // leader (paper §5.4.3).
     acknowledge(state, message, state.commitIndex);
     return;
   }
@@ -198,7 +201,10 @@ export function onSnapshotReceived(state: CoreState, from: NodeId, meta: Snapsho
   state.outbox.emit({ kind: 'installSnapshot', meta });
 }
 
-/** The snapshot is installed. The log begins behind it, and keeps the entries behind it if they still fit. */
+/**
+ * The snapshot is installed. The log begins behind it, and keeps the entries behind it if they
+ * still fit.
+ */
 export function onSnapshotInstalled(state: CoreState, meta: SnapshotMeta): void {
   const expected = state.installing;
   assertThat(
@@ -240,8 +246,8 @@ function acknowledgeSnapshot(state: CoreState, to: NodeId | undefined, matchInde
 /** The log on disk now begins behind `index`. */
 export function onCompacted(state: CoreState, index: LogIndex, term: Term): void {
   if (index <= state.trail.baseIndex) return;
-  // The record of the snapshot has already moved the beginning of the log. The event about it will do the
-  // rest.
+  // The record of the snapshot has already moved the beginning of the log. The event about it will
+  // do the rest.
   if (state.installing !== undefined && index >= state.installing.index) return;
   assertThat(index <= state.commitIndex, `compaction to ${index} beyond the commit`);
   assertThat(state.trail.termAt(index) === term, `compaction to ${index} at the wrong term`);
@@ -252,7 +258,10 @@ export function onCompacted(state: CoreState, index: LogIndex, term: Term): void
 
 // ---------------------------------------------------------------------------------------- healing
 
-/** Asks for the proof that this node has everything that it has ever confirmed, and waits for it (F4). */
+/**
+ * Asks for the proof that this node has everything that it has ever confirmed, and waits for it
+ * (F4).
+ */
 export function heal(state: CoreState): void {
   if (!state.recovering) return;
   if (state.writes.recovered) {

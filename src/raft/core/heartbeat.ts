@@ -1,13 +1,15 @@
-// Heartbeats are sent in numbered rounds. A round that a majority has answered proves that the majority still
-// follows the leader.
+// Heartbeats are sent in numbered rounds. A round that a majority has answered proves that the
+// majority still follows the leader.
 //
 // Owns: sending the rounds, and what follows when one is confirmed (the dispatch lease, reads).
 // Does not own: when rounds are sent (leader.ts), replication.
 //
 // Invariants
-//   H1. The number of the round grows as long as the process lives. An answer confirms its own round only.
-//   H2. The lease is counted from the moment in which the confirmed round was *sent*. After a node has
-//       received it, it helps nobody else to become the leader for an election timeout (thesis §6.4.1).
+//   H1. The number of the round grows as long as the process lives. An answer confirms its own
+//       round only.
+//   H2. The lease is counted from the moment in which the confirmed round was *sent*. After a node
+//       has received it, it helps nobody else to become the leader for an election timeout
+//       (thesis §6.4.1).
 //   H3. A heartbeat never announces a commit index above what the other node is known to have.
 
 import type { LeaderState } from './leader-state.ts';
@@ -45,8 +47,8 @@ function sendHeartbeat(state: CoreState, peer: Progress): void {
     kind: 'heartbeat',
     ...state.header(peer.nodeId),
     round: state.round,
-    // Before the beginning of the log the terms are not known any more. So nothing is announced that cannot
-    // be proved.
+    // Before the beginning of the log the terms are not known any more. So nothing is announced
+    // that cannot be proved.
     commitIndex: knownTerm === undefined ? 0 : known,
     commitTerm: knownTerm ?? 0,
     endedTransferId: state.endedTransfers?.transferId ?? 0,

@@ -30,7 +30,10 @@ export class RoundTimes {
   }
 }
 
-/** An entry that was sent to all nodes at once, to see which are the fastest (replication/spares.ts). */
+/**
+ * An entry that was sent to all nodes at once, to see which are the fastest
+ * (replication/spares.ts).
+ */
 interface Race {
   readonly index: LogIndex;
   readonly startedAtMs: MonotonicMs;
@@ -47,7 +50,9 @@ export interface LeaderState {
   resignsAtMs: MonotonicMs | undefined;
   /** Index of the first entry of this leader (the no-op). Reads wait until it is committed. */
   readonly ownTermIndex: LogIndex;
-  /** Rounds before this one are from an earlier time as the leader. Answers to them do not count. */
+  /**
+   * Rounds before this one are from an earlier time as the leader. Answers to them do not count.
+   */
   readonly firstRound: number;
   /** The newest round that a quorum acknowledged; 0 for none. */
   confirmedRound: number;
@@ -56,11 +61,18 @@ export interface LeaderState {
   checkQuorumDeadlineMs: MonotonicMs;
   /** Send time of the newest confirmed round; undefined for none. */
   leaseStartMs: MonotonicMs | undefined;
-  /** Only this round and later ones give a lease. While leadership is handed over, no round does. */
+  /**
+   * Only this round and later ones give a lease. While leadership is handed over, no round does.
+   */
   leaseFromRound: number;
-  /** The others have committed more than this node has on disk, and its disk has ended no write since (fitness.ts). */
+  /**
+   * The others have committed more than this node has on disk, and its disk has ended no write
+   * since (fitness.ts).
+   */
   overtaken: { readonly durableIndex: LogIndex; readonly sinceMs: MonotonicMs } | undefined;
-  /** The commit index when the last heartbeats were due. A follower that has less is not keeping up. */
+  /**
+   * The commit index when the last heartbeats were due. A follower that has less is not keeping up.
+   */
   commitIndexAtHeartbeat: LogIndex;
   race: Race | undefined;
   readonly reads: PendingReads;
@@ -73,9 +85,9 @@ export interface LeaderState {
 // ------------------------------------------------------------------------------------------------
 // Bytes that this leader appended and that are not committed.
 //
-// Owns: the size of each entry. It is added when the entry is appended, and the same number is subtracted
-// when it is committed. So the sum is 0 again when everything is committed. If it were not, all commands
-// would be refused in the end.
+// Owns: the size of each entry. It is added when the entry is appended, and the same number is
+// subtracted when it is committed. So the sum is 0 again when everything is committed. If it were
+// not, all commands would be refused in the end.
 
 export class UncommittedBytes {
   #sizes: number[] = [];

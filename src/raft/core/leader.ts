@@ -1,15 +1,16 @@
 // The leader: appends entries, tracks their replication, commits them, and maintains its
 // leadership.
 //
-// Owns: becoming the leader, proposals, the answers of other nodes, when an entry is committed, check-quorum,
-// and keeping cluster time. Does not own: what is sent to the other nodes (replication/), rounds
-// (heartbeat.ts), reads, transfers.
+// Owns: becoming the leader, proposals, the answers of other nodes, when an entry is committed,
+// check-quorum, and keeping cluster time. Does not own: what is sent to the other nodes
+// (replication/), rounds (heartbeat.ts), reads, transfers.
 //
 // Invariants
-//   L1. Only entries of the current term are committed because a majority has them. Earlier ones are
-//       committed with them (paper §5.4.2, Figure 8).
+//   L1. Only entries of the current term are committed because a majority has them. Earlier ones
+//       are committed with them (paper §5.4.2, Figure 8).
 //   L2. The leader counts itself only for entries that it has on disk.
-//   L3. A leader stops leading if no majority has answered it for an election timeout (thesis §6.2).
+//   L3. A leader stops leading if no majority has answered it for an election timeout
+//       (thesis §6.2).
 //   L4. Nothing is appended while leadership is handed over.
 
 import { assertThat } from './assert.ts';
@@ -116,8 +117,9 @@ function newClock(state: CoreState): ClusterClock {
 }
 
 /**
- * A new cluster begins with the median of the clocks of those who voted. Of two it takes the earlier one: cluster time can jump
- * forward once a majority agrees, but a time that is hours ahead would take days to correct.
+ * A new cluster begins with the median of the clocks of those who voted. Of two it takes the
+ * earlier one: cluster time can jump forward once a majority agrees, but a time that is hours ahead
+ * would take days to correct.
  */
 function firstTimeMs({ ballot, now }: CoreState): LogTimeMs {
   const others = [...(ballot?.clocks.values() ?? [])].map(({ wallMs }) => wallMs);
@@ -125,8 +127,9 @@ function firstTimeMs({ ballot, now }: CoreState): LogTimeMs {
 }
 
 /**
- * The votes contained the wall clocks of their nodes. With them, the time without a leader is made up for
- * before the first command is appended. Otherwise that command would seem old as soon as it is committed.
+ * The votes contained the wall clocks of their nodes. With them, the time without a leader is made
+ * up for before the first command is appended. Otherwise that command would seem old as soon as it
+ * is committed.
  */
 function learnVotersClocks(state: CoreState, leader: LeaderState): void {
   const { ballot } = state;
@@ -137,8 +140,8 @@ function learnVotersClocks(state: CoreState, leader: LeaderState): void {
 }
 
 /**
- * Appends one entry, whose content the offer builds. If that is not possible, it says why, and the offer is
- * not asked.
+ * Appends one entry, whose content the offer builds. If that is not possible, it says why, and the
+ * offer is not asked.
  */
 export function propose(state: CoreState, offer: EntryOffer): ProposeResult {
   const { leader, leaderId, term } = state;
@@ -166,7 +169,8 @@ export function propose(state: CoreState, offer: EntryOffer): ProposeResult {
 export function appendOwn(state: CoreState, leader: LeaderState, entry: Entry): void {
   const bytes = entryBytes(entry);
   state.append(entry, bytes);
-  // The limit is for commands. Entries that the leader appends for itself are never refused or counted.
+  // The limit is for commands. Entries that the leader appends for itself are never refused or
+  // counted.
   leader.uncommitted.append(entry.index, entry.kind === 'commands' ? bytes : 0);
 }
 
@@ -274,7 +278,8 @@ export function onPeerReboot(state: CoreState, leader: LeaderState, peerId: Node
 }
 
 /**
- * What was sent may be lost. When the node answers, we search again for the last entry that both logs have.
+ * What was sent may be lost. When the node answers, we search again for the last entry that both
+ * logs have.
  */
 export function onPeerUnreachable(leader: LeaderState, peerId: NodeId): void {
   const peer = leader.progress.get(peerId);
@@ -333,7 +338,10 @@ export function onLeaderTimeout(state: CoreState, leader: LeaderState): void {
   handOverIfUnfit(state, leader);
 }
 
-/** Whether a majority has answered within an election timeout (L3). Also sets the time of the next check. */
+/**
+ * Whether a majority has answered within an election timeout (L3). Also sets the time of the next
+ * check.
+ */
 function hasQuorumContact(state: CoreState, leader: LeaderState): boolean {
   const contactMs = quorumValue(state.configuration, (id) =>
     id === state.nodeId

@@ -1,18 +1,20 @@
 // The cluster's membership, as recorded in the log.
 //
-// Owns: the configurations in the log, and the one with which the log begins. A configuration counts from the
-// moment in which it is appended, until it is taken back (thesis §4.1). So older ones are remembered as long
-// as an entry can be taken back. Does not own: counting (quorum.ts), making changes (members/).
+// Owns: the configurations in the log, and the one with which the log begins. A configuration
+// counts from the moment in which it is appended, until it is taken back (thesis §4.1). So older
+// ones are remembered as long as an entry can be taken back. Does not own: counting (quorum.ts),
+// making changes (members/).
 //
-// Invariants: indexes increase. The first configuration is the one with which the log begins, and is never
-// taken back.
+// Invariants: indexes increase. The first configuration is the one with which the log begins, and
+// is never taken back.
 
 import { assertThat, defined } from './assert.ts';
 import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
 
 /**
- * The highest cluster version that this program knows. Nothing is written to disk that a program of the version in the
- * configuration could not read, so nodes can go back to an older program until that is raised.
+ * The highest cluster version that this program knows. Nothing is written to disk that a program of
+ * the version in the configuration could not read, so nodes can go back to an older program until
+ * that is raised.
  *
  *   1  releases 0.3 and 0.4
  *   2  release 0.5: addresses in the configuration, changes of members, the quarantine
@@ -49,7 +51,9 @@ export function highestId(configuration: Configuration): NodeId {
   return configuration.members.at(-1)?.nodeId ?? 0;
 }
 
-/** Whether `id` is out permanently. A new node is not, in the configurations from before it joined. */
+/**
+ * Whether `id` is out permanently. A new node is not, in the configurations from before it joined.
+ */
 export function wasRemoved(configuration: Configuration, id: NodeId): boolean {
   return id <= highestId(configuration) && !isMember(configuration, id);
 }
@@ -99,7 +103,10 @@ export class ConfigurationHistory {
     return this.#last().index;
   }
 
-  /** The configuration before the current one. It is known at least until the current one is committed. */
+  /**
+   * The configuration before the current one. It is known at least until the current one is
+   * committed.
+   */
   get previous(): Configuration | undefined {
     return this.#items.at(-2)?.configuration;
   }

@@ -1,8 +1,8 @@
 // Collects and orders the effects of one step.
 //
-// Owns: the effects since the last `drain`, and the write of the current step. A step makes at most one
-// `persist` effect. So the HardState is always written together with the entries of its term. Does not own:
-// what is on disk (log/writes.ts).
+// Owns: the effects since the last `drain`, and the write of the current step. A step makes at most
+// one `persist` effect. So the HardState is always written together with the entries of its term.
+// Does not own: what is on disk (log/writes.ts).
 //
 // Order within a step: role, messages that need no durability, the write, then everything else.
 //
@@ -61,8 +61,8 @@ export class Outbox {
   }
 
   /**
-   * Ends a step, and makes effects of everything so far. `lastIndex` is the end of the log. `intended` is the
-   * HardState that is on disk after the write if there is no mistake.
+   * Ends a step, and makes effects of everything so far. `lastIndex` is the end of the log.
+   * `intended` is the HardState that is on disk after the write if there is no mistake.
    */
   flush(writes: Writes, lastIndex: LogIndex, intended: HardState): void {
     if (this.#sends.length > 0) {

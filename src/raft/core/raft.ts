@@ -1,12 +1,14 @@
 // The consensus of one node as a state machine: events go in, and effects come out.
 //
-// Owns: handing each event to its function. An event is handled completely, at the time that it carries.
-// `drain` returns the effects. The rules are in election.ts, follower.ts, leader.ts and their helpers.
+// Owns: handing each event to its function. An event is handled completely, at the time that it
+// carries. `drain` returns the effects. The rules are in election.ts, follower.ts, leader.ts and
+// their helpers.
 //
 // Contract with the driver
-//   1. Writes are reported in the order of their `persist` effects, and `release` messages are sent after
-//      that.
-//   2. A `persist` effect without content only keeps its messages back until earlier writes are on disk.
+//   1. Writes are reported in the order of their `persist` effects, and `release` messages are sent
+//      after that.
+//   2. A `persist` effect without content only keeps its messages back until earlier writes are on
+//      disk.
 //   3. `commit` can be ahead of what is on disk here. The entries are in `entries` or in the log.
 //   4. Right after opening, a `timeout` event must be given, to set the timers.
 //   5. An exception is a broken invariant. After it, the core must not be used any more.
@@ -124,7 +126,9 @@ export class RaftCore {
     return result;
   }
 
-  /** Begins a change of the members, or says why not. One that is accepted ends with `changeEnded`. */
+  /**
+   * Begins a change of the members, or says why not. One that is accepted ends with `changeEnded`.
+   */
   changeMembers(change: MembersChange, now: Instant): ChangeResult {
     this.#begin(now);
     const result = beginChange(this.#state, change);
@@ -185,7 +189,9 @@ export class RaftCore {
     return leaseUntilMs(this.#state);
   }
 
-  /** Up to this index, the log of this node is on disk. Entries that were taken back do not count. */
+  /**
+   * Up to this index, the log of this node is on disk. Entries that were taken back do not count.
+   */
   durableIndex(): LogIndex {
     return this.#state.writes.durableIndex;
   }

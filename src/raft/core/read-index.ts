@@ -4,10 +4,10 @@
 // Does not own: sending rounds (heartbeat.ts).
 //
 // Invariants
-//   D1. A read is answered by a round that was sent after the read came, and that a majority has confirmed.
-//       (Rounds have numbers that are never used again.)
-//   D2. The index of its answer is at least the commit index at the moment when it came. The leader must have
-//       committed an entry of its own term.
+//   D1. A read is answered by a round that was sent after the read came, and that a majority has
+//       confirmed. (Rounds have numbers that are never used again.)
+//   D2. The index of its answer is at least the commit index at the moment when it came. The leader
+//       must have committed an entry of its own term.
 //   D3. Every read ends once: it is ready, or it has failed. It fails if this node stops leading.
 //   D4. At most `pendingReadsMax` reads wait.
 
@@ -33,7 +33,10 @@ interface ReadBatch {
   readonly remote: readonly RemoteRead[];
 }
 
-/** The reads of a leader. They are gathered while a round is in progress, and then confirmed together. */
+/**
+ * The reads of a leader. They are gathered while a round is in progress, and then confirmed
+ * together.
+ */
 export class PendingReads {
   local: number[] = [];
   remote: RemoteRead[] = [];
@@ -50,8 +53,8 @@ interface ForwardedRequest {
 }
 
 /**
- * The reads of a follower. One request to the leader is in progress at a time, and the others are gathered for
- * the next one.
+ * The reads of a follower. One request to the leader is in progress at a time, and the others are
+ * gathered for the next one.
  */
 export class ForwardedReads {
   gathered: number[] = [];
@@ -180,8 +183,9 @@ export function onReadIndexResponse(state: CoreState, message: ReadIndexResponse
 }
 
 /**
- * The leader is there, but has not answered a request in time. So the request is sent again, with its old id.
- * Any answer to it will do. If answers are slow, only those to the first copies come in time.
+ * The leader is there, but has not answered a request in time. So the request is sent again, with
+ * its old id. Any answer to it will do. If answers are slow, only those to the first copies come in
+ * time.
  */
 export function repeatForwardedReads(state: CoreState): void {
   const { request } = state.forwarded;

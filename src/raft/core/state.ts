@@ -1,13 +1,14 @@
 // The state of a core, and the few operations on it that every role needs.
 //
-// Owns: term, vote, role, log, configuration, commit index, outbox. Does not own: the rules, which are in
-// election.ts, follower.ts and leader.ts.
+// Owns: term, vote, role, log, configuration, commit index, outbox. Does not own: the rules, which
+// are in election.ts, follower.ts and leader.ts.
 //
 // Invariants
 //   R1. The term never decreases. In each term, a node votes at most once (paper §5.2).
-//   R2. commitIndex never decreases, and is never above the last index. No entry up to it is taken back
-//       (paper §5.4).
-//   R3. A message that says something about a term, a vote or entries is sent when these are on disk.
+//   R2. commitIndex never decreases, and is never above the last index. No entry up to it is taken
+//       back (paper §5.4).
+//   R3. A message that says something about a term, a vote or entries is sent when these are on
+//       disk.
 //
 // Source: paper Fig. 2.
 
@@ -42,8 +43,8 @@ import type {
 } from './types.ts';
 
 /**
- * The votes or pre-votes of an election that is in progress. They are kept by node id, so that a repeated one
- * counts once.
+ * The votes or pre-votes of an election that is in progress. They are kept by node id, so that a
+ * repeated one counts once.
  */
 export interface Ballot {
   readonly round: number;
@@ -60,7 +61,8 @@ export interface VoterClock {
 }
 
 /**
- * A transfer of leadership. It is remembered after this node has stopped leading, until the outcome is known.
+ * A transfer of leadership. It is remembered after this node has stopped leading, until the outcome
+ * is known.
  */
 export interface Transfer {
   readonly to: NodeId;
@@ -133,7 +135,8 @@ export class CoreState {
   failedElections = 0;
 
   /**
-   * The last leader that was heard. It is kept when the term ends, because the promise to it is about time.
+   * The last leader that was heard. It is kept when the term ends, because the promise to it is
+   * about time.
    */
   promisedTo: NodeId | undefined;
   /** When it was heard; this node votes for nobody else for an election timeout after that. */
@@ -144,8 +147,8 @@ export class CoreState {
   /** The write that ends `recovering` is in progress. */
   isHealing = false;
   /**
-   * A commit index that a leader has told since the start of this node. The node votes again when it has
-   * everything up to it on disk.
+   * A commit index that a leader has told since the start of this node. The node votes again when
+   * it has everything up to it on disk.
    */
   healIndex: LogIndex | undefined;
   healRequest: { readonly requestId: number; readonly sentAtMs: MonotonicMs } | undefined;
@@ -159,8 +162,8 @@ export class CoreState {
   isRemoved = false;
   transfer: Transfer | undefined;
   /**
-   * Transfers that are over: the node's own ones if it leads, or else those in the newest heartbeat.
-   * Undefined: nothing was heard yet.
+   * Transfers that are over: the node's own ones if it leads, or else those in the newest
+   * heartbeat. Undefined: nothing was heard yet.
    */
   endedTransfers: EndedTransfers | undefined;
   readonly forwarded = new ForwardedReads();
@@ -263,7 +266,9 @@ export class CoreState {
     this.outbox.persistTruncation(index);
   }
 
-  /** Returns whether the commit index has changed. While a snapshot is being installed it does not. */
+  /**
+   * Returns whether the commit index has changed. While a snapshot is being installed it does not.
+   */
   commitTo(index: LogIndex): boolean {
     if (index <= this.commitIndex || this.installing !== undefined) return false;
     assertThat(index <= this.lastIndex, `commit ${index} beyond the log's end ${this.lastIndex}`);
@@ -308,23 +313,24 @@ export class CoreState {
 }
 
 /**
- * The election timeout is between 1 and 1.25 times the configured one. It is never shorter, because the
- * others keep to a leader for that time.
+ * The election timeout is between 1 and 1.25 times the configured one. It is never shorter, because
+ * the others keep to a leader for that time.
  */
 const ELECTION_TIMEOUT_SPREAD = 0.25;
 /**
- * Each start has its own range of request ids, so that a late answer is never taken for one to a new request.
+ * Each start has its own range of request ids, so that a late answer is never taken for one to a
+ * new request.
  */
 const REQUESTS_PER_BOOT = 2 ** 26;
 
 // ------------------------------------------------------------------------------------------------
 // Becoming a follower, which is possible from every role.
 //
-// Owns: what ends with a role (reads, votes, leadership). Does not own: becoming a candidate (election.ts) or
-// the leader (leader.ts).
+// Owns: what ends with a role (reads, votes, leadership). Does not own: becoming a candidate
+// (election.ts) or the leader (leader.ts).
 //
-// Invariant: with every new term, and whenever a node stops leading, it forgets `leaderId`. So nobody is sent
-// to a node that does not lead any more.
+// Invariant: with every new term, and whenever a node stops leading, it forgets `leaderId`. So
+// nobody is sent to a node that does not lead any more.
 
 /** Follows `leaderId` in `term`, with a new election timeout. The leader may not be known yet. */
 export function becomeFollower(state: CoreState, term: Term, leaderId: NodeId | undefined): void {

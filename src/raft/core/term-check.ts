@@ -1,12 +1,13 @@
 // Checks the boot id and the term of every incoming message.
 //
-// Owns: dropping messages from before a restart, adopting newer terms, and answering older ones. Does not
-// own: what a message of the current term means.
+// Owns: dropping messages from before a restart, adopting newer terms, and answering older ones.
+// Does not own: what a message of the current term means.
 //
 // Invariants
 //   B1. When a node has been heard after a restart, its messages from before are dropped.
-//   B2. A message of an older term is never treated like one of the current term. If its sender could go on
-//       forever without knowing (an old leader or candidate), it is told the current term.
+//   B2. A message of an older term is never treated like one of the current term. If its sender
+//       could go on forever without knowing (an old leader or candidate), it is told the current
+//       term.
 //   B3. A pre-vote never changes a term. A refusal by a node with a newer term does.
 //
 // Source: paper §5.1; thesis §9.6.

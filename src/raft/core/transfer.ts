@@ -1,14 +1,16 @@
 // Leadership transfer (thesis §3.10), on the side of the old leader.
 //
-// Owns: choosing the node, letting it catch up, sending it TimeoutNow, the outcome, and until when the others
-// may elect it although they still hear the old leader. Does not own: its election (election.ts).
+// Owns: choosing the node, letting it catch up, sending it TimeoutNow, the outcome, and until when
+// the others may elect it although they still hear the old leader. Does not own: its election
+// (election.ts).
 //
 // Invariants
 //   T1. There is one transfer at a time. A second one to another node replaces the first.
-//   T2. The dispatch lease ends before TimeoutNow is sent, because from then on another leader can be elected
-//       at any time. TimeoutNow may also arrive very late. So if a transfer has failed, every later heartbeat
-//       says that it is over, and whoever has answered such a heartbeat does not vote in an election for this
-//       transfer. When a majority has answered one, the lease is valid again.
+//   T2. The dispatch lease ends before TimeoutNow is sent, because from then on another leader can
+//       be elected at any time. TimeoutNow may also arrive very late. So if a transfer has failed,
+//       every later heartbeat says that it is over, and whoever has answered such a heartbeat does
+//       not vote in an election for this transfer. When a majority has answered one, the lease is
+//       valid again.
 //   T3. Every transfer ends with exactly one `transferEnded`.
 
 import type { LeaderState } from './leader-state.ts';
@@ -84,8 +86,9 @@ export function expireTransfer(state: CoreState): void {
 }
 
 /**
- * The voter that has most of the log, of those that were heard within an election timeout and that `accept`
- * allows. Those with room on their disks come first. If several have the same, the one with the lowest id.
+ * The voter that has most of the log, of those that were heard within an election timeout and that
+ * `accept` allows. Those with room on their disks come first. If several have the same, the one
+ * with the lowest id.
  */
 export function mostCaughtUp(
   state: CoreState,

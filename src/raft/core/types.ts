@@ -1,7 +1,7 @@
 // The types of consensus: entries, configurations, messages, events and effects.
 //
-// Owns: the types of everything that goes into the pure core or comes out of it. Every number here is a safe
-// integer. Index 0 and term 0 mean the place before the first entry, and nothing else.
+// Owns: the types of everything that goes into the pure core or comes out of it. Every number here
+// is a safe integer. Index 0 and term 0 mean the place before the first entry, and nothing else.
 //
 // Sources: Ongaro & Ousterhout 2014 Fig. 2; Ongaro's thesis §3–§6, §10.2; docs/architecture.md.
 
@@ -16,7 +16,8 @@ export type MonotonicMs = number;
 /** Milliseconds since the epoch by some wall clock. */
 export type WallMs = number;
 /**
- * Cluster time in milliseconds since the epoch. It is written in the log, and commands know no other time.
+ * Cluster time in milliseconds since the epoch. It is written in the log, and commands know no
+ * other time.
  */
 export type LogTimeMs = number;
 /** How often a node's data directory has been opened: durable and increasing, so newer wins. */
@@ -32,7 +33,9 @@ export interface Member {
   readonly nodeId: NodeId;
   /** Random text made when the data directory was formatted. A wiped directory has another one. */
   readonly birthId: string;
-  /** Where the others reach it, as `host:port`. Under cluster version 1 only their settings say so. */
+  /**
+   * Where the others reach it, as `host:port`. Under cluster version 1 only their settings say so.
+   */
   readonly address?: string;
 }
 
@@ -44,8 +47,9 @@ export interface Configuration {
   /** Voters of `outgoing` that become learners when the joint phase ends. */
   readonly learnersNext: readonly NodeId[];
   /**
-   * Everyone named above, with birth ids; sorted by node id. The last one stays here after its removal, until
-   * a node with a higher id joins. So to be listed here does not make a node a member.
+   * Everyone named above, with birth ids; sorted by node id. The last one stays here after its
+   * removal, until a node with a higher id joins. So to be listed here does not make a node a
+   * member.
    */
   readonly members: readonly Member[];
   /** The cluster version, which decides what may be written (membership.ts). Absent: 1. */
@@ -70,14 +74,17 @@ interface EntryBase {
   readonly term: Term;
   readonly timeMs: LogTimeMs;
 }
-/** What the state machine applies. To consensus these are bytes without a meaning. At least one part. */
+/**
+ * What the state machine applies. To consensus these are bytes without a meaning. At least one
+ * part.
+ */
 export interface CommandsEntry extends EntryBase {
   readonly kind: 'commands';
   readonly commands: readonly Uint8Array[];
 }
 /**
- * The first entry of a new leader (the no-op). With it, the last entries of the leaders before it are
- * committed (paper §8).
+ * The first entry of a new leader (the no-op). With it, the last entries of the leaders before it
+ * are committed (paper §8).
  */
 export interface NoopEntry extends EntryBase {
   readonly kind: 'noop';
@@ -89,7 +96,10 @@ export interface ConfigurationEntry extends EntryBase {
 }
 export type Entry = CommandsEntry | NoopEntry | ConfigurationEntry;
 
-/** Where a log begins, or how far a snapshot or a state reaches: everything up to `index` is contained. */
+/**
+ * Where a log begins, or how far a snapshot or a state reaches: everything up to `index` is
+ * contained.
+ */
 export interface SnapshotMeta {
   readonly index: LogIndex;
   readonly term: Term;
@@ -115,8 +125,8 @@ interface MessageBase {
 export interface PreVote extends MessageBase {
   readonly kind: 'preVote';
   /**
-   * Counts the pre-votes of the candidate. `term` is the term in which it would ask for votes. To agree
-   * changes nothing.
+   * Counts the pre-votes of the candidate. `term` is the term in which it would ask for votes. To
+   * agree changes nothing.
    */
   readonly round: number;
   readonly lastLogIndex: LogIndex;
@@ -125,8 +135,9 @@ export interface PreVote extends MessageBase {
 export interface PreVoteResponse extends MessageBase {
   readonly kind: 'preVoteResponse';
   /**
-   * With a "yes", the term is that of the request, because the candidate would drop the answer otherwise.
-   * With a "no", it is the term of this node, so that a candidate that is behind catches up.
+   * With a "yes", the term is that of the request, because the candidate would drop the answer
+   * otherwise. With a "no", it is the term of this node, so that a candidate that is behind catches
+   * up.
    */
   readonly granted: boolean;
   readonly round: number;
@@ -164,16 +175,24 @@ export interface AppendEntriesResponse extends MessageBase {
     | { readonly accepted: true; readonly matchIndex: LogIndex }
     | {
         readonly accepted: false;
-        /** The `prevLogIndex` that was refused. By it the leader recognises an answer that is out of date. */
+        /**
+         * The `prevLogIndex` that was refused. By it the leader recognises an answer that is out of
+         * date.
+         */
         readonly rejectedIndex: LogIndex;
-        /** The last index at which the logs could agree, and its term in the log of the follower. */
+        /**
+         * The last index at which the logs could agree, and its term in the log of the follower.
+         */
         readonly hintIndex: LogIndex;
         readonly hintTerm: Term;
       };
 }
 export interface Heartbeat extends MessageBase {
   readonly kind: 'heartbeat';
-  /** Grows with every round since the start of the leader. Reads and the dispatch lease depend on it. */
+  /**
+   * Grows with every round since the start of the leader. Reads and the dispatch lease depend on
+   * it.
+   */
   readonly round: number;
   /** min(matchIndex, commitIndex): never more than the follower is known to have. */
   readonly commitIndex: LogIndex;
@@ -241,7 +260,10 @@ export type RaftEvent =
   | {
       readonly kind: 'snapshotSent';
       readonly to: NodeId;
-      /** The boot id from the effect. The end of a stream to an earlier start of the node does not matter. */
+      /**
+       * The boot id from the effect. The end of a stream to an earlier start of the node does not
+       * matter.
+       */
       readonly toBoot: BootId;
       readonly meta: SnapshotMeta | undefined;
       readonly ok: boolean;
@@ -273,7 +295,9 @@ export interface EntryPosition extends EntryBase {
 
 export interface ClockJump {
   readonly byMs: number;
-  /** The last time in the log before an outage of the whole cluster, if the jump makes up for that. */
+  /**
+   * The last time in the log before an outage of the whole cluster, if the jump makes up for that.
+   */
   readonly outageSinceMs: LogTimeMs | undefined;
 }
 
@@ -284,7 +308,10 @@ export interface ClockJump {
 export interface EntryOffer {
   /** About how many bytes it will have. When it is appended, its real size counts. */
   readonly bytes: number;
-  /** Called at most once. What it returns is appended, whatever its size. It returns at least one part. */
+  /**
+   * Called at most once. What it returns is appended, whatever its size. It returns at least one
+   * part.
+   */
   readonly build: (at: EntryPosition) => readonly Uint8Array[];
 }
 
@@ -312,7 +339,10 @@ export interface Amendment {
   readonly addresses: ReadonlyMap<NodeId, string>;
 }
 
-/** How many more voters may fail, besides those that do not follow now. Negative: so many are missing. */
+/**
+ * How many more voters may fail, besides those that do not follow now. Negative: so many are
+ * missing.
+ */
 export interface FailureTolerance {
   readonly before: number;
   readonly after: number;
@@ -353,9 +383,14 @@ export type ChangeResult =
 export type ChangeOutcome =
   /** The last configuration of the change is committed. */
   | 'done'
-  /** `catchUpMsMax` has passed. The nodes of `add` stay as learners, and nothing else has changed. */
+  /**
+   * `catchUpMsMax` has passed. The nodes of `add` stay as learners, and nothing else has changed.
+   */
   | 'notCaughtUp'
-  /** This node has stopped leading. The configuration of the next leader shows how far the change came. */
+  /**
+   * This node has stopped leading. The configuration of the next leader shows how far the change
+   * came.
+   */
   | 'unknown';
 
 // ----------------------------------------------------------------------------------- effects
@@ -398,13 +433,14 @@ export type RaftEffect =
       readonly bytesMax: number;
     }
   /**
-   * `to` needs entries that are deleted. A snapshot is to be sent, and then `snapshotSent` to be given as an
-   * event. If one is still being sent to an earlier start of the same node, it is given up.
+   * `to` needs entries that are deleted. A snapshot is to be sent, and then `snapshotSent` to be
+   * given as an event. If one is still being sent to an earlier start of the same node, it is given
+   * up.
    */
   | { readonly kind: 'sendSnapshot'; readonly to: NodeId; readonly toBoot: BootId }
   /**
-   * A received snapshot is accepted. It is to be installed, and then `snapshotInstalled` to be given as an
-   * event.
+   * A received snapshot is accepted. It is to be installed, and then `snapshotInstalled` to be
+   * given as an event.
    */
   | { readonly kind: 'installSnapshot'; readonly meta: SnapshotMeta }
   /** A received snapshot is stale or wrong: delete its generation. */
@@ -433,7 +469,9 @@ export type Unfitness = 'diskHangs' | 'diskFull' | 'wrongClock';
 
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 
-/** The outcome of a proposal to the core of this node. It is decided before anything is appended. */
+/**
+ * The outcome of a proposal to the core of this node. It is decided before anything is appended.
+ */
 export type ProposeResult =
   | { readonly accepted: true; readonly term: Term; readonly index: LogIndex }
   | {
@@ -452,9 +490,15 @@ export interface RaftConfig {
   /** A lost or split round is retried after a delay drawn from this half-open range. */
   readonly electionRetryMsMin: number;
   readonly electionRetryMsMax: number;
-  /** After a refused connection to the leader a pre-vote starts within `[0, refusedDelayMsMax)`; with three voters, at once. */
+  /**
+   * After a refused connection to the leader a pre-vote starts within `[0, refusedDelayMsMax)`;
+   * with three voters, at once.
+   */
   readonly refusedDelayMsMax: number;
-  /** Followers that a commit does not need get entries at most this much later, several at a time. 0: at once. */
+  /**
+   * Followers that a commit does not need get entries at most this much later, several at a time.
+   * 0: at once.
+   */
   readonly spareDelayMsMax: number;
   /** Bytes of payload in one AppendEntries; one entry is always allowed. */
   readonly appendBytesMax: number;
@@ -489,7 +533,10 @@ export interface RecoveredState {
     readonly index: LogIndex;
     readonly configuration: Configuration;
   }[];
-  /** Entries that this node may have confirmed are missing. It must not vote until it has them again. */
+  /**
+   * Entries that this node may have confirmed are missing. It must not vote until it has them
+   * again.
+   */
   readonly recovering: boolean;
   /** What the state machine already holds; never above the committed prefix. */
   readonly appliedIndex: LogIndex;
@@ -528,7 +575,10 @@ export interface RaftStatus {
   readonly uncommittedBytes: number;
   /** On this node, wall clock and cluster time differ by more than is allowed. */
   readonly clockSuspect: boolean;
-  /** Leader only: no majority of the clocks agrees with cluster time, so it may be far from the real time. */
+  /**
+   * Leader only: no majority of the clocks agrees with cluster time, so it may be far from the real
+   * time.
+   */
   readonly timeAdrift: boolean;
   readonly transferTo: NodeId | undefined;
   /** Last time anything of the current leader arrived; undefined when there is no leader. */

@@ -1,11 +1,11 @@
 // Reads and writes the binary formats of consensus, and checks all lengths.
 //
 // Owns: primitive fields (u8, u16, u32, safe integers, doubles, counted bytes) and `CodecError`.
-// Does not own: any format; entry-codec.ts, message-codec.ts and meta-codec.ts say which fields follow
-// which.
+// Does not own: any format; entry-codec.ts, message-codec.ts and meta-codec.ts say which fields
+// follow which.
 //
-// Invariants: a length is compared with what is left before anything is allocated or cut, so that a damaged
-// number cannot ask for much memory. Byte fields are views of the input and not copies.
+// Invariants: a length is compared with what is left before anything is allocated or cut, so that a
+// damaged number cannot ask for much memory. Byte fields are views of the input and not copies.
 
 import { Buffer } from 'node:buffer';
 

@@ -15,8 +15,8 @@ export interface RaftNodeConfig extends RaftConfig {
   /** New transactions that have waited for so long to be appended are refused. */
   readonly admissionWaitMsMax: number;
   /**
-   * New transactions of this size or more are appended one after the other, each when the one before is
-   * committed.
+   * New transactions of this size or more are appended one after the other, each when the one
+   * before is committed.
    */
   readonly largeCommandBytesMin: number;
   /** Entries are made for this long at a time, so that heartbeats are served in between. */
@@ -35,8 +35,8 @@ export interface RaftNodeConfig extends RaftConfig {
   /** An unconfirmed read is asked again after this long, until its caller's timeout. */
   readonly readRetryMs: number;
   /**
-   * How much of the log is kept for a node that receives a snapshot, besides a share that grows with the snapshot
-   * (log-pin.ts LP1). When it is more, the node must do without.
+   * How much of the log is kept for a node that receives a snapshot, besides a share that grows
+   * with the snapshot (log-pin.ts LP1). When it is more, the node must do without.
    */
   readonly pinBytesMax: number;
   readonly snapshotSendsMax: number;
@@ -46,7 +46,8 @@ export interface RaftNodeConfig extends RaftConfig {
    */
   readonly snapshotStallMsMax: number;
   /**
-   * The longest time for which `stop` waits for the write in progress and for entries that are being applied.
+   * The longest time for which `stop` waits for the write in progress and for entries that are
+   * being applied.
    */
   readonly stopMsMax: number;
   /** Wall and monotonic clock may advance differently by this much within a heartbeat round. */

@@ -1,15 +1,16 @@
 // The binary form of a log entry: the same bytes in the log and on the way to every peer.
 //
-// Owns: the format, and remembering the bytes of an entry, so that it is encoded only once. Does not own:
-// record headers and checksums (the log), frames (the transport).
+// Owns: the format, and remembering the bytes of an entry, so that it is encoded only once. Does
+// not own: record headers and checksums (the log), frames (the transport).
 //
 // Layout, big-endian: version u8, kind u8, index u64, term u64, time u64 (ms), then
 //   commands: count u32, then per command length u32 and bytes; at least one
 //   noop: nothing
 //   configuration: the bytes of meta-codec.ts to the end
 //
-// Invariants: an entry never changes once it is made (raft paper Fig. 3, Log Matching), so its remembered
-// bytes are always right. Decoded commands are views of the input, which must not be written to afterwards.
+// Invariants: an entry never changes once it is made (raft paper Fig. 3, Log Matching), so its
+// remembered bytes are always right. Decoded commands are views of the input, which must not be
+// written to afterwards.
 
 import type { CommandsEntry, Entry } from '../core/index.ts';
 import { ByteReader, ByteWriter, CodecError } from './bytes.ts';

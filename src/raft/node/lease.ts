@@ -1,11 +1,11 @@
 // Checks the clocks on which the dispatch lease depends.
 //
-// Owns: comparing the wall clock with the monotonic clock. The monotonic clock stops while a virtual machine
-// is suspended. So by this clock a lease may still be valid, although it has ended long ago for everybody
-// else. Does not own: how long the lease is.
+// Owns: comparing the wall clock with the monotonic clock. The monotonic clock stops while a
+// virtual machine is suspended. So by this clock a lease may still be valid, although it has ended
+// long ago for everybody else. Does not own: how long the lease is.
 //
-// Invariant: if the clocks differ, all rounds that were sent before do not count any more. The lease is valid
-// again when a round that is sent afterwards has been confirmed.
+// Invariant: if the clocks differ, all rounds that were sent before do not count any more. The
+// lease is valid again when a round that is sent afterwards has been confirmed.
 
 import type { MonotonicMs, WallMs } from '../core/index.ts';
 

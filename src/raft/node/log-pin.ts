@@ -1,13 +1,17 @@
-// Keeps the log for a node that gets a snapshot, until it has caught up. Without it, the entries that follow a large
-// snapshot are deleted while it is installed, and its receiver needs the next one at once.
+// Keeps the log for a node that gets a snapshot, until it has caught up. Without it, the entries
+// that follow a large snapshot are deleted while it is installed, and its receiver needs the next
+// one at once.
 //
 // Owns: which entries are kept, and when they are given up. Does not own: deleting them.
 //
 // Invariants
-//   LP1. What is kept for a node is at most `pinBytesMax`, and twice what was sent of its snapshot. The bound grows with the
-//        snapshot, because a larger one takes longer, and so more is written meanwhile.
-//   LP2. What the node has confirmed no longer counts. So one that is faster than the log grows can always finish.
-//   LP3. Nothing is kept for a node that has its snapshot and confirms nothing for `snapshotStallMsMax`.
+//   LP1. What is kept for a node is at most `pinBytesMax`, and twice what was sent of its snapshot.
+//        The bound grows with the snapshot, because a larger one takes longer, and so more is
+//        written meanwhile.
+//   LP2. What the node has confirmed no longer counts. So one that is faster than the log grows can
+//        always finish.
+//   LP3. Nothing is kept for a node that has its snapshot and confirms nothing for
+//        `snapshotStallMsMax`.
 
 import type { LogIndex, MonotonicMs } from '../core/index.ts';
 
@@ -33,7 +37,10 @@ export class LogPin {
   index: LogIndex;
   readonly #limits: PinLimits;
   #bytesMax: number;
-  /** The newest reading that the node has reached, and later ones. They say about how many bytes it lacks. */
+  /**
+   * The newest reading that the node has reached, and later ones. They say about how many bytes it
+   * lacks.
+   */
   #reached: LogReading;
   #ahead: LogReading[] = [];
   /** Undefined while the snapshot is being sent. */

@@ -3,11 +3,11 @@
 // Owns: every message's layout. Does not own: frames, connections, checksums of the wire (the
 // transport's) and the entries inside an append (entry-codec.ts).
 //
-// Layout, big-endian: version u8, kind u8, from u64, to u64, term u64, fromBoot u64, then the fields
-// of the kind in the order in which `writeBody` writes them.
+// Layout, big-endian: version u8, kind u8, from u64, to u64, term u64, fromBoot u64, then the
+// fields of the kind in the order in which `writeBody` writes them.
 //
-// Invariants: the entries of a decoded append follow its `prevLogIndex` without a gap, because a gap would
-// get into the log of the follower. Entry bytes are views of the frame.
+// Invariants: the entries of a decoded append follow its `prevLogIndex` without a gap, because a
+// gap would get into the log of the follower. Entry bytes are views of the frame.
 
 import type { AppendEntries, Entry, HeartbeatResponse, Message } from '../core/index.ts';
 import { ByteReader, ByteWriter, CodecError } from './bytes.ts';
@@ -178,8 +178,9 @@ export function decodeMessage(bytes: Uint8Array): Message {
 
 type Envelope = Pick<Message, 'from' | 'to' | 'term' | 'fromBoot'>;
 
-// Object literals evaluate their properties in order, which is the order of the fields. Node 20 takes microseconds to add
-// properties behind `...envelope`, so the two messages that every entry needs name all of them.
+// Object literals evaluate their properties in order, which is the order of the fields. Node 20
+// takes microseconds to add properties behind `...envelope`, so the two messages that every entry
+// needs name all of them.
 function readBody(reader: ByteReader, kind: Message['kind'], envelope: Envelope): Message {
   switch (kind) {
     case 'preVote':

@@ -3,8 +3,9 @@
 // Owns: the bytes that describe a configuration (thesis §4) inside entries, segment headers,
 // `Installed` records and snapshot streams. Does not own: entries (entry-codec.ts).
 //
-// Invariants: version byte first; a reader refuses what it does not know, it never guesses. The version of a configuration
-// is its cluster version, so a program that is too old for a cluster can read neither its log nor its snapshots.
+// Invariants: version byte first; a reader refuses what it does not know, it never guesses. The
+// version of a configuration is its cluster version, so a program that is too old for a cluster can
+// read neither its log nor its snapshots.
 
 import { Buffer } from 'node:buffer';
 import {

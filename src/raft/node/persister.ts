@@ -1,12 +1,13 @@
 // The only writer of the log. Group commit: while one write is in flight, everything else is
 // batched for the next.
 //
-// Owns: the order of writes, and when messages are sent that say that something is on disk (Raft paper Fig.
+// Owns: the order of writes, and when messages are sent that say that something is on disk (Raft
+// paper Fig.
 // 2: "updated on stable storage before responding"). Does not own: the log, the core, the network.
 //
-// Invariants: writes are reported in the order of their effects. A message of an effect is sent only after
-// the write of that effect. A barrier runs while nothing is being written, after everything that was queued
-// before it and before everything that was queued after it.
+// Invariants: writes are reported in the order of their effects. A message of an effect is sent
+// only after the write of that effect. A barrier runs while nothing is being written, after
+// everything that was queued before it and before everything that was queued after it.
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal } from '../../base/ports.ts';
@@ -66,8 +67,8 @@ export class Persister {
   }
 
   /**
-   * Bytes of all entries that were ever queued. The difference says how much log was written since some
-   * moment.
+   * Bytes of all entries that were ever queued. The difference says how much log was written since
+   * some moment.
    */
   get totalBytes(): number {
     return this.#totalBytes;
@@ -132,7 +133,8 @@ export class Persister {
       fatal(asError(cause), { writeIds: effects.map((effect) => effect.writeId) });
       return;
     }
-    // This effect only keeps its messages back until earlier writes are on disk, which is now the case.
+    // This effect only keeps its messages back until earlier writes are on disk, which is now the
+    // case.
     if (isEmpty(batch)) {
       this.#complete(effects);
       return;
@@ -190,9 +192,10 @@ function isEmpty(batch: LogBatch): boolean {
 //
 // Owns: what a sequence of effects amounts to. Does not own: the queue (above).
 //
-// Invariant: the log is the same as if the effects had been written one by one, so all of them can be
-// reported together (docs/architecture.md §Consensus). If a later effect takes back entries of an earlier
-// one, these are not written at all. If it takes back only such entries, the log shows nothing of it.
+// Invariant: the log is the same as if the effects had been written one by one, so all of them can
+// be reported together (docs/architecture.md §Consensus). If a later effect takes back entries of
+// an earlier one, these are not written at all. If it takes back only such entries, the log shows
+// nothing of it.
 
 /** @throws when the effects leave a gap between entries: a broken invariant of the core. */
 export function mergePersists(effects: readonly PersistEffect[]): LogBatch {
@@ -207,7 +210,8 @@ export function mergePersists(effects: readonly PersistEffect[]): LogBatch {
       const at = effect.truncateFrom;
       const base = entries[0]?.index ?? truncateFrom;
       entries = entries.filter((entry) => entry.index < at);
-      // Everything above `base` is only in this batch, so nothing on disk must be taken back for it.
+      // Everything above `base` is only in this batch, so nothing on disk must be taken back for
+      // it.
       if (base === undefined || at < base) truncateFrom = at;
     }
     for (const entry of effect.entries) {

@@ -1,8 +1,8 @@
-// What a Raft node needs from outside, besides base/ports.ts: it uses disk and network only through these
-// interfaces.
+// What a Raft node needs from outside, besides base/ports.ts: it uses disk and network only through
+// these interfaces.
 //
-// What happens very often (append, apply) reports its end by callback, so that the simulator decides when.
-// Everything else uses promises. A port never calls back while it is being called.
+// What happens very often (append, apply) reports its end by callback, so that the simulator
+// decides when. Everything else uses promises. A port never calls back while it is being called.
 
 import type {
   BootId,
@@ -42,13 +42,15 @@ export interface LogStorage {
   append(batch: LogBatch, done: () => void): void;
   /** Durable entries `[from, to)`, at least one if any, at most `bytesMax` beyond the first. */
   read(from: LogIndex, to: LogIndex, bytesMax: number): Promise<readonly Entry[]>;
-  /** Deletes the segments that have nothing above `index`. Resolves to the new beginning of the log. */
+  /**
+   * Deletes the segments that have nothing above `index`. Resolves to the new beginning of the log.
+   */
   compact(index: LogIndex): Promise<{ readonly index: LogIndex; readonly term: Term }>;
   /** Writes to disk that a received generation is the current one (the `Installed` record). */
   installed(meta: SnapshotMeta, generation: number): Promise<void>;
   /**
-   * False if too little space is free, or if the log may soon be unable to go on. Then new transactions are
-   * refused.
+   * False if too little space is free, or if the log may soon be unable to go on. Then new
+   * transactions are refused.
    */
   admissionOpen(): boolean;
   /**
@@ -71,7 +73,10 @@ export interface SnapshotSource {
 export interface BuiltEntry {
   /** What is replicated: what came out of the commands. At least one part. */
   readonly content: readonly Uint8Array[];
-  /** How many of the offered commands are in it, from the first on; the others go into a later entry. */
+  /**
+   * How many of the offered commands are in it, from the first on; the others go into a later
+   * entry.
+   */
   readonly takenCount: number;
 }
 

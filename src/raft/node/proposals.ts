@@ -1,12 +1,13 @@
 // Batches proposed commands while a write is in flight, so that many share a log entry.
 //
-// Owns: the two queues, what is refused when there is too much to do, and which commands share an entry.
-// Does not own: appending (the core), and what becomes of a command afterwards (whoever proposed it).
+// Owns: the two queues, what is refused when there is too much to do, and which commands share an
+// entry. Does not own: appending (the core), and what becomes of a command afterwards (whoever
+// proposed it).
 //
-// Invariants: `done` runs exactly once for each command, and never from inside `propose`. The commands of a
-// queue keep their order, except that small ones pass large ones in the admission queue. Only the admission
-// queue is refused because of load or space. A command of the progress queue waits until the core has room, and
-// is refused only when its own queue is full (P8).
+// Invariants: `done` runs exactly once for each command, and never from inside `propose`. The
+// commands of a queue keep their order, except that small ones pass large ones in the admission
+// queue. Only the admission queue is refused because of load or space. A command of the progress
+// queue waits until the core has room, and is refused only when its own queue is full (P8).
 //
 // Load shedding: a command that has waited too long in the admission queue is refused. Its client
 // has probably timed out, and the result would mostly be "outcome unknown", so the time goes to
@@ -85,7 +86,10 @@ interface Queue<Command> {
 const ROOM_CHECK_MS = 20;
 /** The pause behind a large command, as a multiple of the time that its commit took. */
 const REST_FACTOR = 3;
-/** So large transactions go on where every commit is slow, or waits for something else, such as a majority. */
+/**
+ * So large transactions go on where every commit is slow, or waits for something else, such as a
+ * majority.
+ */
 const REST_MS_MAX = 1_000;
 
 export class Proposals<Command> {
@@ -219,7 +223,10 @@ export class Proposals<Command> {
     }
   }
 
-  /** Appends as many as share an entry, at least one. Does nothing while those before are not committed. */
+  /**
+   * Appends as many as share an entry, at least one. Does nothing while those before are not
+   * committed.
+   */
   #appendLarge(): void {
     const isWaiting = this.#large.proposals.length > 0;
     if (!isWaiting || this.#deps.isUncommitted(this.#lastLargeIndex)) return;

@@ -1,12 +1,12 @@
 // A Raft node: it connects the pure core with disk, network and clock.
 //
-// Owns: the queue of events, carrying out effects, and what the layers above can call.
-// Does not own: the decisions of consensus (core), the order of writes (persister.ts), the order in which
+// Owns: the queue of events, carrying out effects, and what the layers above can call. Does not
+// own: the decisions of consensus (core), the order of writes (persister.ts), the order in which
 // entries are applied (applier.ts), and which commands share an entry (proposals.ts).
 //
-// Invariants: events are given to the core in one place only, one after the other. Effects are carried out in
-// order. Listeners hear of them after the step, so they never see an older state. Every promise and callback
-// ends exactly once, at the latest when the node stops.
+// Invariants: events are given to the core in one place only, one after the other. Effects are
+// carried out in order. Listeners hear of them after the step, so they never see an older state.
+// Every promise and callback ends exactly once, at the latest when the node stops.
 //
 // Sources: docs/architecture.md §Consensus; Raft paper §5; thesis §6.4, §10.2.
 
@@ -150,14 +150,14 @@ export class RaftNode<Command = Uint8Array> {
       refused: (peer) => this.#dispatch({ kind: 'refused', peer }),
       snapshot: (from, meta, chunks) => this.#snapshots.receive(from, meta, chunks),
     });
-    // The core can set its first election timeout only when it knows the time. Without this event, a node
-    // that starts would never begin an election by itself.
+    // The core can set its first election timeout only when it knows the time. Without this event,
+    // a node that starts would never begin an election by itself.
     this.#dispatch({ kind: 'timeout' });
   }
 
   /**
-   * Ends every wait. Then waits for a limited time for the write in progress and for entries that are being
-   * applied.
+   * Ends every wait. Then waits for a limited time for the write in progress and for entries that
+   * are being applied.
    */
   stop(): Promise<void> {
     if (this.#stopped) return Promise.resolve();
@@ -184,8 +184,8 @@ export class RaftNode<Command = Uint8Array> {
   }
 
   /**
-   * Proposes a command of about `bytes` bytes. `done` runs once and later. It gets the place at which this
-   * node has appended the command as the leader, or the reason why it certainly has not.
+   * Proposes a command of about `bytes` bytes. `done` runs once and later. It gets the place at
+   * which this node has appended the command as the leader, or the reason why it certainly has not.
    */
   propose(command: Command, bytes: number, priority: Priority, done: ProposeDone): void {
     this.#proposals.propose(command, bytes, priority, done);
@@ -232,8 +232,8 @@ export class RaftNode<Command = Uint8Array> {
   }
 
   /**
-   * Deletes the log up to `index`, as far as it is applied and no receiver of a snapshot needs it. The caller
-   * keeps some entries for slow followers.
+   * Deletes the log up to `index`, as far as it is applied and no receiver of a snapshot needs it.
+   * The caller keeps some entries for slow followers.
    */
   compact(index: LogIndex): Promise<void> {
     const run = this.#compacting.then(() => this.#compact(index));
@@ -260,7 +260,9 @@ export class RaftNode<Command = Uint8Array> {
     this.#roleListeners.push(listener);
   }
 
-  /** This node should not lead. The listener has leadership transferred to the node that is named. */
+  /**
+   * This node should not lead. The listener has leadership transferred to the node that is named.
+   */
   onHandOver(listener: (to: NodeId, reason: Unfitness) => void): void {
     this.#handOverListeners.push(listener);
   }
@@ -269,7 +271,9 @@ export class RaftNode<Command = Uint8Array> {
     this.#commitListeners.push(listener);
   }
 
-  /** A snapshot has replaced the state. The results that it contains are not announced one by one. */
+  /**
+   * A snapshot has replaced the state. The results that it contains are not announced one by one.
+   */
   onInstalled(listener: (index: LogIndex) => void): void {
     this.#installListeners.push(listener);
   }
@@ -409,7 +413,8 @@ export class RaftNode<Command = Uint8Array> {
       count += 1;
     }
     if (count > 0) this.#uncommitted.splice(0, count);
-    // A follower mostly hears of a commit together with the next entry. The leader waits for that one, so its write goes first.
+    // A follower mostly hears of a commit together with the next entry. The leader waits for that
+    // one, so its write goes first.
     if (this.#role.role !== 'leader' && this.#persister.queuedBytes > 0) {
       this.#deps.clock.defer(() => this.#applier.commit(index));
     } else {
@@ -446,8 +451,8 @@ export class RaftNode<Command = Uint8Array> {
     const upTo = Math.min(index, this.#applier.appliedIndex, pinnedIndex);
     if (upTo <= 0) return;
     const base = await this.#deps.log.compact(upTo);
-    // A snapshot that is being installed may have moved the beginning of the log further. The core hears of
-    // that when it is done.
+    // A snapshot that is being installed may have moved the beginning of the log further. The core
+    // hears of that when it is done.
     if (base.index > upTo) return;
     this.#dispatch({ kind: 'compacted', index: base.index, term: base.term });
   }
@@ -503,8 +508,8 @@ export class RaftNode<Command = Uint8Array> {
       },
       persisted: (writeIds) => {
         for (const writeId of writeIds) this.#events.push({ kind: 'persisted', writeId });
-        // What gathered during this write goes into the next one, together with what still arrives in this
-        // event loop iteration: a larger entry costs hardly more than a small one.
+        // What gathered during this write goes into the next one, together with what still arrives
+        // in this event loop iteration: a larger entry costs hardly more than a small one.
         this.#proposals.schedule();
         this.#run();
       },

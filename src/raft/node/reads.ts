@@ -4,8 +4,8 @@
 // Owns: which reads share a round, asking again when a round was not confirmed, and timeouts.
 // Does not own: the confirmation (the core), and waiting until entries are applied (waiters.ts).
 //
-// Invariants: a read only joins a round that begins after it. So the index of the round covers everything
-// that was committed before the read. Every read ends exactly once.
+// Invariants: a read only joins a round that begins after it. So the index of the round covers
+// everything that was committed before the read. Every read ends exactly once.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import type { LogIndex, MonotonicMs } from '../core/index.ts';

@@ -1,12 +1,13 @@
 // Sends snapshots to nodes that need deleted entries, and receives them.
 //
-// Owns: which snapshots are being sent, for whom the log is kept (log-pin.ts), and what becomes of a
-// received one: it is offered to the core, which has it installed or deleted.
+// Owns: which snapshots are being sent, for whom the log is kept (log-pin.ts), and what becomes of
+// a received one: it is offered to the core, which has it installed or deleted.
 // Does not own: the image (the machine), the connection (the transport), the decision (the core).
 //
-// Invariants: one snapshot is received or installed at a time. If the core does not accept it, it is deleted.
-// While it is being installed, nothing is applied or written, and the `Installed` record is in the log before
-// the machine switches (docs/architecture.md §Storage). A node that cannot be reached delays nobody else.
+// Invariants: one snapshot is received or installed at a time. If the core does not accept it, it
+// is deleted. While it is being installed, nothing is applied or written, and the `Installed`
+// record is in the log before the machine switches (docs/architecture.md §Storage). A node that
+// cannot be reached delays nobody else.
 
 import { backoffMs } from '../../base/backoff.ts';
 import { asError } from '../../base/errors.ts';
@@ -89,7 +90,10 @@ export class Snapshots {
     return this.#receiving || this.#received !== undefined;
   }
 
-  /** Returns the highest index up to which the log can be deleted without harm to receivers of snapshots. */
+  /**
+   * Returns the highest index up to which the log can be deleted without harm to receivers of
+   * snapshots.
+   */
   movePins(peers: readonly PeerStatus[]): LogIndex {
     // To send another snapshot is better than to refuse transactions for want of space.
     if (this.#deps.log.isSpaceLow()) this.#pins.clear();

@@ -13,7 +13,10 @@ export interface Leadership {
   readonly term: Term;
   readonly leaderId: NodeId | undefined;
   readonly isLeader: boolean;
-  /** This node may have lost entries that it had confirmed. It does not vote until it has them again. */
+  /**
+   * This node may have lost entries that it had confirmed. It does not vote until it has them
+   * again.
+   */
   readonly recovering: boolean;
 }
 

@@ -1,8 +1,9 @@
 // One timer for the core's next deadline.
 //
-// Owns: setting the timer, and what is done when it is late. After a pause of the event loop, a timer runs
-// before data is read that has already arrived. So an election could begin although the heartbeat is there. A
-// late timer therefore lets the data be read first, and then looks again (measured on Node 20, libuv 1.46).
+// Owns: setting the timer, and what is done when it is late. After a pause of the event loop, a
+// timer runs before data is read that has already arrived. So an election could begin although the
+// heartbeat is there. A late timer therefore lets the data be read first, and then looks again
+// (measured on Node 20, libuv 1.46).
 //
 // Invariant: `due` runs only when the deadline that counts at that moment has passed.
 
@@ -10,7 +11,10 @@ import type { Cancel, Clock } from '../../base/ports.ts';
 import type { MonotonicMs } from '../core/index.ts';
 import type { RaftObserver } from './status.ts';
 
-/** Timers of Node are a millisecond or two late. If it is more than this, the event loop was held up. */
+/**
+ * Timers of Node are a millisecond or two late. If it is more than this, the event loop was held
+ * up.
+ */
 const LATE_MS = 4;
 
 export class DeadlineTimer {
@@ -55,7 +59,8 @@ export class DeadlineTimer {
       return;
     }
     this.#observer.timerLate(latenessMs);
-    // The timer still counts as set, so that no second one is set by events that are handled meanwhile.
+    // The timer still counts as set, so that no second one is set by events that are handled
+    // meanwhile.
     this.#clock.defer(() => this.#look());
   }
 

@@ -1,7 +1,7 @@
 // Callers that wait for an index to be applied on this node.
 //
-// Invariants: every wait ends exactly once: when the index is applied, at its timeout, or when the node
-// stops. The number of waits is limited.
+// Invariants: every wait ends exactly once: when the index is applied, at its timeout, or when the
+// node stops. The number of waits is limited.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import type { LogIndex, NodeId } from '../core/index.ts';
@@ -73,8 +73,8 @@ export class AppliedWaiters {
 // ------------------------------------------------------------------------------------------------
 // Callers that wait for a leadership transfer (thesis §3.10).
 //
-// Invariants: there is one transfer at a time, and later callers wait for the same one. Every wait ends at
-// the latest after `timeoutMs`, because a node that does not lead begins none.
+// Invariants: there is one transfer at a time, and later callers wait for the same one. Every wait
+// ends at the latest after `timeoutMs`, because a node that does not lead begins none.
 
 export class Transfers {
   readonly #clock: Clock;

@@ -1,7 +1,7 @@
 // Finds the owner of a loopback connection's other end, through /proc.
 //
-// Invariants: what cannot be found out counts against the client. One lookup runs at a time and serves all connections that
-// waited for it, so clients can occupy one thread of the pool at most.
+// Invariants: what cannot be found out counts against the client. One lookup runs at a time and
+// serves all connections that waited for it, so clients can occupy one thread of the pool at most.
 
 import { createReadStream } from 'node:fs';
 import { readdir, readlink } from 'node:fs/promises';
@@ -9,7 +9,10 @@ import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { endOf, rowOf, SocketTable } from './socket-table.ts';
 
-/** Says why the program that has opened this connection is not trusted, or undefined if it is. It never rejects. */
+/**
+ * Says why the program that has opened this connection is not trusted, or undefined if it is. It
+ * never rejects.
+ */
 export type OwnerCheck = (socket: Socket) => Promise<string | undefined>;
 
 /** The kernel can skip a row while other connections come and go. */
@@ -85,7 +88,10 @@ export class SocketOwners {
     }
   }
 
-  /** Settles and removes those whose process is found. A process that this user may not inspect goes by its user alone. */
+  /**
+   * Settles and removes those whose process is found. A process that this user may not inspect goes
+   * by its user alone.
+   */
   async #refuseProxies(
     clients: Map<number, Waiting['done']>,
     ofStrangers: ReadonlySet<number>,

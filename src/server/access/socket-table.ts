@@ -63,7 +63,10 @@ export class SocketTable {
     return this.#connected.get(`${local} ${remote}`);
   }
 
-  /** The inodes of the connections that were accepted from other machines, or from users that are not trusted. */
+  /**
+   * The inodes of the connections that were accepted from other machines, or from users that are
+   * not trusted.
+   */
   acceptedFromStrangers(isTrusted: (uid: number) => boolean): ReadonlySet<number> {
     const inodes = new Set<number>();
     for (const { local, remote, inode } of this.#connected.values()) {

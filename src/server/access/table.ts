@@ -4,7 +4,10 @@
 import { ENDPOINTS, type Endpoint, type Permission } from '../../contract/index.ts';
 
 export interface Rule {
-  /** `probe`: not even address lists and rate limits count, because a refused probe gets a healthy node restarted. */
+  /**
+   * `probe`: not even address lists and rate limits count, because a refused probe gets a healthy
+   * node restarted.
+   */
   readonly needs: Endpoint['needs'] | 'probe';
   /** It needs no credentials unless security.profile is strict. */
   readonly isOpen: boolean;
@@ -21,7 +24,10 @@ const V1 = Object.fromEntries(
   ]),
 );
 
-/** The addresses of the web console. Its files hold no data, and a browser needs them in order to log in. */
+/**
+ * The addresses of the web console. Its files hold no data, and a browser needs them in order to
+ * log in.
+ */
 export const CONSOLE_PAGES = [
   '/',
   '/transactions',

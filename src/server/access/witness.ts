@@ -1,4 +1,5 @@
-// Audits what clients can cause at will: denials, logins, looks at payloads, and changes without credentials.
+// Audits what clients can cause at will: denials, logins, looks at payloads, and changes without
+// credentials.
 //
 // The audit log drops its oldest records, so a flood of these events could evict the record of a
 // change. So each kind has its own rate limit, of which one client can use only a part. Events
@@ -75,7 +76,10 @@ export class Witness {
     return this.#reveals.take('', this.#ports.nowMs());
   }
 
-  /** Whether a change without credentials gets its own record. If not, it is only counted, because dtm would not refuse it. */
+  /**
+   * Whether a change without credentials gets its own record. If not, it is only counted, because
+   * dtm would not refuse it.
+   */
   takeRecord(actor: Actor, operation: string): boolean {
     if (this.#ofKinds.take(operation, this.#ports.nowMs()) === 0) return true;
     this.saw(actor, { action: 'audit.omit', subject: operation });

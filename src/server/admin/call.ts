@@ -93,7 +93,11 @@ export class Call {
     return may(this.actor, permission);
   }
 
-  /** To be awaited before payloads are shown. They are not shown if the audit log cannot take a record. @throws ApiError */
+  /**
+   * To be awaited before payloads are shown. They are not shown if the audit log cannot take a
+   * record.
+   * @throws ApiError
+   */
   async auditReveal(gid: string, reason: string | undefined): Promise<void> {
     if (!this.replica.admin.isAvailable) return;
     const waitMs = this.parts.gate.witness.takeReveal();
@@ -118,7 +122,10 @@ export class Call {
     return opened(this.parts.replica());
   }
 
-  /** For dtm's operations. The leader checks them, and audits those of operators. @throws ApiError */
+  /**
+   * For dtm's operations. The leader checks them, and audits those of operators.
+   * @throws ApiError
+   */
   coordinator(reason = ''): Coordinator {
     const { replica, actor } = this;
     return actingAs(replica.coordinator, replica, { actor, reason });

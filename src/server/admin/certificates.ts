@@ -1,4 +1,5 @@
-// Shows and reloads the certificates of this node. Neither needs a leader, because a wrong certificate may be why there is none.
+// Shows and reloads the certificates of this node. Neither needs a leader, because a wrong
+// certificate may be why there is none.
 
 import type { X509Certificate } from 'node:crypto';
 import type { AnswerOf } from '../../contract/index.ts';
@@ -30,7 +31,8 @@ export const certificatesHandlers = {
       before,
       after: fingerprintsOf(uses),
     };
-    // The reload stands even if it cannot be recorded: the node would have read the files by itself within seconds.
+    // The reload stands even if it cannot be recorded: the node would have read the files by itself
+    // within seconds.
     await replica.admin.propose(recordNote, auditEvent, { actor, reason });
     return { uses };
   },

@@ -11,7 +11,10 @@ import type { Directory } from '../participants/discovery/directory.ts';
 import type { Certificates } from '../tls/index.ts';
 import type { Handlers } from './call.ts';
 
-/** The node's services. A feature is made before the replica opens, so it must not call the functions at once. */
+/**
+ * The node's services. A feature is made before the replica opens, so it must not call the
+ * functions at once.
+ */
 export interface FeatureDeps {
   readonly settings: LiveSettings;
   readonly egress: Egress;

@@ -100,7 +100,10 @@ function refusal({ code, message, details, retryAfterMs: wantedMs }: ApiError): 
   return errorAnswer(code, message, { details, retryAfterMs });
 }
 
-/** A long response is given as parts, because then it counts as in flight until its client has taken it. */
+/**
+ * A long response is given as parts, because then it counts as in flight until its client has taken
+ * it.
+ */
 function heldAnswer(value: unknown): Answer {
   const answer = valueAnswer(value);
   if (typeof answer.body !== 'string' || answer.body.length < HELD_LENGTH_MIN) return answer;

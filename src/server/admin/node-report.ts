@@ -1,7 +1,7 @@
 // What one node puts into a debug bundle.
 //
-// Invariant: it is the same whoever asks, and has no secret and no payload. So facts of the process are named one by
-// one: its environment, its command line and Node's own report would have secrets.
+// Invariant: it is the same whoever asks, and has no secret and no payload. So facts of the process
+// are named one by one: its environment, its command line and Node's own report would have secrets.
 
 import { statfs } from 'node:fs/promises';
 import os from 'node:os';
@@ -125,7 +125,10 @@ async function diskFacts(directory: string) {
   };
 }
 
-/** It has names of functions and files, and no values. The session is within the process, and opens no port. */
+/**
+ * It has names of functions and files, and no values. The session is within the process, and opens
+ * no port.
+ */
 async function cpuProfile(
   replica: LocalReplica,
   forMs: number,

@@ -38,7 +38,10 @@ export async function note(
   await Promise.race([given, timeUp]).finally(() => clearTimeout(timer));
 }
 
-/** `auditEvent.after` says what is wanted. In the second record, what `work` returns takes its place. */
+/**
+ * `auditEvent.after` says what is wanted. In the second record, what `work` returns takes its
+ * place.
+ */
 export async function noted<T>(
   call: Call,
   auditEvent: AuditEvent,

@@ -1,4 +1,5 @@
-// The OpenAPI file of /v1. It is made of the schemas that check requests, the table of permissions, and the list of errors.
+// The OpenAPI file of /v1. It is made of the schemas that check requests, the table of permissions,
+// and the list of errors.
 
 import { z } from 'zod';
 import { ENDPOINTS, type Endpoint } from '../../contract/index.ts';
@@ -115,7 +116,8 @@ function schemaOf(type: z.ZodType, io: 'input' | 'output'): z.core.JSONSchema.Ba
     override: ({ jsonSchema }) => {
       if (jsonSchema.minimum === Number.MIN_SAFE_INTEGER) delete jsonSchema.minimum;
       if (jsonSchema.maximum === Number.MAX_SAFE_INTEGER) delete jsonSchema.maximum;
-      // A client that was made from this file must go on working when a response gets another field.
+      // A client that was made from this file must go on working when a response gets another
+      // field.
       if (io === 'output' && jsonSchema.additionalProperties === false)
         delete jsonSchema.additionalProperties;
     },

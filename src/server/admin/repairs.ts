@@ -1,4 +1,5 @@
-// Repairs of one transaction. A dry run plans on the newest state of this node what the leader plans again when it is meant.
+// Repairs of one transaction. A dry run plans on the newest state of this node what the leader
+// plans again when it is meant.
 
 import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
 import {

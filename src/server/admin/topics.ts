@@ -1,4 +1,5 @@
-// Shows and changes topics. The checks and the operations are those of dtm's routes, and the leader audits them.
+// Shows and changes topics. The checks and the operations are those of dtm's routes, and the leader
+// audits them.
 
 import type { AnswerOf } from '../../contract/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';

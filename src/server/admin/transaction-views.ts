@@ -1,8 +1,9 @@
 // A transaction as /v1 shows it.
 //
 // Invariants
-//   V1. What clients and participants wrote appears only in a detail, and only as far as `Shown` allows. That is payloads, headers,
-//       custom data, answers, reasons, and the query and the user of a URL.
+//   V1. What clients and participants wrote appears only in a detail, and only as far as `Shown`
+//       allows. That is payloads, headers, custom data, answers, reasons, and the query and the
+//       user of a URL.
 
 import { isUtf8 } from 'node:buffer';
 import type { AnswerOf } from '../../contract/index.ts';
@@ -179,7 +180,8 @@ function progressView(progress: Progress, awaited: boolean, shown: Shown) {
       atMs: one.atMs,
       durationMs: one.durationMs,
       outcome: one.outcome,
-      // A wide transaction keeps only the text of its last attempt, and the kind is read from the text.
+      // A wide transaction keeps only the text of its last attempt, and the kind is read from the
+      // text.
       errorKind: one.outcome === 'unknown' && one.detail === '' ? null : (errorKindOf(one) ?? null),
       answer: shown.texts ? one.detail : null,
       nextTryMs: one.retryAtMs ?? null,

@@ -1,13 +1,16 @@
 // Bootstrap: empty nodes discover each other through `cluster.seeds`, and form a cluster.
 //
-// Owns: whether a cluster is bootstrapped, and by whom. Does not own: how the others hear of it. The first node formats its directory,
-// starts, and admits them as any cluster admits its members (peer/waiting-room.ts).
+// Owns: whether a cluster is bootstrapped, and by whom. Does not own: how the others hear of it.
+// The first node formats its directory, starts, and admits them as any cluster admits its members
+// (peer/waiting-room.ts).
 //
 // Invariants
-//   F1. A cluster is bootstrapped only if the seeds are exactly `cluster.expect` nodes, and all are empty and expect as many. So
-//       nodes that have lost their data bootstrap nothing while a seed has data, or is not heard.
-//   F2. Only the node with the lowest birth id bootstraps it, after two rounds of questions with the same answers. Between the
-//       rounds all were empty at the same moment, so none of them has served another cluster.
+//   F1. A cluster is bootstrapped only if the seeds are exactly `cluster.expect` nodes, and all are
+//       empty and expect as many. So nodes that have lost their data bootstrap nothing while a seed
+//       has data, or is not heard.
+//   F2. Only the node with the lowest birth id bootstraps it, after two rounds of questions with
+//       the same answers. Between the rounds all were empty at the same moment, so none of them has
+//       served another cluster.
 
 import { addressText, type HostPort } from '../../base/addresses.ts';
 import type { Member } from '../../raft/index.ts';

@@ -1,8 +1,10 @@
-// One process per data directory. Opening the log repairs and writes, so a second process must stop before that.
+// One process per data directory. Opening the log repairs and writes, so a second process must stop
+// before that.
 //
-// There are two claims, and both end with the process however that dies. A lock on the file `node.lock` holds between
-// containers and machines. A name in Linux's abstract socket namespace, made of the directory's device and inode, also
-// holds for a directory that cannot be written, and within one process.
+// There are two claims, and both end with the process however that dies. A lock on the file
+// `node.lock` holds between containers and machines. A name in Linux's abstract socket namespace,
+// made of the directory's device and inode, also holds for a directory that cannot be written, and
+// within one process.
 
 import { type FileHandle, open, readdir } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';

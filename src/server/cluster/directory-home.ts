@@ -1,7 +1,9 @@
-// Notices that a data directory was copied or restored file by file, by the inode of its identity file.
+// Notices that a data directory was copied or restored file by file, by the inode of its identity
+// file.
 //
-// A copy may be out of date, and the only peer that could say so may be down. So it is marked, and the replica is
-// careful with its vote (engine/replica/start-check.ts). A snapshot of a whole disk keeps its inodes: only peers notice that.
+// A copy may be out of date, and the only peer that could say so may be down. So it is marked, and
+// the replica is careful with its vote (engine/replica/start-check.ts). A snapshot of a whole disk
+// keeps its inodes: only peers notice that.
 
 import { readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

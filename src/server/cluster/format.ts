@@ -1,5 +1,5 @@
-// Prepares the data directory of a node, once. This needs only the log of the engine: loading all of a node would
-// take far longer than the work itself.
+// Prepares the data directory of a node, once. This needs only the log of the engine: loading all
+// of a node would take far longer than the work itself.
 
 import { addressText, parseAddress } from '../../base/addresses.ts';
 import { formatDirectory, NodeFiles } from '../../engine/log/index.ts';
@@ -36,8 +36,8 @@ export async function format(config: Config, { clusterId, voters }: FormatIdenti
 }
 
 /**
- * Nodes that do not agree on who belongs to the cluster could each be a cluster of its own, and each carry out the same
- * transaction.
+ * Nodes that do not agree on who belongs to the cluster could each be a cluster of its own, and
+ * each carry out the same transaction.
  */
 export function areTheNodesOf(config: Config, ids: readonly number[]): boolean {
   const nodes = new Set(nodesOf(config));

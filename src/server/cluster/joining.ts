@@ -1,10 +1,12 @@
 // How a data directory enters a cluster without `--format`, and how it leaves one.
 //
-// Owns: two small files, and the wait of an empty node. `birth` holds the birth id of a node that waits, so that it is the same
-// node after a restart. `removed` says that the node is out permanently.
+// Owns: two small files, and the wait of an empty node. `birth` holds the birth id of a node that
+// waits, so that it is the same node after a restart. `removed` says that the node is out
+// permanently.
 //
-// Invariants: only an empty directory waits. It is formatted once, for the first identity that it gets. `birth` is deleted
-// before the node runs, so a node that loses its data cannot be admitted as the one that it was.
+// Invariants: only an empty directory waits. It is formatted once, for the first identity that it
+// gets. `birth` is deleted before the node runs, so a node that loses its data cannot be admitted
+// as the one that it was.
 
 import { randomBytes } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
@@ -171,7 +173,8 @@ export async function birthIdOf(directory: string): Promise<string> {
       `${directory} is neither formatted nor empty (it holds ${others.slice(0, 3).join(', ')}); only a node with an empty directory can join a cluster`,
     );
   }
-  // Formatting for a join makes no state. Going on would put an empty cluster in the place of the restored one.
+  // Formatting for a join makes no state. Going on would put an empty cluster in the place of the
+  // restored one.
   if (names.some((name) => name.startsWith('state-'))) {
     throw new ForeignDataError(
       `${directory} holds what an interrupted "data restore" or "data recover" has left; run that command again, or empty the directory with "data reset"`,

@@ -6,8 +6,8 @@
 // Source: docs/protocol.md §7.
 
 /**
- * dtm counts in seconds, ours in milliseconds. `raised`: what is below our least is raised to it, with
- * a warning, because dtm allows it and a start must not fail by it.
+ * dtm counts in seconds, ours in milliseconds. `raised`: what is below our least is raised to it,
+ * with a warning, because dtm allows it and a start must not fail by it.
  */
 export type DtmScale = 'secondsToMs' | 'secondsToMsRaised' | 'zeroOrOne' | 'same';
 

@@ -1,8 +1,8 @@
 // Loads a node's settings from file, environment and flags, then validates and freezes them.
 //
-// Precedence: flag > environment > file > default. dtm lets its file win over its environment: where
-// one of dtm's own keys is set in both to different values, the start is refused rather than guessed.
-// Likewise for one setting under dtm's name and ours in the same source.
+// Precedence: flag > environment > file > default. dtm lets its file win over its environment:
+// where one of dtm's own keys is set in both to different values, the start is refused rather than
+// guessed. Likewise for one setting under dtm's name and ours in the same source.
 //
 // Invariant: whoever holds a Config holds a valid one; all problems are reported at once.
 

@@ -266,8 +266,8 @@ function replacement(unknown: string): string | undefined {
 }
 
 /**
- * ` (did you mean "x"?)`, or nothing when no name is near. Case does not count. `section`: of the file, in
- * which the names stand.
+ * ` (did you mean "x"?)`, or nothing when no name is near. Case does not count. `section`: of the
+ * file, in which the names stand.
  */
 function suggestion(unknown: string, known: Iterable<string>, section?: string): string {
   const now = replacement(section === undefined ? unknown : `${section}.${unknown}`);
@@ -285,7 +285,10 @@ function suggestion(unknown: string, known: Iterable<string>, section?: string):
   return best === undefined ? '' : ` (did you mean "${best}"?)`;
 }
 
-/** Other programs have flags such as `--port` and `--data-dir`, which are only the end of a name here. */
+/**
+ * Other programs have flags such as `--port` and `--data-dir`, which are only the end of a name
+ * here.
+ */
 function withSection(flag: string, known: readonly string[]): string | undefined {
   const end = flag.replaceAll('-', '').toLowerCase();
   const names = known.filter((name) => /^[a-z].*\./.test(name) && name.toLowerCase().endsWith(end));

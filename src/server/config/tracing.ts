@@ -1,7 +1,7 @@
 // Validates the tracing settings, and maps the OpenTelemetry environment variables to them.
 //
-// Platforms set these variables for every process. So our own settings win over them, and a value that cannot be used does not
-// keep a node from starting.
+// Platforms set these variables for every process. So our own settings win over them, and a value
+// that cannot be used does not keep a node from starting.
 
 import { type Config, SCHEMA } from './schema.ts';
 import type { Findings } from './sources.ts';

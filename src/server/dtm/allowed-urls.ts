@@ -1,4 +1,5 @@
-// Refuses URLs that the egress policy forbids, before anything is recorded. No call of them could succeed.
+// Refuses URLs that the egress policy forbids, before anything is recorded. No call of them could
+// succeed.
 
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Registration, TransactionInput } from '../../engine/transaction/index.ts';
@@ -32,8 +33,9 @@ export function forbiddenUrlOf(
 }
 
 /**
- * The policy may have changed since the transaction was accepted. Its client must not hear then that nothing was done (P6), so
- * only a new transaction is refused. Each call is checked again anyway.
+ * The policy may have changed since the transaction was accepted. Its client must not hear then
+ * that nothing was done (P6), so only a new transaction is refused. Each call is checked again
+ * anyway.
  */
 export async function refusalIfNew(
   coordinator: Coordinator,

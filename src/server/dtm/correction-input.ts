@@ -1,4 +1,5 @@
-// The URL and the payload with which an operator corrects or adds a branch, checked as those of a new transaction are.
+// The URL and the payload with which an operator corrects or adds a branch, checked as those of a
+// new transaction are.
 
 import { scanJson } from '../../base/json-scan.ts';
 import type { Correction } from '../../engine/machine/index.ts';

@@ -1,5 +1,5 @@
-// How much a client may ask for in one transaction. The same for every protocol, checked before anything
-// is replicated, and each by one look at the value (P8).
+// How much a client may ask for in one transaction. The same for every protocol, checked before
+// anything is replicated, and each by one look at the value (P8).
 
 import { type JsonLimits, scanJson } from '../../base/json-scan.ts';
 import { workflowDataOf } from '../../engine/patterns/index.ts';
@@ -27,7 +27,10 @@ export function checkBytes(field: string, bytes: number, bytesMax: number): void
   throw new InvalidRequestError(`${field} must be at most ${bytesMax} bytes, got ${bytes}`);
 }
 
-/** For a text that is parsed when the transaction runs; whether it is JSON at all is asked elsewhere. */
+/**
+ * For a text that is parsed when the transaction runs; whether it is JSON at all is asked
+ * elsewhere.
+ */
 export function checkJsonBounds(field: string, text: string, limits: JsonLimits): void {
   const excess = scanJson(text, limits);
   if (excess === undefined) return;
@@ -57,7 +60,8 @@ export function checkParsedLater(input: TransactionInput, limits: JsonLimits): v
 }
 
 /**
- * Whether a URL is called by JSON-RPC, if that is the protocol of its transaction (docs/protocol.md §4.1).
+ * Whether a URL is called by JSON-RPC, if that is the protocol of its transaction
+ * (docs/protocol.md §4.1).
  */
 export function mayBeJsonRpc(url: string): boolean {
   return url !== '' && transportOf('json-rpc', url) === 'json-rpc';
@@ -68,8 +72,8 @@ export function textOf(payload: Uint8Array): string {
 }
 
 /**
- * A payload that is no JSON could never be sent (docs/protocol.md §12.13). The subscribers of a topic may be
- * called in another way, so the leader checks their payload.
+ * A payload that is no JSON could never be sent (docs/protocol.md §12.13). The subscribers of a
+ * topic may be called in another way, so the leader checks their payload.
  */
 function checkParams(
   { action, compensate }: StepInput,

@@ -1,5 +1,5 @@
-// Rows that the engine keeps for its own calls and dtm does not have: the check-back of a message, and
-// the callback of a workflow. No client ever sees them.
+// Rows that the engine keeps for its own calls and dtm does not have: the check-back of a message,
+// and the callback of a workflow. No client ever sees them.
 
 import { isOwnCall, leaseMsOf } from '../../engine/patterns/index.ts';
 import { payloadBytes, type Transaction } from '../../engine/transaction/index.ts';
@@ -20,7 +20,10 @@ export interface WorkflowProgress {
   readonly data: Uint8Array;
 }
 
-/** Who may run the workflow, and for how long without a renewal. Undefined: no run has asked for a lease. */
+/**
+ * Who may run the workflow, and for how long without a renewal. Undefined: no run has asked for a
+ * lease.
+ */
 export function shownLease({
   definition,
   state,

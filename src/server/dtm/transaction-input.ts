@@ -1,8 +1,8 @@
 // Validates a client's transaction, from any protocol, and converts it to the engine's types.
 //
-// Owns: the meaning of the fields of docs/protocol.md §1.3, and the checks that no pattern repeats: types,
-// ranges, sizes, URLs, headers. Does not own: how a protocol writes the fields, nor what is particular to a
-// pattern.
+// Owns: the meaning of the fields of docs/protocol.md §1.3, and the checks that no pattern repeats:
+// types, ranges, sizes, URLs, headers. Does not own: how a protocol writes the fields, nor what is
+// particular to a pattern.
 
 import {
   isHttpUrl,
@@ -180,7 +180,8 @@ export class TransactionInputs {
         `payloads must be one for each of ${steps.length} steps, got ${all.length}`,
       );
     }
-    // Nothing would be called, and the response would be a success: the steps are misspelt, or were forgotten.
+    // Nothing would be called, and the response would be a success: the steps are misspelt, or were
+    // forgotten.
     if (steps.length === 0 && all.length > 0 && (type === 'saga' || type === 'msg')) {
       throw new InvalidRequestError(`steps must not be empty, got ${all.length} payloads for them`);
     }

@@ -43,7 +43,9 @@ function succeeded(outcome: OperationOutcome): boolean {
   return outcome.kind === 'applied' && outcome.result.kind === 'success';
 }
 
-/** A transaction that can never end is refused before it is replicated (docs/protocol.md §12.13). */
+/**
+ * A transaction that can never end is refused before it is replicated (docs/protocol.md §12.13).
+ */
 function problemOf(transaction: TransactionInput): ErrorReply | undefined {
   const problem = validateInput(transaction);
   return problem?.kind === 'error' ? invalidReply(problem.message) : undefined;
@@ -86,15 +88,15 @@ export class TransactionRequests {
         ? undefined
         : await refusalIfNew(coordinator, this.#egress, transaction, forbidden);
     if (refusal !== undefined) return refusal;
-    // After a prepare, a submit may have no steps. Then its custom_data can only be checked together with the
-    // stored transaction, when the command is executed.
+    // After a prepare, a submit may have no steps. Then its custom_data can only be checked
+    // together with the stored transaction, when the command is executed.
     const problem =
       isWorkflow || transaction.steps === undefined ? undefined : problemOf(transaction);
     if (problem !== undefined) return problem;
     const request = { kind: 'submit', transaction, defaults } as const;
     const outcome = await this.#execute(coordinator, request);
-    // The `wait_result` of the request counts, and not the stored one. The submit of a workflow never waits
-    // (docs/protocol.md §5.4, §11.7).
+    // The `wait_result` of the request counts, and not the stored one. The submit of a workflow
+    // never waits (docs/protocol.md §5.4, §11.7).
     const waits = options.waitResult === true && !isWorkflow;
     if (!succeeded(outcome) || !waits) return operationReply(outcome, gid);
     return waitReply(await coordinator.waitResult(gid), gid, 'submit');
@@ -149,7 +151,8 @@ export class TransactionRequests {
     const reply = operationReply(outcome, gid);
     if (reply.kind !== 'success') return reply;
     const found = readReply(await coordinator.readBack(gid));
-    // The workflow is on record by now, so the refusal of the read must not say that nothing was done.
+    // The workflow is on record by now, so the refusal of the read must not say that nothing was
+    // done.
     if (found.kind !== 'success') return unknownReply(gid, found.message);
     // A finished workflow may have been deleted between the operation and this read.
     if (found.value === undefined) return unknownReply(gid, 'the workflow was forgotten meanwhile');
@@ -184,7 +187,10 @@ export class TransactionRequests {
     return successReply({ count, hasRemaining });
   }
 
-  /** Each by a command of its own: an operation is executed as a whole, and its changes are in one log entry. */
+  /**
+   * Each by a command of its own: an operation is executed as a whole, and its changes are in one
+   * log entry.
+   */
   #wake(coordinator: Coordinator, gid: string): Promise<OperationOutcome> {
     const request = { kind: 'resetNextCronTime', gids: [gid], mustExist: false } as const;
     return this.#execute(coordinator, request);

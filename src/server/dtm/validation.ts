@@ -1,12 +1,13 @@
-// What a gid, a URL and the headers of a transaction may be. What can never be carried out is refused here,
-// before anything is recorded (docs/protocol.md §12.13, §12.33).
+// What a gid, a URL and the headers of a transaction may be. What can never be carried out is
+// refused here, before anything is recorded (docs/protocol.md §12.13, §12.33).
 
 import { isHttpUrl, isMetadataText, type Protocol } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { parseGrpcUrl } from '../participants/grpc/request.ts';
 
 /**
- * No barrier stores a longer gid or branch id (docs/protocol.md §10.1), so its services would refuse every call.
+ * No barrier stores a longer gid or branch id (docs/protocol.md §10.1), so its services would
+ * refuse every call.
  */
 const ID_CHARS_MAX = 128;
 const CLEANED_LENGTH_MAX = 1_024;
@@ -16,7 +17,8 @@ const HEADER_BYTES_MAX = 8_192;
 
 // Control characters, and those that reorder or break a line where a gid is shown.
 const NOT_IN_A_GID = /[\p{Cc}\p{Cs}\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/u;
-// What is no text becomes this wherever it is read, in JSON, protobuf and queries: ids would meet in it.
+// What is no text becomes this wherever it is read, in JSON, protobuf and queries: ids would meet
+// in it.
 const REPLACEMENT = '\ufffd';
 const DROPPED_FROM_A_GID = /[\n\r;]/g;
 
@@ -68,7 +70,10 @@ export function checkRun(run: string, field: string): string {
   );
 }
 
-/** What travels as gRPC metadata must arrive as it is, or no call could be made (docs/protocol.md §12.33). */
+/**
+ * What travels as gRPC metadata must arrive as it is, or no call could be made
+ * (docs/protocol.md §12.33).
+ */
 export function checkPrintable(text: string, field: string): void {
   if (isMetadataText(text)) return;
   const allowed = 'printable ASCII without blanks at its ends';
@@ -80,8 +85,9 @@ export function checkPrintable(text: string, field: string): void {
 const CONTROL = /[\p{Cc}\p{Cs}]/u;
 
 /**
- * `protocol`: of the transaction; undefined where it is not known, so that either form will do. With `http`
- * every URL is called by HTTP; with the others what has no scheme is gRPC (docs/protocol.md §4.1).
+ * `protocol`: of the transaction; undefined where it is not known, so that either form will do.
+ * With `http` every URL is called by HTTP; with the others what has no scheme is gRPC
+ * (docs/protocol.md §4.1).
  */
 export function checkBranchUrl(url: string, protocol: Protocol | undefined, field: string): void {
   // An empty URL succeeds without a call (docs/protocol.md §11.3).
@@ -183,7 +189,10 @@ export function printable(text: string): string {
   );
 }
 
-/** The JSON text of a value that JSON text was parsed into, or a beginning that has `length` characters. */
+/**
+ * The JSON text of a value that JSON text was parsed into, or a beginning that has `length`
+ * characters.
+ */
 function beginning(value: unknown, length: number): string {
   if (typeof value === 'string') return JSON.stringify(value.slice(0, length));
   // JSON text may hold 1e400, which is read as infinite and would be shown as null.

@@ -1,7 +1,7 @@
 // The response to `wait_result` once the wait has ended: the table of docs/protocol.md §5.4.
 //
-// Where it differs: a message that was accepted for later is a success (docs/protocol.md §12.21), a wait
-// that runs out is unknown (§12.42), and `detail` says what went wrong last.
+// Where it differs: a message that was accepted for later is a success (docs/protocol.md §12.21), a
+// wait that runs out is unknown (§12.42), and `detail` says what went wrong last.
 
 import { errorKindOf, lastError } from '../../engine/machine/index.ts';
 import { unfinishedBecause, type WaitOutcome } from '../../engine/operations/index.ts';
@@ -46,7 +46,10 @@ function explained(reply: Reply, detail: string | undefined): Reply {
   return reply.kind === 'success' || detail === undefined ? reply : { ...reply, detail };
 }
 
-/** Says what has gone wrong so far, and that the transaction goes on, although dtm's status code sounds final. */
+/**
+ * Says what has gone wrong so far, and that the transaction goes on, although dtm's status code
+ * sounds final.
+ */
 function whatGoesOn(transaction: Transaction): string | undefined {
   const isAborting = transaction.state.status === 'aborting';
   const goesOn = isAborting
@@ -64,8 +67,9 @@ function whatGoesOn(transaction: Transaction): string | undefined {
 }
 
 /**
- * 409 does not mean rolled back: the transaction goes on. Undefined: no response of a service has ended the wait. No node
- * can tell from its state whether a call is slow or held back by a pause, a limit or a backlog, so no business word fits (P7).
+ * 409 does not mean rolled back: the transaction goes on. Undefined: no response of a service has
+ * ended the wait. No node can tell from its state whether a call is slow or held back by a pause, a
+ * limit or a backlog, so no business word fits (P7).
  */
 function unfinishedReply(
   { kind, transaction }: Extract<WaitOutcome, { readonly kind: 'notFinished' | 'timedOut' }>,

@@ -1,7 +1,9 @@
 // Decides, rule by rule, whether a node may call a destination. Pure.
 //
-// A name is checked twice: alone, which refuses only what no response of DNS could make right, and with each of its addresses.
-// Invariant: no setting opens the ports of the cluster, and the audit mode opens no dangerous address.
+// A name is checked twice: alone, which refuses only what no response of DNS could make right, and
+// with each of its addresses.
+// Invariant: no setting opens the ports of the cluster, and the audit mode opens no dangerous
+// address.
 
 import { addressText } from '../../base/addresses.ts';
 import {
@@ -90,7 +92,9 @@ const deny: Check = (policy, place, meanings) => {
     : [false, `matches ${rule.text} in egress.deny`];
 };
 
-/** `*` and 0.0.0.0/0 do not mean loopback, and neither does a name that somebody has pointed there. */
+/**
+ * `*` and 0.0.0.0/0 do not mean loopback, and neither does a name that somebody has pointed there.
+ */
 function namesLoopback({ host }: Rule): boolean {
   return typeof host === 'string' ? isLoopbackName(host) : host[0].range() === 'loopback';
 }

@@ -1,8 +1,9 @@
 // HTTP that a node sends on its own behalf (OIDC, OTLP, S3, etcd, webhooks), under the egress
 // policy, which guards against SSRF.
 //
-// These requests are rare, so each has its own connection, and none outlives a change of the policy.
-// Only webhooks reuse connections, and check the policy again themselves (signed-poster.ts).
+// These requests are rare, so each has its own connection, and none outlives a change of the
+// policy. Only webhooks reuse connections, and check the policy again themselves
+// (signed-poster.ts).
 
 import type { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';

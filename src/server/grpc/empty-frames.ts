@@ -18,11 +18,17 @@ import { clientOf, FairShare } from '../listener/fair-share.ts';
  * let more frames arrive and be parsed in between.
  */
 const LOOK_MS = 100;
-/** A client that reads a hundred megabytes a second, and says so after every frame, sends half of this. */
+/**
+ * A client that reads a hundred megabytes a second, and says so after every frame, sends half of
+ * this.
+ */
 const EMPTY_BYTES_PER_LOOK = 32 * 1024;
 /** How much may come beyond that. */
 const EMPTY_BYTES_MAX = 256 * 1024;
-/** For all connections of one address together, and of the port, in multiples of the two limits above. */
+/**
+ * For all connections of one address together, and of the port, in multiples of the two limits
+ * above.
+ */
 const ADDRESS_FACTOR = 8;
 const PORT_FACTOR = 32;
 const SUSPECT_LOOKS = 100;
@@ -90,8 +96,9 @@ export class EmptyFrames {
   }
 
   /**
-   * Every call explains the longest headers there may be, and with them the frames that its response needs. A client
-   * that fills this up with empty frames gains little: the call itself costs about as much.
+   * Every call explains the longest headers there may be, and with them the frames that its
+   * response needs. A client that fills this up with empty frames gains little: the call itself
+   * costs about as much.
    */
   callBegan(socket: Watched): void {
     this.contentArrived(socket, this.#headerBytesMax);

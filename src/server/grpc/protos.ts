@@ -1,5 +1,5 @@
-// The proto files as the gRPC library wants them. Field names stay as they are written; 64-bit numbers
-// become numbers, and what is too large for one is refused by its range later.
+// The proto files as the gRPC library wants them. Field names stay as they are written; 64-bit
+// numbers become numbers, and what is too large for one is refused by its range later.
 
 import { fileURLToPath } from 'node:url';
 import {
@@ -37,9 +37,9 @@ export function loadService(file: string, name: string): LoadedService {
 // The descriptors of our proto files, as reflection gives them out.
 //
 // The loader encodes a descriptor per package that a tool would refuse: without the imports between
-// files, named after the package, with entries of maps named like their fields, and with the ends of
-// reserved ranges off by one. They are decoded, fixed and encoded again, by the published description
-// of descriptors themselves.
+// files, named after the package, with entries of maps named like their fields, and with the ends
+// of reserved ranges off by one. They are decoded, fixed and encoded again, by the published
+// description of descriptors themselves.
 
 export interface ProtoFile {
   readonly name: string;

@@ -1,5 +1,5 @@
-// grpc.reflection.v1alpha: what tools without proto files ask. By name of a file, of a service, of a
-// method or of a message; a file is answered with those it imports.
+// grpc.reflection.v1alpha: what tools without proto files ask. By name of a file, of a service, of
+// a method or of a message; a file is answered with those it imports.
 
 import {
   type ServerDuplexStream,

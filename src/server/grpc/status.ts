@@ -1,7 +1,7 @@
 // Maps a reply to a gRPC status.
 //
-// ABORTED and FAILED_PRECONDITION are answers about transactions, and nothing else has them (P7): the
-// catalogue of errors says what a condition of the cluster is (docs/protocol.md §3.3).
+// ABORTED and FAILED_PRECONDITION are answers about transactions, and nothing else has them (P7):
+// the catalogue of errors says what a condition of the cluster is (docs/protocol.md §3.3).
 
 import { Metadata, type ServerErrorResponse, status as Status } from '@grpc/grpc-js';
 import { ERROR_CODES } from '../listener/errors.ts';
@@ -60,8 +60,8 @@ function withDetail({ message, detail }: FailureReply): string {
 }
 
 function errorStatus({ code }: ErrorReply, invalid: InvalidStatus): Status {
-  // A branch that was waited for gave no result. dtm hands the branch's own code on; here UNAVAILABLE
-  // and DEADLINE_EXCEEDED are about the cluster, and make clients try another node.
+  // A branch that was waited for gave no result. dtm hands the branch's own code on; here
+  // UNAVAILABLE and DEADLINE_EXCEEDED are about the cluster, and make clients try another node.
   if (code === undefined) return Status.UNKNOWN;
   if (code === 'INVALID_REQUEST') return invalid;
   return CATALOGUED.get(ERROR_CODES[code].grpc) ?? Status.UNKNOWN;

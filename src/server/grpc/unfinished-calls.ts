@@ -4,8 +4,8 @@
 import type { Clock } from '../../base/ports.ts';
 
 /**
- * Each takes some 20 KiB of memory, and a client can begin hundreds with a few bytes. Beyond this, one client is
- * disconnected: messages arrive within milliseconds.
+ * Each takes some 20 KiB of memory, and a client can begin hundreds with a few bytes. Beyond this,
+ * one client is disconnected: messages arrive within milliseconds.
  */
 const UNFINISHED_MAX = 4_096;
 const STILL_MS = 1_000;
@@ -64,8 +64,8 @@ export class UnfinishedCalls {
 }
 
 /**
- * Of those that have stood still for a while, the one with the most calls. But if all of these together have fewer
- * than one other connection, they are not the cause, and that one goes.
+ * Of those that have stood still for a while, the one with the most calls. But if all of these
+ * together have fewer than one other connection, they are not the cause, and that one goes.
  */
 function worstOf(all: Iterable<Unfinished>, stillSinceMs: number): Unfinished | undefined {
   let largest: Unfinished | undefined;

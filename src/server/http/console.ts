@@ -2,8 +2,10 @@
 //
 // Invariants
 //   C1. What a client sends is only ever a key of a map, and never a path on disk.
-//   C2. It needs neither the engine nor a majority, because the console is wanted most when these are missing.
-//   C3. The files are read at the first request for one of them. All answers share these bytes, so they need no admission.
+//   C2. It needs neither the engine nor a majority, because the console is wanted most when these
+//       are missing.
+//   C3. The files are read at the first request for one of them. All answers share these bytes, so
+//       they need no admission.
 
 import { readdir, readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
@@ -92,7 +94,8 @@ export function registerConsole(app: FastifyInstance, directory: string): void {
     app.get(path, async (request, reply) => {
       const page = (await build())?.page;
       void reply.headers(HEADERS);
-      // It holds for every port of a name, and localhost is the name of everything that a developer runs.
+      // It holds for every port of a name, and localhost is the name of everything that a developer
+      // runs.
       if (request.raw.socket instanceof TLSSocket && request.hostname !== 'localhost') {
         void reply.header('strict-transport-security', `max-age=${YEAR_SECONDS}`);
       }

@@ -1,7 +1,8 @@
-// The optional port for probes and metrics: plain HTTP without credentials, whatever the API demands.
+// The optional port for probes and metrics: plain HTTP without credentials, whatever the API
+// demands.
 //
-// Invariants: nothing else is served here. A connection carries one request, and the oldest connection of the address with
-// the most makes room for a new one,
+// Invariants: nothing else is served here. A connection carries one request, and the oldest
+// connection of the address with the most makes room for a new one,
 // so that connections which are merely held open cannot make a probe fail.
 
 import type { Socket } from 'node:net';
@@ -25,7 +26,8 @@ export function createMonitoringServer(options: OperatorRoutesOptions): Monitori
     sendTimeoutMs: TIMEOUT_MS,
   });
   app.server.on('connection', (socket: Socket) => connections.accept(socket));
-  // Node's own maxRequestsPerSocket does not hold for HTTP/1.0, in which one packet could ask for a thousand scrapes.
+  // Node's own maxRequestsPerSocket does not hold for HTTP/1.0, in which one packet could ask for a
+  // thousand scrapes.
   const used = new WeakSet<Socket>();
   app.addHook('onRequest', ({ socket }, reply, goOn) => {
     if (used.has(socket)) {

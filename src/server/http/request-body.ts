@@ -2,8 +2,8 @@
 //
 // Reads the body, whatever its content type says (docs/protocol.md §1.1), within bounds.
 //
-// The framework's own parser is not used: it refuses bodies by their content type, and does not count the
-// bytes of all requests together.
+// The framework's own parser is not used: it refuses bodies by their content type, and does not
+// count the bytes of all requests together.
 
 import type { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
@@ -80,9 +80,10 @@ export function readRequestBody(
 }
 
 /**
- * To be called before the last answer of a connection is sent, if the body of its request may still arrive. The system
- * resets a connection that is closed with bytes unread, and the client then loses the response (RFC 9112, section 9.6).
- * So only the sending side is closed at first, and the rest of the body is thrown away, within bounds.
+ * To be called before the last answer of a connection is sent, if the body of its request may still
+ * arrive. The system resets a connection that is closed with bytes unread, and the client then
+ * loses the response (RFC 9112, section 9.6). So only the sending side is closed at first, and the
+ * rest of the body is thrown away, within bounds.
  */
 export function discardBeforeClosing(
   request: IncomingMessage,

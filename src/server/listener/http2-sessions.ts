@@ -1,17 +1,22 @@
 // Keeps Node from ending the process because of half a header block (CVE-2026-123863).
 //
-// A gRPC client, or a service that is called over gRPC, can begin a header block, stop reading, and disconnect. Node then
-// leaves both the session and its stream to the garbage collector. The stream still holds the headers that had arrived, and when the
-// session is collected first, Node finds that memory is missing and aborts. Node 24.22.3 and 26.13.1 fix this; Node 20
-// is no longer maintained.
+// A gRPC client, or a service that is called over gRPC, can begin a header block, stop reading, and
+// disconnect. Node then leaves both the session and its stream to the garbage collector. The stream
+// still holds the headers that had arrived, and when the session is collected first, Node finds
+// that memory is missing and aborts. Node 24.22.3 and 26.13.1 fix this; Node 20 is no longer
+// maintained.
 //
-// So each closed session is kept here until the garbage collector has taken its streams. The part of a session that Node
-// collects is private. Where a version of Node has none by that name, nothing is kept.
+// So each closed session is kept here until the garbage collector has taken its streams. The part
+// of a session that Node collects is private. Where a version of Node has none by that name,
+// nothing is kept.
 
 import { connect } from 'node:http2';
 import { Duplex } from 'node:stream';
 
-/** What a session calls `kHandle`. All sessions of the process have the same prototype, of clients and of servers. */
+/**
+ * What a session calls `kHandle`. All sessions of the process have the same prototype, of clients
+ * and of servers.
+ */
 interface SessionHandle {
   destroy: (this: SessionHandle, ...values: unknown[]) => unknown;
   /** Called once the session has nothing more to write. */
@@ -19,8 +24,8 @@ interface SessionHandle {
 }
 
 /**
- * What is still in use when a collection begins may outlive it. So a second one follows, which begins after the
- * streams were given up.
+ * What is still in use when a collection begins may outlive it. So a second one follows, which
+ * begins after the streams were given up.
  */
 const COLLECTIONS = 2;
 

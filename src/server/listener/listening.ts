@@ -26,8 +26,9 @@ export interface ListenAddress {
 type Listen<T> = (address: { readonly host: string; readonly port: number }) => Promise<T>;
 
 /**
- * An outgoing connection may have the port, because the system takes the ports for these from a range in which
- * those of dtm lie. It keeps such a port for another minute after the connection has ended.
+ * An outgoing connection may have the port, because the system takes the ports for these from a
+ * range in which those of dtm lie. It keeps such a port for another minute after the connection has
+ * ended.
  */
 const OUTGOING_MS_MAX = 70_000;
 const RETRY_MS = 100;
@@ -108,10 +109,10 @@ function codeOf(error: unknown): unknown {
 // ------------------------------------------------------------------------------------------------
 // The connections of a port: how many there may be, and who has to go.
 //
-// Owns: which of them are idle, and since when; which requests wait for their answers to leave; which
-// clients do not take what they were answered.
-// Invariant: a connection with a request in progress is closed only when its client does not read (P8), or when the port is
-// full and its address has more than its share.
+// Owns: which of them are idle, and since when; which requests wait for their answers to leave;
+// which clients do not take what they were answered.
+// Invariant: a connection with a request in progress is closed only when its client does not read
+// (P8), or when the port is full and its address has more than its share.
 
 export interface ConnectionLimits {
   readonly connectionsMax: number;
@@ -140,7 +141,10 @@ interface Connection<Request> {
   isPausing: boolean;
 }
 
-/** `Request`: what stands for one request of the protocol, the same object from its begin to its end. */
+/**
+ * `Request`: what stands for one request of the protocol, the same object from its begin to its
+ * end.
+ */
 export class Connections<Request> {
   readonly #limits: ConnectionLimits;
   readonly #all = new Map<Socket, Connection<Request>>();
@@ -191,7 +195,10 @@ export class Connections<Request> {
     this.#idle.delete(socket);
   }
 
-  /** A response may take longer than `sendTimeoutMs` if it calls this whenever its client has taken a piece. */
+  /**
+   * A response may take longer than `sendTimeoutMs` if it calls this whenever its client has taken
+   * a piece.
+   */
   pieceTaken(socket: Socket): void {
     const connection = this.#all.get(socket);
     if (connection !== undefined) connection.unreadSinceMs = undefined;
@@ -218,8 +225,8 @@ export class Connections<Request> {
   }
 
   /**
-   * Calls `begin` when the responses to all earlier requests of the connection have left: at once where there are
-   * none, and never when the connection ends before.
+   * Calls `begin` when the responses to all earlier requests of the connection have left: at once
+   * where there are none, and never when the connection ends before.
    */
   inTurn(socket: Socket, request: Request, begin: () => void): void {
     const requests = this.#all.get(socket)?.requests ?? [];
@@ -230,8 +237,9 @@ export class Connections<Request> {
   }
 
   /**
-   * Calls `done` when the request has ended, or its connection has: at once where that is over already. The
-   * server tells nothing of a response whose turn on the connection had not come when the client left.
+   * Calls `done` when the request has ended, or its connection has: at once where that is over
+   * already. The server tells nothing of a response whose turn on the connection had not come when
+   * the client left.
    */
   onceEnded(socket: Socket, request: Request, done: () => void): void {
     const open = this.#all.get(socket)?.requests.find((one) => one.request === request);
@@ -240,8 +248,8 @@ export class Connections<Request> {
   }
 
   /**
-   * Stops reading, as soon as what was read is taken apart. Node reads on when a request ends, so this is to be
-   * repeated.
+   * Stops reading, as soon as what was read is taken apart. Node reads on when a request ends, so
+   * this is to be repeated.
    */
   pause(socket: Socket): void {
     const connection = this.#all.get(socket);
@@ -288,7 +296,10 @@ export class Connections<Request> {
     this.#timer = undefined;
   }
 
-  /** Idle ones go first, and those of the address that has the most. An address with more than its share displaces only its own. */
+  /**
+   * Idle ones go first, and those of the address that has the most. An address with more than its
+   * share displaces only its own.
+   */
   #displacedBy(client: string): Socket | undefined {
     const own = this.#shares.of(client);
     const richer = this.#shares.richerThan(client);

@@ -90,7 +90,10 @@ export const LOG_FIELDS: ReadonlySet<string> = new Set([
 ]);
 const TEXT_LENGTH_MAX = 2_048;
 
-/** Takes user, password, query and fragment out of the URLs in a text. Errors of libraries quote them whole. */
+/**
+ * Takes user, password, query and fragment out of the URLs in a text. Errors of libraries quote
+ * them whole.
+ */
 export function withBareUrls(text: string): string {
   return text.replace(/:\/\/\S+/g, (url) =>
     url.replace(/[?#].*/, '').replace(/^:\/\/[^/]*@/, '://'),
@@ -138,7 +141,8 @@ function allowed(fields: Readonly<Record<string, unknown>>): Record<string, unkn
 }
 
 /**
- * `outputs`: as `logging.outputs` says. Written at once, so that the last record of a crash is there.
+ * `outputs`: as `logging.outputs` says. Written at once, so that the last record of a crash is
+ * there.
  *
  * @throws ConfigError for a file that cannot be opened
  */

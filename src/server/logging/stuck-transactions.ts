@@ -1,9 +1,9 @@
-// Says in the log which transactions are stuck, why, and when the next try is: one line for each, and
-// another one when the reason changes, or after a long time, which doubles.
+// Says in the log which transactions are stuck, why, and when the next try is: one line for each,
+// and another one when the reason changes, or after a long time, which doubles.
 //
-// Invariants: so many lines a minute over all, and so many transactions are remembered; what goes beyond
-// is summed up in a line of its own. Nothing that a client or a participant wrote is logged but gid,
-// branch id and address.
+// Invariants: so many lines a minute over all, and so many transactions are remembered; what goes
+// beyond is summed up in a line of its own. Nothing that a client or a participant wrote is logged
+// but gid, branch id and address.
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -16,7 +16,9 @@ const DAY_MS = 24 * 60 * MINUTE_MS;
 const FIRST_REPEAT_MS = 10 * MINUTE_MS;
 const LINES_PER_MINUTE_MAX = 60;
 const TRANSACTIONS_MAX = 4_096;
-/** What is logged again when it changes; a transaction with more reasons is repeated by time alone. */
+/**
+ * What is logged again when it changes; a transaction with more reasons is repeated by time alone.
+ */
 const REASONS_MAX = 5;
 const ADDRESS_LENGTH_MAX = 256;
 

@@ -1,7 +1,7 @@
 // Tells in debug lines what happens to transactions: requests, calls, decisions and ends.
 //
-// Invariants: every line has the gid. Nothing is built for a line that is not written. Of what a client or a service
-// wrote, only gid, branch id and the address without its query are told.
+// Invariants: every line has the gid. Nothing is built for a line that is not written. Of what a
+// client or a service wrote, only gid, branch id and the address without its query are told.
 
 import type { Clock, Logger } from '../../base/ports.ts';
 import {
@@ -97,7 +97,8 @@ export class TransactionLog implements TransactionObserver {
         changeText(before, after?.state.status),
       );
     }
-    // A leader may die before it has told of a decision. To look it up costs a read, so it is done for single gids only.
+    // A leader may die before it has told of a decision. To look it up costs a read, so it is done
+    // for single gids only.
     for (const gid of changedGids)
       if (this.#levels.follows(gid)) void this.#lookUp(gid, index, term);
   }
@@ -172,7 +173,10 @@ function changeText(
   return after === 'submitted' ? 'a transaction was decided: commit' : 'a transaction has ended';
 }
 
-/** A client can name times that no calendar has. For those, `toJSON` gives null where `toISOString` would throw. */
+/**
+ * A client can name times that no calendar has. For those, `toJSON` gives null where `toISOString`
+ * would throw.
+ */
 function timeText(ms: number): string | null {
   return new Date(ms).toJSON();
 }

@@ -14,7 +14,10 @@ import {
   type Registry,
 } from 'prom-client';
 
-/** Finds what belongs to the values of some labels. To make one key of them would cost more than all the rest. */
+/**
+ * Finds what belongs to the values of some labels. To make one key of them would cost more than all
+ * the rest.
+ */
 class ByLabels<T> {
   readonly #next = new Map<string, ByLabels<T>>();
   found: T | undefined;
@@ -132,7 +135,8 @@ export class Timing<L extends string = never> extends Histogram<L> {
 // Counters of the hot path: counted in a map, handed to the registry at scrape time.
 //
 // prom-client checks and hashes its labels at every increment, which costs more than a saga can
-// spare; a tally costs a look into a map for each label. Labels come from closed or bounded sets (index.ts).
+// spare; a tally costs a look into a map for each label. Labels come from closed or bounded sets
+// (index.ts).
 
 interface Count<L extends string> {
   readonly labels: Readonly<Record<L, string>>;

@@ -1,9 +1,9 @@
 // The metrics of a node: dtm's six names, and ours under `assent_`. Features register their own.
 //
-// Owns: names, labels, buckets. Values of the replica are read at scrape time from the status source;
-// only what cannot be read later (durations, events) is observed as it happens.
-// Invariants: labels come from closed or bounded sets, never a gid or a whole URL; a scrape waits for
-// nothing but memory.
+// Owns: names, labels, buckets. Values of the replica are read at scrape time from the status
+// source; only what cannot be read later (durations, events) is observed as it happens.
+// Invariants: labels come from closed or bounded sets, never a gid or a whole URL; a scrape waits
+// for nothing but memory.
 //
 // Sources: docs/protocol.md §8; docs/metrics.md is tested against this registry.
 
@@ -34,7 +34,9 @@ export interface ApiObservation {
   readonly code: string | undefined;
 }
 
-/** One answered call of a gRPC method; `api` is its name in lower case, `status` that of its code. */
+/**
+ * One answered call of a gRPC method; `api` is its name in lower case, `status` that of its code.
+ */
 export interface CallObservation {
   readonly api: string;
   readonly status: string;

@@ -1,4 +1,5 @@
-// How many lines a node has logged. The log counts them itself, because it is there before the metrics are.
+// How many lines a node has logged. The log counts them itself, because it is there before the
+// metrics are.
 
 import { Counter, type Registry } from 'prom-client';
 

@@ -1,7 +1,7 @@
 // Call outcomes and latency for each target.
 //
-// Invariant: clients choose the targets, so only a limited number of them have series of their own. One that is no longer called
-// gives up its place.
+// Invariant: clients choose the targets, so only a limited number of them have series of their own.
+// One that is no longer called gives up its place.
 
 import type { Registry } from 'prom-client';
 import { errorKindOf, isUnreached } from '../../engine/machine/index.ts';
@@ -27,7 +27,10 @@ const RESULTS = [
 export class TargetMetrics {
   readonly #calls: Tally<'target' | 'result'>;
   readonly #duration: Timing<'target'>;
-  /** A call only clears the time and the next scrape sets it, so that a call need not read the clock. */
+  /**
+   * A call only clears the time and the next scrape sets it, so that a call need not read the
+   * clock.
+   */
   readonly #named = new Map<string, { idleSinceMs: number | undefined }>();
 
   constructor(registry: Registry) {

@@ -1,4 +1,5 @@
-// The metrics of TLS: when certificates expire, whether their files can be used, and who was rejected.
+// The metrics of TLS: when certificates expire, whether their files can be used, and who was
+// rejected.
 
 import { Gauge, type Registry } from 'prom-client';
 import { Tally } from './hot-path.ts';

@@ -1,7 +1,7 @@
 // `assent-node --dev`: a single node for trying things out, which needs no configuration.
 //
-// Invariants: it listens on loopback only. It writes only to a folder that was empty or that it has formatted itself,
-// and deletes only the temporary one that this process has made.
+// Invariants: it listens on loopback only. It writes only to a folder that was empty or that it has
+// formatted itself, and deletes only the temporary one that this process has made.
 
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
@@ -39,7 +39,8 @@ export function devDefaults(): ReadonlyMap<string, SettingValue> {
     ['node.dataDir', join(tmpdir(), `assent-dev-${randomId()}`)],
     ['listen.host', '127.0.0.1'],
     ['logging.level', 'warn'],
-    // Only Linux tells who owns a connection, and the console of a developer should open everywhere.
+    // Only Linux tells who owns a connection, and the console of a developer should open
+    // everywhere.
     ['security.localAdmins', process.platform === 'linux' ? 'owner' : 'all'],
     // Two of these files are filled with zeros before the first start.
     ['log.segmentBytes', 16 * MIB],
@@ -129,7 +130,8 @@ Press Ctrl+C to stop.
 /** `loaded`: with `devDefaults`. */
 export async function runDevNode(loaded: LoadedConfig): Promise<void> {
   requireAloneOnLoopback(loaded);
-  // Until the node handles them, signals would end the process without deleting the temporary folder.
+  // Until the node handles them, signals would end the process without deleting the temporary
+  // folder.
   const leave = (): never => process.exit(EXIT.ok);
   for (const signal of STOP_SIGNALS) process.on(signal, leave);
   // Unlike a server, this node must not outlive its terminal.

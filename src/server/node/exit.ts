@@ -2,14 +2,17 @@
 
 export const EXIT = {
   ok: 0,
-  /** The data directory is wiped, foreign, of a removed node, or damaged beyond what this node may decide alone. */
+  /**
+   * The data directory is wiped, foreign, of a removed node, or damaged beyond what this node may
+   * decide alone.
+   */
   dataRefused: 65,
   /** Another process has the data directory or a port; an operator must say which one is to run. */
   inUse: 69,
   brokenInvariant: 70,
   /**
-   * Try again later: out of space or file descriptors, or a replica that must be rebuilt. Launchers restart on
-   * it.
+   * Try again later: out of space or file descriptors, or a replica that must be rebuilt. Launchers
+   * restart on it.
    */
   temporary: 75,
   config: 78,

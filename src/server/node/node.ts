@@ -1,8 +1,9 @@
-// The composition root. A node: its replica, its features and its APIs, from start to a graceful stop.
+// The composition root. A node: its replica, its features and its APIs, from start to a graceful
+// stop.
 //
 // Owns: the order in which parts come and go. The APIs listen first, so that probes see a long
-// opening; requests are refused until the replica is open. At the stop: not ready, leadership handed
-// over, requests in flight ended, then everything closed.
+// opening; requests are refused until the replica is open. At the stop: not ready, leadership
+// handed over, requests in flight ended, then everything closed.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Fatal } from '../../base/ports.ts';
@@ -225,11 +226,13 @@ export class Node {
     this.#health.drain();
     logger.info({}, 'stopping');
     for (const feature of this.#features) await feature.drain?.();
-    // A removed node gets the log only for a short while, and could not answer what it would accept later.
+    // A removed node gets the log only for a short while, and could not answer what it would accept
+    // later.
     const isBalanced = drainDelayMs > 0 && !this.#isRemoved;
     if (isBalanced) {
       await delay(drainDelayMs);
-      // New connections go elsewhere by now. Clients that have kept theirs must follow before anything is refused.
+      // New connections go elsewhere by now. Clients that have kept theirs must follow before
+      // anything is refused.
       this.#api.closeIdleConnections();
     }
     await Promise.all([
@@ -237,7 +240,8 @@ export class Node {
       ...(isBalanced ? [this.#grpc.dismiss(handOverTimeoutMs, drainTimeoutMs)] : []),
     ]);
     logger.debug({}, 'this node accepts no more requests, and drains those in flight');
-    // New requests are refused from here on. Otherwise a node under load would never come to an end of them.
+    // New requests are refused from here on. Otherwise a node under load would never come to an end
+    // of them.
     this.#coordinator = undefined;
     const apis = [this.#api, this.#grpc];
     const left = await Promise.all(apis.map((api) => api.drain(drainTimeoutMs)));
@@ -253,7 +257,9 @@ export class Node {
   }
 }
 
-/** A node that has no replica yet refuses requests for that reason, which lets clients try again. */
+/**
+ * A node that has no replica yet refuses requests for that reason, which lets clients try again.
+ */
 function awaitsUpgrade(replica: LocalReplica | undefined): boolean {
   const state = replica?.store.apply;
   return state !== undefined && clusterVersionOf(state.configuration) < PLATFORM_VERSION;

@@ -39,9 +39,14 @@ export interface Replica {
   readonly recovery?: Recovery;
   /** Absent until the replica is open. */
   readonly engine?: LocalReplica;
-  /** Rejects, before anything is opened or listens, where the data directory cannot be this node's. */
+  /**
+   * Rejects, before anything is opened or listens, where the data directory cannot be this node's.
+   */
   claim(): Promise<void>;
-  /** An empty node first waits to be admitted. Opens log and state, starts consensus and the peer port. Rejects: the process ends. */
+  /**
+   * An empty node first waits to be admitted. Opens log and state, starts consensus and the peer
+   * port. Rejects: the process ends.
+   */
   open(): Promise<Coordinator>;
   /** Resolves when another node leads, this one did not, or after `timeoutMs`. */
   handOverLeadership(timeoutMs: number): Promise<void>;

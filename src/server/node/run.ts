@@ -1,4 +1,5 @@
-// The process of a node: its parts put together, signals, and errors that nobody caught. The only composition root.
+// The process of a node: its parts put together, signals, and errors that nobody caught. The only
+// composition root.
 
 import { setFlagsFromString } from 'node:v8';
 import { asError } from '../../base/errors.ts';
@@ -14,15 +15,16 @@ import { Node } from './node.ts';
 import { localReplicas } from './replica.ts';
 
 /**
- * How far the heap may grow above what lives in it before it is collected. V8 bases its own choice on
- * the memory of the machine, and lets a node with 50 MiB of live objects take several times that. With half of
- * this, a busy leader needs about 60 MiB less and 5 % more CPU.
+ * How far the heap may grow above what lives in it before it is collected. V8 bases its own choice
+ * on the memory of the machine, and lets a node with 50 MiB of live objects take several times
+ * that. With half of this, a busy leader needs about 60 MiB less and 5 % more CPU.
  */
 const HEAP_GROWING_PERCENT = 240;
 
 /**
- * How many bytes of a function's code V8 runs before it optimizes the function. With its own choice, which is more than three times
- * this, code that runs once for each entry stays slow for the first hundred thousand sagas.
+ * How many bytes of a function's code V8 runs before it optimizes the function. With its own
+ * choice, which is more than three times this, code that runs once for each entry stays slow for
+ * the first hundred thousand sagas.
  */
 const INTERRUPT_BUDGET = 20_000;
 

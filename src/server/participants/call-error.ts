@@ -1,5 +1,5 @@
-// Says in one sentence why a call gave no result, so that whoever reads it need not know the protocol:
-// `POST /orders answered 201; only 200 means done`. Pure.
+// Says in one sentence why a call gave no result, so that whoever reads it need not know the
+// protocol: `POST /orders answered 201; only 200 means done`. Pure.
 
 import type { CallOutcome } from '../../engine/targets/index.ts';
 

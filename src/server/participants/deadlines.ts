@@ -1,7 +1,7 @@
 // A timer wheel: the deadlines of all calls share a single timer.
 //
-// A timer or an AbortSignal for each call would double the CPU time of a call, and nearly all deadlines
-// are removed before they pass. A deadline is never early, and at most one slot late.
+// A timer or an AbortSignal for each call would double the CPU time of a call, and nearly all
+// deadlines are removed before they pass. A deadline is never early, and at most one slot late.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 
@@ -19,8 +19,8 @@ export interface Deadline {
   /** Its position in the slot; -1 when it has left the slot. */
   position: number;
   /**
-   * Undefined once it is over, because the object may stay in memory for a while, with everything that it
-   * refers to.
+   * Undefined once it is over, because the object may stay in memory for a while, with everything
+   * that it refers to.
    */
   run: (() => void) | undefined;
 }

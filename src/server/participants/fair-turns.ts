@@ -93,9 +93,9 @@ export class FairTurns {
 // Reads long answers of HTTP services in small pieces. After the first piece, long answers take turns with
 // each other and with everything else. So this process goes on, however much is sent at the same time.
 //
-// Why an answer begins with small pieces: undici notices while it reads a piece that headers are too
-// long, and then makes an error for every further header in the piece. With the 64 KiB that a socket
-// may hand out at once, that takes tens of milliseconds for one call.
+// Why an answer begins with small pieces: undici notices while it reads a piece that headers are
+// too long, and then makes an error for every further header in the piece. With the 64 KiB that a
+// socket may hand out at once, that takes tens of milliseconds for one call.
 
 const FIRST_PIECES_BYTES = 1024;
 /** Headers that are as long as undici allows have ended by then, however short each of them is. */

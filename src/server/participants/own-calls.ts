@@ -1,8 +1,10 @@
 // Recognizes an incoming request as a branch call made by a node, whatever route it took. Pure.
 //
-// The egress policy cannot see that a load balancer leads back to the cluster. Headers alone do not show it either: a service may
-// pass all that it was called with on to the coordinator, when it registers a branch of its own. But it does not pass on the query,
-// which every call has (docs/protocol.md §4.2, §4.3). A redirect can drop the query, so one that seems to lead to a coordinator is marked.
+// The egress policy cannot see that a load balancer leads back to the cluster. Headers alone do not
+// show it either: a service may pass all that it was called with on to the coordinator, when it
+// registers a branch of its own. But it does not pass on the query, which every call has
+// (docs/protocol.md §4.2, §4.3). A redirect can drop the query, so one that seems to lead to a
+// coordinator is marked.
 
 import { unescape as percentDecoded } from 'node:querystring';
 import { isCallOfNode } from './http/call-headers.ts';
@@ -18,7 +20,10 @@ export function markedForRedirect(headers: string[], url: URL): string[] {
   return isSuspect ? [REDIRECT_MARK, '1', ...headers] : headers;
 }
 
-/** Whether an HTTP request must be refused because it is a step of a transaction. `target`: its path and query. */
+/**
+ * Whether an HTTP request must be refused because it is a step of a transaction. `target`: its path
+ * and query.
+ */
 export function hasComeBack(headers: Readonly<Record<string, unknown>>, target: string): boolean {
   if (!isCallOfNode(headers)) return false;
   const [path = ''] = target.split('?', 1);

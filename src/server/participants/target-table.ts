@@ -1,13 +1,13 @@
-// The targets of one transport. This decides which call may be written to which target now, and which ones
-// wait.
+// The targets of one transport. This decides which call may be written to which target now, and
+// which ones wait.
 //
-// Owns: the limits of each target and of all together, queues, circuit breakers, and which idle target is
-// forgotten. Does not own: how a call is written, and what its answer means.
+// Owns: the limits of each target and of all together, queues, circuit breakers, and which idle
+// target is forgotten. Does not own: how a call is written, and what its answer means.
 //
-// Invariants: a call is only handed over when the target has a free connection for it. So it is written as
-// soon as the connection stands, and the dispatch lease can be checked at that moment (docs/architecture.md
-// §Consensus). When a circuit opens, the queue of its target is emptied at once. A target that is slow or
-// down delays no other target.
+// Invariants: a call is only handed over when the target has a free connection for it. So it is
+// written as soon as the connection stands, and the dispatch lease can be checked at that moment
+// (docs/architecture.md §Consensus). When a circuit opens, the queue of its target is emptied at
+// once. A target that is slow or down delays no other target.
 //
 // Unresponsive services must not exhaust this node's connections. Each target is guaranteed a few
 // calls in flight. More are granted round-robin while all targets together have fewer than
@@ -31,7 +31,10 @@ export type NotSent = Extract<CallOutcome, { kind: 'notSent' }>;
 const INFLIGHT_PER_TARGET_MIN = 2;
 /** A target that is silent for this long may be evicted. It is dtm's default call timeout. */
 const SILENT_MS = 3_000;
-/** Looking for one takes time, and so does it to break its calls off, because they are all made again. */
+/**
+ * Looking for one takes time, and so does it to break its calls off, because they are all made
+ * again.
+ */
 const GIVE_UP_INTERVAL_MS = 20;
 /** With shorter waits, slots are freed quickly enough without eviction. */
 const WAIT_MS_MAX = 500;
@@ -104,7 +107,10 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     this.#pump(target);
   }
 
-  /** The connection of a call stands. This proves that the target is there, even if its answer takes long. */
+  /**
+   * The connection of a call stands. This proves that the target is there, even if its answer takes
+   * long.
+   */
   connected(target: Target<T, C>, call: C): void {
     target.circuit.reached();
     call.probe = false;
@@ -143,7 +149,10 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     }
   }
 
-  /** Those of the target that operators know by this name. Of several spellings, the one that was used last. */
+  /**
+   * Those of the target that operators know by this name. Of several spellings, the one that was
+   * used last.
+   */
   named(name: string): T | undefined {
     return [...this.#targets.values()]
       .sort((one, other) => other.lastUse - one.lastUse)
@@ -180,8 +189,9 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   }
 
   /**
-   * Forgets the idle target that was not used for the longest time. If most targets are busy and have never answered,
-   * one of these has to go instead: otherwise they would push out the services that work.
+   * Forgets the idle target that was not used for the longest time. If most targets are busy and
+   * have never answered, one of these has to go instead: otherwise they would push out the services
+   * that work.
    */
   #makeRoom(): boolean {
     const nowMs = this.#parts.clock.monotonicMs();
@@ -209,7 +219,10 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     return true;
   }
 
-  /** Gives up one target with so many calls in flight that has been silent for long. False: there is none. */
+  /**
+   * Gives up one target with so many calls in flight that has been silent for long. False: there is
+   * none.
+   */
   #giveUpSilent(inflightMin: number): boolean {
     const nowMs = this.#parts.clock.monotonicMs();
     if (nowMs < this.#nextGivingUpMs) {
@@ -255,7 +268,8 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   #giveUpWhileFull(): void {
     const { clock } = this.#parts;
     this.#cancelGivingUp ??= clock.after(GIVE_UP_INTERVAL_MS, () => {
-      // If the process was held up, answers may have arrived meanwhile. They are read before this runs.
+      // If the process was held up, answers may have arrived meanwhile. They are read before this
+      // runs.
       clock.defer(() => {
         this.#cancelGivingUp = undefined;
         this.#pumpWaiting();
@@ -338,7 +352,10 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   }
 }
 
-/** Of two idle targets: one that never answered goes first, then the one that was used less recently. */
+/**
+ * Of two idle targets: one that never answered goes first, then the one that was used less
+ * recently.
+ */
 function isForgottenBefore(
   one: Target<Connections, QueuedCall>,
   other: Target<Connections, QueuedCall>,
@@ -346,7 +363,10 @@ function isForgottenBefore(
   return one.hasAnswered === other.hasAnswered ? one.lastUse < other.lastUse : !one.hasAnswered;
 }
 
-/** Of two silent targets: one that never answered goes first, then the one that has been silent for longer. */
+/**
+ * Of two silent targets: one that never answered goes first, then the one that has been silent for
+ * longer.
+ */
 function isGivenUpBefore(
   one: Target<Connections, QueuedCall>,
   other: Target<Connections, QueuedCall>,

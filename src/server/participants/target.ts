@@ -1,8 +1,8 @@
-// One target: its queue, its circuit breaker and its connections. A target is a scheme, host and port, or an
-// address of gRPC.
+// One target: its queue, its circuit breaker and its connections. A target is a scheme, host and
+// port, or an address of gRPC.
 //
-// Does not own: what is sent over the connections, and when a call is taken from the queue (target-table.ts).
-// Targets share nothing except for the limit of all queues together.
+// Does not own: what is sent over the connections, and when a call is taken from the queue
+// (target-table.ts). Targets share nothing except for the limit of all queues together.
 
 import { backoffMs } from '../../base/backoff.ts';
 import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
@@ -95,8 +95,8 @@ export class Target<T extends Connections, C extends QueuedCall> {
 // Then one call tries. The pause uses capped exponential backoff with jitter, so that not everybody calls at
 // once when the service is back.
 //
-// Only failures to connect count. If a service answers, it can be reached, and its bad answers have pauses of
-// their own. Pure: time and randomness are passed in.
+// Only failures to connect count. If a service answers, it can be reached, and its bad answers have
+// pauses of their own. Pure: time and randomness are passed in.
 
 type CircuitLimits = Pick<
   ParticipantsConfig,

@@ -1,8 +1,9 @@
 // Checks that a certificate is bound to the node that presents it
 // (docs/operations/certificates.md).
 //
-// A certificate is bound by the alternative names `assent://node/ID` and `assent://host/HOST`. One without them may be shared by
-// all nodes, so it is held only to what this process has seen: a node that had a certificate of its own cannot come with that of another.
+// A certificate is bound by the alternative names `assent://node/ID` and `assent://host/HOST`. One
+// without them may be shared by all nodes, so it is held only to what this process has seen: a node
+// that had a certificate of its own cannot come with that of another.
 
 import type { Socket } from 'node:net';
 import { type PeerCertificate, TLSSocket } from 'node:tls';
@@ -20,7 +21,10 @@ function holderOf({ subject, subjectaltname }: Shown): string {
 export class Bindings {
   readonly #ownId: NodeId;
   readonly #isRequired: boolean;
-  /** The names in the first certificate with which each node was seen. Later ones may be part of a rotation. */
+  /**
+   * The names in the first certificate with which each node was seen. Later ones may be part of a
+   * rotation.
+   */
   readonly #firstHolders = new Map<NodeId, string>();
 
   constructor(ownId: NodeId, isRequired: boolean) {
@@ -28,7 +32,10 @@ export class Bindings {
     this.#isRequired = isRequired;
   }
 
-  /** Says why the other end of the connection cannot be this node, or undefined. `hosts`: where the cluster knows it. */
+  /**
+   * Says why the other end of the connection cannot be this node, or undefined. `hosts`: where the
+   * cluster knows it.
+   */
   objectionTo(socket: Socket, nodeId: NodeId, hosts: readonly string[]): string | undefined {
     if (!(socket instanceof TLSSocket)) return undefined;
     const shown = (socket.getPeerCertificate() as Shown | null) ?? {};

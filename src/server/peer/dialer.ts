@@ -1,6 +1,7 @@
 // One attempt to reach a peer on one lane: connect, say hello, wait for the welcome.
 //
-// Owns: the classification of how an attempt failed. Does not own: when to try again (outbound-lane.ts).
+// Owns: the classification of how an attempt failed. Does not own: when to try again
+// (outbound-lane.ts).
 //
 // Invariants: exactly one of `opened` and `failed` runs, once, and not from inside `dial`; only a
 // refused connect is reported as refused: a reset or a timeout may come from a living process.
@@ -194,7 +195,10 @@ function whyUnreadable(chunk: Buffer, cause: PeerError): string {
 // ------------------------------------------------------------------------------------------------
 // Where connections come from. They begin as plain TCP, so that a port that refuses is seen as such with TLS, too.
 
-/** Begins TLS on a connection. `done` is told after the handshake, and gets the reason if the other side is rejected. */
+/**
+ * Begins TLS on a connection. `done` is told after the handshake, and gets the reason if the other
+ * side is rejected.
+ */
 export type Secure = (wire: Socket, done: (rejection: string | undefined) => void) => Socket;
 
 export interface SocketFactory {
@@ -206,8 +210,8 @@ export interface SocketFactory {
 }
 
 /**
- * With lookups of its own: while no server answers for the name of a node, the attempts to reach it must not hold up those to
- * reach the others.
+ * With lookups of its own: while no server answers for the name of a node, the attempts to reach it
+ * must not hold up those to reach the others.
  */
 export function plainTcp({ lookup } = new NameLookups()): SocketFactory {
   return {

@@ -2,8 +2,9 @@
 //
 // Owns: ids and the requests without a reply, of both directions. Does not own: connections.
 //
-// Invariants: each request ends exactly once, and later than the call that made it; `notSent` only if
-// its frame was never handed to a socket, else `lost` (docs/architecture.md §Consensus, outcomes).
+// Invariants: each request ends exactly once, and later than the call that made it; `notSent` only
+// if its frame was never handed to a socket, else `lost` (docs/architecture.md §Consensus,
+// outcomes).
 
 import { Buffer } from 'node:buffer';
 import type { Cancel, Clock } from '../../base/ports.ts';

@@ -1,10 +1,10 @@
 // The framing of all connections between nodes.
 //
-// Owns: `length u32 · type u8 · payload`, big-endian, where length counts type and payload; cutting a
-// byte stream into frames. Does not own: what a payload means.
+// Owns: `length u32 · type u8 · payload`, big-endian, where length counts type and payload; cutting
+// a byte stream into frames. Does not own: what a payload means.
 //
-// After a sealed handshake each frame follows `~length u32 · crc32 u32`. The length has its own check, because a damaged one
-// would make the reader wait for bytes that never come.
+// After a sealed handshake each frame follows `~length u32 · crc32 u32`. The length has its own
+// check, because a damaged one would make the reader wait for bytes that never come.
 //
 // Invariant: a length is checked before anything is kept for it, so that no peer can make this node
 // hold more than the bound of the connection.

@@ -3,8 +3,8 @@
 // Owns: the accepting side of the handshake, and handing the frames of an agreed connection to the
 // lane that it is for. Does not own: what is done with them, how many connections there may be.
 //
-// Invariants: until the handshake is done, the other side may send only small frames, within a deadline. A refusal
-// says why, and names no id unless the other side has proved a secret.
+// Invariants: until the handshake is done, the other side may send only small frames, within a
+// deadline. A refusal says why, and names no id unless the other side has proved a secret.
 // A message counts only if its sender, addressee and boot id match the handshake.
 
 import type { Buffer } from 'node:buffer';
@@ -38,8 +38,8 @@ export interface InboundDeps {
 }
 
 /**
- * If a process dies with a ping unread, its system resets that connection, which proves nothing (peer.ts). So each lane is pinged
- * at its own pace, and hardly ever all at the same moment.
+ * If a process dies with a ping unread, its system resets that connection, which proves nothing
+ * (peer.ts). So each lane is pinged at its own pace, and hardly ever all at the same moment.
  */
 const KEEPALIVE_SHARES = { control: 1, append: 0.83, forward: 0.71, snapshot: 1 } as const;
 

@@ -2,8 +2,9 @@
 
 export interface PeerLimits {
   /**
-   * Largest frame after the handshake. An append carries one entry of any size, which may have been made under other settings, or
-   * by a node that has others. So this fits the largest body that can be set, twice, as a command may contain it.
+   * Largest frame after the handshake. An append carries one entry of any size, which may have been
+   * made under other settings, or by a node that has others. So this fits the largest body that can
+   * be set, twice, as a command may contain it.
    */
   readonly frameBytesMax: number;
   /** Largest frame of a connection that has not said who it is. */
@@ -31,7 +32,10 @@ export interface PeerLimits {
   readonly snapshotBufferBytesMax: number;
   /** At most one report that a peer is unreachable, and one that it refused, in this time. */
   readonly reportMs: number;
-  /** For so long a removed node keeps its connections, to hear of its removal and to answer its last clients. */
+  /**
+   * For so long a removed node keeps its connections, to hear of its removal and to answer its last
+   * clients.
+   */
   readonly farewellMs: number;
   readonly closeMsMax: number;
 }

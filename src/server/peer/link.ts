@@ -4,9 +4,9 @@
 // the end of the connection.
 // Does not own: the handshake before it, the meaning of frames.
 //
-// Invariants: `closed` runs exactly once; no frame is handed out after it. A silence is trusted only
-// after the sockets have been read once more, because after a stall of this process the data that
-// disproves it may still lie in the buffer.
+// Invariants: `closed` runs exactly once; no frame is handed out after it. A silence is trusted
+// only after the sockets have been read once more, because after a stall of this process the data
+// that disproves it may still lie in the buffer.
 
 import type { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
@@ -61,7 +61,10 @@ export class Link {
     return !this.#closed;
   }
 
-  /** The other machine has closed the connection in the orderly way. A firewall resets it, or lets it fall silent. */
+  /**
+   * The other machine has closed the connection in the orderly way. A firewall resets it, or lets
+   * it fall silent.
+   */
   get wasEndedByPeer(): boolean {
     return this.#wasEndedByPeer;
   }

@@ -3,10 +3,10 @@
 // Owns: connecting, reconnecting with backoff, reporting what the failures say about the peer.
 // Does not own: the meaning of frames, the bound on reports (peer.ts).
 //
-// Invariants: at most one connection or attempt at a time; after a connection that was in use breaks
-// the next attempt starts at once, so that a dead process shows as refused within milliseconds
-// (docs/architecture.md §Consensus); the pause between attempts is capped well below half an election
-// timeout, so that a healed peer hears of its leader before it campaigns.
+// Invariants: at most one connection or attempt at a time; after a connection that was in use
+// breaks the next attempt starts at once, so that a dead process shows as refused within
+// milliseconds (docs/architecture.md §Consensus); the pause between attempts is capped well below
+// half an election timeout, so that a healed peer hears of its leader before it campaigns.
 
 import type { Buffer } from 'node:buffer';
 import { backoffMs } from '../../base/backoff.ts';
@@ -35,9 +35,15 @@ export interface OutboundDeps {
 
 /** The first attempts after a loss; then exponential backoff up to the limit. */
 const FIRST_PAUSES_MS = [0, 4, 10, 20, 40] as const;
-/** A connection that breaks sooner than this counts as a failed attempt, so that we do not reconnect without a pause. */
+/**
+ * A connection that breaks sooner than this counts as a failed attempt, so that we do not reconnect
+ * without a pause.
+ */
 const STABLE_MS = 50;
-/** An attempt with a wrong certificate costs both nodes milliseconds, and only an operator can fix it. */
+/**
+ * An attempt with a wrong certificate costs both nodes milliseconds, and only an operator can fix
+ * it.
+ */
 const REJECTED_PAUSE_MS = 500;
 
 export class OutboundLane {

@@ -3,9 +3,9 @@
 // Owns: the listening socket, the peers, the connections that came in. Implements raft's Transport
 // and the engine's ForwardTransport. Does not own: what travels.
 //
-// Shape: a node dials each peer for each lane and speaks there; the peer answers Raft messages on the
-// connections that it dialled itself, forwarded requests on the same connection. Heartbeats, votes
-// and reads never wait behind appends, appends never behind a forwarded body or a snapshot
+// Shape: a node dials each peer for each lane and speaks there; the peer answers Raft messages on
+// the connections that it dialled itself, forwarded requests on the same connection. Heartbeats,
+// votes and reads never wait behind appends, appends never behind a forwarded body or a snapshot
 // (docs/architecture.md §Consensus).
 //
 // Invariants: every queue is bounded; a boot that is older than the newest seen has no connection;
@@ -136,7 +136,8 @@ export class PeerNetwork implements Transport, ForwardTransport {
     this.#updatePeers();
     const { address } = this.#self();
     if (before === undefined || address === undefined || address === before) return;
-    // A node that cannot answer at the old address gets no entries, so it must hear of the new one in a hello.
+    // A node that cannot answer at the old address gets no entries, so it must hear of the new one
+    // in a hello.
     for (const peer of this.#peers.values()) peer.greetAgain();
   }
 
@@ -359,7 +360,8 @@ export class PeerNetwork implements Transport, ForwardTransport {
     for (const connection of [...this.#inbound]) {
       const other = connection.hello;
       if (connection === accepted || other?.nodeId !== hello.nodeId) continue;
-      // A peer has one connection for each lane except snapshots. Connections from its earlier starts are closed.
+      // A peer has one connection for each lane except snapshots. Connections from its earlier
+      // starts are closed.
       const replaced = other.lane === hello.lane && hello.lane !== 'snapshot';
       if (replaced || other.bootId < hello.bootId) connection.close();
     }

@@ -3,10 +3,11 @@
 // Owns: which message travels in which lane, the newest boot seen, the bound on reports about the
 // peer. Does not own: connections from the peer (inbound.ts).
 //
-// A report of `refused` says that the process of the peer is gone. Consensus then elects another leader without waiting for the
-// dispatch lease of this one, so it must be true. A refused connection alone is no proof, because a firewall can refuse for a
-// living process. So the connections that the peer had opened to us must all be over, too, and its own machine must have closed
-// at least one of them. Without this proof, the election timeout decides.
+// A report of `refused` says that the process of the peer is gone. Consensus then elects another
+// leader without waiting for the dispatch lease of this one, so it must be true. A refused
+// connection alone is no proof, because a firewall can refuse for a living process. So the
+// connections that the peer had opened to us must all be over, too, and its own machine must have
+// closed at least one of them. Without this proof, the election timeout decides.
 //
 // Invariant: reports are deferred and at most one per kind in `reportMs`, so that a driver which
 // answers a report with a message to the same dead peer does not loop.
@@ -271,7 +272,8 @@ export class Peer {
   #turnedAway(refusal: Refusal): void {
     const { code, message, newcomer } = refusal;
     const { observer, logger, removed } = this.#deps;
-    // One that has run before and waits again was put back from a copy of its disk. It has forgotten what it promised.
+    // One that has run before and waits again was put back from a copy of its disk. It has
+    // forgotten what it promised.
     this.#isWaiting = newcomer?.birthId === this.contact.birthId && this.#bootId === undefined;
     if (this.#isWaiting) return;
     observer.handshakeRefused(code);

@@ -1,9 +1,10 @@
 // The peers of this node, and their addresses. Pure.
 //
-// It follows the configurations in the log. But a node that is behind does not know the newest members, nor their newest
-// addresses, and one of them may lead. So each node says its own address when it connects, and a node that the committed
-// configuration cannot know yet is trusted. That is safe because a directory gets its id only when the configuration that adds
-// it is committed (waiting-room.ts): whoever has an id of this cluster is a member, or has been one.
+// It follows the configurations in the log. But a node that is behind does not know the newest
+// members, nor their newest addresses, and one of them may lead. So each node says its own address
+// when it connects, and a node that the committed configuration cannot know yet is trusted. That is
+// safe because a directory gets its id only when the configuration that adds it is committed
+// (waiting-room.ts): whoever has an id of this cluster is a member, or has been one.
 //
 // Owns: who is accepted, and the addresses to try. Does not own: connections (peer-network.ts).
 
@@ -161,7 +162,10 @@ export class Roster {
     return contacts;
   }
 
-  /** A node that has got its vote by catching up has had data, so it must never be formatted under this id again. */
+  /**
+   * A node that has got its vote by catching up has had data, so it must never be formatted under
+   * this id again.
+   */
   #mayBeEmpty(id: NodeId): boolean {
     if (this.#view === undefined || !isMember(this.#view.committed, id)) return false;
     const isFounder = this.#settings.founding.voters.some(({ nodeId }) => nodeId === id);

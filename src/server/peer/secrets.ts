@@ -1,7 +1,8 @@
 // Which secrets a node proves and accepts on the peer port (docs/security.md). Pure.
 //
-// Without `cluster.secret`, members use the birth ids of the initial members, which every member has and no outsider is told. A node
-// that waits knows nothing yet, so without the setting it can go only by its certificate, or by where a connection comes from.
+// Without `cluster.secret`, members use the birth ids of the initial members, which every member
+// has and no outsider is told. A node that waits knows nothing yet, so without the setting it can
+// go only by its certificate, or by where a connection comes from.
 
 import { INTEGRITY_VERSION } from '../../engine/machine/index.ts';
 import { itemsOf } from '../config/access-lists.ts';

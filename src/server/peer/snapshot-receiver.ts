@@ -3,9 +3,9 @@
 // Owns: checking the stream (order, checksum of every chunk, totals), handing its chunks out no
 // faster than they are taken, the verdict. Does not own: what the chunks mean or where they go.
 //
-// Invariants: the iteration ends normally only after a whole, undamaged stream; every other end is an error,
-// so that a cut stream can never pass for a short snapshot; bytes that wait are bounded by pausing the
-// connection.
+// Invariants: the iteration ends normally only after a whole, undamaged stream; every other end is
+// an error, so that a cut stream can never pass for a short snapshot; bytes that wait are bounded
+// by pausing the connection.
 
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';

@@ -1,10 +1,11 @@
 // The peer port of an empty node that waits to join, and how others query it.
 //
-// The node has generated a birth id, and tells it to whoever it trusts (secrets.ts). A cluster that is to admit the node commits a configuration
-// with this birth id, and its members then dial the node like any other. Their hello tells it who it is.
+// The node has generated a birth id, and tells it to whoever it trusts (secrets.ts). A cluster that
+// is to admit the node commits a configuration with this birth id, and its members then dial the
+// node like any other. Their hello tells it who it is.
 //
-// Invariant: the node takes an identity only for its own birth id. So a node that was wiped is never taken for the one that
-// was at its address before.
+// Invariant: the node takes an identity only for its own birth id. So a node that was wiped is
+// never taken for the one that was at its address before.
 
 import type { Buffer } from 'node:buffer';
 import { once } from 'node:events';

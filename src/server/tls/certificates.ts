@@ -1,6 +1,7 @@
 // The TLS configuration of a node: which port uses which files, and when they are reloaded.
 //
-// Invariant: files that cannot be used refuse the start, as a wrong setting does. Later they never stop the node.
+// Invariant: files that cannot be used refuse the start, as a wrong setting does. Later they never
+// stop the node.
 
 import { splitAddresses } from '../../base/addresses.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';

@@ -1,8 +1,9 @@
 // Paces the TLS handshakes of a port, because they use CPU on the thread that also sends
 // heartbeats.
 //
-// Invariants: only a few begin in one event loop iteration, and addresses take turns. The number in progress is bounded for each
-// address and in total, because a client can hold its last messages back and then send them all at once.
+// Invariants: only a few begin in one event loop iteration, and addresses take turns. The number in
+// progress is bounded for each address and in total, because a client can hold its last messages
+// back and then send them all at once.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import { FairShare } from '../listener/fair-share.ts';

@@ -1,8 +1,8 @@
 // Performs the TLS handshake on accepted connections, for HTTP, gRPC and the peer port.
 //
 // Owns: a connection until it is accepted. Does not own: listening, and whom to accept (trust.ts).
-// Invariants: by its deadline every connection is handed on or closed, however slowly its bytes come. Nothing that a rejected
-// one sends is handed on.
+// Invariants: by its deadline every connection is handed on or closed, however slowly its bytes
+// come. Nothing that a rejected one sends is handed on.
 
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -24,7 +24,10 @@ export interface PortTls extends Trust {
 export interface HandshakesOptions {
   readonly protocol: Pick<TlsOptions, 'ALPNProtocols' | 'minVersion'>;
   readonly timeoutMs: number;
-  /** Beyond it the oldest of the address with the most is closed. Absent: the port counts them among its connections. */
+  /**
+   * Beyond it the oldest of the address with the most is closed. Absent: the port counts them among
+   * its connections.
+   */
   readonly pendingMax?: number;
   /** Takes over a connection. `wire` is the one that the port had accepted. */
   readonly secured: (socket: TLSSocket, wire: Socket) => Retire;
@@ -135,7 +138,8 @@ export class Handshakes {
   }
 
   #shaken(socket: TLSSocket, material: Material): void {
-    // Node has no public way from one to the other. Every test of TLS fails if a new version lacks this one.
+    // Node has no public way from one to the other. Every test of TLS fails if a new version lacks
+    // this one.
     const { _parent: wire } = socket as unknown as { readonly _parent: Socket };
     // Node only reports a record that was tampered with.
     socket.on('error', () => socket.destroy());

@@ -1,9 +1,10 @@
 // The certificate, key and CAs of one use of TLS, their rotation, and the connections that depend
 // on them.
 //
-// Invariants: the three are replaced together, and only by files that fit. A connection is retired when one of its certificates
-// expires, or when a CA that was trusted at its handshake is dropped. Node does not say which CA has signed a
-// connection, and the chain that the other side sends can be made to mislead. So dropping one retires all of that time.
+// Invariants: the three are replaced together, and only by files that fit. A connection is retired
+// when one of its certificates expires, or when a CA that was trusted at its handshake is dropped.
+// Node does not say which CA has signed a connection, and the chain that the other side sends can
+// be made to mislead. So dropping one retires all of that time.
 
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -31,8 +32,8 @@ export interface KeyringParts {
 }
 
 /**
- * Ends a connection without failing a request, and is called again and again until it has ended. `isLate`: the other side has
- * had time to leave by itself.
+ * Ends a connection without failing a request, and is called again and again until it has ended.
+ * `isLate`: the other side has had time to leave by itself.
  */
 export type Retire = (isLate: boolean) => void;
 
@@ -72,8 +73,8 @@ export class Keyring {
   }
 
   /**
-   * With `whenSettled`, files count only when they are read twice alike. A list of CAs that is being written looks complete
-   * after each of them.
+   * With `whenSettled`, files count only when they are read twice alike. A list of CAs that is
+   * being written looks complete after each of them.
    */
   reload(when: 'now' | 'whenSettled'): void {
     const { files, isStrict, logger } = this.#parts;

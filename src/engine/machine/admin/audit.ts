@@ -1,9 +1,10 @@
 // The audit log: who did what, when and from where, and how things were before and after.
 //
 // Invariants
-//   AU1. A change of the state and its record are written by the same command. So no death of a leader can
-//        leave one without the other.
-//   AU2. The hash of a record covers all its other fields, and with them the hash of the record before it.
+//   AU1. A change of the state and its record are written by the same command. So no death of a
+//        leader can leave one without the other.
+//   AU2. The hash of a record covers all its other fields, and with them the hash of the record
+//        before it.
 
 import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js';
@@ -59,7 +60,10 @@ export function audit(context: AdminContext, auditEvent: AuditEvent): AuditRecor
   });
 }
 
-/** Records something that happens outside of the state, such as a login, a backup, or a change of members. */
+/**
+ * Records something that happens outside of the state, such as a login, a backup, or a change of
+ * members.
+ */
 export const recordNote = adminCommand({
   name: 'note',
   needs: null,

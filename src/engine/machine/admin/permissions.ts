@@ -40,7 +40,10 @@ export function isOwnGid({ gidPrefix = '' }: Actor, gid: string): boolean {
   return gid.startsWith(gidPrefix);
 }
 
-/** With the settings of security, egress and destinations, an operator could get what the role does not give. */
+/**
+ * With the settings of security, egress and destinations, an operator could get what the role does
+ * not give.
+ */
 export function lackForSettings(
   actor: Actor,
   changes: readonly { readonly name: string }[],

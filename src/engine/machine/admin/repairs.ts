@@ -1,4 +1,5 @@
-// The admin commands that repair one transaction, and that hold inherited ones. What a repair does is in machine/repairs.
+// The admin commands that repair one transaction, and that hold inherited ones. What a repair does
+// is in machine/repairs.
 
 import type { Permission } from '../../../contract/index.ts';
 import { originOf } from '../../state/index.ts';
@@ -95,7 +96,10 @@ export function saveRepaired(
   );
 }
 
-/** Any part of a URL but its target can be a secret, and a short payload could be guessed from a hash. */
+/**
+ * Any part of a URL but its target can be a secret, and a short payload could be guessed from a
+ * hash.
+ */
 function audited({ definition, state }: Transaction, row = -1): object {
   const branch = definition.branches[row];
   if (branch === undefined) return { status: state.status };

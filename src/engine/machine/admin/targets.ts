@@ -1,9 +1,10 @@
 // The replicated record of a target: its pause, limits, availability and history.
 //
 // Invariants
-//   TR1. Clients choose the URLs, so there can be any number of targets. When the catalog is full, an old record
-//        goes, but never one that has a pause or a limit.
-//   TR2. A pause ends at its time without a command. Whoever reads a record looks at it through `targetAsOf`.
+//   TR1. Clients choose the URLs, so there can be any number of targets. When the catalog is full,
+//        an old record goes, but never one that has a pause or a limit.
+//   TR2. A pause ends at its time without a command. Whoever reads a record looks at it through
+//        `targetAsOf`.
 
 import { Catalog, type ReadableState } from '../../state/index.ts';
 import type { AdminContext } from '../creation.ts';
@@ -30,9 +31,15 @@ export interface TargetRecord {
   readonly limits: TargetLimits;
   /** Since then its circuit has been open. */
   readonly downSinceMs: number | null;
-  /** When it last came back from a pause or from being down. What has waited since before that is its backlog. */
+  /**
+   * When it last came back from a pause or from being down. What has waited since before that is
+   * its backlog.
+   */
   readonly backMs: number;
-  /** An operator has changed it once, so it is kept for longer than those that only the cluster has made. */
+  /**
+   * An operator has changed it once, so it is kept for longer than those that only the cluster has
+   * made.
+   */
   readonly wasDirected: boolean;
 }
 
@@ -145,7 +152,10 @@ export interface Reach {
   readonly sinceMs: number;
 }
 
-/** An admin command is repeated to the next leader, but what a leader has observed counts only in its own term. */
+/**
+ * An admin command is repeated to the next leader, but what a leader has observed counts only in
+ * its own term.
+ */
 export const OTHER_TERM = refuse('NOT_POSSIBLE', 'another leader has taken over');
 
 export const recordReaches = adminCommand({

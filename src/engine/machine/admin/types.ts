@@ -1,8 +1,14 @@
 // The types that admin commands share (command.ts).
 
-/** From this cluster version on there are admin commands, documents, and requests that name their actor. */
+/**
+ * From this cluster version on there are admin commands, documents, and requests that name their
+ * actor.
+ */
 export const ADMIN_VERSION = 3;
-/** From this cluster version on, what 0.8 has added may be stored, such as the trace of a transaction. */
+/**
+ * From this cluster version on, what 0.8 has added may be stored, such as the trace of a
+ * transaction.
+ */
 export const PLATFORM_VERSION = 4;
 /** From this cluster version on, what 0.9 has added may be stored and replicated. */
 export const INTEGRITY_VERSION = 5;
@@ -20,7 +26,10 @@ export interface Actor {
   readonly gidPrefix?: string | undefined;
   /** When its credentials end. */
   readonly expiresAtMs?: number | undefined;
-  /** By these hashes the leader finds out whether its token and its login still hold. They are never shown. */
+  /**
+   * By these hashes the leader finds out whether its token and its login still hold. They are never
+   * shown.
+   */
   readonly secretHash?: string | undefined;
   readonly loginHash?: string | undefined;
 }
@@ -35,7 +44,9 @@ export interface Asker {
 
 export const CLUSTER_ACTOR: Actor = { method: 'cluster', name: 'cluster', roles: [], address: '' };
 
-/** What the audit log says of a change. It must have no payload and no secret, and must be short. */
+/**
+ * What the audit log says of a change. It must have no payload and no secret, and must be short.
+ */
 export interface AuditEvent {
   /** Such as `target.pause`. */
   readonly action: string;
@@ -55,7 +66,10 @@ export type AdminRefusal =
   | 'UNAUTHENTICATED';
 
 export type AdminOutcome<Answer> =
-  /** Without an audit event, nothing goes into the audit log. As JSON, the answer has at most 32 KiB. */
+  /**
+   * Without an audit event, nothing goes into the audit log. As JSON, the answer has at most 32
+   * KiB.
+   */
   | { readonly kind: 'done'; readonly answer: Answer; readonly auditEvent?: AuditEvent }
   /** Nothing has been written. */
   | { readonly kind: 'refused'; readonly code: AdminRefusal; readonly message: string };

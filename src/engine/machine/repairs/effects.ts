@@ -1,5 +1,5 @@
-// Whether a call may already have taken effect. Then a barrier ignores a corrected payload, and a compensation would undo
-// something else than was done.
+// Whether a call may already have taken effect. Then a barrier ignores a corrected payload, and a
+// compensation would undo something else than was done.
 
 import { compensationsOfAnyLeader, isDelayed } from '../../patterns/index.ts';
 import { isFromOldCluster } from '../../state/index.ts';

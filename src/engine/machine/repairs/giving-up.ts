@@ -1,11 +1,13 @@
 // Abort and force stop. An abort undoes what the transaction has done, and a force stop does not.
 //
 // Invariants
-//   G1. An abort of a saga compensates every step that any leader may have started, or may start until the abort is
-//       applied. A command cannot know of calls. But every scheduler acts on a state that is not ahead of the one on
-//       which the command is executed, and goes at most two steps beyond it (patterns/saga-compensation.ts S3).
+//   G1. An abort of a saga compensates every step that any leader may have started, or may start
+//       until the abort is applied. A command cannot know of calls. But every scheduler acts on a
+//       state that is not ahead of the one on which the command is executed, and goes at most two
+//       steps beyond it (patterns/saga-compensation.ts S3).
 //   G2. A TCC, an XA transaction or a message that was submitted is never turned round (P3).
-//   G3. A job aborts nothing whose outcome may have been decided elsewhere. That takes an operator who has looked at it.
+//   G3. A job aborts nothing whose outcome may have been decided elsewhere. That takes an operator
+//       who has looked at it.
 
 import { compensationsOfAnyLeader, createPatterns } from '../../patterns/index.ts';
 import { isFromOldCluster, withLostActions } from '../../state/index.ts';
@@ -135,8 +137,8 @@ export function forceStopped(
     by: truncateText(by, REASON_BYTES_MAX),
     reason: truncateText(reason, REASON_BYTES_MAX),
   };
-  // If it was being rolled back already, the reason for that says more than the forced stop, and stays
-  // (docs/protocol.md §12.15).
+  // If it was being rolled back already, the reason for that says more than the forced stop, and
+  // stays (docs/protocol.md §12.15).
   const stopped = truncateText(signed('force stopped', forced), REASON_BYTES_MAX);
   return {
     definition,

@@ -1,8 +1,8 @@
 // The result of a call that began before its row was corrected.
 //
-// It is recorded like any other, because it says what the service has done. If it is a success, the service has
-// worked with the old payload, and so the row and its compensation get that back. If it leaves the row open, the
-// corrected call has not been tried yet, and is made at once.
+// It is recorded like any other, because it says what the service has done. If it is a success, the
+// service has worked with the old payload, and so the row and its compensation get that back. If it
+// leaves the row open, the corrected call has not been tried yet, and is made at once.
 
 import type {
   BranchResult,
@@ -50,8 +50,8 @@ export function withLateResults(
 }
 
 /**
- * Lets a row point to another payload. A compensation follows its action (rows.ts E2), unless it was corrected on its own,
- * or has ended: its row then says what the service was sent.
+ * Lets a row point to another payload. A compensation follows its action (rows.ts E2), unless it
+ * was corrected on its own, or has ended: its row then says what the service was sent.
  */
 export function withPayloadAt(
   { definition, state }: Transaction,

@@ -1,4 +1,5 @@
-// Plans any repair of one transaction, notes it in the transaction, and says which repairs are possible.
+// Plans any repair of one transaction, notes it in the transaction, and says which repairs are
+// possible.
 
 import { retryNow } from '../../patterns/index.ts';
 import { originOf } from '../../state/index.ts';
@@ -29,7 +30,10 @@ import {
 import { planAddBranch, planRelease, planReverse } from './restored.ts';
 import { editableRows, planEdit, planResolve, resolvableRows } from './rows.ts';
 
-/** Every change of a transaction writes its repairs again, so they are few and short. The audit log has them all. */
+/**
+ * Every change of a transaction writes its repairs again, so they are few and short. The audit log
+ * has them all.
+ */
 const REPAIRS_KEPT = 8;
 const TEXT_BYTES_MAX = 512;
 const POSSIBLE_ROWS_MAX = 100;
@@ -88,7 +92,9 @@ function planOfAction(stored: Transaction, request: RepairRequest, occasion: Occ
   }
 }
 
-/** Why a retry of these rows has no effect yet. It names only the first target that holds one back. */
+/**
+ * Why a retry of these rows has no effect yet. It names only the first target that holds one back.
+ */
 function holdText(
   stored: Transaction,
   rows: readonly number[],
@@ -136,7 +142,10 @@ function planRetry(stored: Transaction, occasion: Occasion): Plan {
 
 const encoder = new TextEncoder();
 
-/** Of all that an operator agrees to. It leaves out the summary, which also tells of targets that come and go. */
+/**
+ * Of all that an operator agrees to. It leaves out the summary, which also tells of targets that
+ * come and go.
+ */
 function hashOf({ state }: Transaction, request: RepairRequest, plan: Planned): string {
   const {
     action,

@@ -1,9 +1,10 @@
-// Repairs of what a restored cluster has inherited: a lost branch is added, an uncommitted decision is reversed, and the
-// transaction is released (machine/uncertain.ts).
+// Repairs of what a restored cluster has inherited: a lost branch is added, an uncommitted decision
+// is reversed, and the transaction is released (machine/uncertain.ts).
 //
 // Invariants
-//   V1. Only a decision that a recovery has kept without knowing its fate can be reversed. A call on record that obeys
-//       the decision proves that it was committed (P2), and then it is final (P3).
+//   V1. Only a decision that a recovery has kept without knowing its fate can be reversed. A call
+//       on record that obeys the decision proves that it was committed (P2), and then it is final
+//       (P3).
 
 import { createPatterns, isOwnCall, twoPhaseOf } from '../../patterns/index.ts';
 import { originOf } from '../../state/index.ts';
@@ -140,7 +141,10 @@ function rolledBack(stored: Transaction, reason: string, { timeMs }: Occasion): 
   return decide(stored, { to: 'aborting', reason, compensate }, timeMs);
 }
 
-/** The refusal of a step came with the decision, so it is taken back too, and the step is asked again. */
+/**
+ * The refusal of a step came with the decision, so it is taken back too, and the step is asked
+ * again.
+ */
 function goingForward({ definition, state }: Transaction, { timeMs }: Occasion): Transaction {
   const branches = state.branches.map((progress) =>
     progress.status === 'failed'

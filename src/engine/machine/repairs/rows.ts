@@ -1,11 +1,13 @@
 // Repairs of one row: its URL or payload is corrected, or it is marked as done.
 //
 // Invariants
-//   E1. The steps and payloads that the client sent never change. A corrected payload is added behind them, and the row
-//       points to it. So a repeated submit still finds what it sent (P6), and no payload in anybody's memory goes stale.
-//   E2. The compensation of a saga's step gets the corrected payload of its action, because it must undo what that did.
-//       No other row that shares the payload is concerned.
-//   E3. Only a row whose turn has come can be marked as done. So no step starts before those that it waits for.
+//   E1. The steps and payloads that the client sent never change. A corrected payload is added
+//       behind them, and the row points to it. So a repeated submit still finds what it sent (P6),
+//       and no payload in anybody's memory goes stale.
+//   E2. The compensation of a saga's step gets the corrected payload of its action, because it must
+//       undo what that did. No other row that shares the payload is concerned.
+//   E3. Only a row whose turn has come can be marked as done. So no step starts before those that
+//       it waits for.
 //   E4. A payload that may have taken effect is replaced only by force.
 
 import { isOwnCall, retryNow, twoPhaseOf } from '../../patterns/index.ts';
@@ -66,7 +68,10 @@ function find(
   };
 }
 
-/** The rows that may still be called. Before the decision, branches belong to the client, which may register them again. */
+/**
+ * The rows that may still be called. Before the decision, branches belong to the client, which may
+ * register them again.
+ */
 export function editableRows({ definition, state }: Transaction): readonly number[] {
   const { status, type } = state;
   return definition.branches.flatMap((branch, row) => {
@@ -133,7 +138,8 @@ export function planEdit(stored: Transaction, correction: Correction, occasion: 
       'A call with the old payload may have taken effect. Then the barrier ignores the new one, and a compensation would undo something else than was done.',
     );
   }
-  // A reader sees by the progress of a row that its part is newer than the head that it has read (reading.ts).
+  // A reader sees by the progress of a row that its part is newer than the head that it has read
+  // (reading.ts).
   const branches = stored.state.branches.map((progress, at) =>
     at === row
       ? { ...progress, updateTimeMs: timeMs, intervalMs: definition.baseIntervalMs }

@@ -1,11 +1,11 @@
 // The term of every log entry, without the entries themselves.
 //
-// Owns: where the log begins and ends, and its terms. So the core never has to read the disk to know the term
-// of an entry. The memory that this takes grows with elections, and not with entries.
+// Owns: where the log begins and ends, and its terms. So the core never has to read the disk to
+// know the term of an entry. The memory that this takes grows with elections, and not with entries.
 // Does not own: payloads (window.ts), durability (writes.ts).
 //
-// Invariants: there is no gap between base.index + 1 and lastIndex. Terms never decrease. An unknown term is
-// `undefined` and never 0, because two unknown terms must not look equal.
+// Invariants: there is no gap between base.index + 1 and lastIndex. Terms never decrease. An
+// unknown term is `undefined` and never 0, because two unknown terms must not look equal.
 //
 // Sources: paper §5.3 (consistency check and its accelerated backoff), thesis §10.1.
 
@@ -120,8 +120,8 @@ export class Trail {
   }
 
   /**
-   * The largest index up to `index` whose term is at most `term`. This is the last place at which two logs
-   * can still agree. Undefined if it would be before the beginning of the log.
+   * The largest index up to `index` whose term is at most `term`. This is the last place at which
+   * two logs can still agree. Undefined if it would be before the beginning of the log.
    */
   lastWithTermAtMost(index: LogIndex, term: Term): LogIndex | undefined {
     let candidate = Math.min(index, this.#lastIndex);

@@ -1,12 +1,13 @@
 // Tracks which part of the log, and which HardState, is durable on this node.
 //
-// Owns: the writes in progress, and what will be on disk after each of them. Does not own: the disk.
+// Owns: the writes in progress, and what will be on disk after each of them. Does not own: the
+// disk.
 //
 // Invariants
 //   W1. Writes end in the order of their ids. When one is reported, all before it have ended, too.
-//   W2. durableIndex never covers an entry that was replaced later. When entries are taken back, the writes
-//       in progress count only up to there. (Otherwise the end of an old write would seem to be that of a new
-//       one with the same index.)
+//   W2. durableIndex never covers an entry that was replaced later. When entries are taken back,
+//       the writes in progress count only up to there. (Otherwise the end of an old write would
+//       seem to be that of a new one with the same index.)
 //   W3. durableHardState changes only when the write that contains it has ended.
 //
 // Sources: paper Fig. 2 ("updated on stable storage before responding to RPCs"); thesis §10.2.1.

@@ -1,22 +1,24 @@
 // A leader changes the members, step by step (thesis §4.2.1, §4.3).
 //
-// To replace node 3 by node 4, it appends a configuration in which 4 is a learner, waits until 4 has caught
-// up, appends the joint configuration of {1, 2, 3} and {1, 2, 4}, and then that of {1, 2, 4} alone.
+// To replace node 3 by node 4, it appends a configuration in which 4 is a learner, waits until 4
+// has caught up, appends the joint configuration of {1, 2, 3} and {1, 2, 4}, and then that of {1,
+// 2, 4} alone.
 //
-// Owns: accepting a change, and when each of its configurations is appended. Does not own: what they contain
-// (plan.ts), the nodes that leave (departure.ts, peers.ts).
+// Owns: accepting a change, and when each of its configurations is appended. Does not own: what
+// they contain (plan.ts), the nodes that leave (departure.ts, peers.ts).
 //
 // Invariants
-//   M1. A configuration is appended only when the one before it and an entry of this term are committed, and
-//       never while leadership is handed over.
-//   M2. Whoever leads ends a joint configuration, also if another leader has begun it. The steps before it
-//       are known only to the leader that was asked.
-//   M3. The voters change only when the new ones, and enough of the others, have answered a roll call. So
-//       commits do not wait for a node that is far behind, or that was dead when the change was asked for.
-//   M4. The dispatch lease outlasts a change. The new voters can elect on their own only when a majority of
-//       them has the joint entry. That was sent after every round that the old voters alone have confirmed,
-//       so these nodes keep to the leader for longer than its lease. From the roll call, a majority of them
-//       knows which transfers are over (transfer.ts T2).
+//   M1. A configuration is appended only when the one before it and an entry of this term are
+//       committed, and never while leadership is handed over.
+//   M2. Whoever leads ends a joint configuration, also if another leader has begun it. The steps
+//       before it are known only to the leader that was asked.
+//   M3. The voters change only when the new ones, and enough of the others, have answered a roll
+//       call. So commits do not wait for a node that is far behind, or that was dead when the
+//       change was asked for.
+//   M4. The dispatch lease outlasts a change. The new voters can elect on their own only when a
+//       majority of them has the joint entry. That was sent after every round that the old voters
+//       alone have confirmed, so these nodes keep to the leader for longer than its lease. From the
+//       roll call, a majority of them knows which transfers are over (transfer.ts T2).
 //   M5. Every accepted change ends with exactly one `changeEnded`.
 
 import { broadcastRound } from '../heartbeat.ts';
@@ -114,7 +116,9 @@ function isSettled(state: CoreState, leader: LeaderState): boolean {
   return state.commitIndex >= Math.max(leader.ownTermIndex, state.configurations.currentIndex);
 }
 
-/** Takes the next step, if one is due. Called after every event, so heartbeats serve as its timer. */
+/**
+ * Takes the next step, if one is due. Called after every event, so heartbeats serve as its timer.
+ */
 export function continueChange(state: CoreState): void {
   const { leader, change, configuration } = state;
   if (change === undefined && !isJoint(configuration)) return;
@@ -146,8 +150,9 @@ function changeRoles(state: CoreState, leader: LeaderState, change: PendingChang
 }
 
 /**
- * Returns whether enough nodes are there (M3). A node is there if, within an election timeout, it answers a
- * new round, may vote, and has all that was committed when the round was sent. After that time the roll is called again.
+ * Returns whether enough nodes are there (M3). A node is there if, within an election timeout, it
+ * answers a new round, may vote, and has all that was committed when the round was sent. After that
+ * time the roll is called again.
  */
 function callRoll(state: CoreState, leader: LeaderState, change: PendingChange): boolean {
   if (change.rollCall === undefined || state.nowMs >= change.rollCall.untilMs) {

@@ -1,12 +1,13 @@
 // The result of a membership change, and whether it is allowed.
 //
-// Owns: the configurations that a change passes through, and the reasons for a refusal that lie in the change
-// itself. Pure. Does not own: when they are appended (change.ts).
+// Owns: the configurations that a change passes through, and the reasons for a refusal that lie in
+// the change itself. Pure. Does not own: when they are appended (change.ts).
 //
 // Invariants
-//   N1. A node joins as a learner. The voters change only through a joint configuration (thesis §4.3).
-//   N2. Every new node has a higher id than all before it, so no id is used twice. For that, `members` keeps
-//       the node with the highest id also after its removal.
+//   N1. A node joins as a learner. The voters change only through a joint configuration
+//       (thesis §4.3).
+//   N2. Every new node has a higher id than all before it, so no id is used twice. For that,
+//       `members` keeps the node with the highest id also after its removal.
 
 import { ascending, clusterVersionOf, highestId, isMember, memberIds } from '../membership.ts';
 import { toleranceOf } from '../quorum.ts';
@@ -55,7 +56,10 @@ export function toleranceAround(
   };
 }
 
-/** The least tolerance that a change may leave: a cluster that survives a failure is to go on doing so. */
+/**
+ * The least tolerance that a change may leave: a cluster that survives a failure is to go on doing
+ * so.
+ */
 export function toleranceNeeded(change: MembersChange, before: number): number {
   return before > 0 && !change.acceptsNoTolerance ? 1 : 0;
 }

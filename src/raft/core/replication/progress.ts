@@ -1,7 +1,7 @@
 // The leader's replication progress for one follower.
 //
-// Owns: matchIndex, nextIndex and how entries are sent to the node, since its last start. Does not own:
-// messages.
+// Owns: matchIndex, nextIndex and how entries are sent to the node, since its last start. Does not
+// own: messages.
 //
 //   probe      the common prefix is being looked for; one append, then silence until an answer or
 //              the next heartbeat response
@@ -10,8 +10,8 @@
 //
 // Invariants
 //   G1. 0 ≤ matchIndex < nextIndex.
-//   G2. matchIndex only grows. But when the node has restarted, it begins at 0 again, because the disk may
-//       have lost what was confirmed before.
+//   G2. matchIndex only grows. But when the node has restarted, it begins at 0 again, because the
+//       disk may have lost what was confirmed before.
 //   G3. In `snapshot`, and while it is paused, no entries are sent to it.
 //   G4. In `snapshot`, a snapshot is being sent to the node since its last start.
 //
@@ -29,11 +29,16 @@ export class Progress {
   matchIndex: LogIndex = 0;
   nextIndex: LogIndex;
   state: ProgressState = 'probe';
-  /** While probing: an append was sent, or could not be sent. The answer to a heartbeat ends the pause. */
+  /**
+   * While probing: an append was sent, or could not be sent. The answer to a heartbeat ends the
+   * pause.
+   */
   paused = false;
   /** The `fetch` that must be answered before more can be sent. */
   fetchId: number | undefined;
-  /** The boot id of the node to which a snapshot is being sent, also if the state has changed since. */
+  /**
+   * The boot id of the node to which a snapshot is being sent, also if the state has changed since.
+   */
   streamingTo: BootId | undefined;
   /** Last time anything of this term arrived; the start of the leadership before that. */
   lastContactMs: MonotonicMs;
@@ -88,8 +93,8 @@ export class Progress {
   }
 
   /**
-   * The node has refused the append after `rejectedIndex`. The logs may agree up to `agreeIndex`. Returns
-   * false if a later answer has made this one out of date.
+   * The node has refused the append after `rejectedIndex`. The logs may agree up to `agreeIndex`.
+   * Returns false if a later answer has made this one out of date.
    */
   reject(rejectedIndex: LogIndex, agreeIndex: LogIndex): boolean {
     if (this.state === 'snapshot') return false;
@@ -128,8 +133,9 @@ export class Progress {
 // ------------------------------------------------------------------------------------------------
 // Appends sent to one peer and not yet acknowledged.
 //
-// Owns: their last indexes and sizes, oldest first. The user of this class limits them. (`inflightAppendsMax`
-// is 2. More would make the slowest answers slower on a local network, and gain nothing.)
+// Owns: their last indexes and sizes, oldest first. The user of this class limits them.
+// (`inflightAppendsMax` is 2. More would make the slowest answers slower on a local network, and
+// gain nothing.)
 
 interface Inflight {
   readonly lastIndex: LogIndex;

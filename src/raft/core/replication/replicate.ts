@@ -1,12 +1,12 @@
 // Replicates the log to one follower.
 //
-// Owns: which entries are sent next, and when older entries or a snapshot are needed for it. Does not own:
-// answers (leader.ts), what is known of the node (progress.ts).
+// Owns: which entries are sent next, and when older entries or a snapshot are needed for it. Does
+// not own: answers (leader.ts), what is known of the node (progress.ts).
 //
 // Invariants
 //   R1. Entries of an append are contiguous and follow prevLogIndex.
-//   R2. At most inflightAppendsMax appends with inflightBytesMax bytes are in progress. One append with one
-//       entry is always allowed, however large it is.
+//   R2. At most inflightAppendsMax appends with inflightBytesMax bytes are in progress. One append
+//       with one entry is always allowed, however large it is.
 //   R3. There is no queue for a node. What is to be sent is always taken from the log.
 //
 // Sources: paper §5.3; thesis §10.2.1.
@@ -44,15 +44,16 @@ export function replicateTo(state: CoreState, peer: Progress): void {
       return;
     }
     const to = packTo(state, peer.nextIndex, roomFor(state, peer));
-    // One entry may be larger than an append may be, but not together with others that are in progress.
+    // One entry may be larger than an append may be, but not together with others that are in
+    // progress.
     if (count > 0 && state.window.sizeAt(peer.nextIndex) > inflightBytesMax - bytes) return;
     sendEntries(state, peer, state.window.slice(peer.nextIndex, to) ?? []);
   }
 }
 
 /**
- * Sends an append without entries. It tells the commit index. If what was sent before is lost, the node
- * refuses it, and so we notice.
+ * Sends an append without entries. It tells the commit index. If what was sent before is lost, the
+ * node refuses it, and so we notice.
  */
 export function sendEmptyAppend(state: CoreState, peer: Progress): void {
   if (peer.state === 'snapshot') return;
@@ -72,7 +73,9 @@ export function pushCommit(state: CoreState, leader: LeaderState): void {
   }
 }
 
-/** The node has answered a heartbeat, so everything that waited for an answer may be tried again. */
+/**
+ * The node has answered a heartbeat, so everything that waited for an answer may be tried again.
+ */
 export function resume(state: CoreState, peer: Progress): void {
   if (peer.state === 'snapshot') return;
   if (peer.state === 'probe') {
@@ -81,11 +84,14 @@ export function resume(state: CoreState, peer: Progress): void {
     return;
   }
   replicateTo(state, peer);
-  // Everything that was sent may be lost without a report. If it is, the node refuses an empty append.
+  // Everything that was sent may be lost without a report. If it is, the node refuses an empty
+  // append.
   if (peer.matchIndex < state.lastIndex) sendEmptyAppend(state, peer);
 }
 
-/** Entries that a node needed have been read from the disk. If they come too late, they are dropped. */
+/**
+ * Entries that a node needed have been read from the disk. If they come too late, they are dropped.
+ */
 export function onFetched(
   state: CoreState,
   leader: LeaderState,
@@ -148,7 +154,8 @@ export function onSnapshotSent(
   if (peer.state !== 'snapshot') return;
   const next = ok && meta !== undefined ? meta.index + 1 : 0;
   peer.becomeProbe(Math.max(Math.min(next, state.lastIndex + 1), peer.matchIndex + 1));
-  // The node installs it, or it has failed. In both cases we wait for the answer, or for the next heartbeat.
+  // The node installs it, or it has failed. In both cases we wait for the answer, or for the next
+  // heartbeat.
   peer.paused = true;
 }
 
@@ -221,8 +228,8 @@ function fetchFor(state: CoreState, peer: Progress): void {
 }
 
 function needSnapshot(state: CoreState, peer: Progress): void {
-  // A node discards a snapshot that does not name it. So a new one waits until its entry is applied here, and
-  // a removed one gets none.
+  // A node discards a snapshot that does not name it. So a new one waits until its entry is applied
+  // here, and a removed one gets none.
   const applied = state.configurations.at(state.appliedIndex);
   if (!isMember(applied, peer.nodeId) || !isMember(state.configuration, peer.nodeId)) {
     peer.becomeProbe(peer.nextIndex);

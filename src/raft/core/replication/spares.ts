@@ -1,19 +1,22 @@
 // Spares are followers that the commit quorum does not need. They get their entries in batches.
 //
-// What an append costs the leader and a follower hardly depends on its size: a write to a socket, a flush of the disk, an
-// answer. With three nodes, one follower is enough for a majority. So from time to time an entry is sent to all nodes at once,
-// as a race. Those that have not confirmed it when a majority has are spares until the next race.
+// What an append costs the leader and a follower hardly depends on its size: a write to a socket, a
+// flush of the disk, an answer. With three nodes, one follower is enough for a majority. So from
+// time to time an entry is sent to all nodes at once, as a race. Those that have not confirmed it
+// when a majority has are spares until the next race.
 //
-// For example, with `spareDelayMsMax` 20 and an entry every millisecond: entry 100 goes to nodes 2 and 3, and node 2 confirms
-// it first. Entries 101 to 114 go to node 2 alone. Entry 115 is the next race, and node 3 gets 101 to 115 in one append.
+// For example, with `spareDelayMsMax` 20 and an entry every millisecond: entry 100 goes to nodes 2
+// and 3, and node 2 confirms it first. Entries 101 to 114 go to node 2 alone. Entry 115 is the next
+// race, and node 3 gets 101 to 115 in one append.
 //
-// Owns: who is a spare, and until when. Does not own: sending (replicate.ts), counting for a commit (leader.ts). To consensus
-// a spare is only a follower behind a slow network.
+// Owns: who is a spare, and until when. Does not own: sending (replicate.ts), counting for a commit
+// (leader.ts). To consensus a spare is only a follower behind a slow network.
 //
 // Invariants
-//   SP1. No entry is kept from a spare for longer than `spareDelayMsMax`. This is also the longest that a commit waits because
-//        the wrong follower was chosen.
-//   SP2. A node that has just asked for a commit or a read is no spare, and neither is anybody while leadership is handed over.
+//   SP1. No entry is kept from a spare for longer than `spareDelayMsMax`. This is also the longest
+//        that a commit waits because the wrong follower was chosen.
+//   SP2. A node that has just asked for a commit or a read is no spare, and neither is anybody
+//        while leadership is handed over.
 
 import type { LeaderState } from '../leader-state.ts';
 import { hasQuorum } from '../quorum.ts';
@@ -22,7 +25,10 @@ import type { MonotonicMs } from '../types.ts';
 import type { Progress } from './progress.ts';
 import { replicateTo, replicateToAll } from './replicate.ts';
 
-/** The next race comes before the time is over, so that what was kept back travels together with its entry. */
+/**
+ * The next race comes before the time is over, so that what was kept back travels together with its
+ * entry.
+ */
 const RACE_AFTER_SHARE = 0.75;
 /** A node that had a client this recently will probably have another soon. */
 const CLIENTS_REMEMBERED_MS = 100;

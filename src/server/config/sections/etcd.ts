@@ -1,4 +1,5 @@
-// The settings of etcd. They take the values of dtm's keys under `MicroService`; ../etcd.ts reads them.
+// The settings of etcd. They take the values of dtm's keys under `MicroService`; ../etcd.ts reads
+// them.
 
 import { secret, text } from '../values.ts';
 

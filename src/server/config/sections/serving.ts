@@ -1,4 +1,5 @@
-// The settings of what clients and operators see of a node: its APIs, retention, its log and its stop.
+// The settings of what clients and operators see of a node: its APIs, retention, its log and its
+// stop.
 
 import {
   bytes,

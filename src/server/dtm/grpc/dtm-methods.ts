@@ -1,7 +1,7 @@
 // The nine methods of dtmgimp.Dtm: from a message to a request and from its reply to a message.
 //
-// Source: docs/protocol.md §3.1–§3.3. If a caller disconnects or reaches its deadline, no call of a branch is
-// cancelled (§12.22).
+// Source: docs/protocol.md §3.1–§3.3. If a caller disconnects or reaches its deadline, no call of a
+// branch is cancelled (§12.22).
 
 import { status as Status } from '@grpc/grpc-js';
 import type { Priority } from '../../../base/priority.ts';
@@ -45,8 +45,8 @@ export const newGidMethod: StandaloneMethod = {
 const asInternal = (): InvalidStatus => Status.INTERNAL;
 const asUnknown = (): InvalidStatus => Status.UNKNOWN;
 /**
- * A step of a workflow was recorded with another result. A client must not take this error for a refusal by a
- * service (docs/protocol.md §12.11).
+ * A step of a workflow was recorded with another result. A client must not take this error for a
+ * refusal by a service (docs/protocol.md §12.11).
  */
 const asRegistration = ({ TransType }: DtmBranchRequest): InvalidStatus =>
   TransType === 'workflow' ? Status.INTERNAL : Status.UNKNOWN;

@@ -115,7 +115,9 @@ export function givenRegistration(request: DtmBranchRequest): GivenRegistration 
   };
 }
 
-/** The result too: a client that runs a finished workflow again needs it (docs/protocol.md §12.2). */
+/**
+ * The result too: a client that runs a finished workflow again needs it (docs/protocol.md §12.2).
+ */
 export function progressesReply(transaction: Transaction): DtmProgressesReply {
   const { gid, type, status, rollbackReason, result } = transaction.state;
   const lease = shownLease(transaction);

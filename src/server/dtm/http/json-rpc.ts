@@ -1,4 +1,5 @@
-// JSON-RPC 2.0 on the HTTP port: newGid, prepare, submit, abort, registerBranch, one call per request.
+// JSON-RPC 2.0 on the HTTP port: newGid, prepare, submit, abort, registerBranch, one call per
+// request.
 //
 // An id may be a string, a number or null, and is echoed in the response. Every call gets status
 // 200, and `result` is null beside an error. dtm accepts only strings, and responds differently to
@@ -86,8 +87,8 @@ function readCall(text: string, limits: JsonLimits): Call | NoCall {
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) {
     return noCall(NO_ID, PARSE_ERROR, 'the body must be one JSON object');
   }
-  // As in every body, the case of keys makes no difference, and the last of several equal ones counts
-  // (docs/protocol.md §1.1).
+  // As in every body, the case of keys makes no difference, and the last of several equal ones
+  // counts (docs/protocol.md §1.1).
   const texts = new Map(topLevelMembers(text).map(({ key, value }) => [key.toLowerCase(), value]));
   if ((texts.get('id') ?? '').trim().length > ID_LENGTH_MAX) {
     return noCall(NO_ID, PARSE_ERROR, `id must be at most ${ID_LENGTH_MAX} characters`);

@@ -29,7 +29,10 @@ export function seesPayloads(actor: Actor): boolean {
   return actor.method === 'anonymous' || may(actor, 'payload:read');
 }
 
-/** `hidden` names the keys that were left out. `steps`: those of a transaction, whose view has them only as text. */
+/**
+ * `hidden` names the keys that were left out. `steps`: those of a transaction, whose view has them
+ * only as text.
+ */
 export function maskedView(view: View, steps: readonly View[] = []): View {
   const shown: View = {};
   const hidden: string[] = [];

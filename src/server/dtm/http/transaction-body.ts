@@ -59,12 +59,15 @@ const BRANCH_NAMES = [
   'run',
 ] as const;
 
-/** The body of a registerBranch is wrong. dtm answers this in a way of its own (docs/protocol.md §1.2). */
+/**
+ * The body of a registerBranch is wrong. dtm answers this in a way of its own
+ * (docs/protocol.md §1.2).
+ */
 export class UnreadableBodyError extends InvalidRequestError {}
 
 /**
- * `cleansGids`: whether some characters are deleted from a gid. Routes do this, and JSON-RPC does not
- * (docs/protocol.md §1.1, §2).
+ * `cleansGids`: whether some characters are deleted from a gid. Routes do this, and JSON-RPC does
+ * not (docs/protocol.md §1.1, §2).
  */
 export class TransactionBodyReader {
   readonly #fields: BodyReader<(typeof NAMES)[number]>;
@@ -109,7 +112,8 @@ export class TransactionBodyReader {
   }
 
   /**
-   * Keys that mean nothing here may have any value, because some clients send them (docs/protocol.md §10.6).
+   * Keys that mean nothing here may have any value, because some clients send them
+   * (docs/protocol.md §10.6).
    *
    * @throws UnreadableBodyError when it is no flat map of texts; InvalidRequestError
    */

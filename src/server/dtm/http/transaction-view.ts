@@ -1,9 +1,10 @@
 // A transaction as dtm shows it in `query` and `all`: which keys, in which order, when present; and
-// behind dtm's keys those that say what it waits for, what went wrong last, and when the next try is.
+// behind dtm's keys those that say what it waits for, what went wrong last, and when the next try
+// is.
 //
-// `id`, `create_time`, `update_time` and `concurrent` are always there; everything else only when it is not
-// empty, never null: C# clients fail on null (docs/protocol.md §1.5, §11.26–28, §11.40). So what is too long
-// for a response can be left out.
+// `id`, `create_time`, `update_time` and `concurrent` are always there; everything else only when
+// it is not empty, never null: C# clients fail on null (docs/protocol.md §1.5, §11.26–28, §11.40).
+// So what is too long for a response can be left out.
 
 import { describeTransaction, lastError, rowError } from '../../../engine/machine/index.ts';
 import { payloadBytes, type Transaction } from '../../../engine/transaction/index.ts';

@@ -1,15 +1,22 @@
 // Load balancing: one address of a target with its health, and the choice of the address for the
 // next call. Pure: the time is passed in.
 //
-// Invariant: an address that is left out only comes behind all others. So a target never runs out of addresses by this.
+// Invariant: an address that is left out only comes behind all others. So a target never runs out
+// of addresses by this.
 
 import { backoffMs } from '../../../base/backoff.ts';
 import type { AddressStatus } from '../../../engine/targets/index.ts';
 
-/** What a call or a connection has shown of an address. `failed`: it was reached, and gave no answer or a server's error. */
+/**
+ * What a call or a connection has shown of an address. `failed`: it was reached, and gave no answer
+ * or a server's error.
+ */
 export type Verdict = 'worked' | 'failed' | 'unreachable';
 
-/** An address is looked for elsewhere if nothing has come of a connection or of a lookup for so long. */
+/**
+ * An address is looked for elsewhere if nothing has come of a connection or of a lookup for so
+ * long.
+ */
 export const PATIENCE_MS = 500;
 
 const FAILURES_MAX = 5;
@@ -66,7 +73,10 @@ export class Endpoint {
     return listed + LEFT_OUT_RANK * (this.health === 'failing' ? 1 : 2);
   }
 
-  /** If this is a probe, the next pause begins now, so that there is only one, whatever becomes of it. */
+  /**
+   * If this is a probe, the next pause begins now, so that there is only one, whatever becomes of
+   * it.
+   */
   tried(nowMs: number): void {
     this.triedAtMs = nowMs;
     if (this.health === 'healthy' || this.isLeftOut(nowMs)) return;

@@ -1,8 +1,9 @@
 // The addresses of one target as they are known now (docs/operations/discovery.md).
 //
-// Owns: when they are looked up, and which are left out. Does not own: connections, and the calls that wait for them
-// (http/spread.ts, grpc/channel.ts).
-// Invariants: only calls cause lookups, one at a time. If the egress policy forbids one of the addresses, none is used.
+// Owns: when they are looked up, and which are left out. Does not own: connections, and the calls
+// that wait for them (http/spread.ts, grpc/channel.ts).
+// Invariants: only calls cause lookups, one at a time. If the egress policy forbids one of the
+// addresses, none is used.
 
 import { isIP } from 'node:net';
 import type { Cancel, Clock } from '../../../base/ports.ts';
@@ -36,9 +37,15 @@ interface EndpointsOwner {
   readonly dropped: (endpoint: Endpoint) => void;
 }
 
-/** An answer that is overdue by less is still used while the next is fetched, so that a busy target never waits. */
+/**
+ * An answer that is overdue by less is still used while the next is fetched, so that a busy target
+ * never waits.
+ */
 const OVERDUE_MS_MAX = 1_000;
-/** Some name servers name other addresses each time. One that is missing gets no calls, but keeps its connections so often. */
+/**
+ * Some name servers name other addresses each time. One that is missing gets no calls, but keeps
+ * its connections so often.
+ */
 const MISSED_MAX = 2;
 
 export class Endpoints {
@@ -101,7 +108,9 @@ export class Endpoints {
     this.#dueAtMs = -Infinity;
   }
 
-  /** To be asked right before it is dialled, because the policy may have changed since it was found. */
+  /**
+   * To be asked right before it is dialled, because the policy may have changed since it was found.
+   */
   refusal({ url, place }: Endpoint): string | undefined {
     const refusal = this.#ports.egress.refusalToDial(url, place.address);
     if (refusal !== undefined) this.doubt();

@@ -9,8 +9,9 @@
 // shows whether its server responds. The result still comes from the thread, which also reads the
 // hosts file.
 //
-// Invariant: names whose server is silent leave places to all others, and names that were not found last time leave
-// some to those that were. So services that cannot be found do not hold up those that can.
+// Invariant: names whose server is silent leave places to all others, and names that were not found
+// last time leave some to those that were. So services that cannot be found do not hold up those
+// that can.
 
 import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
@@ -20,7 +21,10 @@ type Done = Parameters<LookupFunction>[2];
 /** Whether a DNS server responds for a name, whatever its response is. */
 export type Question = (name: string, done: (isAnswered: boolean) => void) => void;
 
-/** What is known of a name: its server is silent, or it speaks, or the name was even found last time. */
+/**
+ * What is known of a name: its server is silent, or it speaks, or the name was even found last
+ * time.
+ */
 type Standing = 'silent' | 'answered' | 'found';
 
 /** A name with a pending lookup. */
@@ -182,11 +186,15 @@ export class NameLookups {
   }
 }
 
-/** One lost packet must not make a name silent, so there are two tries. Node takes about two seconds for both. */
+/**
+ * One lost packet must not make a name silent, so there are two tries. Node takes about two seconds
+ * for both.
+ */
 const PATIENCE = { timeout: 500, tries: 2 };
 
 const askServers: Question = (name, done) => {
-  // Each has its own resolver, because one that is kept would not see that the machine has new name servers.
+  // Each has its own resolver, because one that is kept would not see that the machine has new name
+  // servers.
   const resolver = new dns.Resolver(PATIENCE);
   resolver.resolve4(name, (error) => done(error?.code !== dns.TIMEOUT));
 };

@@ -1,7 +1,8 @@
 // Resolves a target once to its addresses and ports.
 //
-// Invariant: "there is no such name" is an answer, because its old addresses may belong to another service by now. Every other
-// error of a lookup says nothing, and what was known of that host stays.
+// Invariant: "there is no such name" is an answer, because its old addresses may belong to another
+// service by now. Every other error of a lookup says nothing, and what was known of that host
+// stays.
 
 import { ADDRCONFIG } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
@@ -52,7 +53,8 @@ export async function findPlaces(
     const listed = await directoryOf(ports, target)?.find(target);
     const instances = listed ?? [instanceOf(target)];
     const protocol = protocolOf(target);
-    // As Node's own `connect` asks. A policy that was written for a machine without IPv6 would forbid the other addresses.
+    // As Node's own `connect` asks. A policy that was written for a machine without IPv6 would
+    // forbid the other addresses.
     const hints = protocol === 'http:' ? ADDRCONFIG : 0;
     const lookup: LookupFunction = (name, options, done) =>
       ports.lookup(name, { ...options, hints }, done);

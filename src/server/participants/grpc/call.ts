@@ -1,10 +1,10 @@
 // One gRPC call, from its start to its outcome.
 //
-// Does not own: queues and limits. Invariants: `done` runs once. After each `dispatch`, `slotFreed` is called
-// exactly once. The outcome is `notSent` only if nothing was written.
+// Does not own: queues and limits. Invariants: `done` runs once. After each `dispatch`, `slotFreed`
+// is called exactly once. The outcome is `notSent` only if nothing was written.
 //
-// The dispatch lease is checked when the call leaves its queue. If it has to wait for a connection then, it is checked again when one
-// is there. Nothing lies between the check and the write.
+// The dispatch lease is checked when the call leaves its queue. If it has to wait for a connection
+// then, it is checked again when one is there. Nothing lies between the check and the write.
 
 import { status as Status } from '@grpc/grpc-js';
 import { messageOf } from '../../../base/errors.ts';
@@ -43,7 +43,10 @@ export interface GrpcCallOwner {
   settled(call: GrpcCall, outcome: CallOutcome): void;
 }
 
-/** A service that closes a connection says which calls it has not looked at. They are sent again, so often at most. */
+/**
+ * A service that closes a connection says which calls it has not looked at. They are sent again, so
+ * often at most.
+ */
 const REFUSALS_MAX = 3;
 
 export class GrpcCall implements QueuedCall, ChannelCall {
@@ -158,7 +161,8 @@ export class GrpcCall implements QueuedCall, ChannelCall {
 
   #timedOut(): void {
     const { connections } = this.target;
-    // When this has ended, the next call may be written at once, and should find a better connection.
+    // When this has ended, the next call may be written at once, and should find a better
+    // connection.
     if (this.#exchange === undefined) {
       connections.withdraw(this);
       if (connections.isConnected || connections.isHeldUp) {
@@ -214,7 +218,8 @@ export class GrpcCall implements QueuedCall, ChannelCall {
         if (this.#refusalCount <= REFUSALS_MAX) {
           this.#findConnection();
         } else {
-          // After a malformed frame, Node refuses calls itself, and says nothing of the end of the connection.
+          // After a malformed frame, Node refuses calls itself, and says nothing of the end of the
+          // connection.
           this.#connection?.retire();
           this.#end('answered', this.#unknown('was refused unread again and again'));
         }
@@ -294,9 +299,9 @@ function nameOf(code: number): string {
 // ------------------------------------------------------------------------------------------------
 // What the status of a gRPC call means. Pure.
 //
-// ABORTED is a failure and FAILED_PRECONDITION says ongoing, but ABORTED with the message ONGOING, as older
-// services send it, is ongoing (docs/protocol.md §4.4, §11.25). PHP services put the HTTP statuses 409 and
-// 425 into grpc-status; dtm retries them forever (docs/protocol.md §12.31).
+// ABORTED is a failure and FAILED_PRECONDITION says ongoing, but ABORTED with the message ONGOING,
+// as older services send it, is ongoing (docs/protocol.md §4.4, §11.25). PHP services put the HTTP
+// statuses 409 and 425 into grpc-status; dtm retries them forever (docs/protocol.md §12.31).
 
 const OK = 0;
 const DEADLINE_EXCEEDED = 4;

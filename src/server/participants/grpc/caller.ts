@@ -3,8 +3,8 @@
 // Owns: what every gRPC call shares (URLs, metadata, TLS), and closing idle channels. Does
 // not own: limits and queues (target-table.ts), the moment of writing (call.ts).
 //
-// The gRPC library would take more than twice the CPU time for a call, and decides by itself when a request is written, and
-// whether it is sent again.
+// The gRPC library would take more than twice the CPU time for a call, and decides by itself when a
+// request is written, and whether it is sent again.
 // Invariant: `done` runs once per call and never inside `call`.
 //
 // Source: docs/protocol.md §3.4, §3.5, §4.4, §12.31, §12.33.

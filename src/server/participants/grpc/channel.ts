@@ -1,8 +1,10 @@
 // The connections of one gRPC target: one to each of its addresses, and calls are spread over them.
 //
-// Owns: connecting, and the calls that wait for a connection. Does not own: which addresses there are (endpoints.ts), when a target
-// that cannot be reached is tried again (the circuit breaker of target.ts), and how long a call may wait (call.ts).
-// Invariant: a call that waits is handed a connection, or told that there is none, unless it is withdrawn.
+// Owns: connecting, and the calls that wait for a connection. Does not own: which addresses there
+// are (endpoints.ts), when a target that cannot be reached is tried again (the circuit breaker of
+// target.ts), and how long a call may wait (call.ts).
+// Invariant: a call that waits is handed a connection, or told that there is none, unless it is
+// withdrawn.
 
 import { isIP } from 'node:net';
 import type { Cancel } from '../../../base/ports.ts';

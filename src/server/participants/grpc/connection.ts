@@ -1,8 +1,10 @@
 // One HTTP/2 connection to one address of a gRPC service.
 //
-// Owns: whether calls can be written to it now, and its end. Does not own: which connection a call takes (channel.ts).
-// Invariant: a call that is written goes out at once. The service has said how many it takes, and more are not written. Only of a
-// message that is longer than the service's window, the rest goes out as the service reads.
+// Owns: whether calls can be written to it now, and its end. Does not own: which connection a call
+// takes (channel.ts).
+// Invariant: a call that is written goes out at once. The service has said how many it takes, and
+// more are not written. Only of a message that is longer than the service's window, the rest goes
+// out as the service reads.
 
 import {
   type ClientHttp2Session,
@@ -17,8 +19,8 @@ import { type GrpcAnswer, GrpcExchange } from './exchange.ts';
 import type { Budgeted, FrameBudget } from './frame-budget.ts';
 
 /**
- * How many calls one connection has at once. A server may allow only 100 (RFC 9113 §6.5.2), and says so after the first calls could
- * have been written.
+ * How many calls one connection has at once. A server may allow only 100 (RFC 9113 §6.5.2), and
+ * says so after the first calls could have been written.
  */
 export const STREAMS_MAX = 100;
 
@@ -26,7 +28,10 @@ export const STREAMS_MAX = 100;
 const STREAM_ID_MAX = 2 ** 31 - 1_000;
 /** A service that no longer reads does not hear the end of its calls. */
 const CLOSE_GRACE_MS = 1_000;
-/** What the headers of a response explain of the bytes that are read, and so does its end, with what was on its way then. */
+/**
+ * What the headers of a response explain of the bytes that are read, and so does its end, with what
+ * was on its way then.
+ */
 const HEADER_BYTES = 32 * 1024;
 const END_BYTES = 64 * 1024;
 

@@ -1,13 +1,17 @@
 // One gRPC request and its response, on one HTTP/2 stream.
 //
-// Only the status matters, so messages are counted and never read. That also means that nothing has to be unpacked.
+// Only the status matters, so messages are counted and never read. That also means that nothing has
+// to be unpacked.
 // Invariant: `ended` is called once, or never after `cancel`. `over` is called once in either case.
 
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2';
 
 export type GrpcAnswer =
   | { readonly kind: 'status'; readonly code: number; readonly message: string }
-  /** It answered, but not as gRPC has it. `how` continues the sentence that begins with the name of the method. */
+  /**
+   * It answered, but not as gRPC has it. `how` continues the sentence that begins with the name of
+   * the method.
+   */
   | { readonly kind: 'unusable'; readonly how: string }
   /** By its own word, the service has not looked at the request. */
   | { readonly kind: 'refused' }

@@ -1,8 +1,8 @@
-// The parsed form of a gRPC branch URL, `host:port/package.Service/Method` (docs/protocol.md §3.4): what is
-// before the first slash is dialled, the rest is the method.
+// The parsed form of a gRPC branch URL, `host:port/package.Service/Method` (docs/protocol.md §3.4):
+// what is before the first slash is dialled, the rest is the method.
 //
-// The target is always a name or an address, and never a scheme of the gRPC library (`unix:`, `xds:`). The
-// URL comes from a client, which must not reach what only this machine can reach.
+// The target is always a name or an address, and never a scheme of the gRPC library (`unix:`,
+// `xds:`). The URL comes from a client, which must not reach what only this machine can reach.
 
 import type { OutgoingHttpHeaders } from 'node:http2';
 import type { BranchCall } from '../../../engine/targets/index.ts';
@@ -18,7 +18,9 @@ import { outsideContainer, ParseCache } from '../http/call-url.ts';
 export interface GrpcUrl {
   /** Whom to connect to. Limits, circuit breaker and channel belong to it. */
   readonly target: string;
-  /** The name that the service is told. Undefined: that of the instance, as its connection has it. */
+  /**
+   * The name that the service is told. Undefined: that of the instance, as its connection has it.
+   */
   readonly authority: string | undefined;
   /** With its leading slash. */
   readonly method: string;
@@ -34,7 +36,8 @@ export function parseGrpcUrl(given: string, dockerHost: boolean): GrpcUrl | stri
   const listed = parseEtcdUrl(given);
   if (listed !== undefined && listed.method !== '') {
     const { target, method } = listed;
-    // With the name of the service as authority, a client could choose any host behind a proxy that the egress policy allows.
+    // With the name of the service as authority, a client could choose any host behind a proxy that
+    // the egress policy allows.
     return { target, authority: undefined, method, url: new URL(`etcd:${method}`) };
   }
   const text = withoutDnsScheme(given);
@@ -74,9 +77,10 @@ export class GrpcUrlCache extends ParseCache<GrpcUrl | string> {
 // Only printable ASCII can be sent as metadata, and dtm repeats calls with other values forever
 // (docs/protocol.md §12.33). We refuse such values in the request of a gRPC transaction.
 //
-// Branch headers can still have them, if the transaction mixes protocols. Then the value is sent in the form of
-// RFC 8187, UTF-8''%C3%BC for ü. Ids are never written in another way. A service that is asked whether it has
-// committed would look for another transaction, find nothing, and the message would be dropped.
+// Branch headers can still have them, if the transaction mixes protocols. Then the value is sent in
+// the form of RFC 8187, UTF-8''%C3%BC for ü. Ids are never written in another way. A service that
+// is asked whether it has committed would look for another transaction, find nothing, and the
+// message would be dropped.
 
 const LEGAL_KEY = /^[0-9a-z_.-]+$/;
 /** They belong to the connection, or to gRPC itself. */
@@ -129,7 +133,8 @@ type BranchHeaders = readonly (readonly [name: string, value: string])[];
 export class CallMetadata {
   readonly #userAgent: string;
   readonly #clusterId: (() => string) | undefined;
-  // All calls of a transaction have the same object of options, so they can share what is prepared here.
+  // All calls of a transaction have the same object of options, so they can share what is prepared
+  // here.
   readonly #prepared = new WeakMap<Readonly<Record<string, string>>, BranchHeaders | string>();
 
   constructor(userAgent: string, clusterId?: () => string) {

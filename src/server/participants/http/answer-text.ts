@@ -15,7 +15,10 @@ type ReservedWord = (typeof WORDS)[number];
 /** What a response says. A string will do. */
 export interface Said {
   includes(word: ReservedWord): boolean;
-  /** With surrounding white space removed; of a long response the beginning, unless it is needed whole. */
+  /**
+   * With surrounding white space removed; of a long response the beginning, unless it is needed
+   * whole.
+   */
   toString(): string;
 }
 

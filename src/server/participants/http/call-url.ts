@@ -1,4 +1,5 @@
-// The parsed form of a branch URL, and the query that every HTTP call carries (docs/protocol.md §4.2).
+// The parsed form of a branch URL, and the query that every HTTP call carries
+// (docs/protocol.md §4.2).
 //
 // URLs repeat, so each is parsed once and cached. A call then costs one lookup and one
 // concatenation.
@@ -6,8 +7,8 @@
 import type { BranchCall } from '../../../engine/targets/index.ts';
 
 /**
- * Remembers the parsed form of texts, up to a limit. Then the oldest is forgotten. To forget the least
- * recently used one would be little better, and would cost a write for each use.
+ * Remembers the parsed form of texts, up to a limit. Then the oldest is forgotten. To forget the
+ * least recently used one would be little better, and would cost a write for each use.
  */
 export class ParseCache<T> {
   readonly #sizeMax: number;

@@ -32,7 +32,9 @@ export interface Redirection {
   readonly isRepeated: boolean;
 }
 
-/** Whether the response behind a redirect is that of the service to this call, and not a login page. */
+/**
+ * Whether the response behind a redirect is that of the service to this call, and not a login page.
+ */
 export function isAnswerToCall(way: Redirection, text: string): boolean {
   if (DTM_RESULT.test(text.slice(0, SEARCHED_LENGTH_MAX))) return true;
   if (way.lostBody || isPage(text)) return false;

@@ -1,9 +1,9 @@
-// One connection to a service over HTTP/1.1, with TLS or without. It writes a request, reads the response, and can then be used
-// again.
+// One connection to a service over HTTP/1.1, with TLS or without. It writes a request, reads the
+// response, and can then be used again.
 //
 // Does not own: which call uses it when (plain-pool.ts). Invariants: it has one call at a time, and
-// reports to it. `onRequestStart` comes when the connection stands, right before the
-// request is written. Then exactly one of `onResponseEnd` and `onResponseError` follows. Before that, the
+// reports to it. `onRequestStart` comes when the connection stands, right before the request is
+// written. Then exactly one of `onResponseEnd` and `onResponseError` follows. Before that, the
 // connection is back in the pool, or closed. No request is written twice.
 
 import { connect, type LookupFunction, type Socket } from 'node:net';
@@ -17,7 +17,9 @@ import type { HttpBody } from './form.ts';
 import { type LastHead, ResponseReader } from './plain-response.ts';
 import type { TlsConnections } from './tls-connections.ts';
 
-/** Breaks the current request off. May be used from `onRequestStart` until the request has ended. */
+/**
+ * Breaks the current request off. May be used from `onRequestStart` until the request has ended.
+ */
 export interface RequestController {
   abort(reason: Error): void;
   /** A part of the response has arrived and waits for its turn to be read. */
@@ -134,7 +136,8 @@ export class PlainHttpConnection implements RequestController {
       } else this.#connected();
     });
     this.#cancelConnectTimeout = clock.after(connectTimeoutMs, () => {
-      // If this process was held up, the connection may stand already, and the socket says so first.
+      // If this process was held up, the connection may stand already, and the socket says so
+      // first.
       clock.defer(() => this.#connectTimedOut());
     });
     return socket;
@@ -157,7 +160,10 @@ export class PlainHttpConnection implements RequestController {
     return this.#reader.status;
   }
 
-  /** Its request was written behind an earlier one, whose second response could be taken for the response. */
+  /**
+   * Its request was written behind an earlier one, whose second response could be taken for the
+   * response.
+   */
   get isReused(): boolean {
     return this.#isWritten && this.lastPath !== undefined;
   }
@@ -253,7 +259,8 @@ export class PlainHttpConnection implements RequestController {
 
   /** False: nothing more is to be read for now. */
   #read(length: number, buffer: Uint8Array): boolean {
-    // They must not wait for their turn: by then there may be a request, and they would be its response.
+    // They must not wait for their turn: by then there may be a request, and they would be its
+    // response.
     if (!this.#isWritten) {
       this.close(new errors.SocketError('bytes that nobody asked for'));
       this.#noteUnasked(Buffer.from(buffer.buffer, buffer.byteOffset, length));
@@ -271,7 +278,10 @@ export class PlainHttpConnection implements RequestController {
     if (isResponse(bytes) && this.lastPath !== undefined) this.#parts.answeredTwice(this.#lastGid);
   }
 
-  /** If a service dies, a thousand calls may end at the same moment. They take turns like all others. */
+  /**
+   * If a service dies, a thousand calls may end at the same moment. They take turns like all
+   * others.
+   */
   #breakOff(error: Error): void {
     if (this.#broken !== undefined) return;
     if (!this.#isBusy || this.#parts.turns.mayGoOn(this.#worker)) this.close(error);
@@ -373,8 +383,8 @@ function isResponse(bytes: Buffer): boolean {
 // ------------------------------------------------------------------------------------------------
 // The head of a request of HTTP/1.1, up to its empty line.
 //
-// Invariant: no part of a call can end a line or add one. If something contains a character that is not
-// allowed in a line, the call ends with an `InvalidArgumentError`, as with undici.
+// Invariant: no part of a call can end a line or add one. If something contains a character that is
+// not allowed in a line, the call ends with an `InvalidArgumentError`, as with undici.
 
 const INVALID_IN_PATH = /[^\x21-\x7e\x80-\xff]/;
 const HEADER_NAME = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;

@@ -1,8 +1,8 @@
 // An incremental parser for HTTP/1.0 and 1.1 responses (RFC 9112).
 //
-// Does not own: the connection. Invariants: the time is proportional to the number of bytes, and only a line
-// that is not complete is kept in memory. If it is not certain where a response ends, it is refused with a
-// `HTTPParserError`, and the connection cannot be used any more.
+// Does not own: the connection. Invariants: the time is proportional to the number of bytes, and
+// only a line that is not complete is kept in memory. If it is not certain where a response ends,
+// it is refused with a `HTTPParserError`, and the connection cannot be used any more.
 //
 // Services were written against dtm, so the parser accepts whatever Go's client accepts. After an
 // ambiguous response, the connection is not reused.
@@ -11,7 +11,10 @@ import { errors } from 'undici';
 
 /** The limit for a status line with all its headers, as in Go. */
 const HEAD_BYTES_MAX = 10 * 1024 * 1024;
-/** The limit for the line of a chunk, for all trailers, and for the headers that matter. Of other lines, no more is kept. */
+/**
+ * The limit for the line of a chunk, for all trailers, and for the headers that matter. Of other
+ * lines, no more is kept.
+ */
 const LINES_BYTES_MAX = 16 * 1024;
 
 /** What comes next. */
@@ -77,8 +80,9 @@ interface KnownHead {
 const KNOWN_HEAD_BYTES_MAX = 512;
 
 /**
- * The head that a service has sent last, on any of its connections. Most services send the same bytes until their `Date`
- * changes, and to compare them costs much less than to take them apart again.
+ * The head that a service has sent last, on any of its connections. Most services send the same
+ * bytes until their `Date` changes, and to compare them costs much less than to take them apart
+ * again.
  */
 export interface LastHead {
   known: KnownHead | undefined;
@@ -136,7 +140,10 @@ export class ResponseReader {
     this.#beginHead();
   }
 
-  /** Reads the next `length` bytes, and changes them. Returns the part with what they contain of the body. */
+  /**
+   * Reads the next `length` bytes, and changes them. Returns the part with what they contain of the
+   * body.
+   */
   read(bytes: Buffer, length: number): Buffer | undefined {
     this.#at = 0;
     if (this.#phase === 'status' && this.#linesBytes === 0) this.#readFromStart(bytes, length);
@@ -401,7 +408,8 @@ function framingOf(all: readonly Field[], version: string): Framing {
   if (stated.length === 1 && only?.name === 'content-length' && LENGTH.test(only.value)) {
     return byLength(Number(only.value), [], false);
   }
-  // Go ignores a header with a blank before its colon. Here it counts if nothing else says where the body ends.
+  // Go ignores a header with a blank before its colon. Here it counts if nothing else says where
+  // the body ends.
   const exact = stated.filter(({ isExact }) => isExact);
   const fields = exact.length > 0 ? exact : stated;
   const lengths = listOf(fields, 'content-length');

@@ -1,14 +1,17 @@
 // Whether the connections of one HTTP target may be used again. Pure: time is passed in.
 //
-// HTTP/1.1 does not say which request a response belongs to. So if a service answers a call twice, the second response is taken
-// for that of the next call on the connection. That is a bug of a handler, and shows when the handler is called. So the first
-// connections on which a path answers with a status are not used again, but watched. A target that is caught gets a new
-// connection for each call.
+// HTTP/1.1 does not say which request a response belongs to. So if a service answers a call twice,
+// the second response is taken for that of the next call on the connection. That is a bug of a
+// handler, and shows when the handler is called. So the first connections on which a path answers
+// with a status are not used again, but watched. A target that is caught gets a new connection for
+// each call.
 
 /** Of one path and status: all until the first watch has ended, within these bounds. */
 const WATCHED_PER_ROUTE_MIN = 3;
 const WATCHED_PER_ROUTE_MAX = 16;
-/** Paths may contain ids, so that each is new. This bounds the connections that are made for them. */
+/**
+ * Paths may contain ids, so that each is new. This bounds the connections that are made for them.
+ */
 const WATCHED_AT_ONCE_MAX = 32;
 const ROUTES_MAX = 256;
 const ROUTE_LENGTH_MAX = 200;
@@ -32,7 +35,10 @@ export class ReusePolicy {
     return nowMs < this.#distrustedUntilMs;
   }
 
-  /** For how long a connection is watched, and then closed, after this response. 0: it may be used again. */
+  /**
+   * For how long a connection is watched, and then closed, after this response. 0: it may be used
+   * again.
+   */
   watchMsAfter(path: string, status: number, nowMs: number): number {
     if (this.#watchMs === 0) return 0;
     const queryAt = path.indexOf('?');

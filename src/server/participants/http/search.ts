@@ -2,8 +2,9 @@
 //
 // The next attempt starts at once on a refusal, and in parallel if an address stays silent.
 //
-// Invariant: the request is written at most once. Every connection asks right before it writes, and only the first that asks may.
-// From then on the call hears all that becomes of that one, and no other address is tried.
+// Invariant: the request is written at most once. Every connection asks right before it writes, and
+// only the first that asks may. From then on the call hears all that becomes of that one, and no
+// other address is tried.
 
 import { errors } from 'undici';
 import type { Clock } from '../../../base/ports.ts';
@@ -25,7 +26,10 @@ export interface SearchOwner {
 
 /** Connections that are being made for one request (P8). */
 const AT_ONCE_MAX = 3;
-/** Of addresses that were unreachable before. A service that is down must not cost a connection to each for every call. */
+/**
+ * Of addresses that were unreachable before. A service that is down must not cost a connection to
+ * each for every call.
+ */
 const HOPELESS_MAX = 3;
 
 export class HttpSearch {
@@ -156,8 +160,8 @@ export class HttpSearch {
 }
 
 /**
- * Those for a call that has tried an unreachable address already. If it went by rank, rare calls would use up their tries on the same
- * few of the first priority, and never come to one that works.
+ * Those for a call that has tried an unreachable address already. If it went by rank, rare calls
+ * would use up their tries on the same few of the first priority, and never come to one that works.
  */
 function afterProbe(untried: readonly Endpoint[]): readonly Endpoint[] {
   const hopeful = untried.filter(({ health }) => health !== 'unreachable');

@@ -1,8 +1,8 @@
-// Connections to services with TLS. Their encryption is done in other threads (tls-thread.ts says why), and here each of them
-// is a stream of plain bytes.
+// Connections to services with TLS. Their encryption is done in other threads (tls-thread.ts says
+// why), and here each of them is a stream of plain bytes.
 //
-// Does not own: which thread serves which target (tls-threads.ts). Invariant: `connect` reports once, and a connection that it
-// has handed over ends with an error if its thread does.
+// Does not own: which thread serves which target (tls-threads.ts). Invariant: `connect` reports
+// once, and a connection that it has handed over ends with an error if its thread does.
 
 import { isIP, type LookupFunction, type Socket } from 'node:net';
 import { Duplex } from 'node:stream';
@@ -29,7 +29,9 @@ interface TlsDestination {
   readonly servername?: string | null | undefined;
   /** Whom slow handshakes are attributed to. Default: host and port. */
   readonly target?: string;
-  /** Present: for HTTP/2, with these certificates. Then `connectTimeoutMs` is left to the caller. */
+  /**
+   * Present: for HTTP/2, with these certificates. Then `connectTimeoutMs` is left to the caller.
+   */
   readonly http2?: Credentials;
 }
 
@@ -75,7 +77,8 @@ export class TlsConnections {
           : new errors.ConnectTimeoutError(`Connect Timeout Error (${attempted})`),
       );
     };
-    // If this process was held up, the connection may stand already, and the thread's message says so first.
+    // If this process was held up, the connection may stand already, and the thread's message says
+    // so first.
     if (http2 === undefined)
       attempt.cancelTimeout = clock.after(connectTimeoutMs, () => clock.defer(timedOut));
     addressesOf(hostname, lookup, (error, addresses) => {
@@ -173,14 +176,17 @@ export class ThreadStream extends Duplex {
   #isClosedThere = false;
   #untakenBytes = 0;
   #receivedBytes = 0;
-  /** Nothing was written since the last bytes arrived. So the next ones that are may begin a request. */
+  /**
+   * Nothing was written since the last bytes arrived. So the next ones that are may begin a
+   * request.
+   */
   #isBetweenRequests = true;
   #requestsWritten = 0;
   /** Of a long write that is not confirmed yet. */
   #unconfirmedBytes = 0;
   /**
-   * When something was heard while a long write was not confirmed, in nanoseconds. The service may answer without reading
-   * the whole request, and the next one then waits here.
+   * When something was heard while a long write was not confirmed, in nanoseconds. The service may
+   * answer without reading the whole request, and the next one then waits here.
    */
   #answeredEarlyAt: bigint | undefined;
   #written: (() => void) | undefined;
@@ -204,7 +210,10 @@ export class ThreadStream extends Duplex {
     return this.#receivedBytes;
   }
 
-  /** Of HTTP/2: the next write contains a request. What is returned tells whether it is certain that it was never sent. */
+  /**
+   * Of HTTP/2: the next write contains a request. What is returned tells whether it is certain that
+   * it was never sent.
+   */
   beginRequest(): () => boolean {
     this.#requestedAt ??= process.hrtime.bigint();
     const number = this.#requestsWritten + 1;
@@ -220,7 +229,8 @@ export class ThreadStream extends Duplex {
         this.#attempt.succeeded(this);
         return;
       case 'read':
-        // The thread is about to find out, and will not send the request. This would be taken for its response.
+        // The thread is about to find out, and will not send the request. This would be taken for
+        // its response.
         if (
           !this.#isMultiplexed &&
           (message.requestsSent !== this.#requestsWritten || this.#isRequestQueued())
@@ -270,7 +280,8 @@ export class ThreadStream extends Duplex {
     // connection.
     const write = { kind: 'write', id: this.#id, bytes: new Uint8Array(bytes) } as const;
     if (this.#isMultiplexed ? this.#requestedAt !== undefined : this.#isBetweenRequests) {
-      // It may have waited since then, and another node may lead by now. The thread does not send it if that was long.
+      // It may have waited since then, and another node may lead by now. The thread does not send
+      // it if that was long.
       const at = this.#requestedAt ?? this.#answeredEarlyAt ?? process.hrtime.bigint();
       this.#requestedAt = undefined;
       this.#answeredEarlyAt = undefined;
@@ -311,7 +322,10 @@ export class ThreadStream extends Duplex {
     return this.#answeredEarlyAt !== undefined && this.writableLength > this.#unconfirmedBytes;
   }
 
-  /** The connection had worked, and ended before the thread sent the last request. A service that never takes one is at fault. */
+  /**
+   * The connection had worked, and ended before the thread sent the last request. A service that
+   * never takes one is at fault.
+   */
   #isOvertaken(requestsSent: number): boolean {
     return !this.#isMultiplexed && requestsSent > 0 && requestsSent < this.#requestsWritten;
   }

@@ -1,8 +1,8 @@
 // A worker thread that handles TLS with services: one connection for each that tls-connections.ts
 // requests.
 //
-// Owns: the sockets and their encryption. Does not own: when there is a connection, what is written to it, and
-// which addresses a name has (all in the main thread).
+// Owns: the sockets and their encryption. Does not own: when there is a connection, what is written
+// to it, and which addresses a name has (all in the main thread).
 //
 // Verifying a certificate chain can take more than a second if the service is malicious: it may
 // send a hundred certificates with crafted keys. On the main thread, that would be enough to lose
@@ -35,7 +35,9 @@ export type ToThread =
       /** Undefined: the host is an address. */
       readonly servername: string | undefined;
       readonly addresses: readonly Address[];
-      /** Present: it speaks HTTP/2 with these certificates, and the service may send at any time. */
+      /**
+       * Present: it speaks HTTP/2 with these certificates, and the service may send at any time.
+       */
       readonly http2?: Credentials;
     }
   | {
@@ -70,7 +72,10 @@ export type FromThread =
       readonly kind: 'read';
       readonly id: number;
       readonly bytes: Uint8Array<ArrayBuffer>;
-      /** How many beginnings of requests had been sent when this arrived. It cannot be the response to a later one. */
+      /**
+       * How many beginnings of requests had been sent when this arrived. It cannot be the response
+       * to a later one.
+       */
       readonly requestsSent: number;
     }
   /** The service has got what was written. Only said of long writes. */
@@ -121,8 +126,9 @@ const sessions = new Map<string, Buffer>();
 const { authorities, untakenBytesMax, longWriteBytes, sendDelayMsMax, stallMs, pulse, isShared } =
   workerData as ThreadData;
 /**
- * The main thread writes a request only while this node may call services (docs/architecture.md §Consensus). A request that
- * is sent much later than it was written could come after those of the next leader.
+ * The main thread writes a request only while this node may call services
+ * (docs/architecture.md §Consensus). A request that is sent much later than it was written could
+ * come after those of the next leader.
  */
 const lateNs = BigInt(sendDelayMsMax) * 1_000_000n;
 
@@ -189,7 +195,8 @@ function open({
     port,
     lookup: (_name, options, done) => {
       const [first] = addresses;
-      // Not at once: if the system has no route to the address, `connect` would throw, and end all connections of this thread.
+      // Not at once: if the system has no route to the address, `connect` would throw, and end all
+      // connections of this thread.
       if (options.all === true) process.nextTick(done, null, [...addresses]);
       else process.nextTick(done, null, first?.address ?? '', first?.family);
     },

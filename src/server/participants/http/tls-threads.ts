@@ -1,8 +1,9 @@
 // Assigns targets to TLS worker threads, so that one whose certificates are slow to verify does not
 // delay the others.
 //
-// A connection cannot change its thread, so the choice is made by the last handshake of its target. Those with quick ones share
-// a thread, and so do those with slow ones. All others are on trial, in a thread of their own as long as there is one.
+// A connection cannot change its thread, so the choice is made by the last handshake of its target.
+// Those with quick ones share a thread, and so do those with slow ones. All others are on trial, in
+// a thread of their own as long as there is one.
 // Owns: the threads. Each begins with its first connection.
 
 import { Worker } from 'node:worker_threads';
@@ -21,7 +22,10 @@ export interface ThreadParts {
 
 export const UNTAKEN_BYTES_MAX = 64 * 1024;
 export const LONG_WRITE_BYTES = 16 * 1024;
-/** While the thread for TLS is busy with another service, a call gets so much more time, so often at most. */
+/**
+ * While the thread for TLS is busy with another service, a call gets so much more time, so often at
+ * most.
+ */
 export const EXTENSION_MS = 100;
 export const EXTENSIONS_MAX = 100;
 const THREAD_FILE = new URL('./tls-thread.js', import.meta.url);
@@ -123,7 +127,10 @@ class TlsThread {
     });
   }
 
-  /** How much a new connection of the target would have in common with others here. A target keeps to one thread. */
+  /**
+   * How much a new connection of the target would have in common with others here. A target keeps
+   * to one thread.
+   */
   crowding(target: string): number {
     if (this.#opening.has(target)) return -1;
     const others = this.#counts.size - (this.#counts.has(target) ? 1 : 0);
