@@ -3,7 +3,8 @@
 import { parseIp } from '../../base/ip.ts';
 import { type AddressRange, itemsOf, rangeOf } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';
-import { type Arrival, mayHideHeaders, peerOf } from './arrival.ts';
+import type { Arrival } from '../listener/access-control.ts';
+import { mayHideHeaders, peerOf } from './arrival.ts';
 
 /** Stands for a client whose proxy has not named it in a way that can be believed. No list admits it. */
 const UNKNOWN = 'unknown';

@@ -5,27 +5,11 @@
 // which `Host` shows. A proxy lends its address to everybody, and so does a node, because any client can name a route
 // as a step of a saga.
 
-import type { IncomingHttpHeaders } from 'node:http';
-import { isIP, type Socket } from 'node:net';
+import { isIP } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { isLoopback } from '../config/checks.ts';
-import type { ErrorCode } from '../listener/errors.ts';
+import type { Arrival } from '../listener/access-control.ts';
 import { isCallOfNode } from '../participants/http/call-headers.ts';
-
-export interface Arrival {
-  readonly socket: Socket;
-  readonly headers: IncomingHttpHeaders;
-  /** Only HTTP/1 has these three. */
-  readonly httpVersion?: string;
-  readonly rawHeaders?: readonly string[];
-  readonly url?: string | undefined;
-}
-
-export interface Refusal {
-  readonly code: ErrorCode;
-  readonly message: string;
-  readonly retryAfterMs?: number;
-}
 
 /** The server ignores further headers, so those of a proxy could be hidden behind so many. */
 export const HEADERS_MAX = 100;

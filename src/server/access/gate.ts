@@ -13,32 +13,17 @@ import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { itemsOf } from '../config/access-lists.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
+import type { Arrival, Permit, Refusal, RouteRule, Verdict } from '../listener/access-control.ts';
 import { actingAs } from './acting.ts';
 import { AddressLists } from './address-lists.ts';
-import {
-  type Arrival,
-  hasTwoHosts,
-  isKnownHost,
-  isOfBrowser,
-  isOfForeignPage,
-  type Refusal,
-} from './arrival.ts';
+import { hasTwoHosts, isKnownHost, isOfBrowser, isOfForeignPage } from './arrival.ts';
 import type { Identity } from './credentials.ts';
 import { ANONYMOUS, type Found, Identities } from './identities.ts';
 import { Locals } from './locals.ts';
 import type { ProviderPorts } from './provider.ts';
-import type { RouteRule } from './route-rules.ts';
 import { derived, hashOf, secretOfCookie } from './secrets.ts';
 import type { OwnerCheck } from './socket-owners.ts';
 import { Witness } from './witness.ts';
-
-export type Verdict = Actor | Refusal;
-
-/** A request that was let in. */
-export interface Permit {
-  readonly rule: RouteRule;
-  readonly actor: Actor;
-}
 
 /** Every request comes here, so all properties are named (CONTRIBUTING.md). */
 export function actorAt(address: string, identity: Identity): Actor {

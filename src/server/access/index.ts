@@ -1,9 +1,9 @@
 // The door of access: who a client is, and whether it may have what it asks for (docs/security.md).
 
 export { actingAs, newGidFor } from './acting.ts';
-export { type Arrival, HEADERS_MAX, hasQueryOfCall, type Refusal } from './arrival.ts';
-export { actorAt, Gate, type Permit, type Verdict } from './gate.ts';
-export { NO_ROUTE, type RouteRule, ruleOf } from './route-rules.ts';
+export { HEADERS_MAX, hasQueryOfCall } from './arrival.ts';
+export { actorAt, Gate } from './gate.ts';
+export { NO_ROUTE, ruleOf } from './route-rules.ts';
 export { cookieOf, derived, hashOf, newSecret, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
 export { SocketOwners } from './socket-owners.ts';
 export { CONSOLE_PAGES, RULES } from './table.ts';

@@ -5,7 +5,8 @@
 
 import type { Socket } from 'node:net';
 import type { Config } from '../config/index.ts';
-import { type Arrival, strangenessOf } from './arrival.ts';
+import type { Arrival } from '../listener/access-control.ts';
+import { strangenessOf } from './arrival.ts';
 import type { OwnerCheck } from './socket-owners.ts';
 
 export class Locals {

@@ -10,7 +10,7 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import { isSafeUrl } from '../config/access-lists.ts';
 import type { Config } from '../config/index.ts';
 import type { GuardedRequest, GuardedResponse } from '../egress/index.ts';
-import type { Refusal } from './arrival.ts';
+import type { Refusal } from '../listener/access-control.ts';
 
 export interface ProviderPorts {
   /** It keeps to the egress policy, follows no redirect, and bounds the time and the length of an answer. */

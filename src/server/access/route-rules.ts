@@ -1,16 +1,7 @@
 // Finds the row of the table for a route, as its server names it.
 
+import type { RouteRule } from '../listener/access-control.ts';
 import { RULES, type Rule } from './table.ts';
-
-export interface RouteRule {
-  /** It is never a text of the client. */
-  readonly name: string;
-  /** Undefined: the table lacks the route, so nobody may use it. */
-  readonly needs: Rule['needs'] | undefined;
-  readonly isOpen: boolean;
-  readonly isV1: boolean;
-  readonly isChange: boolean;
-}
 
 /** dtm changes things by GET, too. */
 const CHANGING: readonly unknown[] = ['txn:operate', 'topic:write'] satisfies Rule['needs'][];

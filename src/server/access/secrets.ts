@@ -4,7 +4,8 @@
 // takes says nothing about them.
 
 import { createHmac, hash, randomBytes } from 'node:crypto';
-import { type Arrival, isSecure } from './arrival.ts';
+import type { Arrival } from '../listener/access-control.ts';
+import { isSecure } from './arrival.ts';
 
 /** By this a token is told from the credentials of a proxy, and scanners can find one that has leaked. */
 export const TOKEN_PREFIX = 'assent_';

@@ -13,15 +13,8 @@ import {
   PERMISSIONS,
   revokeLogin,
 } from '../../engine/machine/index.ts';
-import {
-  actorAt,
-  cookieOf,
-  derived,
-  hashOf,
-  newSecret,
-  type Refusal,
-  secretOfCookie,
-} from '../access/index.ts';
+import { actorAt, cookieOf, derived, hashOf, newSecret, secretOfCookie } from '../access/index.ts';
+import type { Refusal } from '../listener/access-control.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
 /** How long a person may take at the identity provider. */

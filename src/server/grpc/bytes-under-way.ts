@@ -8,19 +8,14 @@
 //
 // The library hands over whole messages only, and keeps the parts of unfinished ones without a bound over
 // all streams; a client that opens many and finishes none would fill the memory. So this reads along on the
-// call's HTTP/2 stream, which the library keeps in a private field: a test fails if an upgrade renames it.
+// call's HTTP/2 stream.
 
-import assert from 'node:assert';
 import { constants, type ServerHttp2Stream } from 'node:http2';
-import {
-  ServerInterceptingCall,
-  type ServerInterceptingCallInterface,
-  type ServerInterceptor,
-  type ServerListener,
-} from '@grpc/grpc-js';
+import { ServerInterceptingCall, type ServerInterceptor, type ServerListener } from '@grpc/grpc-js';
 import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
 import type { Admission } from '../listener/admission.ts';
+import { streamOfInterceptedCall } from './library-patches.ts';
 import { UnfinishedCalls } from './unfinished-calls.ts';
 
 export interface TransferLimits {
@@ -44,7 +39,7 @@ export function countBytesUnderWay(
 ): ServerInterceptor {
   const unfinished = new UnfinishedCalls(systemClock);
   return ({ path, requestStream }, call) => {
-    const stream = streamOf(call);
+    const stream = streamOfInterceptedCall(call);
     const priority = priorityOf(path) ?? 'admission';
     const contentArrived = began(stream);
     let taken = 0;
@@ -144,10 +139,4 @@ function limitWaiting(
 
 function mayHold(bytes: number, priority: Priority | undefined): boolean {
   return priority !== undefined || bytes <= UNPRIORITIZED_BYTES_MAX;
-}
-
-function streamOf(call: ServerInterceptingCallInterface): ServerHttp2Stream {
-  const { stream } = call as unknown as { readonly stream?: ServerHttp2Stream };
-  assert(stream !== undefined, 'the gRPC library keeps no HTTP/2 stream in a call');
-  return stream;
 }

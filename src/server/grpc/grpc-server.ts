@@ -1,18 +1,14 @@
 // The gRPC server of a node: carries calls to methods and answers back, within bounds.
 //
-// Owns: listening, limits, admission, draining, what is counted. Does not own: what a method means
-// (dtm-methods.ts), what a reply is as a status (status.ts).
+// Owns: listening, limits, what is counted. Does not own: what a method means (dtm-methods.ts), what
+// a reply is as a status (status.ts), the steps shared with HTTP (listener/pipeline.ts).
 //
 // The sockets are accepted here and handed to the library, so that connections can be counted and
 // bounded, which it does not do. TLS ends here as well, so the library sees only plain text.
 
+import assert from 'node:assert';
 import { once } from 'node:events';
-import type {
-  ServerOptions as Http2Options,
-  Http2Session,
-  IncomingHttpHeaders,
-  ServerHttp2Stream,
-} from 'node:http2';
+import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import { type AddressInfo, createServer, type Server as NetServer, type Socket } from 'node:net';
 import {
   type ConnectionInjector,
@@ -25,28 +21,24 @@ import {
   type sendUnaryData,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import type { Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system.ts';
-import { RequestTurns } from '../../base/turn-queue.ts';
-import type { Coordinator } from '../../engine/operations/index.ts';
-import type { Gate, Permit } from '../access/index.ts';
-import { Admission, type AdmissionLimits } from '../listener/admission.ts';
-import { ERROR_CODES, InvalidRequestError } from '../listener/errors.ts';
+import { NO_ROUTE, ruleOf } from '../access/index.ts';
+import type { Permit, RouteRule } from '../listener/access-control.ts';
+import type { Admission, AdmissionLimits } from '../listener/admission.ts';
+import { ERROR_CODES } from '../listener/errors.ts';
 import { Connections } from '../listener/listening.ts';
-import { errorReply, invalidReply, type Reply } from '../listener/reply.ts';
-import type { RequestWrapper } from '../listener/request-wrapper.ts';
-import type { Health } from '../metrics/health.ts';
-import type { Metrics } from '../metrics/index.ts';
+import { type PipelineDeps, RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
+import { errorReply, invalidReply, RETRY_LATER, type Reply } from '../listener/reply.ts';
 import { isCallOfNode } from '../participants/http/call-headers.ts';
 import { Handshakes, type PortTls } from '../tls/index.ts';
 import { countBytesUnderWay } from './bytes-under-way.ts';
 import { CallTurns } from './call-turns.ts';
-import { Checkpoint } from './checkpoint.ts';
 import { EmptyFrames } from './empty-frames.ts';
 import { readFirstBytes } from './first-bytes.ts';
+import { limitHeaders, limitMetadata, onCallArrived, streamOfCall } from './library-patches.ts';
 import { hasTooManyFields } from './message-scan.ts';
-import { limitMetadata } from './metadata-limit.ts';
 import type { Method, StandaloneMethod } from './method.ts';
+import { type CallHead, type GrpcRequest, grpcProtocol } from './protocol.ts';
 import type { LoadedService } from './protos.ts';
 import { errorResponse } from './status.ts';
 
@@ -61,13 +53,12 @@ export interface GrpcServerLimits extends AdmissionLimits {
   readonly sendTimeoutMs: number;
 }
 
-export interface GrpcServerDeps {
+export interface GrpcServerDeps extends PipelineDeps {
   readonly service: LoadedService;
   /** Undefined: plain text. */
   readonly tls: PortTls | undefined;
   /** Told to those who speak HTTP/1 here. */
   readonly httpPort: number;
-  readonly gate: Gate;
   readonly methods: readonly Method[];
   readonly newGid: StandaloneMethod;
   /** Beside dtm's service: health, reflection. */
@@ -75,12 +66,6 @@ export interface GrpcServerDeps {
     readonly service: LoadedService;
     readonly implementation: UntypedServiceImplementation;
   }[];
-  /** Undefined until the engine is open. */
-  readonly coordinator: () => Coordinator | undefined;
-  readonly health: Health;
-  readonly metrics: Metrics;
-  readonly wrapRequest?: RequestWrapper | undefined;
-  readonly logger: Logger;
   /** Ends what would keep connections open for ever. */
   readonly closing: () => void;
 }
@@ -103,7 +88,6 @@ const KEEPALIVE_TIMEOUT_MS = 20_000;
 const CONNECTION_AGE_GRACE_MS = 60_000;
 /** Connections close by themselves when their last answer has left; this is for those that do not. */
 const CLOSE_GRACE_MS = 200;
-const RETRY_MS = 1_000;
 const MIB = 1024 * 1024;
 const NO_BYTES = Buffer.alloc(0);
 /** What is asked beside dtm's service is a name. */
@@ -117,37 +101,45 @@ const TRANSACTION_METHODS: ReadonlySet<string> = new Set([
 ]);
 const OPTIONS_FIELDS: ReadonlySet<number> = new Set([3]);
 const NO_FIELDS: ReadonlySet<number> = new Set();
+const OWN_CALL = errorReply('OWN_CALL', ERROR_CODES.OWN_CALL.meaning);
+const TOO_MANY_CALLS = errorReply(
+  'OVERLOADED',
+  'this node serves too many calls at the moment',
+  RETRY_LATER,
+);
 
 export class GrpcServer {
   readonly #deps: GrpcServerDeps;
+  readonly #pipeline: RequestPipeline<CallHead, GrpcRequest, Reply<object>>;
   readonly #admission: Admission;
-  readonly #checkpoint: Checkpoint;
+  /** By path. */
+  readonly #rules: ReadonlyMap<string | undefined, RouteRule>;
+  readonly #permits = new WeakMap<ServerHttp2Stream, Permit>();
   readonly #server: Server;
   readonly #listener: NetServer;
   readonly #injector: ConnectionInjector;
   readonly #connections: Connections<ServerHttp2Stream>;
   readonly #emptyFrames: EmptyFrames;
-  readonly #turns = new RequestTurns(systemClock);
   readonly #callTurns = new CallTurns(systemClock);
   /** By the address of the client. The library shows no more of a call's socket. */
   readonly #sockets = new Map<string, Socket>();
   readonly #socketOfSession = new WeakMap<Http2Session, Socket>();
   readonly #sessionOfSocket = new WeakMap<Socket, Http2Session>();
   readonly #handshakes: Handshakes | undefined;
-  #idle: (() => void) | undefined;
   #allClosed: (() => void) | undefined;
 
   constructor(limits: GrpcServerLimits, deps: GrpcServerDeps) {
     limitMetadata();
     this.#deps = deps;
-    this.#admission = new Admission(limits);
+    const protocol = grpcProtocol(deps.logger, (socket) => this.#emptyFrames.callCutShort(socket));
+    this.#pipeline = new RequestPipeline(limits, deps, protocol);
+    this.#admission = this.#pipeline.admission;
     this.#connections = new Connections(limits);
     this.#emptyFrames = new EmptyFrames(limits.headerBytesMax);
-    this.#checkpoint = new Checkpoint({
-      ...deps,
-      services: [deps, ...deps.others].map(({ service }) => service),
-      cutShort: (socket) => this.#emptyFrames.callCutShort(socket),
-    });
+    const methods = [deps, ...deps.others].flatMap(({ service }) =>
+      Object.values(service.definition),
+    );
+    this.#rules = new Map(methods.map(({ path }) => [path, ruleOf('gRPC', path)]));
     const priorityOfPath = new Map(
       deps.methods.map(({ name, priority }) => [deps.service.definition[name]?.path, priority]),
     );
@@ -162,7 +154,7 @@ export class GrpcServer {
         ),
       ],
     });
-    limitHeaders(this.#server, limits.headerBytesMax);
+    limitHeaders(this.#server, HEADERS_MAX, limits.headerBytesMax);
     onCallArrived(this.#server, (stream, headers, begin) => this.#arrived(stream, headers, begin));
     this.#server.addService(
       measured(deps.service.definition, limits.jsonValuesMax),
@@ -209,18 +201,9 @@ export class GrpcServer {
   }
 
   /** Sends the clients away. Resolves once no call is in flight, or after `timeoutMs`: how many were left. */
-  async drain(timeoutMs: number): Promise<number> {
+  drain(timeoutMs: number): Promise<number> {
     this.#sendAway(timeoutMs);
-    if (this.#admission.requests > 0) {
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, timeoutMs);
-        this.#idle = () => {
-          clearTimeout(timer);
-          resolve();
-        };
-      });
-    }
-    return this.#admission.requests;
+    return this.#pipeline.drain(timeoutMs);
   }
 
   async close(): Promise<void> {
@@ -287,7 +270,20 @@ export class GrpcServer {
     this.#connections.requestBegan(socket, stream);
     stream.once('close', () => this.#connections.requestEnded(socket, stream));
     this.#emptyFrames.callBegan(socket);
-    this.#callTurns.take(socket, () => this.#checkpoint.pass(stream, socket, headers, begin));
+    this.#callTurns.take(socket, () => {
+      if (stream.destroyed) return;
+      const rule = this.#rules.get(headers[':path']) ?? NO_ROUTE;
+      this.#pipeline.authorize(rule, { socket, headers, stream }, (permit) => {
+        this.#permits.set(stream, permit);
+        begin();
+      });
+    });
+  }
+
+  #permitOf(call: Call): Permit {
+    const permit = this.#permits.get(streamOfCall(call));
+    assert(permit !== undefined, 'a call was not authorized');
+    return permit;
   }
 
   /** Returns what is to be told of the content that arrives. */
@@ -328,83 +324,45 @@ export class GrpcServer {
     const implementation: UntypedServiceImplementation = {
       [this.#deps.newGid.name]: (call: Call, answer: Answer) => {
         const startedMs = performance.now();
-        answer(null, this.#deps.newGid.handle(this.#checkpoint.permitOf(call).actor));
+        answer(null, this.#deps.newGid.handle(this.#permitOf(call).actor));
         this.#count(this.#deps.newGid.name, startedMs, Status.OK, undefined);
       },
     };
     for (const method of this.#deps.methods) {
-      implementation[method.name] = (call: Call, answer: Answer) => {
-        void this.#serve(method, call, answer);
-      };
+      implementation[method.name] = (call: Call, answer: Answer) =>
+        this.#serve(method, call, answer);
     }
     return implementation;
   }
 
-  async #serve(method: Method, call: Call, answer: Answer): Promise<void> {
+  #serve(method: Method, call: Call, answer: Answer): void {
     const startedMs = performance.now();
-    const { message, length } = call.request;
+    const {
+      metadata,
+      request: { message, length, problem },
+    } = call;
+    const request = { method, message, metadata, permit: this.#permitOf(call) };
     // A service that passes its metadata on cannot pass this on: its library writes its own name there.
-    if (isCallOfNode({ 'user-agent': call.metadata.get('user-agent')[0] })) {
-      const reply = errorReply('OWN_CALL', ERROR_CODES.OWN_CALL.meaning);
-      this.#answer({ method, message }, reply, answer, startedMs);
+    if (isCallOfNode({ 'user-agent': metadata.get('user-agent')[0] })) {
+      this.#answer(request, OWN_CALL, answer, startedMs);
       return;
     }
     if (!this.#admission.enter(method.priority)) {
-      const reply = errorReply('OVERLOADED', 'this node serves too many calls at the moment', {
-        retryAfterMs: RETRY_MS,
-      });
-      this.#answer({ method, message }, reply, answer, startedMs);
+      this.#answer(request, TOO_MANY_CALLS, answer, startedMs);
       return;
     }
-    const permit = this.#checkpoint.permitOf(call);
     const hasRoom = this.#admission.takeBytes(length, method.priority);
-    const reply = hasRoom
-      ? await new Promise<Reply<object>>((resolve) => {
-          this.#turns.take(() => resolve(this.#reply(method, call, permit)));
-        })
-      : errorReply(
-          'OVERLOADED',
-          'the requests that this node serves at the moment are too large together',
-          { retryAfterMs: RETRY_MS },
-        );
-    if (reply.kind === 'error') this.#deps.gate.answered(permit, reply.code);
-    if (hasRoom) this.#admission.giveBytes(length);
-    this.#answer({ method, message }, reply, answer, startedMs);
-    this.#admission.leave();
-    if (this.#admission.requests === 0) this.#idle?.();
-  }
-
-  async #reply(
-    method: Method,
-    { request: { message, problem }, metadata }: Call,
-    permit: Permit,
-  ): Promise<Reply<object>> {
-    if (problem !== undefined) return invalidReply(problem);
-    const coordinator = this.#deps.coordinator();
-    if (coordinator === undefined) {
-      const more = { retryAfterMs: RETRY_MS };
-      return this.#deps.health.draining
-        ? errorReply('DRAINING', 'the node is stopping', more)
-        : errorReply('STARTING', 'the node is starting', more);
-    }
-    try {
-      const engine = this.#deps.gate.engineFor(permit, coordinator);
-      const wrapped = this.#deps.wrapRequest?.(engine, (name) => metadata.get(name).join());
-      const reply = await method.handle(wrapped ?? engine, message);
-      wrapped?.answeredByGrpc(method.name, reply);
-      return reply;
-    } catch (error) {
-      if (error instanceof InvalidRequestError) return invalidReply(error.message);
-      this.#deps.logger.error(
-        { err: error, type: method.name },
-        'an error occurred while a gRPC call was served',
-      );
-      return errorReply('INTERNAL', 'internal error');
-    }
+    const finish = (reply: Reply<object>): void => {
+      this.#pipeline.leave(hasRoom ? length : 0);
+      this.#answer(request, reply, answer, startedMs);
+    };
+    if (!hasRoom) finish(TOO_MANY_BYTES);
+    else if (problem !== undefined) finish(invalidReply(problem));
+    else this.#pipeline.enqueue(request, finish);
   }
 
   #answer(
-    { method, message }: { readonly method: Method; readonly message: never },
+    { method, message }: GrpcRequest,
     reply: Reply<object>,
     answer: Answer,
     startedMs: number,
@@ -452,39 +410,6 @@ function serverOptions(limits: GrpcServerLimits): ServerOptions {
           'grpc.max_connection_age_ms': limits.grpcConnectionAgeMs,
           'grpc.max_connection_age_grace_ms': CONNECTION_AGE_GRACE_MS,
         }),
-  };
-}
-
-/**
- * HTTP/2 packs headers, so that a byte can stand for four kilobytes. Calls with more than this are refused before anything
- * is made of them. The library has no options for it: a test fails if a new version no longer takes these.
- */
-function limitHeaders(server: Server, headerBytesMax: number): void {
-  const { commonServerOptions } = server as unknown as { commonServerOptions: Http2Options };
-  commonServerOptions.maxHeaderListPairs = HEADERS_MAX;
-  commonServerOptions.settings = {
-    ...commonServerOptions.settings,
-    maxHeaderListSize: headerBytesMax,
-  };
-}
-
-type StreamHandler = (interceptors: unknown, stream: ServerHttp2Stream, ...rest: unknown[]) => void;
-
-/**
- * Lets `arrived` decide when the library sees to a call. A call whose client has gone by then costs nothing. The library has no
- * option for this either.
- */
-function onCallArrived(
-  server: Server,
-  arrived: (stream: ServerHttp2Stream, headers: IncomingHttpHeaders, begin: () => void) => void,
-): void {
-  const library = server as unknown as { _streamHandler: StreamHandler };
-  const handle = library._streamHandler;
-  library._streamHandler = function (this: unknown, interceptors, stream, ...rest) {
-    stream.on('error', () => undefined);
-    arrived(stream, rest[0] as IncomingHttpHeaders, () => {
-      if (!stream.destroyed) handle.call(this, interceptors, stream, ...rest);
-    });
   };
 }
 

@@ -2,11 +2,9 @@
 //
 // HTTP/2 packs headers: a few bytes can stand for many kilobytes, again and again. The library takes all of them
 // apart as soon as they arrive, each value and each part of it, for every call. So 37 kB on one connection could take 4 GB.
-// Assent itself reads only what belongs to the protocol. The library has no setting for this, so the one function that
-// reads headers is replaced. A test fails when a new version of the library no longer calls it.
+// Assent itself reads only what belongs to the protocol.
 
 import type { IncomingHttpHeaders } from 'node:http2';
-import { Metadata } from '@grpc/grpc-js';
 
 /** What gRPC recommends to servers. */
 const METADATA_LENGTH_MAX = 8 * 1024;
@@ -19,8 +17,6 @@ const PROTOCOL_HEADERS: ReadonlySet<string> = new Set([
   'grpc-encoding',
   'grpc-timeout',
 ]);
-
-const readAll = Metadata.fromHttp2Headers.bind(Metadata);
 
 function lengthOf(value: unknown): number {
   if (typeof value === 'string') return value.length;
@@ -53,7 +49,6 @@ function withoutCompression(headers: IncomingHttpHeaders): IncomingHttpHeaders {
   return { ...headers, 'grpc-encoding': 'any: send messages uncompressed' };
 }
 
-/** For the whole process. It does no harm to call it again. */
-export function limitMetadata(): void {
-  Metadata.fromHttp2Headers = (headers) => readAll(withinLimit(withoutCompression(headers)));
+export function boundedMetadata(headers: IncomingHttpHeaders): IncomingHttpHeaders {
+  return withinLimit(withoutCompression(headers));
 }

@@ -3,7 +3,7 @@
 // Source: docs/protocol.md §1.2.
 
 import { ERROR_CODES, type ErrorCode } from '../listener/errors.ts';
-import type { Reply } from '../listener/reply.ts';
+import { RETRY_LATER, type Reply } from '../listener/reply.ts';
 import type { PartedText } from './long-json.ts';
 import type { Stream } from './stream.ts';
 
@@ -20,8 +20,6 @@ export interface Answer {
   readonly code: ErrorCode | undefined;
   readonly retryAfterMs: number | undefined;
 }
-
-const OVERLOAD_RETRY_MS = 1_000;
 
 const SUCCESS: Answer = {
   status: 200,
@@ -106,7 +104,7 @@ export function errorAnswer(
 }
 
 export function overloadedAnswer(message: string): Answer {
-  return errorAnswer('OVERLOADED', message, { retryAfterMs: OVERLOAD_RETRY_MS });
+  return errorAnswer('OVERLOADED', message, RETRY_LATER);
 }
 
 /** `view`: the answer of a success; without it, that of a success with nothing to return. */

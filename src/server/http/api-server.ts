@@ -1,7 +1,7 @@
 // The HTTP server of a node: carries requests to routes and answers back, within bounds.
 //
-// Owns: listening, limits, admission, draining, the mapping of what is no request to an answer.
-// Does not own: what a route means.
+// Owns: listening, limits, bodies, the mapping of what is no request to an answer.
+// Does not own: what a route means, and the steps shared with gRPC (listener/pipeline.ts).
 //
 // Node parses every request. Fastify routes and replies. Its body parser, its schemas and its log are not used,
 // because they cost time on every saga and know nothing of our bounds. Requests that change transactions do not go
@@ -9,31 +9,27 @@
 
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import Fastify, { type FastifyInstance } from 'fastify';
-import type { Logger } from '../../base/ports.ts';
+import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
 import { RequestTurns } from '../../base/turn-queue.ts';
-import type { Coordinator } from '../../engine/operations/index.ts';
-import { type Gate, HEADERS_MAX, hasQueryOfCall, type Permit, ruleOf } from '../access/index.ts';
+import { HEADERS_MAX, hasQueryOfCall, NO_ROUTE, ruleOf } from '../access/index.ts';
+import type { Permit } from '../listener/access-control.ts';
 import { Admission, CrowdedError } from '../listener/admission.ts';
-import { ERROR_CODES, InvalidRequestError } from '../listener/errors.ts';
+import { ERROR_CODES } from '../listener/errors.ts';
 import { Connections } from '../listener/listening.ts';
-import type { RequestWrapper } from '../listener/request-wrapper.ts';
-import { bodyText } from '../listener/text.ts';
-import type { Health } from '../metrics/health.ts';
-import type { Metrics } from '../metrics/index.ts';
+import { type PipelineDeps, RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
 import { hasComeBack } from '../participants/index.ts';
 import type { Handshakes, PortTls } from '../tls/index.ts';
-import { type Answer, errorAnswer, invalidAnswer, overloadedAnswer } from './answer.ts';
-import { Checkpoint } from './checkpoint.ts';
+import { type Answer, errorAnswer, overloadedAnswer, replyAnswer } from './answer.ts';
 import { closeCheaply, endInTurn } from './connection-ends.ts';
 import { DirectExchange, type Exchange, RoutedExchange } from './exchange.ts';
 import { serveHttps } from './https.ts';
 import { answerClientError, clientErrorCode, registerUnknownRoutes } from './not-served.ts';
 import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-routes.ts';
-import { discardBeforeClosing, Parameters, readRequestBody } from './request-body.ts';
-import type { ApiRequest, Route } from './route.ts';
+import { type HttpRequest, httpProtocol } from './protocol.ts';
+import { discardBeforeClosing, readRequestBody } from './request-body.ts';
+import type { Route } from './route.ts';
 import { sendStream } from './stream.ts';
 import { Uploads } from './uploads.ts';
 
@@ -49,18 +45,11 @@ export interface ApiServerLimits {
   readonly keepAliveTimeoutMs: number;
 }
 
-export interface ApiServerDeps {
+export interface ApiServerDeps extends PipelineDeps {
   readonly routes: readonly Route[];
-  readonly gate: Gate;
   /** Undefined: plain text. */
   readonly tls: PortTls | undefined;
-  /** Undefined until the engine is open. */
-  readonly coordinator: () => Coordinator | undefined;
   readonly operator: OperatorRoutesOptions;
-  readonly health: Health;
-  readonly metrics: Metrics;
-  readonly wrapRequest?: RequestWrapper | undefined;
-  readonly logger: Logger;
 }
 
 /** How late Node may notice that a request does not arrive. */
@@ -69,7 +58,6 @@ const CONNECTIONS_CHECK_MS_MAX = 2_000;
 const BACKLOG = 4_096;
 /** Idle connections are closed at once; the last answers have this long to leave. */
 const CLOSE_GRACE_MS = 200;
-const STARTING_RETRY_MS = 1_000;
 const JSON_TYPE = 'application/json; charset=utf-8';
 /** A browser must not run, keep or frame what operators are answered. The answers of dtm's routes stay as dtm gives them. */
 const BROWSER_HEADERS = new Map([
@@ -80,12 +68,6 @@ const BROWSER_HEADERS = new Map([
 /** Of a name in a path; Fastify's default of 100 is shorter than a topic's name may be. */
 const SEGMENT_LENGTH_MAX = 1_024;
 
-/** A request that is complete, and what was true when it became so. */
-interface Arrived extends Pick<ApiRequest, 'hold' | 'isCrowded'> {
-  readonly permit: Permit;
-  readonly body: Buffer | undefined;
-}
-
 /** Requests sent on one connection before the first is answered: nobody takes the places of all others. */
 const PIPELINED_MAX = 32;
 /** Enough for the end of a login. */
@@ -94,27 +76,27 @@ const STRANGER_BODY_BYTES_MAX = 16 * 1_024;
 export class ApiServer {
   readonly #limits: ApiServerLimits;
   readonly #deps: ApiServerDeps;
+  readonly #pipeline: RequestPipeline<Exchange, HttpRequest, Answer>;
   readonly #admission: Admission;
+  readonly #permits = new WeakMap<FastifyRequest, Permit>();
   readonly #uploads: Uploads;
   /** Anybody can begin a login and hold its body back. That must not take the places of those who have a role. */
   readonly #ofStrangers: Uploads;
-  readonly #checkpoint: Checkpoint;
   readonly #app: FastifyInstance;
   readonly #connections: Connections<IncomingMessage>;
   readonly #handshakes: Handshakes | undefined;
-  readonly #turns = new RequestTurns(systemClock);
   /** Apart from the requests, which shall not wait behind clients that have gone. */
   readonly #endTurns = new RequestTurns(systemClock);
-  #idle: (() => void) | undefined;
 
   constructor(limits: ApiServerLimits, deps: ApiServerDeps) {
     this.#limits = limits;
     this.#deps = deps;
-    this.#admission = new Admission(limits);
+    const protocol = httpProtocol(limits, deps.logger, this.#send.bind(this));
+    this.#pipeline = new RequestPipeline(limits, deps, protocol);
+    this.#admission = this.#pipeline.admission;
     this.#uploads = new Uploads(this.#admission);
     this.#ofStrangers = new Uploads(new Admission(limits));
     this.#connections = new Connections(limits);
-    this.#checkpoint = new Checkpoint({ ...deps, limits, send: this.#send.bind(this) });
     this.#app = this.#createApp();
     this.#handshakes =
       deps.tls &&
@@ -145,17 +127,8 @@ export class ApiServer {
   }
 
   /** Resolves once no request is in flight, or after `timeoutMs`: how many were left. */
-  async drain(timeoutMs: number): Promise<number> {
-    if (this.#admission.requests > 0) {
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, timeoutMs);
-        this.#idle = () => {
-          clearTimeout(timer);
-          resolve();
-        };
-      });
-    }
-    return this.#admission.requests;
+  drain(timeoutMs: number): Promise<number> {
+    return this.#pipeline.drain(timeoutMs);
   }
 
   async close(): Promise<void> {
@@ -206,7 +179,7 @@ export class ApiServer {
       endInTurn(socket, this.#endTurns);
       this.#connections.accept(socket);
     });
-    this.#checkpoint.guard(app, this.#connections);
+    this.#authorizeAll(app);
     this.#serveDirectly(app);
     for (const route of this.#deps.routes) this.#register(app, route);
     registerOperatorRoutes(app, this.#deps.operator);
@@ -237,13 +210,34 @@ export class ApiServer {
     }
   }
 
+  /**
+   * Covers every route of Fastify, whoever registers it.
+   *
+   * A client may pipeline expensive requests without reading the responses, so those of one connection
+   * are served in order. Each is authorized only in its turn, because its token may be revoked meanwhile.
+   */
+  #authorizeAll(app: FastifyInstance): void {
+    app.addHook('onRequest', (request, reply, next) => {
+      const { url } = request.routeOptions;
+      const rule = url === undefined ? NO_ROUTE : ruleOf(request.method, url);
+      const authorize = (): void =>
+        this.#pipeline.authorize(rule, new RoutedExchange(request, reply), (permit) => {
+          this.#permits.set(request, permit);
+          next();
+        });
+      if (rule === NO_ROUTE || rule.needs === 'probe') authorize();
+      else this.#connections.inTurn(request.raw.socket, request.raw, authorize);
+    });
+  }
+
   #register(app: FastifyInstance, route: Route): void {
     app.route({
       method: route.method,
       url: route.path,
       handler: (request, reply) => {
         const exchange = new RoutedExchange(request, reply);
-        const permit = this.#checkpoint.permitOf(request);
+        const permit = this.#permits.get(request);
+        if (permit === undefined) throw new Error('a request was not authorized');
         if (route.isProbe === true) this.#probe(route, exchange, permit);
         else this.#serve(route, exchange, permit);
       },
@@ -251,8 +245,9 @@ export class ApiServer {
   }
 
   #probe(route: Route, exchange: Exchange, permit: Permit): void {
-    const arrived = { body: undefined, hold: () => undefined, permit, isCrowded: false };
-    void this.#answer(route, exchange, arrived).then((answer) => this.#send(exchange, answer));
+    const hold = (): void => undefined;
+    const request = { route, exchange, permit, body: undefined, hold, isCrowded: false };
+    void this.#pipeline.execute(request).then((answer) => this.#send(exchange, answer));
   }
 
   /**
@@ -293,7 +288,7 @@ export class ApiServer {
       } else {
         const exchange = new DirectExchange(request, response);
         this.#connections.inTurn(socket, request, () =>
-          this.#checkpoint.pass(found.rule, exchange, (permit) =>
+          this.#pipeline.authorize(found.rule, exchange, (permit) =>
             this.#serve(found.route, exchange, permit),
           ),
         );
@@ -317,12 +312,10 @@ export class ApiServer {
     }
     let bytes = 0;
     const finish = (answer: Answer | undefined, closes = false): void => {
-      admission.giveBytes(bytes);
-      this.#leave(admission);
+      this.#pipeline.leave(bytes, admission);
       if (answer === undefined) return;
       const sent = this.#holdUntilTaken(exchange.request, answer, route.priority);
       this.#send(exchange, sent, closes);
-      this.#deps.gate.answered(permit, sent.code);
       this.#count(route, startedMs, sent.status, sent.code);
     };
     const hold = (count: number): void => {
@@ -330,7 +323,8 @@ export class ApiServer {
       bytes += count;
     };
     if (route.method !== 'POST') {
-      this.#carryOut(route, exchange, { body: undefined, hold, permit }, finish);
+      const { isCrowded } = this.#admission;
+      this.#pipeline.enqueue({ route, exchange, permit, body: undefined, hold, isCrowded }, finish);
       return;
     }
     const bytesMax = isStranger ? STRANGER_BODY_BYTES_MAX : this.#limits.bodyBytesMax;
@@ -341,10 +335,14 @@ export class ApiServer {
       (outcome) => {
         uploads.arrived(exchange.request);
         switch (outcome.kind) {
-          case 'body':
-            bytes = outcome.bytes.length;
-            this.#carryOut(route, exchange, { body: outcome.bytes, hold, permit }, finish);
+          case 'body': {
+            const body = outcome.bytes;
+            bytes = body.length;
+            // Read now: by the request's turn, newer requests would make the node look crowded.
+            const { isCrowded } = this.#admission;
+            this.#pipeline.enqueue({ route, exchange, permit, body, hold, isCrowded }, finish);
             return;
+          }
           case 'tooLarge':
             discardBeforeClosing(exchange.request, this.#limits);
             finish(
@@ -353,71 +351,13 @@ export class ApiServer {
             );
             return;
           case 'overloaded':
-            finish(
-              overloadedAnswer(
-                'the requests that this node serves at the moment are too large together',
-              ),
-              true,
-            );
+            finish(replyAnswer(TOO_MANY_BYTES), true);
             return;
           case 'gone':
             finish(undefined);
         }
       },
     );
-  }
-
-  /** Answers the request when its turn comes. `isCrowded` is read now: later, newer requests would make the node look crowded. */
-  #carryOut(
-    route: Route,
-    exchange: Exchange,
-    request: Pick<Arrived, 'body' | 'hold' | 'permit'>,
-    done: (answer: Answer) => void,
-  ): void {
-    const { body, hold, permit } = request;
-    const { isCrowded } = this.#admission;
-    this.#turns.take(() => {
-      void this.#answer(route, exchange, { body, hold, permit, isCrowded }).then(done);
-    });
-  }
-
-  async #answer(
-    route: Route,
-    exchange: Exchange,
-    { body, hold, permit, isCrowded }: Arrived,
-  ): Promise<Answer> {
-    const coordinator = this.#deps.coordinator() ?? (route.standalone ? NOT_NEEDED : undefined);
-    if (coordinator === undefined) {
-      const more = { retryAfterMs: STARTING_RETRY_MS };
-      return this.#deps.health.draining
-        ? errorAnswer('DRAINING', 'the node is stopping', more)
-        : errorAnswer('STARTING', 'the node is starting', more);
-    }
-    try {
-      const engine = this.#deps.gate.engineFor(permit, coordinator);
-      const wrapped = this.#deps.wrapRequest?.(engine, (name) => exchange.request.headers[name]);
-      const answer = await route.handle({
-        coordinator: wrapped ?? engine,
-        parameters: new Parameters(exchange.query),
-        segment: new Parameters(exchange.parameters).text('segment'),
-        text: () => bodyText(body),
-        actor: permit.actor,
-        arrival: exchange.request,
-        isCrowded,
-        isGone: () => exchange.request.socket.destroyed,
-        hold,
-      });
-      wrapped?.answeredByHttp(route, answer.status);
-      return answer;
-    } catch (error) {
-      if (error instanceof CrowdedError) return overloadedAnswer('too many bytes in flight');
-      if (error instanceof InvalidRequestError) return invalidAnswer(error.message);
-      this.#deps.logger.error(
-        { err: error, type: route.api },
-        'an error occurred while a request was served',
-      );
-      return errorAnswer('INTERNAL', 'internal error');
-    }
   }
 
   /** A long answer counts as in flight until its client has taken it, or is gone. */
@@ -466,26 +406,8 @@ export class ApiServer {
       );
     this.#deps.metrics.requestAnswered({ api: route.api, status, durationMs, code });
   }
-
-  #leave(admission: Admission): void {
-    admission.leave();
-    if (this.#admission.requests === 0) this.#idle?.();
-  }
 }
 
 function isOwnCall({ headers, url = '' }: IncomingMessage): boolean {
   return hasComeBack(headers, url) || hasQueryOfCall(url);
 }
-
-function notOpen(): never {
-  throw new Error('a standalone route used the engine');
-}
-const NOT_NEEDED: Coordinator = {
-  execute: notOpen,
-  waitResult: notOpen,
-  query: notOpen,
-  readBack: notOpen,
-  list: notOpen,
-  topics: notOpen,
-  dueLaterThan: notOpen,
-};

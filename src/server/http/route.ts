@@ -4,7 +4,7 @@
 import type { Priority } from '../../base/priority.ts';
 import type { Actor } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
-import type { Arrival } from '../access/index.ts';
+import type { Arrival } from '../listener/access-control.ts';
 import type { Answer } from './answer.ts';
 import type { Parameters } from './request-body.ts';
 

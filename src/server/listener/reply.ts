@@ -42,6 +42,9 @@ export interface ErrorReply extends Explained {
   readonly retryAfterMs: number | undefined;
 }
 
+/** For a node that is overloaded, starting or stopping. */
+export const RETRY_LATER = { retryAfterMs: 1_000 };
+
 export const SUCCESS: SuccessReply<undefined> = { kind: 'success', value: undefined };
 export const ONGOING: OngoingReply = { kind: 'ongoing', message: 'ONGOING' };
 
@@ -105,7 +108,7 @@ function resultReply(result: OperationResult): Reply {
       // Every code of an invalid request tells clients that nothing is on record.
       if (result.code === ACCEPTED_BEFORE) return errorReply(undefined, result.message);
       if (result.code === 'QUARANTINED' || result.code === 'OVERLOADED')
-        return errorReply(result.code, result.message, { retryAfterMs: 1000 });
+        return errorReply(result.code, result.message, RETRY_LATER);
       return result.code === 'FORBIDDEN' || result.code === 'UNAUTHENTICATED'
         ? errorReply(result.code, result.message)
         : invalidReply(result.message);

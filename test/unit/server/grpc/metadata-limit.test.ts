@@ -2,7 +2,7 @@
 
 import { Metadata } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
-import { limitMetadata } from '../../../../src/server/grpc/metadata-limit.ts';
+import { limitMetadata } from '../../../../src/server/grpc/library-patches.ts';
 
 const REQUEST = { ':method': 'POST', 'grpc-timeout': '5S' };
 

@@ -1,0 +1,58 @@
+// HTTP's part of the request pipeline.
+
+import type { Logger } from '../../base/ports.ts';
+import type { PermittedRequest, Protocol } from '../listener/pipeline.ts';
+import { bodyText } from '../listener/text.ts';
+import { type Answer, errorAnswer, replyAnswer } from './answer.ts';
+import type { Exchange } from './exchange.ts';
+import { discardBeforeClosing, Parameters } from './request-body.ts';
+import type { ApiRequest, Route } from './route.ts';
+
+/** A request that is complete, and what was true when it became so. */
+export interface HttpRequest extends PermittedRequest, Pick<ApiRequest, 'hold' | 'isCrowded'> {
+  readonly route: Route;
+  readonly exchange: Exchange;
+  readonly body: Buffer | undefined;
+}
+
+/** To skip a body of this length costs less than a new connection. */
+const SKIPPED_BYTES_MAX = 64 * 1_024;
+
+export function httpProtocol(
+  limits: { readonly bodyBytesMax: number; readonly sendTimeoutMs: number },
+  logger: Logger,
+  send: (exchange: Exchange, answer: Answer, closes: boolean) => void,
+): Protocol<Exchange, HttpRequest, Answer> {
+  return {
+    arrivalOf: (exchange) => exchange.request,
+    // The body of a client that has left would never end, and would keep its slot forever.
+    isAbandoned: ({ request }) => request.socket.destroyed || request.destroyed,
+    refuse(exchange, refusal) {
+      const { headers } = exchange.request;
+      const closes =
+        headers['transfer-encoding'] !== undefined ||
+        Number(headers['content-length']) > SKIPPED_BYTES_MAX;
+      if (closes) discardBeforeClosing(exchange.request, limits);
+      send(exchange, errorAnswer(refusal.code, refusal.message, refusal), closes);
+    },
+    isStandalone: ({ route }) => route.standalone,
+    header: ({ exchange }, name) => exchange.request.headers[name],
+    handle: ({ route, exchange, body, permit, isCrowded, hold }, coordinator) =>
+      route.handle({
+        coordinator,
+        parameters: new Parameters(exchange.query),
+        segment: new Parameters(exchange.parameters).text('segment'),
+        text: () => bodyText(body),
+        actor: permit.actor,
+        arrival: exchange.request,
+        isCrowded,
+        isGone: () => exchange.request.socket.destroyed,
+        hold,
+      }),
+    report: (wrapped, { route }, { status }) => wrapped.answeredByHttp(route, status),
+    logFailure: ({ route }, err) =>
+      logger.error({ err, type: route.api }, 'an error occurred while a request was served'),
+    fromError: replyAnswer,
+    codeOf: ({ code }) => code,
+  };
+}

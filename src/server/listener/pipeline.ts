@@ -1,0 +1,166 @@
+// The steps that a request takes over HTTP and gRPC alike: authorize → admit → execute → leave.
+//
+// Owns: the count of what is in flight, draining, the order of execution, and the errors of a node
+// that is starting, stopping or failing. Does not own: sockets, bodies and encodings (`Protocol`).
+//
+// Invariants
+//   RP1. A handler reaches the engine only through `execute`, which needs a permit.
+//   RP2. Each admitted request calls `leave` once.
+
+import type { Logger } from '../../base/ports.ts';
+import { systemClock } from '../../base/system.ts';
+import { RequestTurns } from '../../base/turn-queue.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import type { Health } from '../metrics/health.ts';
+import type { Metrics } from '../metrics/index.ts';
+import type {
+  AccessControl,
+  Arrival,
+  Permit,
+  Refusal,
+  RouteRule,
+  Verdict,
+} from './access-control.ts';
+import { Admission, type AdmissionLimits, CrowdedError } from './admission.ts';
+import { InvalidRequestError } from './errors.ts';
+import { type ErrorReply, errorReply, invalidReply, RETRY_LATER } from './reply.ts';
+import type { RequestWrapper, WrappedRequest } from './request-wrapper.ts';
+
+export interface PipelineDeps {
+  readonly gate: AccessControl;
+  /** Undefined until the engine is open. */
+  readonly coordinator: () => Coordinator | undefined;
+  readonly wrapRequest?: RequestWrapper | undefined;
+  readonly health: Health;
+  readonly metrics: Metrics;
+  readonly logger: Logger;
+}
+
+export interface PermittedRequest {
+  readonly permit: Permit;
+}
+
+/**
+ * What differs between HTTP and gRPC. `Head` is a request of which only the headers have arrived.
+ * There is one for each server, so a request allocates no callbacks for it.
+ */
+export interface Protocol<Head, Request, Response> {
+  arrivalOf(head: Head): Arrival;
+  /** True drops a request whose client left during an asynchronous authorization. */
+  isAbandoned(head: Head): boolean;
+  refuse(head: Head, refusal: Refusal): void;
+  /** It is served without the engine, so also while the node starts. */
+  isStandalone(request: Request): boolean;
+  header(request: Request, name: string): unknown;
+  handle(request: Request, engine: Coordinator): Promise<Response> | Response;
+  report(wrapped: WrappedRequest, request: Request, response: Response): void;
+  logFailure(request: Request, error: unknown): void;
+  fromError(reply: ErrorReply): Response;
+  codeOf(response: Response): string | undefined;
+}
+
+export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
+  readonly admission: Admission;
+  readonly #deps: PipelineDeps;
+  readonly #protocol: Protocol<Head, Request, Response>;
+  readonly #turns = new RequestTurns(systemClock);
+  #idle: (() => void) | undefined;
+
+  constructor(
+    limits: AdmissionLimits,
+    deps: PipelineDeps,
+    protocol: Protocol<Head, Request, Response>,
+  ) {
+    this.admission = new Admission(limits);
+    this.#deps = deps;
+    this.#protocol = protocol;
+  }
+
+  /** Calls `serve`, or refuses the request. */
+  authorize(rule: RouteRule, head: Head, serve: (permit: Permit) => void): void {
+    const verdict = this.#deps.gate.decide(rule, this.#protocol.arrivalOf(head));
+    if (verdict instanceof Promise) {
+      void verdict.then((late) => {
+        if (!this.#protocol.isAbandoned(head)) this.#follow(late, rule, head, serve);
+      });
+    } else this.#follow(verdict, rule, head, serve);
+  }
+
+  #follow(verdict: Verdict, rule: RouteRule, head: Head, serve: (permit: Permit) => void): void {
+    if ('code' in verdict) {
+      this.#protocol.refuse(head, verdict);
+      this.#deps.metrics.requestRejected(verdict.code);
+    } else serve({ rule, actor: verdict });
+  }
+
+  /** Executes the request in its turn, so that a burst does not block the event loop. */
+  enqueue(request: Request, done: (response: Response) => void): void {
+    this.#turns.take(() => void this.execute(request).then(done));
+  }
+
+  /** Never rejects: every error becomes a response. */
+  async execute(request: Request): Promise<Response> {
+    const { gate, health, wrapRequest } = this.#deps;
+    const protocol = this.#protocol;
+    const coordinator =
+      this.#deps.coordinator() ?? (protocol.isStandalone(request) ? NO_ENGINE : undefined);
+    if (coordinator === undefined) return protocol.fromError(health.draining ? DRAINING : STARTING);
+    try {
+      const engine = gate.engineFor(request.permit, coordinator);
+      const wrapped = wrapRequest?.(engine, (name) => protocol.header(request, name));
+      const response = await protocol.handle(request, wrapped ?? engine);
+      if (wrapped !== undefined) protocol.report(wrapped, request, response);
+      gate.answered(request.permit, protocol.codeOf(response));
+      return response;
+    } catch (error) {
+      if (error instanceof CrowdedError) return protocol.fromError(CROWDED);
+      if (error instanceof InvalidRequestError)
+        return protocol.fromError(invalidReply(error.message));
+      protocol.logFailure(request, error);
+      return protocol.fromError(errorReply('INTERNAL', 'internal error'));
+    }
+  }
+
+  /** Frees the request's slot and its `bytes`, in the admission that it entered. */
+  leave(bytes: number, admission = this.admission): void {
+    admission.giveBytes(bytes);
+    admission.leave();
+    if (this.admission.requests === 0) this.#idle?.();
+  }
+
+  /** Resolves once no request is in flight, or after `timeoutMs`: how many were left. */
+  async drain(timeoutMs: number): Promise<number> {
+    if (this.admission.requests > 0) {
+      await new Promise<void>((resolve) => {
+        const timer = setTimeout(resolve, timeoutMs);
+        this.#idle = () => {
+          clearTimeout(timer);
+          resolve();
+        };
+      });
+    }
+    return this.admission.requests;
+  }
+}
+
+const STARTING = errorReply('STARTING', 'the node is starting', RETRY_LATER);
+const DRAINING = errorReply('DRAINING', 'the node is stopping', RETRY_LATER);
+const CROWDED = errorReply('OVERLOADED', 'too many bytes in flight', RETRY_LATER);
+export const TOO_MANY_BYTES = errorReply(
+  'OVERLOADED',
+  'the requests that this node serves at the moment are too large together',
+  RETRY_LATER,
+);
+
+function notOpen(): never {
+  throw new Error('a standalone route used the engine');
+}
+const NO_ENGINE: Coordinator = {
+  execute: notOpen,
+  waitResult: notOpen,
+  query: notOpen,
+  readBack: notOpen,
+  list: notOpen,
+  topics: notOpen,
+  dueLaterThan: notOpen,
+};
