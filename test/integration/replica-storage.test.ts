@@ -38,7 +38,7 @@ const IDENTITY: Identity = {
   ],
 };
 const SEGMENT_BYTES = 16 * 1024;
-const LOG = { segmentBytes: SEGMENT_BYTES, freeBytesMin: 0, ballastBytes: 0, markIdleMs: 1 };
+const LOG = { segmentBytes: SEGMENT_BYTES, freeSpaceFloorBytes: 0, ballastBytes: 0, markIdleMs: 1 };
 const STORE = { ...DEFAULT_STORE_CONFIG, flushIntervalMs: 60_000, scrubIntervalMs: 600_000 };
 const MARK = 'rebuild-state';
 

@@ -324,7 +324,7 @@ export class ReplicaHost {
       log: {
         segmentBytes: options.segmentBytes,
         zeroFillSliceBytes: options.segmentBytes,
-        freeBytesMin: 2 * options.segmentBytes,
+        freeSpaceFloorBytes: 2 * options.segmentBytes,
         ballastBytes: 0,
       },
       store: {
@@ -341,6 +341,9 @@ export class ReplicaHost {
       },
       scheduler: {
         ...DEFAULT_SCHEDULER_CONFIG,
+        // A steeper ramp than in production. The pinned seeds of the mutants depend on it.
+        runningMax: 16_384,
+        rampUpMs: 2_000,
         commitEachResult: options.commitEachResult,
         // What backed off during the faults ends soon after them.
         retryIntervalMsMax: 8_000,

@@ -14,7 +14,7 @@ export interface LogConfig {
   /** Segments are zero-filled in slices of this size, so that appends pass in between. */
   readonly zeroFillSliceBytes: number;
   /** When less space than this is free, new transactions are refused. */
-  readonly freeBytesMin: number;
+  readonly freeSpaceFloorBytes: number;
   /** Space that is kept in reserve, so that a node can still start and clean up on a full disk. 0: none. */
   readonly ballastBytes: number;
   readonly spaceCheckMs: number;
@@ -32,7 +32,7 @@ export const DEFAULT_LOG_CONFIG: LogConfig = {
   tailBytesMax: 16 * MIB,
   trailingBytesMax: 1024 * MIB,
   zeroFillSliceBytes: 256 * 1024,
-  freeBytesMin: 256 * MIB,
+  freeSpaceFloorBytes: 512 * MIB,
   ballastBytes: 64 * MIB,
   spaceCheckMs: 1_000,
   arenaBytesMax: 8 * MIB,

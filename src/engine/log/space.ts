@@ -26,7 +26,7 @@ export class SpaceWatch {
   }
 
   get belowFloor(): boolean {
-    return this.#freeBytes < this.#config.freeBytesMin;
+    return this.#freeBytes < this.#config.freeSpaceFloorBytes;
   }
 
   /** As of the last check. */
@@ -76,16 +76,16 @@ export class SpaceWatch {
 
   async #check(mayMakeBallast: boolean): Promise<void> {
     const { files, directory, logger } = this.#options;
-    const { freeBytesMin, ballastBytes } = this.#config;
+    const { freeSpaceFloorBytes, ballastBytes } = this.#config;
     try {
       const freeBytes = await files.freeBytes(directory);
-      const below = freeBytes < freeBytesMin;
+      const below = freeBytes < freeSpaceFloorBytes;
       if (below !== this.belowFloor) {
-        logger.warn({ freeBytes, freeBytesMin }, below ? 'the disk is nearly full' : 'space again');
+        logger.warn({ freeBytes, freeBytesMin: freeSpaceFloorBytes }, below ? 'the disk is nearly full' : 'space again');
       }
       this.#freeBytes = freeBytes;
       // Twice its size must remain, so that making it never brings the floor back.
-      const plenty = freeBytes > freeBytesMin + 2 * ballastBytes;
+      const plenty = freeBytes > freeSpaceFloorBytes + 2 * ballastBytes;
       if (mayMakeBallast && plenty && !this.#hasBallast && ballastBytes > 0) {
         await this.#makeBallast();
       }

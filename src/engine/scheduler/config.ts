@@ -4,7 +4,7 @@ import type { BacklogConfig, ThrottleConfig } from '../targets/index.ts';
 
 export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
   /** How many transactions are driven at once: with calls, held results or a proposal under way. */
-  readonly transactionsInFlightMax: number;
+  readonly runningMax: number;
   /** Calls of one transaction that are under way or wait in the queue of their target. */
   readonly callsPerTransactionMax: number;
   /** Memory for the transactions that are driven. When it is used up, no further one is started. */
@@ -15,17 +15,17 @@ export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
   readonly readyMax: number;
   /** How many transactions are read from the state at the same time. */
   readonly loadsMax: number;
-  /** The due times in memory are those of the next `dueWindowMs`, at most `dueEntriesMax`. */
-  readonly dueWindowMs: number;
+  /** The due times in memory are those of the next `dueHorizonMs`, at most `dueEntriesMax`. */
+  readonly dueHorizonMs: number;
   readonly dueEntriesMax: number;
   /** Entries read from an index at once. */
   readonly pageSize: number;
   /**
    * After a change of leader, this many transactions are resumed at first. The number grows to the full limit
-   * in `rampMs`.
+   * in `rampUpMs`.
    */
   readonly rampInitial: number;
-  readonly rampMs: number;
+  readonly rampUpMs: number;
   /** After a change of leader, timeouts decide nothing for this long: the requests of clients come first. */
   readonly timeoutGraceMs: number;
   /** `UpdateBranchSync: 1`: each result is committed before the next step starts. */
@@ -50,19 +50,19 @@ export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
 }
 
 export const DEFAULT_SCHEDULER_CONFIG: SchedulerConfig = {
-  transactionsInFlightMax: 16_384,
+  runningMax: 10_000,
   callsPerTransactionMax: 256,
   memoryBytesMax: 256 * 1024 * 1024,
   readyMax: 65_536,
   loadsMax: 64,
-  dueWindowMs: 60_000,
+  dueHorizonMs: 60_000,
   dueEntriesMax: 50_000,
   pageSize: 512,
   rampInitial: 64,
-  rampMs: 2000,
+  rampUpMs: 5_000,
   timeoutGraceMs: 300,
   commitEachResult: false,
-  retryIntervalMsMax: 600_000,
+  retryIntervalMsMax: 3_600_000,
   proposeRetryMs: 10,
   leasePollMs: 10,
   refusedCallDelayMsMin: 20,

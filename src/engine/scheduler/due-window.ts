@@ -251,14 +251,14 @@ export class DueWindow {
 
   #refill(): void {
     const nowMs = this.#ports.nowMs();
-    const behind = this.#horizonMs < nowMs + this.#config.dueWindowMs / 2;
+    const behind = this.#horizonMs < nowMs + this.#config.dueHorizonMs / 2;
     const room = this.#config.dueEntriesMax - this.#resting.size;
     const reading = this.#readingToMs !== Number.NEGATIVE_INFINITY;
     if (!this.#open || !behind || room <= 0 || reading || nowMs < (this.#rereadAtMs ?? 0)) {
       return;
     }
     this.#rereadAtMs = undefined;
-    const toMs = nowMs + this.#config.dueWindowMs;
+    const toMs = nowMs + this.#config.dueHorizonMs;
     const readId = this.#readId;
     this.#readingToMs = toMs;
     const range = { fromMs: this.#horizonMs, toMs };

@@ -129,7 +129,7 @@ export class Scheduler {
     const startedMs = this.#ports.clock.monotonicMs();
     this.#takeover = new Takeover(this.#ports.source, this.#config, startedMs);
     this.#driver.lead(term, nowMs + this.#config.timeoutGraceMs);
-    this.#window.open(nowMs + this.#config.dueWindowMs);
+    this.#window.open(nowMs + this.#config.dueHorizonMs);
     this.#pump();
   }
 
@@ -352,9 +352,9 @@ export class Scheduler {
   }
 
   #room(): Room {
-    const { transactionsInFlightMax, memoryBytesMax } = this.#config;
+    const { runningMax, memoryBytesMax } = this.#config;
     return {
-      transactions: transactionsInFlightMax - this.#runs.size - this.#loading.size,
+      transactions: runningMax - this.#runs.size - this.#loading.size,
       bytes: memoryBytesMax - this.#memoryBytes,
     };
   }
@@ -432,7 +432,7 @@ export class Scheduler {
           }
         }
         if (this.#window.hasRefilled)
-          this.#seenAllMs = this.#ports.logTimeNowMs() + this.#config.dueWindowMs;
+          this.#seenAllMs = this.#ports.logTimeNowMs() + this.#config.dueHorizonMs;
         this.#pump();
       },
       (error: unknown) => this.#failed(error, 'reading what to resume'),

@@ -32,9 +32,9 @@ export class Takeover {
 
   /** How many resumed transactions may be under way now. */
   allowance(monotonicMs: number): number {
-    const { rampInitial, rampMs, transactionsInFlightMax } = this.#config;
-    const share = rampMs <= 0 ? 1 : Math.min(1, (monotonicMs - this.#startedMs) / rampMs);
-    return Math.floor(rampInitial + share * Math.max(0, transactionsInFlightMax - rampInitial));
+    const { rampInitial, rampUpMs, runningMax } = this.#config;
+    const share = rampUpMs <= 0 ? 1 : Math.min(1, (monotonicMs - this.#startedMs) / rampUpMs);
+    return Math.floor(rampInitial + share * Math.max(0, runningMax - rampInitial));
   }
 
   /** The next gids to resume. One read at a time. */

@@ -43,9 +43,9 @@ const MIB = 1024 * KIB;
 export const RECORD_BYTES_MAX = 520 * MIB;
 
 export const DEFAULT_STORE_CONFIG: StoreConfig = {
-  flushIntervalMs: 500,
-  flushBytes: 8 * MIB,
-  overlayBytesMax: 32 * MIB,
+  flushIntervalMs: 1_000,
+  flushBytes: 16 * MIB,
+  overlayBytesMax: 64 * MIB,
   flushPollMs: 2,
   readCacheBytesMax: 16 * MIB,
   ledgerKeepMin: 1_000,

@@ -28,7 +28,7 @@ export interface ParticipantsConfig {
   /** The first connections on which a path answers are watched so long for a second response, and not used again. 0: none. */
   readonly watchMs: number;
   /** Error pages and pages behind redirects are read like any answer, as dtm does. */
-  readonly trustsAnyPage: boolean;
+  readonly trustAnyPage: boolean;
   /** Consecutive failures to connect that open a target's circuit. */
   readonly circuitFailuresMax: number;
   readonly circuitDelayMsMin: number;
@@ -67,7 +67,7 @@ export const DEFAULT_PARTICIPANTS_CONFIG: ParticipantsConfig = {
   sendDelayMsMax: 150,
   keepAliveMs: 4000,
   watchMs: 2000,
-  trustsAnyPage: false,
+  trustAnyPage: false,
   circuitFailuresMax: 5,
   circuitDelayMsMin: 250,
   circuitDelayMsMax: 10_000,

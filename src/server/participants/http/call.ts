@@ -80,7 +80,7 @@ export interface HttpCallOwner {
   readonly detailBytesMax: number;
   readonly answerMemory: AnswerMemory;
   readonly decoder: AnswerDecoder;
-  readonly trustsAnyPage: boolean;
+  readonly trustAnyPage: boolean;
   nowMs(): number;
   /** The call's time begins to run. */
   started(call: HttpCall): void;
@@ -370,12 +370,12 @@ export class HttpCall implements RoutedCall, QueuedCall {
   }
 
   #outcomeOf(said: Said): CallOutcome {
-    const { detailBytesMax, trustsAnyPage } = this.#owner;
-    const kind = this.#form.read(this.#status, said, trustsAnyPage);
+    const { detailBytesMax, trustAnyPage } = this.#owner;
+    const kind = this.#form.read(this.#status, said, trustAnyPage);
     const detail = truncateText(said.toString(), detailBytesMax);
     if (kind === 'unknown') return this.unknown(unusableAnswer(this.#status), detail);
     const way = this.#redirection;
-    if (way !== undefined && !trustsAnyPage && !isAnswerToCall(way, said.toString())) {
+    if (way !== undefined && !trustAnyPage && !isAnswerToCall(way, said.toString())) {
       const what = `answered ${this.#status} after a redirect and without a dtm_result, like a login page`;
       return this.unknown(what, detail);
     }

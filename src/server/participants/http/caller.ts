@@ -91,7 +91,7 @@ export class HttpCaller implements ParticipantCaller {
       detailBytesMax: config.detailBytesMax,
       answerMemory: new AnswerMemory(config.answersBytesMax),
       decoder: new AnswerDecoder(config.answerBytesMax),
-      trustsAnyPage: config.trustsAnyPage,
+      trustAnyPage: config.trustAnyPage,
       nowMs: () => this.#clock.monotonicMs(),
       started: (call) => {
         call.deadline = this.#deadlines.add(call.call.timeoutMs, () => this.#timedOut(call));

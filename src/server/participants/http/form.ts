@@ -27,7 +27,7 @@ export function lengthOf(body: HttpBody): number {
 export interface HttpForm {
   /** A string says why nothing can be sent. */
   request(call: BranchCall, url: CallUrl): HttpRequest | string;
-  readonly read: (status: number, answer: Said, trustsAnyPage: boolean) => AnswerKind;
+  readonly read: (status: number, answer: Said, trustAnyPage: boolean) => AnswerKind;
   /** Its answers are more than the words that they contain. */
   readonly readsWholeAnswers: boolean;
 }
@@ -56,8 +56,8 @@ export const branchForm: HttpForm = {
 
 export type AnswerKind = 'success' | 'failure' | 'ongoing' | 'unknown';
 
-export function readHttpAnswer(status: number, answer: Said, trustsAnyPage = false): AnswerKind {
-  if (status >= 300 && status !== 409 && status !== 425 && !trustsAnyPage) {
+export function readHttpAnswer(status: number, answer: Said, trustAnyPage = false): AnswerKind {
+  if (status >= 300 && status !== 409 && status !== 425 && !trustAnyPage) {
     const word = wordInError(status, answer.toString());
     if (word === 'ONGOING') return 'ongoing';
     if (word !== 'FAILURE') return 'unknown';

@@ -86,8 +86,8 @@ export function jsonRpcForm(newId: () => string): HttpForm {
 }
 
 /** First read like any HTTP answer. If that is a success, the body may still contain an error. */
-export function readJsonRpcAnswer(status: number, said: Said, trustsAnyPage = false): AnswerKind {
-  const kind = readHttpAnswer(status, said, trustsAnyPage);
+export function readJsonRpcAnswer(status: number, said: Said, trustAnyPage = false): AnswerKind {
+  const kind = readHttpAnswer(status, said, trustAnyPage);
   if (kind !== 'success') {
     return kind;
   }

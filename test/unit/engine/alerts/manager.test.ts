@@ -207,7 +207,7 @@ describe('alerts of the leader', () => {
   it('L3: an alert stays open while a new leader has not got to its transactions', async () => {
     const watched = new Watched({
       alertsConfig: { quietMs: 100 },
-      config: { rampInitial: 0, rampMs: 1e9 },
+      config: { rampInitial: 0, rampUpMs: 1e9 },
     });
     watched.sagas(1);
     await watched.minutes(1.5);

@@ -44,7 +44,7 @@ const CONFIG = {
   ...replicaConfig(
     configWith({ 'node.dataDir': TARGET.directory, 'retention.purgeIntervalMs': '1000' }),
   ),
-  log: { segmentBytes: 64 * 1024, freeBytesMin: 1024 * 1024, ballastBytes: 0 },
+  log: { segmentBytes: 64 * 1024, freeSpaceFloorBytes: 1024 * 1024, ballastBytes: 0 },
 };
 
 const ASKER = {

@@ -28,7 +28,7 @@ export const IDENTITY: Identity = {
 
 export const CONFIG: Partial<LogConfig> = {
   segmentBytes: 8192,
-  freeBytesMin: 0,
+  freeSpaceFloorBytes: 0,
   ballastBytes: 0,
   zeroFillSliceBytes: 4096,
 };

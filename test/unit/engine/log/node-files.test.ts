@@ -51,7 +51,7 @@ describe('the real file system', () => {
     const options = {
       files,
       directory: home,
-      config: { segmentBytes: 16_384, freeBytesMin: 0, ballastBytes: 0 },
+      config: { segmentBytes: 16_384, freeSpaceFloorBytes: 0, ballastBytes: 0 },
       clock: new StepClock(),
       fatal: (error: Error) => {
         throw error;

@@ -402,7 +402,7 @@ describe('the tail', () => {
 
 describe('space', () => {
   it('below the floor closes admission, and work goes on', async () => {
-    const config = { ...CONFIG, freeBytesMin: 100_000 };
+    const config = { ...CONFIG, freeSpaceFloorBytes: 100_000 };
     const files = await formatted();
     const { log, clock } = await open(files, config);
     await settle();
@@ -472,7 +472,7 @@ describe('space', () => {
   });
 
   it('is held back in a ballast, given free at open on a full disk', async () => {
-    const config = { ...CONFIG, freeBytesMin: 10_000, ballastBytes: 20_000 };
+    const config = { ...CONFIG, freeSpaceFloorBytes: 10_000, ballastBytes: 20_000 };
     const files = await formatted();
     const { clock } = await open(files, config);
     await settle();

@@ -88,7 +88,7 @@ class OneNode {
           uncommittedBytesMax: 1_000_000,
           pendingReadsMax: 100,
         }),
-        log: { segmentBytes: SEGMENT_BYTES, freeBytesMin: 0, ballastBytes: 0 },
+        log: { segmentBytes: SEGMENT_BYTES, freeSpaceFloorBytes: 0, ballastBytes: 0 },
         // The scrub finds damage too; here it is the others' turn.
         store: { ...DEFAULT_STORE_CONFIG, scrubIntervalMs: 1e9 },
         scheduler: DEFAULT_SCHEDULER_CONFIG,

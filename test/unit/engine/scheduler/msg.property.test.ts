@@ -32,7 +32,7 @@ class World {
     this.#random = () => generator.next();
     this.node = new SchedulerNode({
       config: {
-        transactionsInFlightMax: this.#chance(0.3) ? 3 : 1000,
+        runningMax: this.#chance(0.3) ? 3 : 1000,
         readyMax: this.#chance(0.3) ? 2 : 1000,
         dueEntriesMax: this.#chance(0.3) ? 4 : 1000,
         commitEachResult: this.#chance(0.3),

@@ -61,7 +61,7 @@ export async function problemsOf(seed: number): Promise<readonly string[]> {
 
 function randomConfig(random: () => number): Partial<SchedulerConfig> {
   return {
-    transactionsInFlightMax: random() < 0.3 ? 3 : 1000,
+    runningMax: random() < 0.3 ? 3 : 1000,
     readyMax: random() < 0.3 ? 2 : 1000,
     dueEntriesMax: random() < 0.3 ? 4 : 1000,
     heldBackMax: random() < 0.3 ? 4 : 1000,

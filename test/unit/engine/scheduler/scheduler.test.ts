@@ -432,7 +432,7 @@ describe('a change of leader', () => {
   });
 
   it('ramps resumed transactions up, and lets new ones pass', async () => {
-    const config = { rampInitial: 10, rampMs: 2000, transactionsInFlightMax: 1000 };
+    const config = { rampInitial: 10, rampUpMs: 2000, runningMax: 1000 };
     const node = new SchedulerNode({ config });
     for (let i = 0; i < 400; i += 1) {
       node.applyNow(
@@ -542,7 +542,7 @@ describe('a change of leader', () => {
 
 describe('limits', () => {
   it('one hung service delays no other', async () => {
-    const node = leading({ config: { transactionsInFlightMax: 400 } });
+    const node = leading({ config: { runningMax: 400 } });
     let hungInflight = 0;
     node.caller.answer = ({ url }) => {
       if (!url.startsWith('http://s1/')) {
@@ -570,7 +570,7 @@ describe('limits', () => {
   it('more transactions than fit into memory wait for a dead service, and delay no other', async () => {
     const config = {
       dueEntriesMax: 100,
-      transactionsInFlightMax: 50,
+      runningMax: 50,
       refusedCallsPerSecondMax: 5,
       heldBackMax: 20,
     };
@@ -599,7 +599,7 @@ describe('limits', () => {
   });
 
   it.each([
-    ['places', { transactionsInFlightMax: 120 }, 10],
+    ['places', { runningMax: 120 }, 10],
     ['memory', { memoryBytesMax: 1_200_000 }, 10_000],
   ])(
     'several hung services leave %s to all others',
@@ -630,7 +630,7 @@ describe('limits', () => {
   );
 
   it('a service that is back is used as fully as the rate of release allows, however many waited', async () => {
-    const node = leading({ config: { releasePerSecond: 5_000, transactionsInFlightMax: 200 } });
+    const node = leading({ config: { releasePerSecond: 5_000, runningMax: 200 } });
     let isDown = true;
     node.caller.answer = () =>
       isDown
@@ -648,7 +648,7 @@ describe('limits', () => {
   });
 
   it('never drives more transactions at once than allowed, and loses none', async () => {
-    const node = leading({ config: { transactionsInFlightMax: 5, readyMax: 3 } });
+    const node = leading({ config: { runningMax: 5, readyMax: 3 } });
     node.caller.answer = () => ({ kind: 'success', afterMs: 50 });
     for (let i = 0; i < 30; i += 1) {
       node.applyNow(

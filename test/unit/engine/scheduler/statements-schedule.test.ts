@@ -168,7 +168,7 @@ describe('12.18: many transactions', () => {
   });
 
   it('12.18: where there is room for one at a time, the one that is due first goes first', async () => {
-    const node = leading({ config: { transactionsInFlightMax: 1 } });
+    const node = leading({ config: { runningMax: 1 } });
     node.caller.answer = () => ({ kind: 'unknown' });
     for (const gid of ['c', 'a', 'b']) {
       await node.submit(saga(gid, 1));

@@ -30,7 +30,7 @@ class World {
     this.#random = () => generator.next();
     this.node = new SchedulerNode({
       config: {
-        transactionsInFlightMax: this.#chance(0.3) ? 3 : 1000,
+        runningMax: this.#chance(0.3) ? 3 : 1000,
         dueEntriesMax: this.#chance(0.3) ? 4 : 1000,
         retryIntervalMsMax: 20_000,
         pageSize: 4,

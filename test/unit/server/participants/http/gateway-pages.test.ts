@@ -93,7 +93,7 @@ describe('12.44: behind a redirect', () => {
     [response(503, TLS_ERROR), 'failure'],
   ])("the setting brings dtm's reading back: %#", async (last, kind) => {
     const { origin } = await gateway(302, '/login', last);
-    const { http } = await secureCallers({ trustsAnyPage: true });
+    const { http } = await secureCallers({ trustAnyPage: true });
     expect((await callOnce(http, branchCall(`${origin}/pay`, POST))).kind).toBe(kind);
   });
 });
