@@ -8,7 +8,7 @@ import type { Clock } from './ports.ts';
 
 const TURN_MS_MAX = 5;
 
-export class RequestTurns {
+export class TurnQueue {
   readonly #clock: Clock;
   /** When the first request of this turn of the event loop began. */
   #startedAtMs: number | undefined;

@@ -7,6 +7,7 @@
 //       creation, which no repair changes, and nothing is created meanwhile.
 
 import { Buffer } from 'node:buffer';
+import type { TimeSlice } from '../../base/time-slice.ts';
 import {
   type Asker,
   holdInherited,
@@ -83,12 +84,8 @@ export class Recovery {
     }
   }
 
-  /** `position`: empty, or what the page before has given. `breathe` is awaited between transactions. */
-  report(
-    position: string,
-    limit: number,
-    breathe: () => Promise<void>,
-  ): Promise<Read<QuarantineReport>> {
+  /** `position`: empty, or what the page before has given. */
+  report(position: string, limit: number, timeSlice?: TimeSlice): Promise<Read<QuarantineReport>> {
     const { coordinator, store, raft } = this.#replica;
     return coordinator.readNewest(async () => {
       const origin = originOf(store.apply);
@@ -103,7 +100,7 @@ export class Recovery {
         const transaction = await readListed(store.reader, dueOfKey(key).gid);
         if (transaction !== undefined && (origin.isQuarantined || isHeld(transaction)))
           unfinished.push(this.#inherited(origin, transaction, nowMs));
-        await breathe();
+        await timeSlice?.yieldIfOver();
       }
       const next = pairs[limit]?.[0].slice(gte.length) ?? '';
       return {
@@ -173,7 +170,6 @@ export class Recovery {
     const search = {
       filter: unfinishedOf({}),
       limit: HELD_AT_ONCE,
-      breathe: async () => undefined,
     };
     let cursor: string | undefined = '';
     while (cursor !== undefined) {

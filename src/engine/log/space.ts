@@ -81,7 +81,10 @@ export class SpaceWatch {
       const freeBytes = await files.freeBytes(directory);
       const below = freeBytes < freeSpaceFloorBytes;
       if (below !== this.belowFloor) {
-        logger.warn({ freeBytes, freeBytesMin: freeSpaceFloorBytes }, below ? 'the disk is nearly full' : 'space again');
+        logger.warn(
+          { freeBytes, freeBytesMin: freeSpaceFloorBytes },
+          below ? 'the disk is nearly full' : 'space again',
+        );
       }
       this.#freeBytes = freeBytes;
       // Twice its size must remain, so that making it never brings the floor back.

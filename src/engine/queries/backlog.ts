@@ -6,6 +6,7 @@
 // A transaction that changes its status during a walk may be counted under both.
 
 import type { Clock } from '../../base/ports.ts';
+import { TimeSlice } from '../../base/time-slice.ts';
 import {
   awaitedRows,
   type Obstacle,
@@ -64,19 +65,18 @@ const KINDS = STATUSES.flatMap((status) => TRANSACTION_TYPES.map((type) => ({ st
 const CAUSES = ['parked', 'failing', 'not_called', 'ongoing'];
 const KEYS_AT_ONCE = 1_000;
 const READS_AT_ONCE = 16;
-const TURN_MS = 4;
-const REST_MS = 16;
+const PACE = { workMs: 4, restMs: 16 };
 
 /** By status and pattern. Reads only keys. */
 export async function countUnfinished(source: BacklogSource): Promise<readonly BacklogGroup[]> {
-  const breathe = pace(source);
+  const timeSlice = new TimeSlice(source.clock, PACE);
   const groups: BacklogGroup[] = [];
   for (const kind of KINDS) {
     const group = { labels: { model: kind.type, status: kind.status }, count: 0, oldestAgeMs: 0 };
     for await (const keys of pagesOf(source, kind)) {
       const { nowMs } = source.circumstances();
       for (const key of keys) add(group, nowMs - (createTimeOfListingKey(key) ?? nowMs));
-      await breathe();
+      await timeSlice.yieldIfOver();
     }
     groups.push(group);
   }
@@ -127,14 +127,14 @@ function add(group: BacklogGroup, ageMs: number): void {
 }
 
 async function* unfinished(source: BacklogSource): AsyncGenerator<Transaction> {
-  const breathe = pace(source);
+  const timeSlice = new TimeSlice(source.clock, PACE);
   const read = (key: Key) => readListed(source.reader(), gidOfListingOrder(listingOrder(key)));
   for (const kind of KINDS) {
     for await (const keys of pagesOf(source, kind)) {
       for (let at = 0; at < keys.length; at += READS_AT_ONCE) {
         const found = await Promise.all(keys.slice(at, at + READS_AT_ONCE).map(read));
         yield* found.filter((one): one is Transaction => one?.state.status === kind.status);
-        await breathe();
+        await timeSlice.yieldIfOver();
       }
     }
   }
@@ -156,14 +156,4 @@ async function* pagesOf({ reader }: BacklogSource, kind: Kind): AsyncGenerator<r
     const last = keys[KEYS_AT_ONCE - 1];
     range = last === undefined ? undefined : { gte: `${last}\x00`, lt: range.lt };
   }
-}
-
-/** The returned function is awaited between pieces of work, and leaves most of the time to others. */
-function pace({ clock }: BacklogSource): () => Promise<void> {
-  let startMs = clock.monotonicMs();
-  return async () => {
-    if (clock.monotonicMs() - startMs < TURN_MS) return;
-    await new Promise<void>((goOn) => clock.after(REST_MS, goOn));
-    startMs = clock.monotonicMs();
-  };
 }

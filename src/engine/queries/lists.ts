@@ -5,6 +5,7 @@
 // before (operations/coordinator.ts).
 
 import type { Clock } from '../../base/ports.ts';
+import { REQUEST_PACE, TimeSlice } from '../../base/time-slice.ts';
 import type { ListFilter, ListPage, TopicFilter, TransactionReads } from '../operations/index.ts';
 import {
   dueOfKey,
@@ -28,12 +29,12 @@ const END_OF_TIME_MS = 2 ** 48 - 1;
 
 export class StateQueries implements TransactionReads {
   readonly #reader: () => StateReader;
-  readonly #turns: ReadTurns;
+  readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
 
   /** The reader changes when a snapshot is installed, so it is asked for at each question. */
   constructor(reader: () => StateReader, clock: Pick<Clock, 'monotonicMs' | 'after'>) {
     this.#reader = reader;
-    this.#turns = new ReadTurns(clock);
+    this.#clock = clock;
   }
 
   load(gid: string): Promise<Transaction | undefined> {
@@ -44,7 +45,7 @@ export class StateQueries implements TransactionReads {
     const ranges = listRanges(filter);
     if (ranges === undefined) return undefined;
     const reader = this.#reader();
-    const breathe = this.#turns.page();
+    const timeSlice = new TimeSlice(this.#clock, REQUEST_PACE);
     const pages = await Promise.all(
       ranges.map((range) => reader.range({ ...range, limit: filter.limit + 1 })),
     );
@@ -52,7 +53,7 @@ export class StateQueries implements TransactionReads {
     const { gids, nextPosition } = mergeListing(keys, filter.limit);
     let from = 0;
     const { values, isCut } = await readBounded(filter, async (length) => {
-      await breathe();
+      await timeSlice.yieldIfOver();
       const slice = gids.slice(from, from + length);
       from += length;
       return Promise.all(slice.map((gid) => this.#readListed(gid)));
@@ -90,9 +91,9 @@ export class StateQueries implements TransactionReads {
     if (name !== '') return this.#topic(name);
     let range = topicPageRange(position);
     if (range === undefined) return undefined;
-    const breathe = this.#turns.page();
+    const timeSlice = new TimeSlice(this.#clock, REQUEST_PACE);
     const { values, isCut } = await readBounded({ limit: limit + 1, bytesMax }, async (length) => {
-      await breathe();
+      await timeSlice.yieldIfOver();
       if (range === undefined) return [];
       const { lt } = range;
       const pairs = await this.#reader().range({ ...range, limit: length });
@@ -147,44 +148,4 @@ async function readBounded<T>(
     length = Math.max(1, Math.min(2 * length, SLICE_LENGTH_MAX, fitting));
   }
   return { values, isCut: false };
-}
-
-// ------------------------------------------------------------------------------------------------
-// Lets others have a turn while pages are read, however many are read at the same time.
-//
-// Often everything that a page needs is in memory. Then all pages that are asked for together would be read
-// in one turn of the event loop, and requests and heartbeats would wait for a second.
-
-/** A page that has been read for this long lets others go on. */
-const TURN_MS = 2;
-/** The time from one turn to the next. Most of it is left to other work. */
-const PERIOD_MS = 8;
-
-class ReadTurns {
-  readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
-  /** They go on one after the other. */
-  readonly #waiting: (() => void)[] = [];
-
-  constructor(clock: Pick<Clock, 'monotonicMs' | 'after'>) {
-    this.#clock = clock;
-  }
-
-  /** For one page. The returned function is to be awaited between its pieces, which are short. */
-  page(): () => Promise<void> {
-    let startMs = this.#clock.monotonicMs();
-    return async () => {
-      if (this.#clock.monotonicMs() - startMs < TURN_MS) return;
-      await new Promise<void>((goOn) => {
-        if (this.#waiting.length === 0) this.#clock.after(PERIOD_MS, () => this.#next());
-        this.#waiting.push(goOn);
-      });
-      startMs = this.#clock.monotonicMs();
-    };
-  }
-
-  #next(): void {
-    const goOn = this.#waiting.shift();
-    if (this.#waiting.length > 0) this.#clock.after(PERIOD_MS, () => this.#next());
-    goOn?.();
-  }
 }

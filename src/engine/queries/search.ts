@@ -8,6 +8,7 @@
 //        continued on any node.
 //   SE2. One page reads a bounded number of keys, transactions and bytes. It may be empty although more follow.
 
+import type { TimeSlice } from '../../base/time-slice.ts';
 import { type IsHeld, matches, type TransactionFilter } from '../machine/index.ts';
 import {
   gidPlace,
@@ -28,8 +29,7 @@ export interface Search {
   readonly limit: number;
   readonly nowMs: number;
   readonly isHeld?: IsHeld;
-  /** Awaited between short pieces of work. */
-  readonly breathe?: () => Promise<void> | undefined;
+  readonly timeSlice?: TimeSlice;
 }
 
 export interface SearchPage {
@@ -53,7 +53,7 @@ export async function searchTransactions(
   reader: () => StateReader,
   search: Search,
 ): Promise<SearchPage | undefined> {
-  const { filter, limit, nowMs, isHeld, breathe } = search;
+  const { filter, limit, nowMs, isHeld, timeSlice } = search;
   const transactions: Transaction[] = [];
   let { cursor } = search;
   let scanned = 0;
@@ -73,7 +73,7 @@ export async function searchTransactions(
     while (wanted.length > 0) {
       const room = Math.min(limit - transactions.length, Math.max(SCANNED_MAX, limit) - scanned);
       if (room <= 0 || bytes >= BYTES_MAX) return { transactions, cursor, scanned };
-      await breathe?.();
+      await timeSlice?.yieldIfOver();
       const slice = wanted.splice(0, Math.min(room, READS_AT_ONCE));
       const read = await Promise.all(slice.map(({ gid }) => readListed({ get }, gid)));
       const found = read.filter((one) => one !== undefined);

@@ -8,6 +8,7 @@
 //   SU2. Memory and the time of one count are bounded. A count whose time is up is continued by the next one.
 
 import type { Clock } from '../../base/ports.ts';
+import { TimeSlice } from '../../base/time-slice.ts';
 import {
   activeRange,
   dueOfKey,
@@ -39,8 +40,7 @@ export interface Count extends Tally {
 const WEIGHT_MAX = 100_000;
 const COUNT_MS_MAX = 4_000;
 const KEYS_AT_ONCE = 1_000;
-/** After working for so long, a count rests for half as long. */
-const TURN_MS = 4;
+const PACE = { workMs: 4, restMs: 2 };
 
 export class Survey {
   readonly #deps: SurveyDeps;
@@ -93,9 +93,10 @@ export class Survey {
     }
     for (const [gid, { validUntilMs }] of this.#sketches)
       if (validUntilMs <= nowMs) this.changed(gid);
+    const timeSlice = new TimeSlice(clock, PACE);
     while (clock.monotonicMs() < untilMs) {
-      this.#readForOneTurn();
-      if (this.#unread.size > 0) await new Promise<void>((goOn) => clock.after(TURN_MS / 2, goOn));
+      this.#readUnread(timeSlice);
+      if (this.#unread.size > 0) await timeSlice.yieldIfOver();
       else if (this.#walkFrom === undefined || this.#hasDropped) break;
       else await this.#walk(this.#walkFrom);
     }
@@ -122,16 +123,15 @@ export class Survey {
     this.#walkFrom = last && `${last[0]}\x00`;
   }
 
-  #readForOneTurn(): void {
-    const { clock, store, circumstances } = this.#deps;
-    const untilMs = clock.monotonicMs() + TURN_MS;
+  #readUnread(timeSlice: TimeSlice): void {
+    const { store, circumstances } = this.#deps;
     const { nowMs } = circumstances();
     for (const gid of this.#unread) {
       const transaction = readAtOnce(store.apply, gid);
       const sketch = transaction && sketchOf(transaction, nowMs);
       this.#unread.delete(gid);
       if (sketch !== undefined) this.#keep(gid, sketch);
-      if (clock.monotonicMs() >= untilMs) return;
+      if (timeSlice.isOver) return;
     }
   }
 

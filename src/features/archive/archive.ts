@@ -63,7 +63,7 @@ async function* content(context: ExportContext, found: Found): AsyncGenerator<Ui
     for await (const piece of archiveLine(expired, isKept)) {
       text += piece;
       length += piece.length;
-      await context.breathe();
+      await context.yieldIfOver();
       if (text.length < MEMBER_LENGTH) continue;
       yield await io.compress(text, MEMBER_LENGTH);
       text = '';

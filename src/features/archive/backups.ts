@@ -59,7 +59,7 @@ async function* piecesOf(context: ExportContext): AsyncGenerator<Uint8Array, voi
   if (begun.kind === 'refused') throw new Error(begun.message);
   try {
     for await (const piece of begun.value.pieces) {
-      await context.breathe();
+      await context.yieldIfOver();
       yield piece;
     }
   } finally {

@@ -1,6 +1,7 @@
 // What one run of the archive or of backups has at hand. A run lasts while this node leads and the settings stay the same.
 
 import type { Clock, Logger } from '../../base/ports.ts';
+import { TimeSlice } from '../../base/time-slice.ts';
 import type { Recovery } from '../../engine/backup/index.ts';
 import { type AdminCommand, CLUSTER_ACTOR } from '../../engine/machine/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
@@ -8,9 +9,7 @@ import { type ExportRecord, type ExportUse, exportRecordOf, recordExport } from 
 import { type Destination, folderOfCluster, type StoredFile } from './destination.ts';
 import type { ExportConfig } from './status.ts';
 
-/** Work that has run for this long lets the transactions go on. */
-const TURN_MS = 4;
-const REST_MS = 2;
+const PACE = { workMs: 4, restMs: 2 };
 
 export interface ExportIo {
   /** @throws DestinationError if this node lacks the settings for it. */
@@ -36,11 +35,11 @@ export interface ExportDeps {
 export class ExportContext {
   readonly deps: ExportDeps;
   #destination: Destination | undefined;
-  #turnStartMs: number;
+  readonly #timeSlice: TimeSlice;
 
   constructor(deps: ExportDeps) {
     this.deps = deps;
-    this.#turnStartMs = deps.clock.monotonicMs();
+    this.#timeSlice = new TimeSlice(deps.clock, PACE);
   }
 
   /** @throws DestinationError if this node lacks the settings for it. */
@@ -105,12 +104,8 @@ export class ExportContext {
   }
 
   /** To be awaited between short pieces of work. It throws when the run is over. */
-  async breathe(): Promise<void> {
-    const { clock } = this.deps;
-    if (clock.monotonicMs() - this.#turnStartMs >= TURN_MS) {
-      await this.sleep(REST_MS);
-      this.#turnStartMs = clock.monotonicMs();
-    }
+  async yieldIfOver(): Promise<void> {
+    await this.#timeSlice.yieldIfOver();
     this.deps.signal.throwIfAborted();
   }
 }

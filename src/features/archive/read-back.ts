@@ -30,7 +30,7 @@ export async function readBack(context: ExportContext, { name, bytes }: StoredFi
       pieces.push(piece);
       at += piece.length;
     }
-    await context.breathe();
+    await context.yieldIfOver();
     return Buffer.concat(pieces);
   };
   try {

@@ -1,5 +1,6 @@
 // Counts what a job would change, by planning the repair of each transaction that matches. Any node can do that.
 
+import type { TimeSlice } from '../../base/time-slice.ts';
 import { type Occasion, planRepair, unfinishedOf } from '../../engine/machine/index.ts';
 import { searchTransactions } from '../../engine/queries/index.ts';
 import type { StateReader } from '../../engine/state/index.ts';
@@ -34,7 +35,7 @@ export async function previewJob(
   reader: () => StateReader,
   { action, filter }: Pick<JobOrder, 'action' | 'filter'>,
   occasion: Occasion,
-  breathe: () => Promise<void>,
+  timeSlice: TimeSlice,
 ): Promise<JobPreview | undefined> {
   const preview: JobPreview = {
     count: 0,
@@ -50,7 +51,7 @@ export async function previewJob(
     filter: unfinishedOf(filter),
     limit: PAGE_LENGTH,
     nowMs: occasion.timeMs,
-    breathe,
+    timeSlice,
   };
   const members: string[] = [];
   let cursor = '';
@@ -58,7 +59,7 @@ export async function previewJob(
     const page = await searchTransactions(reader, { ...search, cursor });
     if (page === undefined) throw new Error('a search has refused its own cursor');
     for (const transaction of page.transactions) {
-      await breathe();
+      await timeSlice.yieldIfOver();
       const { gid, type, status, createTimeMs } = transaction.state;
       const plan = planRepair(transaction, { action }, occasion);
       preview.count += 1;

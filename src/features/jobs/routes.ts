@@ -8,7 +8,7 @@ import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { Previews, previewKey } from '../../server/admin/previews.ts';
 import { occasionOf } from '../../server/admin/repairs.ts';
 import { withTargetName } from '../../server/admin/targets.ts';
-import { Pacing } from '../../server/http/pacing.ts';
+import { requestSlice } from '../../server/http/pacing.ts';
 import {
   ENDED_JOBS,
   JOB_FAILURES,
@@ -44,7 +44,7 @@ export const jobHandlers = (previews = new Previews<JobPreview>(PREVIEWS_MAX)) =
       call.read(async (state) => {
         const { lastFailure } = find(state, id);
         const failures: { gid: string; message: string }[] = [];
-        const pacing = new Pacing();
+        const timeSlice = requestSlice();
         let next = JOB_FAILURES.get(state, from ?? lastFailure);
         if (next !== undefined && next.jobId !== id) {
           throw new ApiError(
@@ -54,7 +54,7 @@ export const jobHandlers = (previews = new Previews<JobPreview>(PREVIEWS_MAX)) =
         }
         while (next !== undefined && failures.length < limit) {
           failures.push({ gid: next.gid, message: next.message });
-          await pacing.breathe();
+          await timeSlice.yieldIfOver();
           next = JOB_FAILURES.get(call.replica.admin.state, next.previous);
         }
         return { failures, next: next?.seq ?? null };
@@ -173,13 +173,13 @@ async function previewOf(
   order: Pick<JobOrder, 'id' | 'action' | 'filter'>,
   call: Call,
 ): Promise<JobPreview> {
-  const pacing = new Pacing();
+  const timeSlice = requestSlice();
   const preview = await call.read(() =>
     previewJob(
       () => call.replica.store.reader,
       order,
       { ...occasionOf(call), jobId: order.id },
-      () => pacing.breathe(),
+      timeSlice,
     ),
   );
   if (preview !== undefined) return preview;

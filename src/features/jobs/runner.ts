@@ -5,6 +5,7 @@
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel, Logger } from '../../base/ports.ts';
+import { TimeSlice } from '../../base/time-slice.ts';
 import { CLUSTER_ACTOR } from '../../engine/machine/index.ts';
 import { searchTransactions } from '../../engine/queries/index.ts';
 import type { Leader, RunningTask } from '../../engine/replica/index.ts';
@@ -14,8 +15,7 @@ import { advanceJob, RUNNING_JOBS, scopeOf, stopJob } from './commands.ts';
 const STEPS_PER_SECOND = 10;
 const STEP_LENGTH_MAX = 100;
 const AFTER_REFUSAL_MS = 500;
-/** A search that has run for this long leaves as much time to others. */
-const TURN_MS = 4;
+const PACE = { workMs: 4, restMs: 4 };
 
 interface Work {
   readonly id: string;
@@ -75,7 +75,8 @@ export class JobRunner implements RunningTask {
     const { id, index, cursor, ratePerSecond } = job;
     const beganMs = clock.monotonicMs();
     const limit = Math.min(Math.ceil(ratePerSecond / STEPS_PER_SECOND), STEP_LENGTH_MAX);
-    const search = { filter: scopeOf(job), cursor, limit, nowMs: nowMs(), breathe: this.#turns() };
+    const timeSlice = new TimeSlice(clock, PACE);
+    const search = { filter: scopeOf(job), cursor, limit, nowMs: nowMs(), timeSlice };
     const page = await searchTransactions(reader, search).catch((error: unknown) => {
       // Any other error would also end each next leader.
       if (error instanceof StoreError) throw error;
@@ -109,15 +110,5 @@ export class JobRunner implements RunningTask {
       );
     }
     this.#plan(work, AFTER_REFUSAL_MS);
-  }
-
-  #turns(): () => Promise<void> {
-    const { clock } = this.#leader;
-    let sinceMs = clock.monotonicMs();
-    return async () => {
-      if (clock.monotonicMs() - sinceMs < TURN_MS) return;
-      await new Promise<void>((goOn) => clock.after(TURN_MS, goOn));
-      sinceMs = clock.monotonicMs();
-    };
   }
 }

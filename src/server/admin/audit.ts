@@ -1,7 +1,7 @@
 // Serves the audit log. The chain is checked by whoever reads it, because a node cannot vouch for itself.
 
 import { AUDIT_LOG, type AuditRecord } from '../../engine/machine/index.ts';
-import { Pacing } from '../http/pacing.ts';
+import { requestSlice } from '../http/pacing.ts';
 import type { Handlers } from './call.ts';
 
 /** A page ends after looking at so many records, or at this length. */
@@ -19,13 +19,13 @@ export const auditHandlers = {
       const step = order === 'newest' ? -1 : 1;
       const start = step < 0 ? Math.min(from ?? last, last) : Math.max(from ?? first, first);
       const records: AuditRecord[] = [];
-      const pacing = new Pacing();
+      const timeSlice = requestSlice();
       let length = 0;
       for (let seq = start; seq >= first && seq <= last; seq += step) {
         const isFull = records.length >= limit || length >= PAGE_LENGTH_MAX;
         if (isFull || Math.abs(seq - start) >= SCANNED_MAX)
           return { records, next: seq, first, last };
-        await pacing.breathe();
+        await timeSlice.yieldIfOver();
         const record = AUDIT_LOG.get(call.replica.admin.state, seq);
         if (record === undefined || !matches(record)) continue;
         records.push(record);

@@ -11,7 +11,7 @@ import type { AnswerOf } from '../../contract/index.ts';
 import { changesOf, type LocalReplica } from '../../engine/replica/index.ts';
 import { shownValue } from '../dtm/index.ts';
 import { jsonTextWithoutReservedWords } from '../http/answer.ts';
-import { Pacing } from '../http/pacing.ts';
+import { requestSlice } from '../http/pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
 const CLIENTS_MAX = 200;
@@ -125,7 +125,7 @@ class Round {
   readonly #replica: LocalReplica;
   readonly #endIndex: number;
   readonly #reading = new Map<number, Promise<Told>>();
-  readonly #pacing = new Pacing();
+  readonly #timeSlice = requestSlice();
   #lastRead: Promise<unknown> = Promise.resolve();
 
   constructor(replica: LocalReplica) {
@@ -164,7 +164,7 @@ class Round {
     const entries = await log.read(after + 1, to + 1, ENTRY_BYTES_MAX);
     const last = entries.at(-1);
     if (last === undefined) return this.#resync();
-    await this.#pacing.breathe();
+    await this.#timeSlice.yieldIfOver();
     const { index, timeMs } = last;
     const { transactions, collections } = changesOf(entries);
     if (transactions.length + collections.length === 0) return { index, text: '' };

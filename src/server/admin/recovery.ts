@@ -5,7 +5,7 @@
 import type { Backup, Recovery } from '../../engine/backup/index.ts';
 import type { OperationOutcome } from '../../engine/operations/index.ts';
 import { requestsOptionsOf } from '../dtm/input-defaults.ts';
-import { Pacing } from '../http/pacing.ts';
+import { requestSlice } from '../http/pacing.ts';
 import type { Stream } from '../http/stream.ts';
 import { ApiError, type Call, type Handlers, opened } from './call.ts';
 import { note } from './noted.ts';
@@ -29,8 +29,8 @@ export const recoveryHandlers = {
   },
 
   'GET /v1/quarantine': async ({ position, limit }, { parts }) => {
-    const pacing = new Pacing();
-    const read = await opened(parts.recovery()).report(position, limit, () => pacing.breathe());
+    const timeSlice = requestSlice();
+    const read = await opened(parts.recovery()).report(position, limit, timeSlice);
     if (read.kind === 'refused') throw new ApiError(read.code, read.message);
     const { origin, nowMs, unfinished, nextPosition } = read.value;
     return {
@@ -93,11 +93,11 @@ function backupStream(backup: Backup, call: Call, reason: string | undefined): S
   const { index } = backup;
   let bytes = 0;
   async function* paced(): AsyncGenerator<Uint8Array, void> {
-    const pacing = new Pacing();
+    const timeSlice = requestSlice();
     for await (const piece of backup.pieces) {
       yield piece;
       bytes += piece.length;
-      await pacing.breathe();
+      await timeSlice.yieldIfOver();
     }
   }
   const progress = setInterval(

@@ -4,7 +4,7 @@ import { searchTransactions } from '../../engine/queries/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
 import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
-import { FewAtATime, Pacing } from '../http/pacing.ts';
+import { FewAtATime, requestSlice } from '../http/pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 import { withTargetName } from './targets.ts';
 import { detailView, explanationView, summaryView } from './transaction-views.ts';
@@ -23,15 +23,14 @@ export function transactionHandlers() {
         const index = store.appliedIndex;
         const circumstances = monitor.circumstances();
         const { nowMs, isHeld } = circumstances;
-        const pacing = new Pacing();
-        const breathe = (): Promise<void> => pacing.breathe();
+        const timeSlice = requestSlice();
         const page = await searchTransactions(() => store.reader, {
           filter,
           cursor,
           limit,
           nowMs,
           isHeld,
-          breathe,
+          timeSlice,
         });
         if (page === undefined) {
           throw new ApiError(
@@ -41,7 +40,7 @@ export function transactionHandlers() {
         }
         const transactions = [];
         for (const transaction of page.transactions) {
-          await breathe();
+          await timeSlice.yieldIfOver();
           transactions.push(summaryView(transaction, circumstances));
         }
         return { transactions, next: page.cursor ?? null, scanned: page.scanned, nowMs, index };

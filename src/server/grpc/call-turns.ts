@@ -4,7 +4,7 @@
 // library spends a tenth of a millisecond on it, before it asks anybody. So twenty connections that begin a thousand
 // calls each take seconds, and a leader that sends no heartbeat for so long loses its place.
 //
-// Owns: when a call begins, and which connections are read meanwhile. Does not own: when its message is served (RequestTurns).
+// Owns: when a call begins, and which connections are read meanwhile. Does not own: when its message is served (TurnQueue).
 // Invariants: no turn of the event loop begins calls for much longer than TURN_MS_MAX. A connection with few calls does not
 // wait for all those of another one.
 

@@ -12,7 +12,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
-import { RequestTurns } from '../../base/turn-queue.ts';
+import { TurnQueue } from '../../base/turn-queue.ts';
 import { HEADERS_MAX, hasQueryOfCall, NO_ROUTE, ruleOf } from '../access/index.ts';
 import type { Permit } from '../listener/access-control.ts';
 import { Admission, CrowdedError } from '../listener/admission.ts';
@@ -86,7 +86,7 @@ export class ApiServer {
   readonly #connections: Connections<IncomingMessage>;
   readonly #handshakes: Handshakes | undefined;
   /** Apart from the requests, which shall not wait behind clients that have gone. */
-  readonly #endTurns = new RequestTurns(systemClock);
+  readonly #endTurns = new TurnQueue(systemClock);
 
   constructor(limits: ApiServerLimits, deps: ApiServerDeps) {
     this.#limits = limits;

@@ -2,7 +2,7 @@
 // with thousands of requests open. Here it is made cheaper, and interrupted for others.
 
 import type { Socket } from 'node:net';
-import type { RequestTurns } from '../../base/turn-queue.ts';
+import type { TurnQueue } from '../../base/turn-queue.ts';
 
 /**
  * Node makes an error for each request of a closed connection that has no answer yet. A client can have
@@ -25,7 +25,7 @@ export function closeCheaply(socket: Socket): void {
  * same moment, nobody else would be served for a second. So those who listen for the end of a connection until now
  * are told in a later turn, when there are many.
  */
-export function endInTurn(socket: Socket, turns: RequestTurns): void {
+export function endInTurn(socket: Socket, turns: TurnQueue): void {
   const listeners = socket.listeners('end');
   socket.removeAllListeners('end');
   socket.on('end', () => {

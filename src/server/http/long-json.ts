@@ -4,8 +4,8 @@
 // A view is an object whose long values are `LongValue`s. One that has no room is left out; the key
 // `omitted` names it.
 
+import type { TimeSlice } from '../../base/time-slice.ts';
 import { jsonTextWithoutReservedWords, withoutReservedWords } from './answer.ts';
-import type { Pacing } from './pacing.ts';
 
 const PIECE_LENGTH = 64 * 1024;
 const SHORT_LENGTH_MAX = 1024;
@@ -61,14 +61,14 @@ export class LongValue {
   }
 
   /** Made once, however often the value is shown; undefined when it is longer than `lengthMax`. */
-  async encoded(lengthMax: number, pacing: Pacing): Promise<PartedText | undefined> {
+  async encoded(lengthMax: number, timeSlice: TimeSlice): Promise<PartedText | undefined> {
     if ((this.#text?.length ?? this.lengthMin) > lengthMax) return undefined;
     if (this.#text !== undefined) return this.#text;
     const text = new PartedText();
     for (const piece of this.#pieces()) {
       text.add(piece);
       if (text.length > lengthMax) return undefined;
-      await pacing.breathe();
+      await timeSlice.yieldIfOver();
     }
     this.#text = text;
     return text;
@@ -78,7 +78,11 @@ export class LongValue {
 export type View = Record<string, unknown>;
 
 /** The values that are no `LongValue` have room whatever `lengthMax` says: they are short. */
-export async function viewText(view: View, lengthMax: number, pacing: Pacing): Promise<PartedText> {
+export async function viewText(
+  view: View,
+  lengthMax: number,
+  timeSlice: TimeSlice,
+): Promise<PartedText> {
   const text = new PartedText();
   const whole = shortViewText(view);
   if (whole !== undefined && whole.length <= lengthMax) {
@@ -97,7 +101,7 @@ export async function viewText(view: View, lengthMax: number, pacing: Pacing): P
       short[key] = value;
       continue;
     }
-    const long = await value.encoded(lengthMax - text.length, pacing);
+    const long = await value.encoded(lengthMax - text.length, timeSlice);
     if (long === undefined) {
       omitted.push(key);
       continue;

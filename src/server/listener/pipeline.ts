@@ -9,7 +9,7 @@
 
 import type { Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system.ts';
-import { RequestTurns } from '../../base/turn-queue.ts';
+import { TurnQueue } from '../../base/turn-queue.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Health } from '../metrics/health.ts';
 import type { Metrics } from '../metrics/index.ts';
@@ -63,7 +63,7 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
   readonly admission: Admission;
   readonly #deps: PipelineDeps;
   readonly #protocol: Protocol<Head, Request, Response>;
-  readonly #turns = new RequestTurns(systemClock);
+  readonly #turns = new TurnQueue(systemClock);
   #idle: (() => void) | undefined;
 
   constructor(

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { RequestTurns } from '../../../src/base/turn-queue.ts';
+import { TurnQueue } from '../../../src/base/turn-queue.ts';
 import { ManualClock } from '../../helpers/manual-clock.ts';
 
 function setUp() {
   const clock = new ManualClock();
-  const turns = new RequestTurns(clock);
+  const turns = new TurnQueue(clock);
   const begun: string[] = [];
   const request = (name: string, ms: number) => {
     turns.take(() => {

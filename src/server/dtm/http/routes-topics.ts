@@ -8,7 +8,7 @@ import { positionAfterTopic, type Topic, type TopicPage } from '../../../engine/
 import { shownUrl } from '../../../engine/transaction/index.ts';
 import { type Answer, jsonText, replyAnswer, textAnswer, valueAnswer } from '../../http/answer.ts';
 import { LongValue, PartedText, type View, viewText } from '../../http/long-json.ts';
-import { Pacing } from '../../http/pacing.ts';
+import { requestSlice } from '../../http/pacing.ts';
 import type { Parameters } from '../../http/request-body.ts';
 import { type ApiRequest, type Route, route } from '../../http/route.ts';
 import type { TopicRequests } from '../index.ts';
@@ -42,18 +42,22 @@ function topicView(topic: Topic, time: TimeFormat, actor: Actor): View {
 
 /** A page that grows too long ends early: the next one begins behind the last topic that is shown. */
 async function pageText(page: TopicPage, time: TimeFormat, lengthMax: number, actor: Actor) {
-  const pacing = new Pacing();
+  const timeSlice = requestSlice();
   const kv = new PartedText();
   for (const [at, topic] of page.topics.entries()) {
     // A topic is shown whole, however long it is: what may be subscribed bounds it.
-    const shown = await viewText(topicView(topic, time, actor), Number.POSITIVE_INFINITY, pacing);
+    const shown = await viewText(
+      topicView(topic, time, actor),
+      Number.POSITIVE_INFINITY,
+      timeSlice,
+    );
     const last = page.topics[at - 1];
     if (last !== undefined && kv.length + shown.length > lengthMax) {
       return { kv, nextPosition: positionAfterTopic(last) };
     }
     if (at > 0) kv.add(',');
     kv.addAll(shown);
-    await pacing.breathe();
+    await timeSlice.yieldIfOver();
   }
   return { kv, nextPosition: page.nextPosition };
 }

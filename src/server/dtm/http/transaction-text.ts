@@ -1,10 +1,11 @@
 // The answers that show transactions: bounded in length, and saying what they leave out (P8).
 
+import type { TimeSlice } from '../../../base/time-slice.ts';
 import { positionAfter } from '../../../engine/state/index.ts';
 import type { Transaction } from '../../../engine/transaction/index.ts';
 import { jsonTextWithoutReservedWords } from '../../http/answer.ts';
 import { base64Pieces, LongValue, PartedText, viewText } from '../../http/long-json.ts';
-import { Pacing } from '../../http/pacing.ts';
+import { requestSlice } from '../../http/pacing.ts';
 import { shownLease } from '../index.ts';
 import { maskedView } from './masked-view.ts';
 import { branchRows, branchView, transactionView, type ViewTimes } from './transaction-view.ts';
@@ -46,7 +47,7 @@ async function addBranches(
   transaction: Transaction,
   times: ViewTimes,
   lengthMax: number,
-  pacing: Pacing,
+  timeSlice: TimeSlice,
 ): Promise<number> {
   // Many rows may share a payload, such as those of a topic's subscribers.
   const values = new Map<Uint8Array, LongValue>();
@@ -63,12 +64,12 @@ async function addBranches(
     const text = await viewText(
       times.isMasked === true ? maskedView(view) : view,
       dataRoom,
-      pacing,
+      timeSlice,
     );
     if (text.length > room) return rows.length - at;
     if (at > 0) to.add(',');
     to.addAll(text);
-    await pacing.breathe();
+    await timeSlice.yieldIfOver();
   }
   return 0;
 }
@@ -82,12 +83,12 @@ export async function queryText(
   times: ViewTimes,
   lengthMax: number,
 ): Promise<PartedText> {
-  const pacing = new Pacing();
-  const shown = await viewText(transactionView(transaction, times), lengthMax / 3, pacing);
+  const timeSlice = requestSlice();
+  const shown = await viewText(transactionView(transaction, times), lengthMax / 3, timeSlice);
   const text = new PartedText();
   text.add('{"branches":[');
   const room = lengthMax - shown.length;
-  const omittedCount = await addBranches(text, transaction, times, room, pacing);
+  const omittedCount = await addBranches(text, transaction, times, room, timeSlice);
   text.add('],"transaction":');
   text.addAll(shown);
   text.add(omittedCount === 0 ? '}' : `,"omitted_branch_count":${omittedCount}}`);
@@ -102,15 +103,15 @@ export async function workflowText(
   transaction: Transaction,
   times: ViewTimes,
 ): Promise<PartedText> {
-  const pacing = new Pacing();
+  const timeSlice = requestSlice();
   const text = new PartedText();
   const lease = shownLease(transaction);
   text.add(lease === undefined ? '{' : `{"lease":${jsonTextWithoutReservedWords(lease)},`);
   text.add('"progresses":[');
-  await addBranches(text, transaction, times, Number.POSITIVE_INFINITY, pacing);
+  await addBranches(text, transaction, times, Number.POSITIVE_INFINITY, timeSlice);
   text.add('],"transaction":');
   const view = transactionView(transaction, times);
-  text.addAll(await viewText(view, Number.POSITIVE_INFINITY, pacing));
+  text.addAll(await viewText(view, Number.POSITIVE_INFINITY, timeSlice));
   text.add('}');
   return text;
 }
@@ -124,7 +125,7 @@ export async function foundText(
 ): Promise<PartedText> {
   const text = new PartedText();
   text.add(`{"next_position":${jsonTextWithoutReservedWords(position)},"transactions":[`);
-  text.addAll(await viewText(transactionView(transaction, times), lengthMax, new Pacing()));
+  text.addAll(await viewText(transactionView(transaction, times), lengthMax, requestSlice()));
   text.add(']}');
   return text;
 }
@@ -135,11 +136,11 @@ export async function listText(
   times: ViewTimes,
   lengthMax: number,
 ): Promise<PartedText> {
-  const pacing = new Pacing();
+  const timeSlice = requestSlice();
   const list = new PartedText();
   let { nextPosition } = page;
   for (const [at, transaction] of page.transactions.entries()) {
-    const shown = await viewText(transactionView(transaction, times), LISTED_LENGTH_MAX, pacing);
+    const shown = await viewText(transactionView(transaction, times), LISTED_LENGTH_MAX, timeSlice);
     const last = page.transactions[at - 1];
     if (last !== undefined && list.length + shown.length > lengthMax) {
       nextPosition = positionAfter(last.state);
@@ -147,7 +148,7 @@ export async function listText(
     }
     if (at > 0) list.add(',');
     list.addAll(shown);
-    await pacing.breathe();
+    await timeSlice.yieldIfOver();
   }
   const text = new PartedText();
   text.add(`{"next_position":${jsonTextWithoutReservedWords(nextPosition)},"transactions":[`);

@@ -125,7 +125,7 @@ describe('a node that was restored from a backup of last week', () => {
     const seen = async () => [callCount, await statusOf('late'), await statusOf('expired')];
     await pass(3_000);
     expect(await seen()).toEqual([0, 'prepared', 'failed']);
-    expect(await of(recovery.report('', 10, async () => undefined))).toMatchObject({
+    expect(await of(recovery.report('', 10))).toMatchObject({
       value: {
         unfinished: [
           { gid: 'running', onRelease: 'goOn' },
@@ -249,7 +249,7 @@ describe('a node that was restored from a backup of last week', () => {
     const repair = (gid: string, request: RepairRequest) =>
       of(replica.admin.propose(repairTransaction, { gid, ...request }, ASKER));
     const report = async () => {
-      const read = await of(recovery.report('', 1_000, async () => undefined));
+      const read = await of(recovery.report('', 1_000));
       return read.kind === 'value' ? read.value.unfinished : [];
     };
 

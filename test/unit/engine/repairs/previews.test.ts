@@ -1,6 +1,7 @@
 // A repair or a job does what its operator was shown, or nothing.
 
 import { describe, expect, it } from 'vitest';
+import { REQUEST_PACE, TimeSlice } from '../../../../src/base/time-slice.ts';
 import {
   planRepair,
   type RepairRequest,
@@ -146,7 +147,7 @@ describe('a job with the members of its preview', () => {
       () => reader,
       order,
       occasionOf(replica),
-      async () => undefined,
+      new TimeSlice({ monotonicMs: () => 0, after: () => expect.unreachable() }, REQUEST_PACE),
     );
     const { count, newestMs, notUndoneCount: notUndoneMax, members } = preview!;
     return (gids: string[]) => {

@@ -15,7 +15,10 @@ const FEW_CHECKS_MS = 4_000;
 const ENTRIES = entries(1, 12, 1, 'x'.repeat(5_000));
 
 async function twelveSegments(flushedIndex: number, config: Partial<LogConfig> = {}) {
-  const node = new StorageFixture(await formatted(), { freeSpaceFloorBytes: FLOOR_BYTES, ...config });
+  const node = new StorageFixture(await formatted(), {
+    freeSpaceFloorBytes: FLOOR_BYTES,
+    ...config,
+  });
   node.files.capacityBytes = 1_000_000;
   const storage = await node.open();
   for (const one of ENTRIES) await node.of(append(storage.log, { entries: [one] }));

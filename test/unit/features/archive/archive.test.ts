@@ -49,7 +49,7 @@ class Archiving extends Replica {
         config: configWith({}),
         io: systemIo(new LiveSettings(configWith({})), testEgress()),
       },
-      breathe: async () => undefined,
+      yieldIfOver: async () => undefined,
       succeeded: async () => undefined,
       write: async (_name: string, content: AsyncIterable<Uint8Array>) =>
         this.lines.push(...linesOf(await buffer(content))),

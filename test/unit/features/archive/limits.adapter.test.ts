@@ -49,7 +49,7 @@ it('a scheduled backup that cannot be read back does not count, and is removed',
   const context = {
     destination: folder,
     deps: {},
-    breathe: async () => undefined,
+    yieldIfOver: async () => undefined,
   } as unknown as ExportContext;
   const replica = withSagas('a');
   replica.state.put('\x09topic', new Uint8Array(5_000_000).fill(7));

@@ -1,13 +1,13 @@
 import { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { RequestTurns } from '../../../../src/base/turn-queue.ts';
+import { TurnQueue } from '../../../../src/base/turn-queue.ts';
 import { endInTurn } from '../../../../src/server/http/connection-ends.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 
 /** Connections each of whose ends takes three milliseconds. */
 function setUp(names: readonly string[]) {
   const clock = new ManualClock();
-  const turns = new RequestTurns(clock);
+  const turns = new TurnQueue(clock);
   const seen: string[] = [];
   const sockets = names.map((name) => {
     const socket = new Socket({ allowHalfOpen: true });

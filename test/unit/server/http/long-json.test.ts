@@ -7,7 +7,7 @@ import {
   textPieces,
   viewText,
 } from '../../../../src/server/http/long-json.ts';
-import { Pacing } from '../../../../src/server/http/pacing.ts';
+import { requestSlice } from '../../../../src/server/http/pacing.ts';
 
 const PIECE = 64 * 1024;
 const whole = (text: PartedText): string => text.parts.join('');
@@ -38,7 +38,7 @@ describe('JSON text in pieces', () => {
       d: LongValue.list([{ e: 1 }, 2]),
       e: LongValue.texts(2, 2, (at) => String(at)),
     };
-    const text = await viewText(view, Number.POSITIVE_INFINITY, new Pacing());
+    const text = await viewText(view, Number.POSITIVE_INFINITY, requestSlice());
     const json = { a: 1, b: long, c: 'c', d: [{ e: 1 }, 2], e: ['0', '1'] };
     expect(JSON.parse(whole(text))).toEqual(json);
     expect(Object.keys(JSON.parse(whole(text)) as object)).toEqual(Object.keys(json));
@@ -48,11 +48,11 @@ describe('JSON text in pieces', () => {
 
   it('leaves out long values that have no room, and names them', async () => {
     const view = { a: LongValue.text('x'.repeat(100)), b: LongValue.text('yes'), c: 0 };
-    const text = await viewText(view, 50, new Pacing());
+    const text = await viewText(view, 50, requestSlice());
     expect(JSON.parse(whole(text))).toEqual({ b: 'yes', c: 0, omitted: ['a'] });
-    const none = await viewText({ a: LongValue.text('<'.repeat(20)) }, 50, new Pacing());
+    const none = await viewText({ a: LongValue.text('<'.repeat(20)) }, 50, requestSlice());
     expect(whole(none)).toBe('{"omitted":["a"]}');
-    expect(whole(await viewText({}, 50, new Pacing()))).toBe('{}');
+    expect(whole(await viewText({}, 50, requestSlice()))).toBe('{}');
   });
 });
 

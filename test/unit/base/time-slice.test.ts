@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { Pacing } from '../../../../src/server/http/pacing.ts';
+import { systemClock } from '../../../src/base/system.ts';
+import { type Pace, REQUEST_PACE, TimeSlice } from '../../../src/base/time-slice.ts';
+import { ManualClock } from '../../helpers/manual-clock.ts';
 
 const PIECE_MS = 3;
 
@@ -9,15 +11,15 @@ function work(): void {
 }
 
 async function makeAnswer(pieces: number, done: (piece: number) => void): Promise<void> {
-  const pacing = new Pacing();
+  const timeSlice = new TimeSlice(systemClock, REQUEST_PACE);
   for (let piece = 0; piece < pieces; piece += 1) {
-    if (piece > 0) await pacing.breathe();
+    if (piece > 0) await timeSlice.yieldIfOver();
     work();
     done(piece);
   }
 }
 
-describe('pacing', () => {
+describe('time slices of requests', () => {
   it('lets one of many large answers go on in each turn of the event loop, that with the fewest first', async () => {
     const turns: string[][] = [[]];
     let isRunning = true;
@@ -45,11 +47,11 @@ describe('pacing', () => {
       if (isRunning) setImmediate(nextTurn);
     };
     setImmediate(nextTurn);
-    const pacing = new Pacing();
+    const timeSlice = new TimeSlice(systemClock, REQUEST_PACE);
     for (let piece = 0; piece < 20; piece += 1) {
       const endMs = performance.now() + 3;
       while (performance.now() < endMs);
-      await pacing.breathe();
+      await timeSlice.yieldIfOver();
     }
     isRunning = false;
     expect(turns).toBeGreaterThan(200);
@@ -66,5 +68,40 @@ describe('pacing', () => {
     while (pieces < 8) await new Promise(setImmediate);
     await Promise.all([long, make('longer', 20), make('short', 4)]);
     expect(ended).toEqual(['short', 'long', 'longer']);
+  });
+});
+
+describe('the budget of a node', () => {
+  const TASK = { workMs: 4, restMs: 4 };
+
+  /** Which scans get a slice within 400 ms, if each uses all of its slices. */
+  async function slicesOf(paces: Record<string, Pace>): Promise<string> {
+    const clock = new ManualClock();
+    let slices = '';
+    const scan = async (name: string, pace: Pace): Promise<never> => {
+      const timeSlice = new TimeSlice(clock, pace);
+      for (;;) {
+        await new Promise<void>((done) => clock.after(pace.workMs, done));
+        await timeSlice.yieldIfOver();
+        slices += name;
+      }
+    };
+    for (const [name, pace] of Object.entries(paces)) void scan(name, pace);
+    await clock.advance(400);
+    return slices;
+  }
+
+  it('is shared: three tasks together get as many slices as one', async () => {
+    const [one, three] = [
+      await slicesOf({ a: TASK }),
+      await slicesOf({ a: TASK, b: TASK, c: TASK }),
+    ];
+    expect(one).toHaveLength(50);
+    expect(three).toBe('abc'.repeat(17).slice(0, 50));
+  });
+
+  it('alternates between requests and tasks', async () => {
+    const slices = await slicesOf({ r: REQUEST_PACE, s: REQUEST_PACE, t: TASK });
+    expect(slices).toMatch(/^([rs]t){20,}[rs]?$/);
   });
 });
