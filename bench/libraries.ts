@@ -1,6 +1,6 @@
 // The CPU time that each hand-written replacement of a library saves.
 //
-//   npm run bench:libraries                       about two minutes
+//   npm run bench:libraries                       a few minutes
 //   npm run bench:libraries -- --filter Fastify   only the rows that contain a word
 //
 // Both sides run in one process in alternating order, so changes in the machine's speed hit both.

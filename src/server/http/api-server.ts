@@ -5,7 +5,7 @@
 //
 // Node parses every request. Fastify routes and replies. Its body parser, its schemas and its log are not used,
 // because they cost time on every saga and know nothing of our bounds. Requests that change transactions do not go
-// through Fastify at all, because their paths have nothing to be taken apart.
+// through Fastify at all, which saves CPU (docs/benchmarks.md, "Own code against libraries").
 
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';

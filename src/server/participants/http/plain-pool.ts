@@ -1,6 +1,6 @@
 // The connection pool for one address of a service, with keep-alive.
 //
-// undici takes about twice the CPU time, and refuses answers that dtm reads. Does not own: how many calls there are at
+// undici takes more CPU (docs/benchmarks.md), and refuses answers that dtm reads. Does not own: how many calls there are at
 // once. Its owner limits them, and every call has a connection of its own.
 //
 // Invariant: before a request is written to a connection that was used before, the event loop has looked at
