@@ -23,7 +23,7 @@ import { Locals } from './locals.ts';
 import type { ProviderPorts } from './provider.ts';
 import { derived, hashOf, secretOfCookie } from './secrets.ts';
 import type { OwnerCheck } from './socket-owners.ts';
-import { Witness } from './witness.ts';
+import { AuditThrottle } from './audit-throttle.ts';
 
 /** Every request comes here, so all properties are named (CONTRIBUTING.md). */
 export function actorAt(address: string, identity: Identity): Actor {
@@ -43,7 +43,7 @@ function ratesOf({ security }: Config) {
 
 export class Gate {
   readonly identities: Identities;
-  readonly witness: Witness;
+  readonly auditThrottle: AuditThrottle;
   readonly #ports: ProviderPorts;
   readonly #locals: Locals;
   readonly #isStrict: boolean;
@@ -61,7 +61,7 @@ export class Gate {
     this.#rates = settings.derive(ratesOf);
     this.#locals = new Locals(settings.started, ports.checkOwner);
     this.identities = new Identities(settings, () => this.#replica, ports, this.#locals);
-    this.witness = new Witness({
+    this.auditThrottle = new AuditThrottle({
       logger: ports.logger,
       nowMs: () => ports.clock.monotonicMs(),
       record: async (actor, auditEvent) =>
@@ -114,7 +114,7 @@ export class Gate {
     return {
       ...acting,
       execute: (request, timeoutMs) =>
-        (this.witness.takeRecord(actor, request.kind) ? acting : engine).execute(
+        (this.auditThrottle.takeRecord(actor, request.kind) ? acting : engine).execute(
           request,
           timeoutMs,
         ),
@@ -124,7 +124,7 @@ export class Gate {
   /** Audits the answer if it is a denial. Handlers and the leader deny, too. */
   answered({ rule, actor }: Permit, code: string | undefined): void {
     if (code === 'FORBIDDEN' || code === 'UNAUTHENTICATED') {
-      this.witness.saw(actor, { action: 'access.deny', subject: rule.name, code });
+      this.auditThrottle.saw(actor, { action: 'access.deny', subject: rule.name, code });
     }
   }
 

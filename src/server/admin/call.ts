@@ -100,7 +100,7 @@ export class Call {
    */
   async auditReveal(gid: string, reason: string | undefined): Promise<void> {
     if (!this.replica.admin.isAvailable) return;
-    const waitMs = this.parts.gate.witness.takeReveal();
+    const waitMs = this.parts.gate.auditThrottle.takeReveal();
     if (waitMs > 0) {
       throw new ApiError(
         'RATE_LIMITED',

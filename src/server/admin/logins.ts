@@ -81,7 +81,7 @@ export function loginHandlers() {
       call.headers['set-cookie'] = cookieOf(request.arrival, 'login', '', 0);
       if (actor.loginHash === undefined) return { index: null };
       const { index } = await call.propose(logOut, null);
-      parts.gate.witness.saw(actor, { action: 'login.end', subject: actor.name });
+      parts.gate.auditThrottle.saw(actor, { action: 'login.end', subject: actor.name });
       return { index };
     },
 
@@ -154,7 +154,7 @@ async function startLogin(
     { actor },
   );
   if (given.kind === 'failed') throw errorOf(given);
-  call.parts.gate.witness.saw(actor, { action: 'login.begin', subject: name });
+  call.parts.gate.auditThrottle.saw(actor, { action: 'login.begin', subject: name });
   call.headers['set-cookie'] = cookieOf(call.request.arrival, 'login', secret, expiresAtMs - nowMs);
   return shown({ ...actor, expiresAtMs }, secret);
 }

@@ -138,7 +138,7 @@ class QueryRoutes {
 
   #viewFor(actor: Actor, subject: string): ViewTimes {
     const { times, gate } = this.#options;
-    if (may(actor, 'payload:read')) gate.witness.saw(actor, { action: 'payload.read', subject });
+    if (may(actor, 'payload:read')) gate.auditThrottle.saw(actor, { action: 'payload.read', subject });
     return seesPayloads(actor) ? times : { ...times, isMasked: true };
   }
 

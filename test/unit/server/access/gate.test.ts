@@ -5,7 +5,7 @@ import { Recent } from '../../../../src/base/token-buckets.ts';
 import type { Actor, AuditEvent } from '../../../../src/engine/machine/index.ts';
 import { shownUrl } from '../../../../src/engine/transaction/index.ts';
 import { ruleOf } from '../../../../src/server/access/index.ts';
-import { Witness } from '../../../../src/server/access/witness.ts';
+import { AuditThrottle } from '../../../../src/server/access/audit-throttle.ts';
 import { configWith, FakeCoordinator, RecordingLog } from '../fakes.ts';
 import { ADMIN_TOKEN, gateWith, type Texts } from './gates.ts';
 
@@ -103,21 +103,21 @@ describe('a rate limit', () => {
 it('a flood of denials leaves few records, is counted, and hides no login', () => {
   const auditEvents: AuditEvent[] = [];
   let nowMs = 0;
-  const witness = new Witness({
+  const auditThrottle = new AuditThrottle({
     logger: new RecordingLog(),
     nowMs: () => nowMs,
     record: async (_actor, auditEvent) => auditEvents.push(auditEvent) > 0,
   });
   const denial = { action: 'access.deny', subject: SUBMIT } as const;
   for (let at = 0; at < 1_000; at += 1)
-    witness.saw({ ...STRANGER, address: `10.1.${at >> 8}.${at & 255}` }, denial);
+    auditThrottle.saw({ ...STRANGER, address: `10.1.${at >> 8}.${at & 255}` }, denial);
   expect(auditEvents).toHaveLength(240);
-  witness.saw(
+  auditThrottle.saw(
     { ...STRANGER, method: 'jwt', roles: ['viewer'] },
     { action: 'login.begin', subject: 'ada' },
   );
   nowMs += 180_000;
-  witness.saw(STRANGER, denial);
+  auditThrottle.saw(STRANGER, denial);
   expect(auditEvents.slice(240)).toMatchObject([
     { action: 'login.begin' },
     { outcome: 'denied', after: { omitted: 760 } },

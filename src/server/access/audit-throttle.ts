@@ -17,7 +17,7 @@ export interface Sighting {
   readonly code?: string;
 }
 
-interface WitnessPorts {
+interface AuditThrottlePorts {
   /** Resolves to whether it is in the audit log. */
   readonly record: (actor: Actor, auditEvent: AuditEvent) => Promise<boolean>;
   readonly nowMs: () => number;
@@ -26,8 +26,8 @@ interface WitnessPorts {
 
 const PERIOD_MS = 12 * 3_600_000;
 
-export class Witness {
-  readonly #ports: WitnessPorts;
+export class AuditThrottle {
+  readonly #ports: AuditThrottlePorts;
   readonly #repeats = new Buckets(1, 60_000);
   readonly #ofClients = new Buckets(60, PERIOD_MS);
   readonly #ofKinds = new Buckets(240, PERIOD_MS);
@@ -35,7 +35,7 @@ export class Witness {
   readonly #lines = new Buckets(60, 60_000);
   readonly #omitted = new Map<string, number>();
 
-  constructor(ports: WitnessPorts) {
+  constructor(ports: AuditThrottlePorts) {
     this.#ports = ports;
   }
 
