@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { grpcCallOf, grpcMethods } from '../helpers/dtm-grpc.ts';
 import { IdentityProvider } from '../helpers/identity-provider.ts';
 import { ADMIN, grpcAt, loginAt, recordsAt, send, tokenAt } from '../unit/server/access/clients.ts';
-import { bearer, gateWith, STRICT, type Texts } from '../unit/server/access/gates.ts';
+import { bearer, authorizerWith, STRICT, type Texts } from '../unit/server/access/authorizers.ts';
 import { type RealCluster, type RealNode, startCluster, until } from '../unit/server/real-nodes.ts';
 import { newAuthority, PemFiles } from './lib/authority.ts';
 
@@ -352,7 +352,7 @@ describe('the live settings of security', () => {
 
 it('an email address in a JWT gives a role only if the provider has verified it', async () => {
   const email = 'ada@example.com';
-  const { ask } = gateWith({
+  const { ask } = authorizerWith({
     ...STRICT,
     ...provider.flags,
     'security.jwtRolesClaim': 'email',

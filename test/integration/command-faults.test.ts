@@ -17,7 +17,7 @@ import type { AnswerOf } from '../../src/contract/index.ts';
 import { AUDIT_LOG } from '../../src/engine/machine/index.ts';
 import { assent, launch } from '../helpers/command.ts';
 import { ROOT } from '../helpers/pattern-pages.ts';
-import { ADMIN_TOKEN } from '../unit/server/access/gates.ts';
+import { ADMIN_TOKEN } from '../unit/server/access/authorizers.ts';
 import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
 import { Participant } from './lib/participant.ts';
 

@@ -7,7 +7,7 @@ import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { assent, launch } from '../helpers/command.ts';
-import { ADMIN_TOKEN } from '../unit/server/access/gates.ts';
+import { ADMIN_TOKEN } from '../unit/server/access/authorizers.ts';
 import { type RealCluster, type RealNode, startCluster } from '../unit/server/real-nodes.ts';
 import { newAuthority } from './lib/authority.ts';
 import { ScriptCluster } from './lib/script-cluster.ts';

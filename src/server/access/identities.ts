@@ -1,6 +1,6 @@
 // Finds out who a client is, by the header Authorization, a cookie, a certificate, or its machine, in this order.
 //
-// Owns: that wrong credentials cause bounded work. Does not own: what an identity may do (gate.ts).
+// Owns: that wrong credentials cause bounded work. Does not own: what an identity may do (authorizer.ts).
 
 import { networkOf } from '../../base/ip.ts';
 import { Buckets } from '../../base/token-buckets.ts';

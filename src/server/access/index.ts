@@ -2,7 +2,7 @@
 
 export { actingAs, newGidFor } from './acting.ts';
 export { HEADERS_MAX, hasQueryOfCall } from './arrival.ts';
-export { actorAt, Gate } from './gate.ts';
+export { actorAt, Authorizer } from './authorizer.ts';
 export { NO_ROUTE, ruleOf } from './route-rules.ts';
 export { cookieOf, derived, hashOf, newSecret, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
 export { SocketOwners } from './socket-owners.ts';

@@ -15,7 +15,7 @@ import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
 import type { NodeId } from '../../raft/index.ts';
-import { actingAs, type Gate } from '../access/index.ts';
+import { actingAs, type Authorizer } from '../access/index.ts';
 import type { LiveSettings } from '../config/index.ts';
 import type { Egress } from '../egress/index.ts';
 import type { ApiRequest } from '../http/route.ts';
@@ -33,7 +33,7 @@ export interface Cluster {
 
 /** The parts of the node that handlers use. */
 export interface V1Parts {
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly egress: Egress;
   readonly certificates: Certificates;
   /** Undefined until it is open. */
@@ -100,7 +100,7 @@ export class Call {
    */
   async auditReveal(gid: string, reason: string | undefined): Promise<void> {
     if (!this.replica.admin.isAvailable) return;
-    const waitMs = this.parts.gate.auditThrottle.takeReveal();
+    const waitMs = this.parts.authorizer.auditThrottle.takeReveal();
     if (waitMs > 0) {
       throw new ApiError(
         'RATE_LIMITED',
@@ -114,7 +114,7 @@ export class Call {
 
   /** False as soon as its credentials have ended, or its address is refused. It costs little. */
   stillStands(): boolean {
-    return this.parts.gate.stillStands(this.actor, this.request.arrival);
+    return this.parts.authorizer.stillStands(this.actor, this.request.arrival);
   }
 
   /** @throws ApiError */

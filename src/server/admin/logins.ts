@@ -34,7 +34,7 @@ export function loginHandlers() {
     'GET /v1/login': (_input, { parts, request }) => {
       const { profile, oidcClientId } = parts.settings.current.security;
       const has = {
-        local: parts.gate.identities.isLocal(request.arrival),
+        local: parts.authorizer.identities.isLocal(request.arrival),
         token: true,
         oidc: oidcClientId !== '',
       };
@@ -50,7 +50,7 @@ export function loginHandlers() {
           'a login needs a token or a JWT in the header Authorization',
         );
       }
-      const found = await parts.gate.identities.required(request.arrival, actor.address, false);
+      const found = await parts.authorizer.identities.required(request.arrival, actor.address, false);
       if ('code' in found) throw errorOf(found);
       return startLogin(actor, found.grounds, call, rate);
     },
@@ -81,7 +81,7 @@ export function loginHandlers() {
       call.headers['set-cookie'] = cookieOf(request.arrival, 'login', '', 0);
       if (actor.loginHash === undefined) return { index: null };
       const { index } = await call.propose(logOut, null);
-      parts.gate.auditThrottle.saw(actor, { action: 'login.end', subject: actor.name });
+      parts.authorizer.auditThrottle.saw(actor, { action: 'login.end', subject: actor.name });
       return { index };
     },
 
@@ -108,7 +108,7 @@ function idOf({ loginHash }: Login): string {
 
 function shownLogin(login: Login, { parts }: Call): AnswerOf<'GET /v1/logins'>['logins'][number] {
   const { method, name, address, expiresAtMs } = login;
-  const roles = parts.gate.identities.credentials.rolesOfLogin(login);
+  const roles = parts.authorizer.identities.credentials.rolesOfLogin(login);
   return { id: idOf(login), method, name, roles, address, expiresAtMs };
 }
 
@@ -128,7 +128,7 @@ function count(rate: Buckets, client: string): void {
 }
 
 function withOidc({ parts }: Call) {
-  if (parts.settings.current.security.oidcClientId !== '') return parts.gate.identities;
+  if (parts.settings.current.security.oidcClientId !== '') return parts.authorizer.identities;
   throw new ApiError(
     'NOT_POSSIBLE',
     'there is no login by OIDC, because security.oidcClientId is not set',
@@ -154,7 +154,7 @@ async function startLogin(
     { actor },
   );
   if (given.kind === 'failed') throw errorOf(given);
-  call.parts.gate.auditThrottle.saw(actor, { action: 'login.begin', subject: name });
+  call.parts.authorizer.auditThrottle.saw(actor, { action: 'login.begin', subject: name });
   call.headers['set-cookie'] = cookieOf(call.request.arrival, 'login', secret, expiresAtMs - nowMs);
   return shown({ ...actor, expiresAtMs }, secret);
 }

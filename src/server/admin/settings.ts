@@ -108,7 +108,7 @@ async function change(
   const lack = lackForSettings(call.actor, changes);
   if (lack !== undefined) throw new ApiError('FORBIDDEN', lack);
   requireKnownToAll(call.replica, changes);
-  const lockOut = await call.parts.gate.lockOutBy(
+  const lockOut = await call.parts.authorizer.lockOutBy(
     call.parts.settings.with(values),
     call.request.arrival,
   );

@@ -27,7 +27,7 @@ import { type ErrorReply, errorReply, invalidReply, RETRY_LATER } from './reply.
 import type { RequestWrapper, WrappedRequest } from './request-wrapper.ts';
 
 export interface PipelineDeps {
-  readonly gate: AccessControl;
+  readonly authorizer: AccessControl;
   /** Undefined until the engine is open. */
   readonly coordinator: () => Coordinator | undefined;
   readonly wrapRequest?: RequestWrapper | undefined;
@@ -78,7 +78,7 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
 
   /** Calls `serve`, or refuses the request. */
   authorize(rule: RouteRule, head: Head, serve: (permit: Permit) => void): void {
-    const verdict = this.#deps.gate.decide(rule, this.#protocol.arrivalOf(head));
+    const verdict = this.#deps.authorizer.decide(rule, this.#protocol.arrivalOf(head));
     if (verdict instanceof Promise) {
       void verdict.then((late) => {
         if (!this.#protocol.isAbandoned(head)) this.#follow(late, rule, head, serve);
@@ -100,17 +100,17 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
 
   /** Never rejects: every error becomes a response. */
   async execute(request: Request): Promise<Response> {
-    const { gate, health, wrapRequest } = this.#deps;
+    const { authorizer, health, wrapRequest } = this.#deps;
     const protocol = this.#protocol;
     const coordinator =
       this.#deps.coordinator() ?? (protocol.isStandalone(request) ? NO_ENGINE : undefined);
     if (coordinator === undefined) return protocol.fromError(health.draining ? DRAINING : STARTING);
     try {
-      const engine = gate.engineFor(request.permit, coordinator);
+      const engine = authorizer.engineFor(request.permit, coordinator);
       const wrapped = wrapRequest?.(engine, (name) => protocol.header(request, name));
       const response = await protocol.handle(request, wrapped ?? engine);
       if (wrapped !== undefined) protocol.report(wrapped, request, response);
-      gate.answered(request.permit, protocol.codeOf(response));
+      authorizer.answered(request.permit, protocol.codeOf(response));
       return response;
     } catch (error) {
       if (error instanceof CrowdedError) return protocol.fromError(CROWDED);

@@ -2,7 +2,7 @@
 
 import type { Logger } from '../../base/ports.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
-import type { Gate } from '../access/index.ts';
+import type { Authorizer } from '../access/index.ts';
 import type { Config, LiveSettings } from '../config/index.ts';
 import { dtmMethods, newGidMethod } from '../dtm/grpc/dtm-methods.ts';
 import { TopicRequests, TransactionRequests } from '../dtm/index.ts';
@@ -18,7 +18,7 @@ import type { Metrics } from '../metrics/index.ts';
 import type { PortTls } from '../tls/index.ts';
 
 export interface GrpcParts {
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly egress: Egress;
   /** Absent: plaintext, as with dtm. */
   readonly tls?: PortTls | undefined;
@@ -61,7 +61,7 @@ export function createGrpcServer(config: Config, parts: GrpcParts): GrpcServer {
     httpPort: config.listen.httpPort,
     methods,
     newGid: newGidMethod,
-    gate: parts.gate,
+    authorizer: parts.authorizer,
     others,
     coordinator,
     health,

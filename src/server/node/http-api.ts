@@ -44,7 +44,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
       times,
       version,
     }),
-    ...queryRoutes({ ...answers, times, timeoutToFailMs, requests, gate: parts.gate }),
+    ...queryRoutes({ ...answers, times, timeoutToFailMs, requests, authorizer: parts.authorizer }),
     ...topicRoutes({ ...answers, time, topics }),
     ...v1Routes(
       parts,
@@ -52,7 +52,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
       parts.features.flatMap((feature) => feature.routes ?? []),
     ),
     jsonRpcRoute({
-      gate: parts.gate,
+      authorizer: parts.authorizer,
       reader: new TransactionBodyReader(limits, { cleansGids: false }),
       limits,
       requests,
@@ -60,7 +60,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
   ];
   const server = new ApiServer(api, {
     routes,
-    gate: parts.gate,
+    authorizer: parts.authorizer,
     wrapRequest: parts.wrapRequest,
     tls: parts.certificates.http,
     coordinator: parts.coordinator,

@@ -12,7 +12,7 @@ import { PLATFORM_VERSION } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
-import { Gate, SocketOwners } from '../access/index.ts';
+import { Authorizer, SocketOwners } from '../access/index.ts';
 import { answerDebugging } from '../admin/debugging-answers.ts';
 import type { Feature } from '../admin/feature.ts';
 import { type Config, LiveSettings, type LoadedConfig } from '../config/index.ts';
@@ -60,7 +60,7 @@ export class Node {
   readonly #health: Health;
   readonly #metrics: Metrics;
   readonly #features: readonly Feature[];
-  readonly #gate: Gate;
+  readonly #authorizer: Authorizer;
   readonly #api: ApiServer;
   readonly #grpc: GrpcServer;
   #monitoring: MonitoringServer | undefined;
@@ -109,14 +109,14 @@ export class Node {
     const { status } = this.#replica;
     metrics.observeNode(status);
     this.#health = new Health(status, config.raft.electionTimeoutMs);
-    this.#gate = new Gate(settings, {
+    this.#authorizer = new Authorizer(settings, {
       request: (url, request) => guardedRequest(egress, url, request),
       checkOwner: new SocketOwners().check,
       clock: systemClock,
       logger: logger.of('access'),
     });
     const shared = {
-      gate: this.#gate,
+      authorizer: this.#authorizer,
       wrapRequest: requestWrapperOf(features),
       coordinator: () => this.#coordinator,
       egress,
@@ -190,7 +190,7 @@ export class Node {
 
   #opened(engine: LocalReplica): void {
     const { logger, origins, version } = this.#parts;
-    this.#gate.opened(engine);
+    this.#authorizer.opened(engine);
     answerDebugging(engine, {
       logger,
       origins,

@@ -10,7 +10,7 @@ import { printConfig } from '../../../src/server/config/text.ts';
 import { trap } from '../../helpers/guarded-callers.ts';
 import { IdentityProvider } from '../../helpers/identity-provider.ts';
 import { ADMIN, loginAt, send, tokenAt } from '../../unit/server/access/clients.ts';
-import { ADMIN_TOKEN, bearer } from '../../unit/server/access/gates.ts';
+import { ADMIN_TOKEN, bearer } from '../../unit/server/access/authorizers.ts';
 import { configWith } from '../../unit/server/fakes.ts';
 import { startCluster, until } from '../../unit/server/real-nodes.ts';
 import { sagaOf } from './lib/victim.ts';

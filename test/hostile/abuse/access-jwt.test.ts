@@ -4,7 +4,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { decodeJwt, SignJWT, UnsecuredJWT } from 'jose';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { IdentityProvider } from '../../helpers/identity-provider.ts';
-import { ADMIN_TOKEN, bearer, gateWith, STRICT } from '../../unit/server/access/gates.ts';
+import { ADMIN_TOKEN, bearer, authorizerWith, STRICT } from '../../unit/server/access/authorizers.ts';
 import { testApi } from '../../unit/server/fakes.ts';
 
 const ROUTE = 'GET /v1/audit';
@@ -57,7 +57,7 @@ it('case 45: forged JWTs all get the same 401, and make the node fetch nothing',
 });
 
 it('case 46: while the provider is down its keys last an hour, and the admin token works on', async () => {
-  const { ask, pass } = gateWith({ ...STRICT, ...provider.flags });
+  const { ask, pass } = authorizerWith({ ...STRICT, ...provider.flags });
   const ada = bearer(await provider.sign());
   expect(await ask(ROUTE, ada)).toBe('ada');
   provider.isDown = true;
@@ -72,7 +72,7 @@ it('case 46: while the provider is down its keys last an hour, and the admin tok
 });
 
 it('a new key is fetched at most every 30 seconds (I2), and the one that it replaces ends', async () => {
-  const { ask, pass } = gateWith(provider.flags);
+  const { ask, pass } = authorizerWith(provider.flags);
   const old = bearer(await provider.sign());
   expect(await ask(ROUTE, old)).toBe('ada');
   provider.replaceKey();
@@ -86,7 +86,7 @@ it('a new key is fetched at most every 30 seconds (I2), and the one that it repl
 
 it('a JWT that was accepted ends when it expires', async () => {
   const exp = Math.floor(Date.now() / 1_000) + 20;
-  const { ask, pass } = gateWith(provider.flags);
+  const { ask, pass } = authorizerWith(provider.flags);
   const ada = bearer(await provider.sign({ exp }));
   expect(await ask(ROUTE, ada)).toBe('ada');
   pass(50_000);
@@ -94,7 +94,7 @@ it('a JWT that was accepted ends when it expires', async () => {
 });
 
 it('a provider is not asked if the egress policy refuses it', async () => {
-  const { ask } = gateWith({ ...provider.flags, 'egress.deny': '127.0.0.1' });
+  const { ask } = authorizerWith({ ...provider.flags, 'egress.deny': '127.0.0.1' });
   expect(await ask(ROUTE, bearer(await provider.sign()))).toBe('PROVIDER_DOWN');
   expect(provider.asked).toEqual([]);
 });

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { ADMIN, loginAt, recordsAt, send, tokenAt } from '../../unit/server/access/clients.ts';
-import { bearer, gateWith, STRICT, type Texts } from '../../unit/server/access/gates.ts';
+import { bearer, authorizerWith, STRICT, type Texts } from '../../unit/server/access/authorizers.ts';
 import { dial, sagaOf, Victim } from './lib/victim.ts';
 
 describe('under the strict profile', () => {
@@ -166,7 +166,7 @@ describe('with the defaults', () => {
 });
 
 it('case 53: X-Forwarded-For of a stranger is ignored, and that of a proxy makes nobody local', async () => {
-  const { ask } = gateWith({
+  const { ask } = authorizerWith({
     'security.allowedAddresses': '127.0.0.0/8',
     'security.trustedProxies': '10.0.0.1',
   });

@@ -16,7 +16,7 @@ import {
   statusSource,
   testApi,
   testEgress,
-  testGate,
+  testAuthorizer,
 } from './fakes.ts';
 
 export type Flags = Readonly<Record<string, string>>;
@@ -46,7 +46,7 @@ async function submittedByGrpc(flags: Flags) {
   const coordinator = new FakeCoordinator();
   const server = createGrpcServer(configWith(flags), {
     egress: testEgress(),
-    gate: testGate(),
+    authorizer: testAuthorizer(),
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => coordinator,
     health: new Health(statusSource(), 1_000),

@@ -20,7 +20,7 @@ import type {
   TransactionState,
 } from '../../../src/engine/transaction/index.ts';
 import type { RaftStatus } from '../../../src/raft/index.ts';
-import { Gate } from '../../../src/server/access/index.ts';
+import { Authorizer } from '../../../src/server/access/index.ts';
 import { type Config, LiveSettings, loadConfig } from '../../../src/server/config/index.ts';
 import { Egress, guardedRequest } from '../../../src/server/egress/index.ts';
 import type { ApiServer } from '../../../src/server/http/api-server.ts';
@@ -269,12 +269,12 @@ export function testEgress(
 }
 
 /** Unless a test says otherwise, the owner of every loopback connection is trusted. */
-export function testGate(
+export function testAuthorizer(
   flags: Readonly<Record<string, string>> = {},
   clock = REAL_CLOCK,
   ownerObjection?: string,
-): Gate {
-  return new Gate(new LiveSettings(configWith(flags)), {
+): Authorizer {
+  return new Authorizer(new LiveSettings(configWith(flags)), {
     request: (url, request) => guardedRequest(testEgress(flags), url, request),
     checkOwner: async () => ownerObjection,
     clock,
@@ -315,7 +315,7 @@ export function testApi(
     ...services,
     features,
     cluster: () => undefined,
-    gate: testGate(options.flags),
+    authorizer: testAuthorizer(options.flags),
     coordinator: () => (options.open === false ? undefined : coordinator),
     status,
     health,

@@ -25,7 +25,7 @@ import {
   statusSource,
   testApi,
   testEgress,
-  testGate,
+  testAuthorizer,
 } from './fakes.ts';
 
 const KEYS = { host: 'listen.host', port: 'listen.httpPort' };
@@ -50,7 +50,7 @@ async function failureOf(work: Promise<unknown>): Promise<Error> {
 function grpcServer() {
   return createGrpcServer(configWith({}), {
     egress: testEgress(),
-    gate: testGate(),
+    authorizer: testAuthorizer(),
     settings: new LiveSettings(configWith({})),
     coordinator: () => new FakeCoordinator(),
     health: new Health(statusSource(), 1_000),

@@ -29,7 +29,7 @@ import {
   statusSource,
   testApi,
   testEgress,
-  testGate,
+  testAuthorizer,
   transaction,
 } from './fakes.ts';
 import { startCluster } from './real-nodes.ts';
@@ -107,7 +107,7 @@ export async function connectionAgeEnds(flags: Flags): Promise<void> {
 async function withGrpc<T>(flags: Flags, use: (port: number) => Promise<T>): Promise<T> {
   const server = createGrpcServer(configWith(flags), {
     egress: testEgress(),
-    gate: testGate(),
+    authorizer: testAuthorizer(),
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => new FakeCoordinator(),
     health: new Health(statusSource(), 1_000),

@@ -15,7 +15,7 @@
 import { type JsonLimits, topLevelMembers } from '../../../base/json-scan.ts';
 import type { Actor } from '../../../engine/machine/index.ts';
 import type { Coordinator } from '../../../engine/operations/index.ts';
-import { type Gate, newGidFor, ruleOf } from '../../access/index.ts';
+import { type Authorizer, newGidFor, ruleOf } from '../../access/index.ts';
 import {
   type Answer,
   jsonText,
@@ -36,7 +36,7 @@ import { parseJson } from '../json-body.ts';
 import type { TransactionBodyReader } from './transaction-body.ts';
 
 export interface JsonRpcOptions {
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly reader: TransactionBodyReader;
   readonly limits: JsonLimits;
   readonly requests: TransactionRequests;
@@ -196,7 +196,7 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
       const shown = call.method.slice(0, SHOWN_LENGTH_MAX);
       return noCallAnswer(noCall(call.id, METHOD_NOT_FOUND, `there is no method ${shown}`));
     }
-    const refusal = options.gate.refusalByRole(ruleOf('JSON-RPC', call.method), actor);
+    const refusal = options.authorizer.refusalByRole(ruleOf('JSON-RPC', call.method), actor);
     if (refusal !== undefined)
       return replyAnswer(call.id, errorReply(refusal.code, refusal.message));
     try {

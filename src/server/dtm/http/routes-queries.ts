@@ -5,7 +5,7 @@
 import { type Actor, may } from '../../../engine/machine/index.ts';
 import type { ListFilter } from '../../../engine/operations/index.ts';
 import type { TransactionStatus } from '../../../engine/transaction/index.ts';
-import type { Gate } from '../../access/index.ts';
+import type { Authorizer } from '../../access/index.ts';
 import { type Answer, replyAnswer, textAnswer, valueAnswer } from '../../http/answer.ts';
 import { FewAtATime } from '../../http/pacing.ts';
 import type { Parameters } from '../../http/request-body.ts';
@@ -25,7 +25,7 @@ import {
 import type { ViewTimes } from './transaction-view.ts';
 
 export interface QueryRoutesOptions {
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly times: ViewTimes;
   readonly listLimitMax: number;
   readonly answerBytesMax: number;
@@ -137,8 +137,8 @@ class QueryRoutes {
   }
 
   #viewFor(actor: Actor, subject: string): ViewTimes {
-    const { times, gate } = this.#options;
-    if (may(actor, 'payload:read')) gate.auditThrottle.saw(actor, { action: 'payload.read', subject });
+    const { times, authorizer } = this.#options;
+    if (may(actor, 'payload:read')) authorizer.auditThrottle.saw(actor, { action: 'payload.read', subject });
     return seesPayloads(actor) ? times : { ...times, isMasked: true };
   }
 

@@ -7,7 +7,7 @@ import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
 import { onTestFinished } from 'vitest';
 import type { InputOf } from '../../../../src/contract/index.ts';
 import type { RealNode } from '../real-nodes.ts';
-import { ADMIN_TOKEN, bearer, type Texts } from './gates.ts';
+import { ADMIN_TOKEN, bearer, type Texts } from './authorizers.ts';
 
 export const ADMIN = bearer(ADMIN_TOKEN);
 

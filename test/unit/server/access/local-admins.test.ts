@@ -11,7 +11,7 @@ import { ruleOf, SocketOwners } from '../../../../src/server/access/index.ts';
 import { Locals } from '../../../../src/server/access/locals.ts';
 import { endOf } from '../../../../src/server/access/socket-table.ts';
 import { configWith, testApi } from '../fakes.ts';
-import { gateWith } from './gates.ts';
+import { authorizerWith } from './authorizers.ts';
 
 const NOBODY = 65_534;
 
@@ -127,14 +127,14 @@ it('a loopback client is not local before its owner has been looked up', async (
 
 describe('a loopback client whose owner is not trusted', () => {
   it('is no admin, but may use the open routes', async () => {
-    const { ask } = gateWith({}, 'another user');
+    const { ask } = authorizerWith({}, 'another user');
     expect(await ask('POST /v1/tokens', {}, '127.0.0.1')).toBe('UNAUTHENTICATED');
     expect(await ask('POST /api/dtmsvr/submit', {}, '127.0.0.1')).toBe('anonymous');
   });
 
   it('is held to the address lists and the rates', async () => {
     const twice = async (flags: Record<string, string>, objection?: string) => {
-      const { ask } = gateWith(flags, objection);
+      const { ask } = authorizerWith(flags, objection);
       await ask('GET /v1/node', {}, '127.0.0.1');
       return ask('GET /v1/node', {}, '127.0.0.1');
     };
@@ -155,7 +155,7 @@ describe('a request through a proxy of a trusted user', () => {
     async (more) => {
       const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: '127.0.0.1' });
       const arrival = { socket, headers: { host: 'localhost' }, ...more };
-      const verdict = await gateWith().gate.decide(ruleOf('POST', '/v1/tokens'), arrival);
+      const verdict = await authorizerWith().authorizer.decide(ruleOf('POST', '/v1/tokens'), arrival);
       expect(verdict).toMatchObject({ code: 'UNAUTHENTICATED' });
     },
   );

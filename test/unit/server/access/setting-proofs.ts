@@ -4,7 +4,7 @@ import { TLSSocket } from 'node:tls';
 import { expect } from 'vitest';
 import { IdentityProvider } from '../../../helpers/identity-provider.ts';
 import { startCluster } from '../real-nodes.ts';
-import { ADMIN_TOKEN, bearer, gateWith, type Texts } from './gates.ts';
+import { ADMIN_TOKEN, bearer, authorizerWith, type Texts } from './authorizers.ts';
 
 const WITH_ADMIN = { 'security.adminToken': ADMIN_TOKEN };
 
@@ -17,7 +17,7 @@ function answers(
   route = 'POST /api/dtmsvr/submit',
 ) {
   const second = async (more: Texts): Promise<string> => {
-    const { ask } = gateWith({ 'listen.host': '127.0.0.1', ...flags, ...more });
+    const { ask } = authorizerWith({ 'listen.host': '127.0.0.1', ...flags, ...more });
     await ask(route, headers);
     return ask(route, headers);
   };
@@ -41,7 +41,7 @@ function withProvider(show: (provider: IdentityProvider, path: string) => Promis
 /** With this value, a JWT that has these claims is taken. */
 function takes(value: string, claims: Readonly<Record<string, unknown>>) {
   return withProvider(async (provider, path) => {
-    const { ask } = gateWith({
+    const { ask } = authorizerWith({
       ...provider.flags,
       'security.jwksUrl': `${provider.issuer}/keys`,
       [path]: value,
@@ -52,7 +52,7 @@ function takes(value: string, claims: Readonly<Record<string, unknown>>) {
 
 function tellsProvider(value: string, field: string) {
   return withProvider(async (provider, path) => {
-    const url = await gateWith({ ...provider.flags, [path]: value }).gate.identities.jwts.loginUrl(
+    const url = await authorizerWith({ ...provider.flags, [path]: value }).authorizer.identities.jwts.loginUrl(
       's',
     );
     expect(new URL(url as string).searchParams.get(field)).toBe(value);
@@ -64,7 +64,7 @@ export const ACCESS_PROOFS = {
   'security.localAdmins': {
     shows: async (path: string) => {
       const ask = (value: string, objection?: string) =>
-        gateWith({ [path]: value }, objection).ask('GET /v1/tokens', {}, '127.0.0.1');
+        authorizerWith({ [path]: value }, objection).ask('GET /v1/tokens', {}, '127.0.0.1');
       expect([await ask('owner'), await ask('none')]).toEqual(['local', 'UNAUTHENTICATED']);
       expect([await ask('all', 'no'), await ask('owner', 'no')]).toEqual([
         'local',
@@ -100,7 +100,7 @@ export const ACCESS_PROOFS = {
   'security.jwtRolesClaim': takes('realm.groups', { roles: [], realm: { groups: ['owners'] } }),
   'security.jwtRoles': takes('night shift=operator', { roles: 'night shift' }),
   'security.jwksUrl': withProvider(async (provider, path) => {
-    const { ask } = gateWith({ ...provider.flags, [path]: `${provider.issuer}/elsewhere` });
+    const { ask } = authorizerWith({ ...provider.flags, [path]: `${provider.issuer}/elsewhere` });
     await ask('GET /v1/audit', bearer(await provider.sign()));
     expect(provider.asked).toEqual(['/elsewhere']);
   }),
@@ -109,7 +109,7 @@ export const ACCESS_PROOFS = {
   'security.oidcScopes': tellsProvider('openid groups', 'scope'),
   'security.oidcClientSecret': withProvider(async (provider, path) => {
     const logIn = async (flags: Texts) => {
-      const { jwts } = gateWith({ ...provider.flags, ...flags }).gate.identities;
+      const { jwts } = authorizerWith({ ...provider.flags, ...flags }).authorizer.identities;
       return jwts.finishLogin('s', await provider.visit((await jwts.loginUrl('s')) as string));
     };
     expect(await logIn({})).toMatchObject({ name: 'ada' });
@@ -124,7 +124,7 @@ export const ACCESS_PROOFS = {
             value: () => ({ subjectaltname: 'DNS:a.example, URI:spiffe://a/b' }),
           },
         }) as TLSSocket;
-      const { ask } = gateWith({ [path]: 'URI:spiffe://a/b=operator' });
+      const { ask } = authorizerWith({ [path]: 'URI:spiffe://a/b=operator' });
       expect(await ask('GET /v1/audit', {}, socket(true))).toBe('URI:spiffe://a/b');
       expect(await ask('GET /v1/audit', {}, socket(false))).toBe('UNAUTHENTICATED');
     },

@@ -10,7 +10,7 @@ import { CONSOLE_PAGES, RULES, ruleOf } from '../../../../src/server/access/inde
 import { type JsonRpcOptions, procedures } from '../../../../src/server/dtm/http/json-rpc.ts';
 import { testApi } from '../fakes.ts';
 import { startCluster } from '../real-nodes.ts';
-import { ADMIN_TOKEN, bearer, gateWith, STRICT } from './gates.ts';
+import { ADMIN_TOKEN, bearer, authorizerWith, STRICT } from './authorizers.ts';
 
 /** Watches what a whole node registers with the two libraries. */
 async function served(): Promise<readonly string[]> {
@@ -38,7 +38,7 @@ async function openToStrangers(
   flags: Readonly<Record<string, string>>,
   from: string,
 ): Promise<readonly string[]> {
-  const { ask } = gateWith(flags);
+  const { ask } = authorizerWith(flags);
   const names = Object.keys(RULES).sort();
   const answers = await Promise.all(names.map((name) => ask(name, {}, from)));
   return names.filter((_, at) => answers[at] !== 'UNAUTHENTICATED');
@@ -77,13 +77,13 @@ describe('the table of access', () => {
   });
 
   it('lets a viewer change nothing but its login', () => {
-    const { gate } = gateWith();
+    const { authorizer } = authorizerWith();
     const viewer = { method: 'jwt', name: 'v', roles: ['viewer'], address: '' } as const;
     const changes = Object.keys(RULES)
       .map((name) => ruleOf(...(name.split(' ') as [string, string])))
       .filter(
         (rule) =>
-          rule.isChange && rule.needs !== 'probe' && gate.refusalByRole(rule, viewer) === undefined,
+          rule.isChange && rule.needs !== 'probe' && authorizer.refusalByRole(rule, viewer) === undefined,
       );
     expect(
       changes

@@ -23,7 +23,7 @@ import {
   RecordingLog,
   statusSource,
   testEgress,
-  testGate,
+  testAuthorizer,
   transaction,
 } from '../fakes.ts';
 
@@ -43,7 +43,7 @@ async function fixture(flags: Record<string, string>) {
   const health = new Health(statusSource({}), 1_000);
   const server = createGrpcServer(configWith(flags), {
     egress: testEgress(),
-    gate: testGate(),
+    authorizer: testAuthorizer(),
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => coordinator,
     health,

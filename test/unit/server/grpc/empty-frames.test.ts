@@ -16,7 +16,7 @@ import {
   RecordingLog,
   statusSource,
   testEgress,
-  testGate,
+  testAuthorizer,
 } from '../fakes.ts';
 
 const KIB = 1024;
@@ -183,7 +183,7 @@ describe('the gRPC port', () => {
   async function listening(flags: Record<string, string> = {}): Promise<number> {
     const server = createGrpcServer(configWith(flags), {
       egress: testEgress(),
-      gate: testGate(),
+      authorizer: testAuthorizer(),
       settings: new LiveSettings(configWith(flags)),
       coordinator: () => new FakeCoordinator(),
       health: new Health(statusSource({}), 1_000),

@@ -34,7 +34,7 @@ import {
   raftStatus,
   statusSource,
   testEgress,
-  testGate,
+  testAuthorizer,
   transaction,
 } from '../fakes.ts';
 
@@ -77,7 +77,7 @@ async function fixture(
   const logger = new RecordingLog();
   const server = createGrpcServer(configWith(options.flags ?? {}), {
     egress: testEgress(),
-    gate: testGate(),
+    authorizer: testAuthorizer(),
     settings: new LiveSettings(configWith(options.flags ?? {})),
     coordinator: () => (options.open === false ? undefined : coordinator),
     health,

@@ -22,7 +22,7 @@ import {
   RecordingLog,
   statusSource,
   testEgress,
-  testGate,
+  testAuthorizer,
 } from '../fakes.ts';
 
 const file = (name: string): string =>
@@ -42,7 +42,7 @@ afterEach(async () => {
 function create(flags: Readonly<Record<string, string>>): GrpcServer {
   const server = createGrpcServer(configWith(flags), {
     egress: testEgress(),
-    gate: testGate(),
+    authorizer: testAuthorizer(),
     settings: new LiveSettings(configWith(flags)),
     coordinator: () => undefined,
     health: new Health(statusSource(), 1_000),

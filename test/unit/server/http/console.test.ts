@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { CONSOLE_PAGES } from '../../../../src/server/access/index.ts';
 import { registerConsole } from '../../../../src/server/http/console.ts';
-import { STRICT } from '../access/gates.ts';
+import { STRICT } from '../access/authorizers.ts';
 import { testApi } from '../fakes.ts';
 
 const FILES = [

@@ -1,9 +1,9 @@
-// A gate without a server, whose time passes only when a test says so.
+// A authorizer without a server, whose time passes only when a test says so.
 
 import { Socket } from 'node:net';
 import { systemClock } from '../../../../src/base/system.ts';
 import { ruleOf } from '../../../../src/server/access/index.ts';
-import { testGate } from '../fakes.ts';
+import { testAuthorizer } from '../fakes.ts';
 
 export type Texts = Readonly<Record<string, string>>;
 
@@ -19,15 +19,15 @@ export function bearer(secret: string | null): Texts {
   return { authorization: `Bearer ${secret ?? ''}` };
 }
 
-export function gateWith(flags: Texts = {}, ownerObjection?: string) {
+export function authorizerWith(flags: Texts = {}, ownerObjection?: string) {
   let nowMs = Date.now();
-  const gate = testGate(
+  const authorizer = testAuthorizer(
     flags,
     { ...systemClock, wallMs: () => nowMs, monotonicMs: () => nowMs },
     ownerObjection,
   );
   return {
-    gate,
+    authorizer,
     pass: (durationMs: number): void => {
       nowMs += durationMs;
     },
@@ -42,7 +42,7 @@ export function gateWith(flags: Texts = {}, ownerObjection?: string) {
         typeof from === 'string'
           ? Object.defineProperty(new Socket(), 'remoteAddress', { value: from })
           : from;
-      const verdict = await gate.decide(ruleOf(way, path), {
+      const verdict = await authorizer.decide(ruleOf(way, path), {
         socket,
         headers: { host: 'localhost', ...headers },
       });

@@ -1,4 +1,4 @@
-// What the gate decides from the headers and the address of a request, and how it bounds what clients can cause.
+// What the authorizer decides from the headers and the address of a request, and how it bounds what clients can cause.
 
 import { describe, expect, it } from 'vitest';
 import { Recent } from '../../../../src/base/token-buckets.ts';
@@ -7,19 +7,19 @@ import { shownUrl } from '../../../../src/engine/transaction/index.ts';
 import { ruleOf } from '../../../../src/server/access/index.ts';
 import { AuditThrottle } from '../../../../src/server/access/audit-throttle.ts';
 import { configWith, FakeCoordinator, RecordingLog } from '../fakes.ts';
-import { ADMIN_TOKEN, gateWith, type Texts } from './gates.ts';
+import { ADMIN_TOKEN, authorizerWith, type Texts } from './authorizers.ts';
 
 const SUBMIT = 'POST /api/dtmsvr/submit';
 const BROWSER = { 'user-agent': 'Mozilla/5.0', 'accept-language': 'en' };
 const STRANGER: Actor = { method: 'anonymous', name: 'anonymous', roles: [], address: '10.0.0.1' };
 
 describe('the open profile', () => {
-  const { ask, gate } = gateWith({ 'security.adminToken': ADMIN_TOKEN });
+  const { ask, authorizer } = authorizerWith({ 'security.adminToken': ADMIN_TOKEN });
 
   it('hands an anonymous submit to the engine as it is', () => {
     const engine = new FakeCoordinator();
     expect(
-      gate.engineFor({ rule: ruleOf('POST', '/api/dtmsvr/submit'), actor: STRANGER }, engine),
+      authorizer.engineFor({ rule: ruleOf('POST', '/api/dtmsvr/submit'), actor: STRANGER }, engine),
     ).toBe(engine);
   });
 
@@ -51,7 +51,7 @@ describe('the open profile', () => {
 });
 
 describe('the address lists', () => {
-  const { ask } = gateWith({
+  const { ask } = authorizerWith({
     'security.allowedAddresses': '10.1.0.0/16, 2001:db8::/32',
     'security.deniedAddresses': '10.1.6.6',
     'security.trustedProxies': '10.0.0.0/24',
@@ -77,7 +77,7 @@ describe('the address lists', () => {
 
 describe('a rate limit', () => {
   it('counts an IPv6 network as one client, and lets it in again in time', async () => {
-    const { ask, pass } = gateWith({ 'security.addressRequestsPerSecond': '2' });
+    const { ask, pass } = authorizerWith({ 'security.addressRequestsPerSecond': '2' });
     const from = (...addresses: string[]) =>
       Promise.all(addresses.map((address) => ask(SUBMIT, {}, address)));
     expect(await from('1::1', '1::2', '1::3', '2::1')).toEqual([

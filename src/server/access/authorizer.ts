@@ -41,7 +41,7 @@ function ratesOf({ security }: Config) {
   return { actors: new Buckets(ofActor, 1_000), addresses: new Buckets(ofAddress, 1_000) };
 }
 
-export class Gate {
+export class Authorizer {
   readonly identities: Identities;
   readonly auditThrottle: AuditThrottle;
   readonly #ports: ProviderPorts;
