@@ -16,7 +16,7 @@ export interface Pace {
   readonly isRequest?: boolean;
 }
 
-/** Short slices, because a saga takes tens of turns of the event loop and each may wait for one. */
+/** Short slices, because a saga takes tens of event loop iterations and each may wait for one. */
 export const REQUEST_PACE: Pace = { workMs: 2, restMs: 8, isRequest: true };
 
 /** A request that has had this many slices counts as long. */

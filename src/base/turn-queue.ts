@@ -10,7 +10,7 @@ const TURN_MS_MAX = 5;
 
 export class TurnQueue {
   readonly #clock: Clock;
-  /** When the first request of this turn of the event loop began. */
+  /** When the first request of this event loop iteration began. */
   #startedAtMs: number | undefined;
   /** In the order in which they arrived. */
   readonly #waiting: (() => void)[] = [];
@@ -19,7 +19,7 @@ export class TurnQueue {
     this.#clock = clock;
   }
 
-  /** Runs `begin` now, or in a later turn of the event loop. Nobody overtakes. */
+  /** Runs `begin` now, or in a later event loop iteration. Nobody overtakes. */
   take(begin: () => void): void {
     if (this.#waiting.length > 0 || this.#isOver()) this.#waiting.push(begin);
     else begin();

@@ -8,8 +8,8 @@ import { Agent, request } from 'undici';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { grpcCallOf, grpcMethods } from '../helpers/dtm-grpc.ts';
 import { IdentityProvider } from '../helpers/identity-provider.ts';
+import { authorizerWith, bearer, STRICT, type Texts } from '../unit/server/access/authorizers.ts';
 import { ADMIN, grpcAt, loginAt, recordsAt, send, tokenAt } from '../unit/server/access/clients.ts';
-import { bearer, authorizerWith, STRICT, type Texts } from '../unit/server/access/authorizers.ts';
 import { type RealCluster, type RealNode, startCluster, until } from '../unit/server/real-nodes.ts';
 import { newAuthority, PemFiles } from './lib/authority.ts';
 

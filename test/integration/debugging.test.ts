@@ -11,8 +11,8 @@ import type { OutputOf } from '../../src/contract/command.ts';
 import { assent } from '../helpers/command.ts';
 import { trap } from '../helpers/guarded-callers.ts';
 import { IdentityProvider } from '../helpers/identity-provider.ts';
-import { ADMIN, send } from '../unit/server/access/clients.ts';
 import { ADMIN_TOKEN, bearer } from '../unit/server/access/authorizers.ts';
+import { ADMIN, send } from '../unit/server/access/clients.ts';
 import { type RealNode, startCluster, until } from '../unit/server/real-nodes.ts';
 import { ERROR, FAILURE, Participant } from './lib/participant.ts';
 

@@ -1,4 +1,4 @@
-// What an operator asks of a running node before and after a disaster: a backup, and the way out of a quarantine.
+// Disaster recovery on a running node: taking a backup, and releasing a quarantine.
 //
 // Invariants
 //   B1. A backup contains everything that was committed before it was asked for, at whichever node.
@@ -112,7 +112,10 @@ export class Recovery {
     });
   }
 
-  /** Records a submit that the old cluster has got after the backup. Nobody is called before the release. */
+  /**
+   * Records a submit that the old cluster received after the backup. No service is called before
+   * the release.
+   */
   submit(
     gid: string,
     defaults: TransactionDefaults,
@@ -217,7 +220,7 @@ export class Recovery {
     const decided = await decide(read.value);
     if (decided.kind !== 'applied' || decided.result.kind !== 'success' || !this.#canHold)
       return decided;
-    // Whoever has decided it has compared it with the services.
+    // The operator who decided it has compared it with the services.
     const released = await admin.propose(repairTransaction, { gid, action: 'release' }, asker);
     return released.kind === 'done'
       ? decided

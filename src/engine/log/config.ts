@@ -1,4 +1,4 @@
-// Limits and delays of the durable log, with their defaults.
+// Limits and delays of the write-ahead log.
 
 export interface LogConfig {
   /** Size of a segment file. A batch that is larger makes its segment larger. */

@@ -1,4 +1,4 @@
-// Room on the disk.
+// Free disk space and the ballast file.
 //
 // Owns: the check, from time to time, whether enough space is free, and the reserve: a file that takes up
 // space, so that a node on a full disk can still start and clean up. Does not own: what is refused meanwhile.
@@ -34,7 +34,7 @@ export class SpaceWatch {
     return this.#freeBytes;
   }
 
-  /** `listener` runs after each check: the place to free space, and to repeat what failed for want of it. */
+  /** `listener` runs after each check, to free space and to retry what failed for lack of it. */
   onCheck(listener: () => void): void {
     this.#listeners.push(listener);
   }

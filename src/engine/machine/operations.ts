@@ -236,7 +236,7 @@ function submitPrepared(
 
 /**
  * The rows were checked with the protocol that was prepared. With another one, some could be called
- * only in vain, and the transaction would never end.
+ * only uselessly, and the transaction would never end.
  */
 function protocolProblem(
   { branches, protocol: stored }: TransactionDefinition,

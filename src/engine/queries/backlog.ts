@@ -1,9 +1,10 @@
-// Walks through all unfinished transactions, for the metrics.
+// Scans all unfinished transactions, for the metrics.
 //
-// The survey (survey.ts) answers an operator at once, and for that it follows every entry and remembers a limited number of
-// transactions. Metrics are read for ever, and may be a little old. So these walks follow and remember nothing: they cost a
-// transaction nothing, have no limit, and owe nothing to what the node saw before a restart or a snapshot.
-// A transaction that changes its status during a walk may be counted under both.
+// The survey (survey.ts) must respond to an operator at once, so it follows every entry and tracks
+// a bounded number of transactions. Metrics are scraped continuously and may be slightly stale, so
+// these scans keep no state: they add nothing to the hot path, have no limit, and do not depend on
+// what the node saw before a restart or a snapshot. A transaction that changes status during a scan
+// may be counted under both.
 
 import type { Clock } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';

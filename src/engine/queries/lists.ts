@@ -1,5 +1,5 @@
-// Answers questions of clients from the applied state of this node: one transaction, lists, what is due
-// later, topics.
+// Serves client queries from this node's applied state: one transaction, lists, what is due later,
+// topics.
 //
 // Owns: which ranges of keys answer a question. The answer shows the newest state if a ReadIndex was made
 // before (operations/coordinator.ts).

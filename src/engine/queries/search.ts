@@ -1,4 +1,4 @@
-// Finds the transactions that match a filter, a bounded piece at a time.
+// Finds the transactions that match a filter, in bounded pages.
 //
 // The newest come first. Only a search for a prefix of the gid that includes finished transactions goes by gid, because no index
 // by time could find a few among millions.
@@ -42,7 +42,7 @@ export interface SearchPage {
 }
 
 const KEYS_MAX = 10_000;
-/** Unless more are asked for. So many take about 200 ms, and somebody may be waiting who types. */
+/** The default. This many take about 200 ms, which suits interactive search. */
 const SCANNED_MAX = 500;
 const BYTES_MAX = 8 * 1024 * 1024;
 const PLACES_AT_ONCE = 500;

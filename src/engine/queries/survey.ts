@@ -70,7 +70,7 @@ export class Survey {
     this.#unread.delete(gid);
   }
 
-  /** It hears of no more changes. A count that is under way cannot be complete any more. */
+  /** It hears of no more changes. A count that is in progress cannot be complete any more. */
   abandon(): void {
     this.#hasDropped = true;
   }
@@ -156,7 +156,7 @@ export class Survey {
   }
 }
 
-/** A transaction that waits for many targets takes the room of as many transactions. */
+/** A transaction that waits for many targets counts as that many transactions. */
 function weightOf({ obstacles, ifHeld }: Sketch): number {
   return Math.max(1, obstacles.length + ifHeld.length);
 }

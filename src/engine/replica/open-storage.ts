@@ -199,7 +199,7 @@ function hex(key: string): string {
 // is healed.
 //
 // Owns: one directory beside the state. If no other node can heal this one, it may be the last
-// copy. Then a person must decide what becomes of it.
+// copy. Then an operator must decide what becomes of it.
 
 const ASIDE_NAME = /^state-\d+[.]damaged$/;
 

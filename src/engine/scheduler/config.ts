@@ -3,9 +3,9 @@
 import type { BacklogConfig, ThrottleConfig } from '../targets/index.ts';
 
 export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
-  /** How many transactions are driven at once: with calls, held results or a proposal under way. */
+  /** How many transactions are driven at once: with calls, held results or a proposal in progress. */
   readonly runningMax: number;
-  /** Calls of one transaction that are under way or wait in the queue of their target. */
+  /** Calls of one transaction that are in progress or wait in the queue of their target. */
   readonly callsPerTransactionMax: number;
   /** Memory for the transactions that are driven. When it is used up, no further one is started. */
   readonly memoryBytesMax: number;
@@ -30,17 +30,17 @@ export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
   readonly timeoutGraceMs: number;
   /** `UpdateBranchSync: 1`: each result is committed before the next step starts. */
   readonly commitEachResult: boolean;
-  /** The longest pause between two attempts, unless the client asked for a longer one. */
+  /** Upper limit of the backoff, unless the client asked for a longer one. */
   readonly retryIntervalMsMax: number;
-  /** The pause before something refused is proposed again. It doubles, up to a second. */
+  /** Initial backoff before a refused proposal is retried. It doubles up to a second. */
   readonly proposeRetryMs: number;
   /** While calls wait for the dispatch lease, it is asked this often. */
   readonly leasePollMs: number;
   /** A call that its target's queue refused is tried again no sooner than this. */
   readonly refusedCallDelayMsMin: number;
   /**
-   * Transactions that wait for a target are woken when a call to it ends. If none ends, they look by
-   * themselves, all together no more often than this.
+   * Transactions that wait for a target are woken when a call to it ends. If none ends, they poll,
+   * together at no more than this rate.
    */
   readonly refusedCallsPerSecondMax: number;
   /** Results from former leaders that wait until their transaction has been read. */

@@ -1,4 +1,4 @@
-// Knows when to look at which transaction in the near future.
+// The in-memory window of transactions that are due in the near future.
 //
 // Owns: the entries of about the next minute (their number is limited), reading further ones from the due
 // index, and one timer.
@@ -58,7 +58,7 @@ export class DueWindow {
   /** All transactions that are due before this are in memory. */
   #horizonMs = 0;
   #cursor: string | undefined;
-  /** The upper end of the read under way. */
+  /** The upper end of the read in progress. */
   #readingToMs = Number.NEGATIVE_INFINITY;
   /**
    * Entries were dropped, and the index is not read before this. Everything that is due earlier is in memory.
@@ -199,7 +199,7 @@ export class DueWindow {
       }
     }
     if (firstAtMs !== Number.POSITIVE_INFINITY) {
-      // A time that is set already stays, or many drops could put it off for ever.
+      // A time that is set already stays, or many drops could put it off forever.
       const soonestMs = this.#ports.nowMs() + REREAD_MS_MIN;
       const nextMs = Math.max(soonestMs, Math.min(firstAtMs, this.#horizonMs));
       this.#rereadAtMs = Math.min(nextMs, this.#rereadAtMs ?? nextMs);

@@ -136,7 +136,7 @@ export class Scheduler {
   /**
    * Called before another node is made leader. No further call is started, and this waits until the running
    * ones have ended and their results are committed, so that the next leader repeats none of them. False:
-   * after `timeoutMs` some were still under way.
+   * after `timeoutMs` some were still in progress.
    */
   settle(timeoutMs: number): Promise<boolean> {
     this.#driver.pauseCalls(true);
@@ -293,7 +293,7 @@ export class Scheduler {
   // ------------------------------------------------------------------------- taking up work
 
   #changedOutsideRun(gid: string, after: Transaction | undefined): void {
-    // Such a one is not looked at now, so it would keep its place at a target.
+    // Such a transaction is not evaluated now, so it would keep its slot at a target.
     if (after === undefined || isFinal(after) || after.state.status === 'prepared')
       this.throttle.looked(gid);
     const loading = this.#loading.get(gid);

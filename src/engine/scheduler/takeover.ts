@@ -1,8 +1,8 @@
 // What a new leader resumes, and how fast. It resumes every unfinished transaction, the earliest due first.
 // So what is overdue, and what the earlier leader was working on, comes first.
 //
-// Only a few are resumed at first, and then more and more. So services that have just survived a failure do
-// not get all calls at once.
+// Slow start: only a few are resumed at first, and the rate ramps up. This avoids a thundering herd
+// on services that have just survived a failure.
 
 import type { SchedulerConfig } from './config.ts';
 import type { TransactionSource } from './ports.ts';
@@ -30,7 +30,7 @@ export class Takeover {
     return this.#reading;
   }
 
-  /** How many resumed transactions may be under way now. */
+  /** How many resumed transactions may be in progress now. */
   allowance(monotonicMs: number): number {
     const { rampInitial, rampUpMs, runningMax } = this.#config;
     const share = rampUpMs <= 0 ? 1 : Math.min(1, (monotonicMs - this.#startedMs) / rampUpMs);

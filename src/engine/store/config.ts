@@ -5,9 +5,9 @@ export interface StoreConfig {
   readonly flushIntervalMs: number;
   /** Bytes in the active overlay at which a flush begins at once. */
   readonly flushBytes: number;
-  /** Bytes in the active overlay at which applying waits for the flush under way. */
+  /** Bytes in the active overlay at which applying waits for the flush in progress. */
   readonly overlayBytesMax: number;
-  /** How often a waiting flush looks at the durable log and the free space. */
+  /** How often a waiting flush polls the durable log and the free space. */
   readonly flushPollMs: number;
   readonly readCacheBytesMax: number;
   /** Ledger entries kept at least. */

@@ -1,6 +1,6 @@
 // Writes expired transactions into a file, and then has them deleted.
 //
-// Invariant: a transaction is named for deletion only after its file is whole and durable. No cursor is kept: what is still in
+// Invariant: a transaction is named for deletion only after its file is complete and durable. No cursor is kept: what is still in
 // the state goes into the next file, so a failure can cause duplicates but no gap.
 
 import { archiveLine, headerRule } from './archive-line.ts';
@@ -23,7 +23,10 @@ interface Found {
   damage?: Error;
 }
 
-/** Resolves to the time until the next look. `isDoubted`: the destination is new to this leader, or has failed. */
+/**
+ * Resolves to the time until the next check. `isDoubted`: the destination is new to this leader, or
+ * has failed.
+ */
 export async function archiveIfDue(context: ExportContext, isDoubted: boolean): Promise<number> {
   const { replica, config } = context.deps;
   const nowMs = replica.raft.logTimeNowMs();

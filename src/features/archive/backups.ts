@@ -1,4 +1,4 @@
-// Makes a backup when its time has come, and deletes the old ones.
+// Takes a scheduled backup when it is due, and deletes old ones.
 //
 // Invariant: a file is deleted only if it has a name that a schedule gives, and `backup.keep` newer ones were read back.
 
@@ -10,7 +10,10 @@ import { backupDueMs } from './status.ts';
 
 const NAME = /^(\d{4}-\d\d-\d\dT\d\d)-(\d\d)-(\d\d\.\d{3}Z)\.backup$/;
 
-/** Resolves to the time until the next look. `isDoubted`: the destination is new to this leader, or has failed. */
+/**
+ * Resolves to the time until the next check. `isDoubted`: the destination is new to this leader, or
+ * has failed.
+ */
 export async function backUpIfDue(context: ExportContext, isDoubted: boolean): Promise<number> {
   const { replica, config } = context.deps;
   const nowMs = replica.raft.logTimeNowMs();

@@ -72,7 +72,7 @@ export class ExportContext {
     await this.propose(recordExport, { term, use, change });
   }
 
-  /** The name is committed first, so that the next leader knows what to tidy. */
+  /** The name is committed first, so that the next leader knows what to clean up. */
   async write(name: string, content: AsyncIterable<Uint8Array>): Promise<StoredFile> {
     const { destination, recorded } = this;
     if (recorded.begun !== null) await destination.tidy(recorded.begun);

@@ -86,7 +86,8 @@ async function start(
   } = input;
   checkFilter(given, all);
   const filter = await withTargetName(given, call);
-  // Whoever names a path may believe that those who wait for other paths are spared, and this cannot be taken back.
+  // An operator who names a path may expect transactions on other paths to be spared, and this is
+  // irreversible.
   if (action !== 'retry' && /[^:/]\/.|[?#]/.test(given.target ?? '')) {
     throw new ApiError(
       'BAD_REQUEST',
@@ -109,7 +110,7 @@ async function start(
     for (const name of action === 'retry' ? [] : [key, hash]) previews.set(name, preview);
     return { ...told, job: null, index: null };
   }
-  // A retry harms nobody, and a repeated start is answered with its job.
+  // A retry is harmless, and a repeated start returns the existing job.
   const isBound = action !== 'retry' && jobOf(call.replica.admin.state, id) === undefined;
   const seen = planHash === hash ? preview : previews.get(planHash ?? key);
   const members = isBound ? agreedMembers({ seen, preview, planHash, filter }, call) : undefined;

@@ -1,4 +1,4 @@
-// Which address a client has behind its proxies, and whether this address is served.
+// Determines a client's address behind trusted proxies, and applies the allowlist and denylist.
 
 import { parseIp } from '../../base/ip.ts';
 import { type AddressRange, itemsOf, rangeOf } from '../config/access-lists.ts';
@@ -6,7 +6,7 @@ import type { Config } from '../config/index.ts';
 import type { Arrival } from '../listener/access-control.ts';
 import { mayHideHeaders, peerOf } from './arrival.ts';
 
-/** Stands for a client whose proxy has not named it in a way that can be believed. No list admits it. */
+/** Stands for a client whose proxy has not named it in a way that can be trusted. No list admits it. */
 const UNKNOWN = 'unknown';
 const PROXIES_MAX = 16;
 
@@ -31,7 +31,7 @@ export class AddressLists {
     this.#proxies = rangesOf(security.trustedProxies);
   }
 
-  /** Each proxy adds its client at the end. What stands before the last stranger, that stranger has written. */
+  /** Each proxy adds its client at the end. Entries before the last untrusted address can be spoofed. */
   clientOf(arrival: Arrival): string {
     const peer = peerOf(arrival);
     if (this.#proxies.length === 0 || !isIn(parseIp(peer), this.#proxies)) return peer;

@@ -1,9 +1,10 @@
-// What is known of a request before its body is read, and what this says about where it comes from.
+// What is known of a request before its body is read, and what that says about its origin.
 //
-// A browser lends its address, its cookies and its certificate to every page that it shows. A foreign page can make it send
-// requests, which `Origin` and `Sec-Fetch-Site` show. And it can read the answers if its own name is made to point here,
-// which `Host` shows. A proxy lends its address to everybody, and so does a node, because any client can name a route
-// as a step of a saga.
+// A browser is a confused deputy: it sends its cookies and certificate, from its address, on behalf
+// of any page. A cross-site page can make it send requests (CSRF), which `Origin` and
+// `Sec-Fetch-Site` reveal. It can also read the responses by DNS rebinding, which `Host` reveals. A
+// proxy likewise lends its address to any client, and so does a node (SSRF), because any client can
+// name a route as a saga step.
 
 import { isIP } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -50,7 +51,7 @@ function hostOf({ headers: { host = '' } }: Arrival): string {
     .toLowerCase();
 }
 
-/** Nobody can make an address or localhost point elsewhere. */
+/** An IP address or localhost is immune to DNS rebinding. */
 export function isKnownHost(arrival: Arrival, names: readonly string[]): boolean {
   const host = hostOf(arrival);
   return host === '' || host === 'localhost' || isIP(host) !== 0 || names.includes(host);

@@ -17,13 +17,13 @@ import type { Arrival, Permit, Refusal, RouteRule, Verdict } from '../listener/a
 import { actingAs } from './acting.ts';
 import { AddressLists } from './address-lists.ts';
 import { hasTwoHosts, isKnownHost, isOfBrowser, isOfForeignPage } from './arrival.ts';
+import { AuditThrottle } from './audit-throttle.ts';
 import type { Identity } from './credentials.ts';
 import { ANONYMOUS, type Found, Identities } from './identities.ts';
 import { Locals } from './locals.ts';
 import type { ProviderPorts } from './provider.ts';
 import { derived, hashOf, secretOfCookie } from './secrets.ts';
 import type { OwnerCheck } from './socket-owners.ts';
-import { AuditThrottle } from './audit-throttle.ts';
 
 /** Every request comes here, so all properties are named (CONTRIBUTING.md). */
 export function actorAt(address: string, identity: Identity): Actor {
@@ -128,7 +128,7 @@ export class Authorizer {
     }
   }
 
-  /** For a stream of /v1: whether its request would still be let in. */
+  /** For a stream of /v1: whether its request would still be accepted. */
   stillStands(actor: Actor, arrival: Arrival): boolean {
     if (!this.identities.credentials.stands(actor)) return false;
     // A stream that a new list shuts out is ended, unless its owner turns out to be trusted.

@@ -1,4 +1,5 @@
-// Finds out who a client is, by the header Authorization, a cookie, a certificate, or its machine, in this order.
+// Authentication: identifies a client by its Authorization header, cookie, certificate or machine,
+// in this order.
 //
 // Owns: that wrong credentials cause bounded work. Does not own: what an identity may do (authorizer.ts).
 
@@ -28,7 +29,7 @@ export class Identities {
   readonly credentials: Credentials;
   readonly jwts: Jwts;
   readonly #locals: Locals;
-  /** Why nobody is an admin without credentials. */
+  /** Why no client is an admin without credentials. */
   readonly #noLocalAdmins: string | undefined;
   readonly #clock: ProviderPorts['clock'];
   readonly #replica: () => LocalReplica | undefined;

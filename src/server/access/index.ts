@@ -1,8 +1,6 @@
-// The door of access: who a client is, and whether it may have what it asks for (docs/security.md).
-
 export { actingAs, newGidFor } from './acting.ts';
 export { HEADERS_MAX, hasQueryOfCall } from './arrival.ts';
-export { actorAt, Authorizer } from './authorizer.ts';
+export { Authorizer, actorAt } from './authorizer.ts';
 export { NO_ROUTE, ruleOf } from './route-rules.ts';
 export { cookieOf, derived, hashOf, newSecret, secretOfCookie, TOKEN_PREFIX } from './secrets.ts';
 export { SocketOwners } from './socket-owners.ts';

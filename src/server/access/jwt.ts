@@ -1,4 +1,4 @@
-// Who the identity provider says that somebody is: by a JWT that a client brings, or by a login with OIDC.
+// Authentication by an identity provider: a bearer JWT, or an OIDC login.
 //
 // A login keeps nothing on a node until it has succeeded. Its state, its nonce and its PKCE verifier are all derived from one
 // secret in a cookie. So any node can finish it, but only for the browser that began it.
@@ -17,7 +17,7 @@ import { type Identity, rolesOf } from './credentials.ts';
 import { documentOf, PROVIDER_DOWN, Provider, type ProviderPorts } from './provider.ts';
 import { derived, hashOf } from './secrets.ts';
 
-/** It is the same whatever was wrong, so that nobody learns how near a forgery came. */
+/** It is the same for every cause, so that it gives a forger no oracle. */
 export const NOT_VALID: Refusal = {
   code: 'UNAUTHENTICATED',
   message: 'the credentials are wrong, have expired or were revoked',

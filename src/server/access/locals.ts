@@ -1,4 +1,4 @@
-// Which clients count as the operator's own programs on the machine of this node.
+// Decides which clients count as local admins.
 //
 // A loopback address proves nothing, because every local user and every local proxy has one. So the owner of the connection
 // is looked up, once, when one of its requests depends on it.

@@ -1,4 +1,4 @@
-// What a node fetches from the identity provider, and how long it keeps it.
+// Fetches and caches the identity provider's discovery document and JWKS.
 //
 // Invariants
 //   I1. Only the settings and the provider itself name the URLs. Nothing in a JWT does.

@@ -1,4 +1,4 @@
-// Finds the row of the table for a route, as its server names it.
+// Looks up the access rule of a route by the name that its server gives it.
 
 import type { RouteRule } from '../listener/access-control.ts';
 import { RULES, type Rule } from './table.ts';

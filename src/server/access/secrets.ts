@@ -1,7 +1,7 @@
-// Secrets: how they are drawn, and where a request has them.
+// Generates secrets, and extracts them from requests.
 //
-// They have 256 random bits, so a fast hash is enough. They are found and compared by their hashes, so the time that this
-// takes says nothing about them.
+// They have 256 random bits, so a fast hash is enough. They are looked up and compared by hash,
+// which prevents timing attacks.
 
 import { createHmac, hash, randomBytes } from 'node:crypto';
 import type { Arrival } from '../listener/access-control.ts';

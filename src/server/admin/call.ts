@@ -15,7 +15,7 @@ import type { Coordinator } from '../../engine/operations/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
 import type { NodeId } from '../../raft/index.ts';
-import { actingAs, type Authorizer } from '../access/index.ts';
+import { type Authorizer, actingAs } from '../access/index.ts';
 import type { LiveSettings } from '../config/index.ts';
 import type { Egress } from '../egress/index.ts';
 import type { ApiRequest } from '../http/route.ts';

@@ -15,14 +15,14 @@ import { requestSlice } from '../http/pacing.ts';
 import { ApiError, type Call, type Handlers } from './call.ts';
 
 const CLIENTS_MAX = 200;
-/** So that one viewer cannot take all places. It does not hold for admins. */
+/** So that one viewer cannot take all slots. It does not apply to admins. */
 const CLIENTS_PER_ACTOR_MAX = 50;
 const ROUND_MS = 250;
 const HEARTBEAT_MS = 10_000;
 /** Of one event. */
 const ENTRIES_MAX = 500;
 const ENTRY_BYTES_MAX = 512 * 1024;
-/** Whoever is further behind is quicker to read the state again. */
+/** A client that lags further is faster if it rereads the state. */
 const LAG_ENTRIES_MAX = 100_000;
 
 /** The text is empty if nothing of interest has happened up to the index. */
@@ -120,7 +120,7 @@ class Rounds {
   }
 }
 
-/** Brings its clients to the same index. So they are at the same place in the next round, and share what is read for them. */
+/** Brings its clients to the same index, so that they share reads in the next round. */
 class Round {
   readonly #replica: LocalReplica;
   readonly #endIndex: number;
@@ -149,7 +149,10 @@ class Round {
     return reading;
   }
 
-  /** A client may come from a node that is ahead. But an index that nobody has committed is of another cluster. */
+  /**
+   * A client may come from a node that is ahead. But an index that was never committed belongs to
+   * another cluster.
+   */
   async #isForeign(index: number): Promise<boolean> {
     const { store, coordinator } = this.#replica;
     if (index <= store.appliedIndex) return false;

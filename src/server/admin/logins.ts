@@ -50,7 +50,11 @@ export function loginHandlers() {
           'a login needs a token or a JWT in the header Authorization',
         );
       }
-      const found = await parts.authorizer.identities.required(request.arrival, actor.address, false);
+      const found = await parts.authorizer.identities.required(
+        request.arrival,
+        actor.address,
+        false,
+      );
       if ('code' in found) throw errorOf(found);
       return startLogin(actor, found.grounds, call, rate);
     },

@@ -12,7 +12,7 @@ import { detailView, explanationView, summaryView } from './transaction-views.ts
 export function transactionHandlers() {
   const lists = new FewAtATime({ atOnceMax: 2, waitingMax: 64 });
   const details = new FewAtATime({ atOnceMax: 4, waitingMax: 256 });
-  // The majority is asked first, so that nobody waits in line behind those who wait for it.
+  // The quorum is consulted first, so that requests waiting for it do not block the queue.
   const inLine = <T>(line: FewAtATime, call: Call, work: () => Promise<T>): Promise<T> =>
     call.read(() => line.serve(call.request, work));
   return {

@@ -1,5 +1,5 @@
-// gRPC messages that are under way, in either direction: counted while they are, ended when that takes too long or
-// when there are too many (P8).
+// Accounts for in-flight gRPC messages in both directions, and ends them on a timeout or when there
+// are too many (P8).
 //
 // Owns: from the first byte of a call to its half-close (or to each message of a stream), and from a long
 // answer to the end of its stream. Does not own: the bytes of a whole message while it is answered
@@ -21,7 +21,7 @@ import { UnfinishedCalls } from './unfinished-calls.ts';
 export interface TransferLimits {
   /** From the call's headers to its half-close; calls that stream their requests may take longer. */
   readonly receiveTimeoutMs: number;
-  /** From an answer to the moment at which its client has taken it. */
+  /** From a response to the moment at which its client has taken it. */
   readonly sendTimeoutMs: number;
 }
 
@@ -30,7 +30,7 @@ const LONG_ANSWER_BYTES = 16 * 1024;
 /** Of a call that has no priority. Anybody may check the health, and could otherwise take the room of all others. */
 const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
 
-/** Resets a stream (`ENHANCE_YOUR_CALM`, `CANCEL`) rather than answering it: an answer would not stop its sender. */
+/** Resets a stream (`ENHANCE_YOUR_CALM`, `CANCEL`) rather than answering it: a response would not stop its sender. */
 export function countBytesUnderWay(
   limits: TransferLimits,
   admission: Admission,
@@ -121,7 +121,7 @@ function limitArriving(
   };
 }
 
-/** Returns what is to be called for each answer. `end` is called when the client does not take it in time. */
+/** Returns what is to be called for each response. `end` is called when the client does not take it in time. */
 function limitWaiting(
   stream: ServerHttp2Stream,
   timeoutMs: number,

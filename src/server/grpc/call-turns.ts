@@ -5,7 +5,7 @@
 // calls each take seconds, and a leader that sends no heartbeat for so long loses its place.
 //
 // Owns: when a call begins, and which connections are read meanwhile. Does not own: when its message is served (TurnQueue).
-// Invariants: no turn of the event loop begins calls for much longer than TURN_MS_MAX. A connection with few calls does not
+// Invariants: no event loop iteration begins calls for much longer than TURN_MS_MAX. A connection with few calls does not
 // wait for all those of another one.
 
 import type { Socket } from 'node:net';
@@ -31,7 +31,7 @@ export class CallTurns {
   readonly #unread = new Set<Connection>();
   /** Calls that have not begun, by connection. The first is the next to begin one. */
   readonly #waiting = new Map<Connection, (() => void)[]>();
-  /** What the calls of this turn of the event loop have taken. Undefined: there is none so far. */
+  /** What the calls of this event loop iteration have taken. Undefined: there is none so far. */
   #spentMs: number | undefined;
   /** How many connections are read again next. */
   #nextCount = 1;
@@ -48,7 +48,7 @@ export class CallTurns {
     });
   }
 
-  /** Runs `begin` now, or in a later turn of the event loop. The calls of one connection begin in their order. */
+  /** Runs `begin` now, or in a later event loop iteration. The calls of one connection begin in their order. */
   take(connection: Connection, begin: () => void): void {
     if (this.#waiting.size === 0 && !this.#isOver()) {
       this.#begin(begin);

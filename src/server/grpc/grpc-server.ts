@@ -4,7 +4,7 @@
 // a reply is as a status (status.ts), the steps shared with HTTP (listener/pipeline.ts).
 //
 // The sockets are accepted here and handed to the library, so that connections can be counted and
-// bounded, which it does not do. TLS ends here as well, so the library sees only plain text.
+// bounded, which it does not do. TLS ends here as well, so the library sees only plaintext.
 
 import assert from 'node:assert';
 import { once } from 'node:events';
@@ -55,7 +55,7 @@ export interface GrpcServerLimits extends AdmissionLimits {
 
 export interface GrpcServerDeps extends PipelineDeps {
   readonly service: LoadedService;
-  /** Undefined: plain text. */
+  /** Undefined: plaintext. */
   readonly tls: PortTls | undefined;
   /** Told to those who speak HTTP/1 here. */
   readonly httpPort: number;
@@ -66,7 +66,7 @@ export interface GrpcServerDeps extends PipelineDeps {
     readonly service: LoadedService;
     readonly implementation: UntypedServiceImplementation;
   }[];
-  /** Ends what would keep connections open for ever. */
+  /** Ends what would keep connections open forever. */
   readonly closing: () => void;
 }
 

@@ -16,7 +16,7 @@ export interface Answer {
   readonly headers?: Readonly<Record<string, string>>;
   /** Undefined: JSON. */
   readonly contentType?: string;
-  /** Undefined: an answer of the log. */
+  /** Undefined: a response of the log. */
   readonly code: ErrorCode | undefined;
   readonly retryAfterMs: number | undefined;
 }
@@ -46,7 +46,7 @@ export function streamAnswer(contentType: string, stream: Stream): Answer {
   return { status: 200, body: '', stream, contentType, code: undefined, retryAfterMs: undefined };
 }
 
-/** An answer about the transaction: the text says which, and `detail` must not say otherwise. */
+/** A response about the transaction: the text says which, and `detail` must not say otherwise. */
 function businessAnswer(
   status: 409 | 425,
   word: 'FAILURE' | 'ONGOING',
@@ -71,7 +71,7 @@ export function invalidAnswer(message: string): Answer {
 }
 
 /**
- * The answer to a registerBranch that is no flat map: 400, with JSON in the body but a content type of plain
+ * The response to a registerBranch that is no flat map: 400, with JSON in the body but a content type of plain
  * text, as from dtm (docs/protocol.md §1.2).
  */
 export function unreadableAnswer(message: string): Answer {
@@ -107,7 +107,7 @@ export function overloadedAnswer(message: string): Answer {
   return errorAnswer('OVERLOADED', message, RETRY_LATER);
 }
 
-/** `view`: the answer of a success; without it, that of a success with nothing to return. */
+/** `view`: the response of a success; without it, that of a success with nothing to return. */
 export function replyAnswer<T>(reply: Reply<T>, view?: (value: T) => Answer): Answer {
   switch (reply.kind) {
     case 'success':
@@ -148,7 +148,7 @@ export function jsonText(value: unknown): string {
 }
 
 // Clients search the raw text of a reply for these two words (P7). Where they come from a client's
-// own values, in a reply that is no answer about a transaction, one letter is written as an escape:
+// own values, in a reply that is no response about a transaction, one letter is written as an escape:
 // the same JSON, another text.
 const RESERVED = /FAILURE|ONGOING/g;
 

@@ -1,6 +1,6 @@
 // The HTTP server of a node: carries requests to routes and answers back, within bounds.
 //
-// Owns: listening, limits, bodies, the mapping of what is no request to an answer.
+// Owns: listening, limits, bodies, the mapping of what is no request to a response.
 // Does not own: what a route means, and the steps shared with gRPC (listener/pipeline.ts).
 //
 // Node parses every request. Fastify routes and replies. Its body parser, its schemas and its log are not used,
@@ -47,7 +47,7 @@ export interface ApiServerLimits {
 
 export interface ApiServerDeps extends PipelineDeps {
   readonly routes: readonly Route[];
-  /** Undefined: plain text. */
+  /** Undefined: plaintext. */
   readonly tls: PortTls | undefined;
   readonly operator: OperatorRoutesOptions;
 }
@@ -59,7 +59,7 @@ const BACKLOG = 4_096;
 /** Idle connections are closed at once; the last answers have this long to leave. */
 const CLOSE_GRACE_MS = 200;
 const JSON_TYPE = 'application/json; charset=utf-8';
-/** A browser must not run, keep or frame what operators are answered. The answers of dtm's routes stay as dtm gives them. */
+/** A browser must not run, keep or frame what operators are answered. The responses of dtm's routes stay as dtm gives them. */
 const BROWSER_HEADERS = new Map([
   ['x-content-type-options', 'nosniff'],
   ['cache-control', 'no-store'],
@@ -192,7 +192,7 @@ export class ApiServer {
   }
 
   /**
-   * Bytes that are no request, or never become a whole one. Whoever waits for the answer to a request before
+   * Bytes that are no request, or never become a whole one. Whoever waits for the response to a request before
    * them would take ours for it, although that request is carried out: it is answered first, then the
    * connection is closed.
    */
@@ -360,7 +360,7 @@ export class ApiServer {
     );
   }
 
-  /** A long answer counts as in flight until its client has taken it, or is gone. */
+  /** A long response counts as in flight until its client has taken it, or is gone. */
   #holdUntilTaken(request: IncomingMessage, answer: Answer, priority: Priority): Answer {
     if (typeof answer.body === 'string') return answer;
     const { length } = answer.body;

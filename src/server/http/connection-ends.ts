@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import type { TurnQueue } from '../../base/turn-queue.ts';
 
 /**
- * Node makes an error for each request of a closed connection that has no answer yet. A client can have
+ * Node makes an error for each request of a closed connection that has no response yet. A client can have
  * sent thousands in one piece, and most of the time would go into traces of the stack that nobody reads.
  */
 export function closeCheaply(socket: Socket): void {

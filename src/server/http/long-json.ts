@@ -1,4 +1,4 @@
-// JSON text of any length, made in pieces of some 64 KiB: no turn of the event loop is long, whatever the
+// JSON text of any length, made in pieces of some 64 KiB: no event loop iteration is long, whatever the
 // text holds, and nothing is copied into one string (P8).
 //
 // A view is an object whose long values are `LongValue`s. One that has no room is left out; the key

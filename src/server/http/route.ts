@@ -20,9 +20,9 @@ export interface ApiRequest {
   readonly arrival: Arrival;
   /** Room is left for progress alone: what turns out to be new work must be refused. */
   readonly isCrowded: boolean;
-  /** Its client has left: the answer would go nowhere. */
+  /** Its client has left: the response would go nowhere. */
   readonly isGone: () => boolean;
-  /** Counts what was read for the answer as in flight until the answer is made. @throws CrowdedError */
+  /** Counts what was read for the response as in flight until the response is made. @throws CrowdedError */
   readonly hold: (bytes: number) => void;
 }
 

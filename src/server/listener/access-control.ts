@@ -35,7 +35,7 @@ export interface RouteRule {
 
 export type Verdict = Actor | Refusal;
 
-/** A request that was let in. */
+/** A request that was accepted. */
 export interface Permit {
   readonly rule: RouteRule;
   readonly actor: Actor;

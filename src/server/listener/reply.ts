@@ -1,4 +1,4 @@
-// What a request is answered, before any protocol: HTTP, JSON-RPC and gRPC are mappings of this.
+// The protocol-neutral reply to a request. HTTP, JSON-RPC and gRPC each map it to a response.
 //
 // Business answers (failure, ongoing) come only from what the log says of a transaction; a condition of the
 // cluster is an error with a code and never uses the reserved words (P7; docs/protocol.md §1.2).
@@ -13,7 +13,7 @@ export interface SuccessReply<T> {
   readonly kind: 'success';
   readonly value: T;
 }
-/** An answer about the transaction; the message ends in the word FAILURE. */
+/** A response about the transaction; the message ends in the word FAILURE. */
 export interface FailureReply extends Explained {
   readonly kind: 'failure';
   readonly message: string;

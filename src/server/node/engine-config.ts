@@ -1,4 +1,4 @@
-// From the settings of a node to those of its replica's parts.
+// Maps a node's settings to the configuration of its replica.
 
 import type { AlertsConfig } from '../../engine/alerts/index.ts';
 import type { ReplicaConfig } from '../../engine/replica/index.ts';
@@ -14,7 +14,7 @@ const WAIT_GRACE_MS = 4_000;
 const RETRY_MS = 20;
 /** The rest of the time that a request has is for the commit and for the way back. */
 const ADMISSION_WAIT_SHARE = 0.8;
-/** Room for what encloses the largest body or entry: headers, lengths, options. */
+/** Overhead around the largest body or entry: headers, lengths, options. */
 const ENTRY_OVERHEAD_BYTES = 1024 * 1024;
 
 /** The scheduler, the alerts and the coordinator look up each setting that can change when they need it. */

@@ -40,7 +40,7 @@ export interface ParticipantsConfig {
   readonly clusterId?: () => string;
   /** A gRPC channel that was not used for this long is closed, at the latest after twice as long. */
   readonly grpcIdleMs: number;
-  /** PEM texts; undefined: plain text, as dtm calls. Without authorities: those of Node. */
+  /** PEM texts; undefined: plaintext, as dtm calls. Without CAs: those of Node. */
   readonly grpcTls:
     | {
         readonly authorities: Uint8Array | undefined;

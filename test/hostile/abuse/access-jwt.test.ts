@@ -4,7 +4,12 @@ import { generateKeyPairSync } from 'node:crypto';
 import { decodeJwt, SignJWT, UnsecuredJWT } from 'jose';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { IdentityProvider } from '../../helpers/identity-provider.ts';
-import { ADMIN_TOKEN, bearer, authorizerWith, STRICT } from '../../unit/server/access/authorizers.ts';
+import {
+  ADMIN_TOKEN,
+  authorizerWith,
+  bearer,
+  STRICT,
+} from '../../unit/server/access/authorizers.ts';
 import { testApi } from '../../unit/server/fakes.ts';
 
 const ROUTE = 'GET /v1/audit';

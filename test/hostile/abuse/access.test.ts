@@ -1,8 +1,13 @@
 // Clients that ask for more than they may have, and web pages that borrow a browser.
 
 import { describe, expect, it } from 'vitest';
+import {
+  authorizerWith,
+  bearer,
+  STRICT,
+  type Texts,
+} from '../../unit/server/access/authorizers.ts';
 import { ADMIN, loginAt, recordsAt, send, tokenAt } from '../../unit/server/access/clients.ts';
-import { bearer, authorizerWith, STRICT, type Texts } from '../../unit/server/access/authorizers.ts';
 import { dial, sagaOf, Victim } from './lib/victim.ts';
 
 describe('under the strict profile', () => {

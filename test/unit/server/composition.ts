@@ -15,8 +15,8 @@ import {
   saga,
   statusSource,
   testApi,
-  testEgress,
   testAuthorizer,
+  testEgress,
 } from './fakes.ts';
 
 export type Flags = Readonly<Record<string, string>>;

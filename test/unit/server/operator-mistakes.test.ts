@@ -24,8 +24,8 @@ import {
   RecordingLog,
   statusSource,
   testApi,
-  testEgress,
   testAuthorizer,
+  testEgress,
 } from './fakes.ts';
 
 const KEYS = { host: 'listen.host', port: 'listen.httpPort' };

@@ -28,8 +28,8 @@ import {
   saga,
   statusSource,
   testApi,
-  testEgress,
   testAuthorizer,
+  testEgress,
   transaction,
 } from './fakes.ts';
 import { startCluster } from './real-nodes.ts';

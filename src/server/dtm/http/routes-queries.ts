@@ -138,7 +138,8 @@ class QueryRoutes {
 
   #viewFor(actor: Actor, subject: string): ViewTimes {
     const { times, authorizer } = this.#options;
-    if (may(actor, 'payload:read')) authorizer.auditThrottle.saw(actor, { action: 'payload.read', subject });
+    if (may(actor, 'payload:read'))
+      authorizer.auditThrottle.saw(actor, { action: 'payload.read', subject });
     return seesPayloads(actor) ? times : { ...times, isMasked: true };
   }
 

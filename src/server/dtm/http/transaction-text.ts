@@ -1,4 +1,5 @@
-// The answers that show transactions: bounded in length, and saying what they leave out (P8).
+// Responses that contain transactions. They are bounded in size, and say when they are truncated
+// (P8).
 
 import type { TimeSlice } from '../../../base/time-slice.ts';
 import { positionAfter } from '../../../engine/state/index.ts';

@@ -88,7 +88,7 @@ export interface HttpCallOwner {
   connected(call: HttpCall): void;
   /** The call's current request has left its connection. */
   slotFreed(call: HttpCall, reach: Reach): void;
-  /** The answer asks for another address. */
+  /** The response asks for another address. */
   redirected(call: HttpCall, status: number, location: string): void;
   settled(call: HttpCall, outcome: CallOutcome): void;
 }
@@ -229,7 +229,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     return unknownOutcome(reason, said, this.#durationMs());
   }
 
-  /** A part of its answer has arrived in time, and is read soon. */
+  /** A part of its response has arrived in time, and is read soon. */
   get hasUnread(): boolean {
     return this.#controller?.hasUnread === true;
   }
@@ -280,7 +280,7 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.#encoding = String(headers['content-encoding'] ?? '');
   }
 
-  /** Whoever reads the connection may write to `chunk` afterwards. */
+  /** The connection may reuse the buffer of `chunk` afterwards. */
   onResponseData(controller: RequestController, chunk: Buffer): void {
     const { answerBytesMax, answerMemory, detailBytesMax } = this.#owner;
     this.#answerBytes += chunk.length;

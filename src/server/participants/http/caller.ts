@@ -1,7 +1,7 @@
 // Calls branches over HTTP: finds the target, and follows redirects.
 //
 // Owns: what every HTTP call shares (URLs, headers, deadlines). Does not own: limits and queues
-// (target-table.ts), what is sent and what an answer means (form.ts).
+// (target-table.ts), what is sent and what a response means (form.ts).
 // Invariant: `done` runs once per call and never inside `call`.
 
 import type { LookupFunction } from 'node:net';
@@ -36,9 +36,9 @@ import { EXTENSION_MS, EXTENSIONS_MAX } from './tls-threads.ts';
 
 export interface HttpCallerPorts extends EndpointPorts {
   readonly random: Random;
-  /** A target has sent a response that nobody asked for, after the call of this transaction. */
+  /** A target has sent an unsolicited response after the call of this transaction. */
   readonly answeredTwice?: (target: string, gid: string | undefined) => void;
-  /** Instead of the program that the build has made. */
+  /** Overrides the built worker script. */
   readonly tlsThreadFile?: URL;
 }
 

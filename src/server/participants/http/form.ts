@@ -1,4 +1,4 @@
-// How a branch is called over HTTP: what is sent, and what the answer means. JSON-RPC has another form
+// How a branch is called over HTTP: what is sent, and what the response means. JSON-RPC has another form
 // (json-rpc-caller.ts). Pure.
 //
 // Source: docs/protocol.md §4.2, §4.4.
@@ -28,7 +28,7 @@ export interface HttpForm {
   /** A string says why nothing can be sent. */
   request(call: BranchCall, url: CallUrl): HttpRequest | string;
   readonly read: (status: number, answer: Said, trustAnyPage: boolean) => AnswerKind;
-  /** Its answers are more than the words that they contain. */
+  /** Its responses are more than the words that they contain. */
   readonly readsWholeAnswers: boolean;
 }
 

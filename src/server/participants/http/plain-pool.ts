@@ -22,7 +22,8 @@ import type { ReusePolicy } from './reuse-policy.ts';
 import type { TlsConnections } from './tls-connections.ts';
 
 /**
- * A connection is given up this long before the service would close it, so that no request comes too late.
+ * A connection is dropped this long before the service's keep-alive timeout, so that no request
+ * races with the close.
  */
 const BEFORE_CLOSE_MS = 2000;
 
@@ -37,7 +38,7 @@ export class PlainHttpPool implements HttpConnections {
   readonly #clock: Clock;
   readonly #keepAliveMs: number;
   readonly #reuse: ReusePolicy;
-  /** They wait for a response that nobody asked for, and are closed then. */
+  /** They are watched for an unsolicited response, and then closed. */
   readonly #watched = new Map<PlainHttpConnection, Cancel>();
   readonly #heads: RequestHeads;
   readonly #parts: ConnectionParts;

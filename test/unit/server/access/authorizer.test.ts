@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { Recent } from '../../../../src/base/token-buckets.ts';
 import type { Actor, AuditEvent } from '../../../../src/engine/machine/index.ts';
 import { shownUrl } from '../../../../src/engine/transaction/index.ts';
-import { ruleOf } from '../../../../src/server/access/index.ts';
 import { AuditThrottle } from '../../../../src/server/access/audit-throttle.ts';
+import { ruleOf } from '../../../../src/server/access/index.ts';
 import { configWith, FakeCoordinator, RecordingLog } from '../fakes.ts';
 import { ADMIN_TOKEN, authorizerWith, type Texts } from './authorizers.ts';
 

@@ -155,7 +155,10 @@ describe('a request through a proxy of a trusted user', () => {
     async (more) => {
       const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: '127.0.0.1' });
       const arrival = { socket, headers: { host: 'localhost' }, ...more };
-      const verdict = await authorizerWith().authorizer.decide(ruleOf('POST', '/v1/tokens'), arrival);
+      const verdict = await authorizerWith().authorizer.decide(
+        ruleOf('POST', '/v1/tokens'),
+        arrival,
+      );
       expect(verdict).toMatchObject({ code: 'UNAUTHENTICATED' });
     },
   );

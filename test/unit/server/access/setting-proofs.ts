@@ -4,7 +4,7 @@ import { TLSSocket } from 'node:tls';
 import { expect } from 'vitest';
 import { IdentityProvider } from '../../../helpers/identity-provider.ts';
 import { startCluster } from '../real-nodes.ts';
-import { ADMIN_TOKEN, bearer, authorizerWith, type Texts } from './authorizers.ts';
+import { ADMIN_TOKEN, authorizerWith, bearer, type Texts } from './authorizers.ts';
 
 const WITH_ADMIN = { 'security.adminToken': ADMIN_TOKEN };
 
@@ -52,9 +52,10 @@ function takes(value: string, claims: Readonly<Record<string, unknown>>) {
 
 function tellsProvider(value: string, field: string) {
   return withProvider(async (provider, path) => {
-    const url = await authorizerWith({ ...provider.flags, [path]: value }).authorizer.identities.jwts.loginUrl(
-      's',
-    );
+    const url = await authorizerWith({
+      ...provider.flags,
+      [path]: value,
+    }).authorizer.identities.jwts.loginUrl('s');
     expect(new URL(url as string).searchParams.get(field)).toBe(value);
   });
 }

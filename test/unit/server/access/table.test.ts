@@ -10,7 +10,7 @@ import { CONSOLE_PAGES, RULES, ruleOf } from '../../../../src/server/access/inde
 import { type JsonRpcOptions, procedures } from '../../../../src/server/dtm/http/json-rpc.ts';
 import { testApi } from '../fakes.ts';
 import { startCluster } from '../real-nodes.ts';
-import { ADMIN_TOKEN, bearer, authorizerWith, STRICT } from './authorizers.ts';
+import { ADMIN_TOKEN, authorizerWith, bearer, STRICT } from './authorizers.ts';
 
 /** Watches what a whole node registers with the two libraries. */
 async function served(): Promise<readonly string[]> {
@@ -83,7 +83,9 @@ describe('the table of access', () => {
       .map((name) => ruleOf(...(name.split(' ') as [string, string])))
       .filter(
         (rule) =>
-          rule.isChange && rule.needs !== 'probe' && authorizer.refusalByRole(rule, viewer) === undefined,
+          rule.isChange &&
+          rule.needs !== 'probe' &&
+          authorizer.refusalByRole(rule, viewer) === undefined,
       );
     expect(
       changes

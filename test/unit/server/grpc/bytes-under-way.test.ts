@@ -22,8 +22,8 @@ import {
   FakeCoordinator,
   RecordingLog,
   statusSource,
-  testEgress,
   testAuthorizer,
+  testEgress,
   transaction,
 } from '../fakes.ts';
 

@@ -15,8 +15,8 @@ import {
   FakeCoordinator,
   RecordingLog,
   statusSource,
-  testEgress,
   testAuthorizer,
+  testEgress,
 } from '../fakes.ts';
 
 const KIB = 1024;

@@ -33,8 +33,8 @@ import {
   RecordingLog,
   raftStatus,
   statusSource,
-  testEgress,
   testAuthorizer,
+  testEgress,
   transaction,
 } from '../fakes.ts';
 

@@ -21,8 +21,8 @@ import {
   configWith,
   RecordingLog,
   statusSource,
-  testEgress,
   testAuthorizer,
+  testEgress,
 } from '../fakes.ts';
 
 const file = (name: string): string =>
