@@ -1,8 +1,8 @@
 // When many requests arrive at once, they are carried out a few milliseconds at a time.
 //
-// Node hands out everything that its connections have received before it looks at a timer. A thousand requests in
-// one piece take half a second on a node that has just started. If it leads, it would send no heartbeat meanwhile, and the
-// others would elect another leader.
+// Node hands out everything that its connections have received before it looks at a timer. A
+// thousand requests in one piece take half a second on a node that has just started. If it leads,
+// it would send no heartbeat meanwhile, and the others would elect another leader.
 
 import type { Clock } from './ports.ts';
 

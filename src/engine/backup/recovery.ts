@@ -3,8 +3,8 @@
 // Invariants
 //   B1. A backup contains everything that was committed before it was asked for, at whichever node.
 //   B2. A node makes one backup at a time, because LevelDB keeps old values on disk for each.
-//   B3. A quarantine ends only when every uncertain transaction is held. The search for them goes by the time of their
-//       creation, which no repair changes, and nothing is created meanwhile.
+//   B3. A quarantine ends only when every uncertain transaction is held. The search for them goes
+//       by the time of their creation, which no repair changes, and nothing is created meanwhile.
 
 import { Buffer } from 'node:buffer';
 import type { TimeSlice } from '../../base/time-slice.ts';
@@ -132,7 +132,10 @@ export class Recovery {
     });
   }
 
-  /** Records a rollback of the old cluster. Left to the timeout, it could lose the race with a repeated submit. */
+  /**
+   * Records a rollback of the old cluster. Left to the timeout, it could lose the race with a
+   * repeated submit.
+   */
   abort(gid: string, timeoutMs: number, asker: Asker): Promise<OperationOutcome> {
     return this.#settle(gid, asker, async (stored) => {
       const { type, status } = stored.state;
@@ -144,7 +147,10 @@ export class Recovery {
     });
   }
 
-  /** Undefined: there is no quarantine. Then nothing is proposed, because the leader may be too old to know of it. */
+  /**
+   * Undefined: there is no quarantine. Then nothing is proposed, because the leader may be too old
+   * to know of it.
+   */
   async release(timeoutMs: number, asker: Asker): Promise<OperationOutcome | undefined> {
     const { coordinator, quarantine } = this.#replica;
     const read = await coordinator.readNewest(async () => quarantine.isActive);
@@ -167,7 +173,9 @@ export class Recovery {
     };
   }
 
-  /** B3. Undefined: all are held. What is held stays so, and a repeated release goes on from there. */
+  /**
+   * B3. Undefined: all are held. What is held stays so, and a repeated release goes on from there.
+   */
   async #holdUncertain(asker: Asker): Promise<OperationOutcome | undefined> {
     const { coordinator, admin, store, raft } = this.#replica;
     const search = {
@@ -227,7 +235,10 @@ export class Recovery {
       : { kind: 'unknown', message: `it is decided, but may not be released: ${released.message}` };
   }
 
-  /** Undefined: the state on disk is older than the applied one, and cannot be brought up to it now (B1). */
+  /**
+   * Undefined: the state on disk is older than the applied one, and cannot be brought up to it now
+   * (B1).
+   */
   async #begin(): Promise<Backup | undefined> {
     const { store, identity } = this.#replica;
     const { appliedIndex } = store;

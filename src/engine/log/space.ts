@@ -1,7 +1,8 @@
 // Free disk space and the ballast file.
 //
-// Owns: the check, from time to time, whether enough space is free, and the reserve: a file that takes up
-// space, so that a node on a full disk can still start and clean up. Does not own: what is refused meanwhile.
+// Owns: the check, from time to time, whether enough space is free, and the reserve: a file that
+// takes up space, so that a node on a full disk can still start and clean up. Does not own: what is
+// refused meanwhile.
 
 import type { Cancel } from '../../base/ports.ts';
 import type { LogConfig } from './config.ts';

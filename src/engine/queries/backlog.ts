@@ -141,7 +141,10 @@ async function* unfinished(source: BacklogSource): AsyncGenerator<Transaction> {
   }
 }
 
-/** The newest first, so new transactions cannot keep a walk from ending. A retry moves nothing in this index. */
+/**
+ * The newest first, so new transactions cannot keep a walk from ending. A retry moves nothing in
+ * this index.
+ */
 async function* pagesOf({ reader }: BacklogSource, kind: Kind): AsyncGenerator<readonly Key[]> {
   let range = listRanges({
     ...kind,

@@ -1,8 +1,8 @@
 // Serves client queries from this node's applied state: one transaction, lists, what is due later,
 // topics.
 //
-// Owns: which ranges of keys answer a question. The answer shows the newest state if a ReadIndex was made
-// before (operations/coordinator.ts).
+// Owns: which ranges of keys answer a question. The answer shows the newest state if a ReadIndex
+// was made before (operations/coordinator.ts).
 
 import type { Clock } from '../../base/ports.ts';
 import { REQUEST_PACE, TimeSlice } from '../../base/time-slice.ts';
@@ -125,8 +125,8 @@ interface Read<T> {
 }
 
 /**
- * Reads at most `limit` values. There are fewer if there are no more, or if they reach `bytesMax`, but always
- * one. `next` reads on, and returns fewer than asked for only at the end.
+ * Reads at most `limit` values. There are fewer if there are no more, or if they reach `bytesMax`,
+ * but always one. `next` reads on, and returns fewer than asked for only at the end.
  */
 async function readBounded<T>(
   { limit, bytesMax }: { readonly limit: number; readonly bytesMax: number },

@@ -1,12 +1,13 @@
 // Finds the transactions that match a filter, in bounded pages.
 //
-// The newest come first. Only a search for a prefix of the gid that includes finished transactions goes by gid, because no index
-// by time could find a few among millions.
+// The newest come first. Only a search for a prefix of the gid that includes finished transactions
+// goes by gid, because no index by time could find a few among millions.
 //
 // Invariants
-//   SE1. A cursor is a place in an order in which no transaction ever moves. So a search meets each one at most once, and can be
-//        continued on any node.
-//   SE2. One page reads a bounded number of keys, transactions and bytes. It may be empty although more follow.
+//   SE1. A cursor is a place in an order in which no transaction ever moves. So a search meets each
+//        one at most once, and can be continued on any node.
+//   SE2. One page reads a bounded number of keys, transactions and bytes. It may be empty although
+//        more follow.
 
 import type { TimeSlice } from '../../base/time-slice.ts';
 import { type IsHeld, matches, type TransactionFilter } from '../machine/index.ts';
@@ -48,7 +49,10 @@ const BYTES_MAX = 8 * 1024 * 1024;
 const PLACES_AT_ONCE = 500;
 const READS_AT_ONCE = 16;
 
-/** `reader` is asked for each read, because a snapshot replaces it. Undefined: no such search has given out this cursor. */
+/**
+ * `reader` is asked for each read, because a snapshot replaces it. Undefined: no such search has
+ * given out this cursor.
+ */
 export async function searchTransactions(
   reader: () => StateReader,
   search: Search,
@@ -109,7 +113,8 @@ async function placesAfter(
     listRanges({ status, type, createdFromMs, createdToMs, position }),
   );
   if (!ranges.every((range) => range !== undefined)) return undefined;
-  // All reads begin in the same turn, so a transaction whose status changes is in exactly one of them.
+  // All reads begin in the same turn, so a transaction whose status changes is in exactly one of
+  // them.
   const pages = await Promise.all(ranges.map((range) => reader.range({ ...range, limit })));
   return listingPlaces(
     pages.flat().map(([key]) => key),

@@ -1,11 +1,14 @@
 // Counts the unfinished transactions, and those that are stuck.
 //
-// The first count reads all of them, and keeps a sketch of each. Later counts read only those that have changed.
+// The first count reads all of them, and keeps a sketch of each. Later counts read only those that
+// have changed.
 //
 // Invariants
-//   SU1. When the index has been walked, every unfinished transaction has a current sketch or is marked as unread, unless
-//        something was dropped for lack of room. A count is called complete only if nothing is unread and nothing was dropped.
-//   SU2. Memory and the time of one count are bounded. A count whose time is up is continued by the next one.
+//   SU1. When the index has been walked, every unfinished transaction has a current sketch or is
+//        marked as unread, unless something was dropped for lack of room. A count is called
+//        complete only if nothing is unread and nothing was dropped.
+//   SU2. Memory and the time of one count are bounded. A count whose time is up is continued by the
+//        next one.
 
 import type { Clock } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';
@@ -75,7 +78,10 @@ export class Survey {
     this.#hasDropped = true;
   }
 
-  /** Those who ask at once share one count. It shows the state at its end, so it is new enough for all of them. */
+  /**
+   * Those who ask at once share one count. It shows the state at its end, so it is new enough for
+   * all of them.
+   */
   count(): Promise<Count> {
     this.#counting ??= this.#count().finally(() => {
       this.#counting = undefined;
@@ -108,7 +114,9 @@ export class Survey {
     };
   }
 
-  /** A transaction that moves in the index meanwhile is not missed, because `changed` hears of it. */
+  /**
+   * A transaction that moves in the index meanwhile is not missed, because `changed` hears of it.
+   */
   async #walk(gte: Key): Promise<void> {
     const pairs = await this.#deps.store.reader.range({
       gte,

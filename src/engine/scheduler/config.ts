@@ -3,14 +3,17 @@
 import type { BacklogConfig, ThrottleConfig } from '../targets/index.ts';
 
 export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
-  /** How many transactions are driven at once: with calls, held results or a proposal in progress. */
+  /**
+   * How many transactions are driven at once: with calls, held results or a proposal in progress.
+   */
   readonly runningMax: number;
   /** Calls of one transaction that are in progress or wait in the queue of their target. */
   readonly callsPerTransactionMax: number;
   /** Memory for the transactions that are driven. When it is used up, no further one is started. */
   readonly memoryBytesMax: number;
   /**
-   * Transactions that are accepted and not started yet. When there are more, they wait for their due time.
+   * Transactions that are accepted and not started yet. When there are more, they wait for their
+   * due time.
    */
   readonly readyMax: number;
   /** How many transactions are read from the state at the same time. */
@@ -21,12 +24,15 @@ export interface SchedulerConfig extends ThrottleConfig, BacklogConfig {
   /** Entries read from an index at once. */
   readonly pageSize: number;
   /**
-   * After a change of leader, this many transactions are resumed at first. The number grows to the full limit
-   * in `rampUpMs`.
+   * After a change of leader, this many transactions are resumed at first. The number grows to the
+   * full limit in `rampUpMs`.
    */
   readonly rampInitial: number;
   readonly rampUpMs: number;
-  /** After a change of leader, timeouts decide nothing for this long: the requests of clients come first. */
+  /**
+   * After a change of leader, timeouts decide nothing for this long: the requests of clients come
+   * first.
+   */
   readonly timeoutGraceMs: number;
   /** `UpdateBranchSync: 1`: each result is committed before the next step starts. */
   readonly commitEachResult: boolean;

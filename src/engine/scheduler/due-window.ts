@@ -1,29 +1,33 @@
 // The in-memory window of transactions that are due in the near future.
 //
-// Owns: the entries of about the next minute (their number is limited), reading further ones from the due
-// index, and one timer.
+// Owns: the entries of about the next minute (their number is limited), reading further ones from
+// the due index, and one timer.
 // Does not own: what happens when a time comes.
 //
 // Invariants
-//   W1. No unfinished transaction is forgotten. It is in memory, or has an entry here, or the refill finds
-//       it, which reads the due index from `horizon` on. So an entry may be left out only if the refill will
-//       find it in time: its due time in the index is at or after the horizon, outside the range that is being
-//       read now, at or after the time of the next read, and at or before the time to look.
-//   W2. When there are too many entries, the latest are dropped. The horizon then moves back to the earliest
-//       due time among them, so that the refill finds them again. This takes longer the more entries there
-//       are, so a tenth of them is dropped at once. The index is read again when the first transaction that is
-//       not here is due, whether it was dropped or had not been read yet.
-//   W3. Transactions that are being driven have entries of their own, which are never dropped, because
-//       nothing else would wake them. There are only as many as may be driven at once.
-//   W4. So have those that a target holds back, whose number the throttle limits. They take no room from the others,
-//       and a refill leaves them alone although they are overdue.
+//   W1. No unfinished transaction is forgotten. It is in memory, or has an entry here, or the
+//       refill finds it, which reads the due index from `horizon` on. So an entry may be left out
+//       only if the refill will find it in time: its due time in the index is at or after the
+//       horizon, outside the range that is being read now, at or after the time of the next read,
+//       and at or before the time to look.
+//   W2. When there are too many entries, the latest are dropped. The horizon then moves back to the
+//       earliest due time among them, so that the refill finds them again. This takes longer the
+//       more entries there are, so a tenth of them is dropped at once. The index is read again when
+//       the first transaction that is not here is due, whether it was dropped or had not been read
+//       yet.
+//   W3. Transactions that are being driven have entries of their own, which are never dropped,
+//       because nothing else would wake them. There are only as many as may be driven at once.
+//   W4. So have those that a target holds back, whose number the throttle limits. They take no room
+//       from the others, and a refill leaves them alone although they are overdue.
 
 import type { Cancel, Clock } from '../../base/ports.ts';
 import type { SchedulerConfig } from './config.ts';
 import { DueHeap, type HeapEntry } from './due-heap.ts';
 import type { DueEntry, Page } from './ports.ts';
 
-/** Cluster time may run a little faster than the local clock, so a sleep is never longer than this. */
+/**
+ * Cluster time may run a little faster than the local clock, so a sleep is never longer than this.
+ */
 const SLEEP_MS_MAX = 1000;
 /** After entries were dropped, at least this long passes before the index is read again. */
 const REREAD_MS_MIN = 5000;
@@ -61,11 +65,13 @@ export class DueWindow {
   /** The upper end of the read in progress. */
   #readingToMs = Number.NEGATIVE_INFINITY;
   /**
-   * Entries were dropped, and the index is not read before this. Everything that is due earlier is in memory.
+   * Entries were dropped, and the index is not read before this. Everything that is due earlier is
+   * in memory.
    */
   #rereadAtMs: number | undefined;
   /**
-   * Changes when entries are dropped or the window is closed. A read that was begun before that is ignored.
+   * Changes when entries are dropped or the window is closed. A read that was begun before that is
+   * ignored.
    */
   #readId = 0;
   #cancelTimer: Cancel | undefined;
@@ -154,7 +160,10 @@ export class DueWindow {
     }
   }
 
-  /** A transaction leaves memory, and its target will wake it. `atMs`: its timeout, or the time of another call. */
+  /**
+   * A transaction leaves memory, and its target will wake it. `atMs`: its timeout, or the time of
+   * another call.
+   */
   holdBack(gid: string, atMs = Number.POSITIVE_INFINITY): void {
     this.forget(gid);
     this.#heldBack.set({ gid, atMs, dueMs: undefined });

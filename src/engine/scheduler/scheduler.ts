@@ -1,15 +1,17 @@
-// The leader's loop. It decides which transactions are worked on now, which are looked at later, and what a
-// new leader resumes (docs/architecture.md §Transactions).
+// The leader's loop. It decides which transactions are worked on now, which are looked at later,
+// and what a new leader resumes (docs/architecture.md §Transactions).
 //
 // Does not own: what is right to do next (the patterns), calls and proposals of one transaction
 // (driver.ts), when to look (due-window.ts), what a takeover resumes (takeover.ts).
 //
 // Invariants
 //   1. It works only between `becomeLeader` and `stopLeading`.
-//   2. Every unfinished transaction is in exactly one of four places: it is being driven, being read from the
-//      state, waiting in a queue to be driven, or at rest. One at rest comes back at its due time
-//      (due-window.ts), when a command changes it, or when a target that has held it back wakes it.
-//   3. Everything in memory is limited. When a limit is reached, a transaction waits for its due time.
+//   2. Every unfinished transaction is in exactly one of four places: it is being driven, being
+//      read from the state, waiting in a queue to be driven, or at rest. One at rest comes back at
+//      its due time (due-window.ts), when a command changes it, or when a target that has held it
+//      back wakes it.
+//   3. Everything in memory is limited. When a limit is reached, a transaction waits for its due
+//      time.
 
 import { asError } from '../../base/errors.ts';
 import { SlotMap } from '../../base/slot-map.ts';
@@ -39,7 +41,9 @@ const SETTLE_POLL_MS = 5;
 const INCOMPLETE_RETRY_MS = 60_000;
 const READY_RETRY_MS = 1000;
 
-/** A transaction whose state is being read. If commands change it meanwhile, the newer state counts. */
+/**
+ * A transaction whose state is being read. If commands change it meanwhile, the newer state counts.
+ */
 interface Loading {
   latest: Transaction | undefined;
   readonly resumed: boolean;
@@ -55,7 +59,9 @@ export class Scheduler {
 
   #leading = false;
   #term = 0;
-  /** Changes when this node stops leading, so that reads of an earlier leadership are recognised. */
+  /**
+   * Changes when this node stops leading, so that reads of an earlier leadership are recognised.
+   */
   #leadershipId = 0;
   readonly #runs = new SlotMap<string, Run>();
   readonly #loading = new SlotMap<string, Loading>();
@@ -134,9 +140,9 @@ export class Scheduler {
   }
 
   /**
-   * Called before another node is made leader. No further call is started, and this waits until the running
-   * ones have ended and their results are committed, so that the next leader repeats none of them. False:
-   * after `timeoutMs` some were still in progress.
+   * Called before another node is made leader. No further call is started, and this waits until the
+   * running ones have ended and their results are committed, so that the next leader repeats none
+   * of them. False: after `timeoutMs` some were still in progress.
    */
   settle(timeoutMs: number): Promise<boolean> {
     this.#driver.pauseCalls(true);
@@ -157,7 +163,10 @@ export class Scheduler {
     this.#driver.pauseCalls(false);
   }
 
-  /** Running calls go on. Their results, and those that are held, are sent to the new leader, if it is known by then. */
+  /**
+   * Running calls go on. Their results, and those that are held, are sent to the new leader, if it
+   * is known by then.
+   */
   stopLeading(): void {
     if (!this.#leading) {
       return;
@@ -219,8 +228,8 @@ export class Scheduler {
   }
 
   /**
-   * Takes the result of a call that a former leader has made. If this node does not lead, the result is lost,
-   * and the call is repeated (P5).
+   * Takes the result of a call that a former leader has made. If this node does not lead, the
+   * result is lost, and the call is repeated (P5).
    */
   acceptResult(gid: string, result: BranchResult): void {
     if (!this.#leading) {
@@ -365,8 +374,8 @@ export class Scheduler {
   }
 
   /**
-   * Starts as many transactions as the limits allow. It takes them in turn from those just applied, those
-   * due, and those to resume.
+   * Starts as many transactions as the limits allow. It takes them in turn from those just applied,
+   * those due, and those to resume.
    */
   #pump(): void {
     if (this.#pumping || !this.#leading) {
@@ -475,7 +484,9 @@ export class Scheduler {
     );
   }
 
-  /** Every leader would fail on it in turn. So it waits for an operator, and nothing waits for it. */
+  /**
+   * Every leader would fail on it in turn. So it waits for an operator, and nothing waits for it.
+   */
   #setAside(error: IncompleteTransactionError, resumed: boolean): void {
     const { gid } = error;
     this.#loading.delete(gid);

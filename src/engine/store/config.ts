@@ -13,8 +13,8 @@ export interface StoreConfig {
   /** Ledger entries kept at least. */
   readonly ledgerKeepMin: number;
   /**
-   * LevelDB's write buffer: bounds how many batches its write-ahead logs can hold. LevelDB rewrites half as much of
-   * what it has with twice the buffer.
+   * LevelDB's write buffer: bounds how many batches its write-ahead logs can hold. LevelDB rewrites
+   * half as much of what it has with twice the buffer.
    */
   readonly writeBufferBytes: number;
   /** Pairs and bytes read from LevelDB at a time by ranges, snapshots and audits. */
@@ -25,7 +25,10 @@ export interface StoreConfig {
   readonly scrubKeysMax: number;
   readonly scrubBytesMax: number;
   readonly scrubRestMs: number;
-  /** So often the nodes compare their digests and a range of so many keys, with `scrubBytesMax` bytes at most. */
+  /**
+   * So often the nodes compare their digests and a range of so many keys, with `scrubBytesMax`
+   * bytes at most.
+   */
   readonly compareIntervalMs: number;
   readonly compareKeysMax: number;
   /** Payload bytes of one snapshot chunk. */
@@ -39,7 +42,10 @@ export interface StoreConfig {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** As much as a frame between nodes carries. Every record has come in one, whatever the settings were. */
+/**
+ * As much as a frame between nodes carries. Every record has come in one, whatever the settings
+ * were.
+ */
 export const RECORD_BYTES_MAX = 520 * MIB;
 
 export const DEFAULT_STORE_CONFIG: StoreConfig = {

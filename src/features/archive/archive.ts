@@ -1,7 +1,8 @@
 // Writes expired transactions into a file, and then has them deleted.
 //
-// Invariant: a transaction is named for deletion only after its file is complete and durable. No cursor is kept: what is still in
-// the state goes into the next file, so a failure can cause duplicates but no gap.
+// Invariant: a transaction is named for deletion only after its file is complete and durable. No
+// cursor is kept: what is still in the state goes into the next file, so a failure can cause
+// duplicates but no gap.
 
 import { archiveLine, headerRule } from './archive-line.ts';
 import { type Archived, purgeArchived } from './commands.ts';
@@ -12,7 +13,10 @@ import { archiveDueMs } from './status.ts';
 
 const FILE_TRANSACTIONS_MAX = 50_000;
 const FILE_LENGTH_MAX = 128 * 1_024 * 1_024;
-/** So much text is compressed at a time, by another thread. A gzip file may consist of any number of such members. */
+/**
+ * So much text is compressed at a time, by another thread. A gzip file may consist of any number of
+ * such members.
+ */
 const MEMBER_LENGTH = 512 * 1_024;
 const PURGE_LENGTH_MAX = 1_000;
 

@@ -1,6 +1,7 @@
 // Takes a scheduled backup when it is due, and deletes old ones.
 //
-// Invariant: a file is deleted only if it has a name that a schedule gives, and `backup.keep` newer ones were read back.
+// Invariant: a file is deleted only if it has a name that a schedule gives, and `backup.keep` newer
+// ones were read back.
 
 import { addAbortListener } from 'node:events';
 import type { ExportContext } from './context.ts';
@@ -48,7 +49,8 @@ async function deleteOld({ destination, recorded, deps }: ExportContext): Promis
 async function backUp(context: ExportContext, name: string): Promise<StoredFile> {
   const { signal } = context.deps;
   const pieces = piecesOf(context);
-  // The store cannot close while a backup reads it, and the destination may hang. No destination completes a file after the signal.
+  // The store cannot close while a backup reads it, and the destination may hang. No destination
+  // completes a file after the signal.
   const listener = addAbortListener(signal, () => void pieces.return().catch(() => undefined));
   try {
     return await context.write(name, pieces);

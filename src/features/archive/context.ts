@@ -1,4 +1,5 @@
-// What one run of the archive or of backups has at hand. A run lasts while this node leads and the settings stay the same.
+// What one run of the archive or of backups has at hand. A run lasts while this node leads and the
+// settings stay the same.
 
 import type { Clock, Logger } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';

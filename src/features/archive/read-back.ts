@@ -1,4 +1,5 @@
-// Reads a scheduled backup from its destination as a restore would, before it counts and older ones are deleted.
+// Reads a scheduled backup from its destination as a restore would, before it counts and older ones
+// are deleted.
 
 import { BackupError, readBackup, takeCensus } from '../../engine/backup/index.ts';
 import type { ExportContext } from './context.ts';

@@ -1,4 +1,5 @@
-// Counts what a job would change, by planning the repair of each transaction that matches. Any node can do that.
+// Counts what a job would change, by planning the repair of each transaction that matches. Any node
+// can do that.
 
 import type { TimeSlice } from '../../base/time-slice.ts';
 import { type Occasion, planRepair, unfinishedOf } from '../../engine/machine/index.ts';
@@ -30,7 +31,10 @@ const PAGE_LENGTH = 500;
 const PAGES_MAX = 2_000;
 const encoder = new TextEncoder();
 
-/** Undefined: there are too many to go through in one request, which takes about a million of the usual size. */
+/**
+ * Undefined: there are too many to go through in one request, which takes about a million of the
+ * usual size.
+ */
 export async function previewJob(
   reader: () => StateReader,
   { action, filter }: Pick<JobOrder, 'action' | 'filter'>,

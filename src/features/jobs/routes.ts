@@ -1,4 +1,5 @@
-// Starts, shows and stops jobs. The node that is asked counts the transactions, and the leader does the work.
+// Starts, shows and stops jobs. The node that is asked counts the transactions, and the leader does
+// the work.
 
 import { randomBytes } from 'node:crypto';
 import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';

@@ -1,7 +1,9 @@
-// The leader's work on jobs: it searches for the next transactions, has them changed, and pauses to keep the rate.
+// The leader's work on jobs: it searches for the next transactions, has them changed, and pauses to
+// keep the rate.
 //
-// It remembers nothing but reads the cursor from the state for each step, so a new leader simply goes on. That no
-// transaction is touched twice does not depend on it (features/jobs/commands.ts J2). A quarantine does not hold it back.
+// It remembers nothing but reads the cursor from the state for each step, so a new leader simply
+// goes on. That no transaction is touched twice does not depend on it
+// (features/jobs/commands.ts J2). A quarantine does not hold it back.
 
 import { asError } from '../../base/errors.ts';
 import type { Cancel, Logger } from '../../base/ports.ts';

@@ -6,7 +6,9 @@ import type { Config } from '../config/index.ts';
 import type { Arrival } from '../listener/access-control.ts';
 import { mayHideHeaders, peerOf } from './arrival.ts';
 
-/** Stands for a client whose proxy has not named it in a way that can be trusted. No list admits it. */
+/**
+ * Stands for a client whose proxy has not named it in a way that can be trusted. No list admits it.
+ */
 const UNKNOWN = 'unknown';
 const PROXIES_MAX = 16;
 
@@ -31,7 +33,10 @@ export class AddressLists {
     this.#proxies = rangesOf(security.trustedProxies);
   }
 
-  /** Each proxy adds its client at the end. Entries before the last untrusted address can be spoofed. */
+  /**
+   * Each proxy adds its client at the end. Entries before the last untrusted address can be
+   * spoofed.
+   */
   clientOf(arrival: Arrival): string {
     const peer = peerOf(arrival);
     if (this.#proxies.length === 0 || !isIn(parseIp(peer), this.#proxies)) return peer;

@@ -73,8 +73,9 @@ export function isOfBrowser({ headers }: Arrival): boolean {
 }
 
 /**
- * Over plain HTTP a browser sends neither of the two headers with a GET, and some GETs of dtm change something. For these,
- * `mustProve` makes a page foreign unless its `Referer` shows otherwise.
+ * Over plain HTTP a browser sends neither of the two headers with a GET, and some GETs of dtm
+ * change something. For these, `mustProve` makes a page foreign unless its `Referer` shows
+ * otherwise.
  */
 export function isOfForeignPage({ headers }: Arrival, mustProve: boolean): boolean {
   const { host, origin, referer = '', 'sec-fetch-site': site } = headers;
@@ -85,7 +86,10 @@ export function isOfForeignPage({ headers }: Arrival, mustProve: boolean): boole
   return page !== undefined && !(URL.canParse(page) && new URL(page).host === host);
 }
 
-/** Says what shows that a request is not from a program on the machine of this node. Undefined is no proof (locals.ts). */
+/**
+ * Says what shows that a request is not from a program on the machine of this node. Undefined is no
+ * proof (locals.ts).
+ */
 export function strangenessOf(arrival: Arrival): string | undefined {
   const { headers } = arrival;
   if (!isLoopback(peerOf(arrival))) return `it came from ${peerOf(arrival)}`;
@@ -102,7 +106,10 @@ export function strangenessOf(arrival: Arrival): string | undefined {
   return isCall ? 'it is a step of a transaction' : undefined;
 }
 
-/** Whether a request has the query that a node gives its calls. This shows a call also when a proxy has replaced its headers. */
+/**
+ * Whether a request has the query that a node gives its calls. This shows a call also when a proxy
+ * has replaced its headers.
+ */
 export function hasQueryOfCall(target: string): boolean {
   if (!target.includes('branch_id=')) return false;
   const [path = ''] = target.split('?', 1);

@@ -1,10 +1,13 @@
-// The one decision that every request passes, in every protocol: who asks, and whether it is served.
+// The one decision that every request passes, in every protocol: who asks, and whether it is
+// served.
 //
 // Invariants
-//   G1. It needs only the connection and the headers. So a request that is refused takes no place, and its body is not kept.
-//   G2. For an anonymous client and for known credentials it is made at once, from memory. Only on /v1 may the owner of a
-//       loopback connection have to be looked up first.
-//   G3. No live setting can take /v1 away from an admin on the machine of a node, who can therefore take it back.
+//   G1. It needs only the connection and the headers. So a request that is refused takes no place,
+//       and its body is not kept.
+//   G2. For an anonymous client and for known credentials it is made at once, from memory. Only on
+//       /v1 may the owner of a loopback connection have to be looked up first.
+//   G3. No live setting can take /v1 away from an admin on the machine of a node, who can therefore
+//       take it back.
 
 import { networkOf } from '../../base/ip.ts';
 import { Buckets } from '../../base/token-buckets.ts';
@@ -106,7 +109,10 @@ export class Authorizer {
     return lack === undefined ? undefined : forbidden(lack);
   }
 
-  /** The daily work of anonymous clients goes to the leader as it is, and so do their changes that get no audit record. */
+  /**
+   * The daily work of anonymous clients goes to the leader as it is, and so do their changes that
+   * get no audit record.
+   */
   engineFor({ rule, actor }: Permit, engine: Coordinator): Coordinator {
     if (actor.method === 'anonymous' && rule.needs === 'txn:write') return engine;
     const acting = actingAs(engine, this.#replica, { actor, reason: '' });
@@ -233,7 +239,9 @@ export class Authorizer {
     };
   }
 
-  /** A page can have passed for our own so far, if its name points here, or if its browser is old. */
+  /**
+   * A page can have passed for our own so far, if its name points here, or if its browser is old.
+   */
   #refusalOfForgery(rule: RouteRule, arrival: Arrival, actor: Actor): Refusal | undefined {
     if (!rule.isChange) return undefined;
     if (

@@ -1,7 +1,8 @@
 // Authentication: identifies a client by its Authorization header, cookie, certificate or machine,
 // in this order.
 //
-// Owns: that wrong credentials cause bounded work. Does not own: what an identity may do (authorizer.ts).
+// Owns: that wrong credentials cause bounded work. Does not own: what an identity may do
+// (authorizer.ts).
 
 import { networkOf } from '../../base/ip.ts';
 import { Buckets } from '../../base/token-buckets.ts';
@@ -65,8 +66,9 @@ export class Identities {
   }
 
   /**
-   * For a route that needs no credentials. Those that are meant for somebody else, such as a proxy, are ignored. But one of
-   * our tokens must be valid, so that its owner learns of a mistake before the routes are closed.
+   * For a route that needs no credentials. Those that are meant for somebody else, such as a proxy,
+   * are ignored. But one of our tokens must be valid, so that its owner learns of a mistake before
+   * the routes are closed.
    */
   optional(arrival: Arrival, address: string): Found | Promise<Found> {
     const { authorization } = arrival.headers;
@@ -100,8 +102,8 @@ export class Identities {
   }
 
   /**
-   * Runs a check that costs something, unless the address has failed too often. Credentials that are known never come here,
-   * so a client with an old token does not shut out its neighbours.
+   * Runs a check that costs something, unless the address has failed too often. Credentials that
+   * are known never come here, so a client with an old token does not shut out its neighbours.
    */
   async attempt(address: string, check: () => Promise<Found>): Promise<Found> {
     const client = networkOf(address);

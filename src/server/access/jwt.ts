@@ -1,7 +1,8 @@
 // Authentication by an identity provider: a bearer JWT, or an OIDC login.
 //
-// A login keeps nothing on a node until it has succeeded. Its state, its nonce and its PKCE verifier are all derived from one
-// secret in a cookie. So any node can finish it, but only for the browser that began it.
+// A login keeps nothing on a node until it has succeeded. Its state, its nonce and its PKCE
+// verifier are all derived from one secret in a cookie. So any node can finish it, but only for the
+// browser that began it.
 
 import { hash } from 'node:crypto';
 import type { JWTPayload } from 'jose';
@@ -52,7 +53,10 @@ export class Jwts {
       : undefined;
   }
 
-  /** Whether it claims to be for this cluster, and has an allowed form. This proves nothing, but costs little. */
+  /**
+   * Whether it claims to be for this cluster, and has an allowed form. This proves nothing, but
+   * costs little.
+   */
   isPlausible(jwt: string, audience = this.#security.jwtAudience): boolean {
     if (audience === '' || jwt.length > LENGTH_MAX) return false;
     try {

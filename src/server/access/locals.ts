@@ -1,7 +1,7 @@
 // Decides which clients count as local admins.
 //
-// A loopback address proves nothing, because every local user and every local proxy has one. So the owner of the connection
-// is looked up, once, when one of its requests depends on it.
+// A loopback address proves nothing, because every local user and every local proxy has one. So the
+// owner of the connection is looked up, once, when one of its requests depends on it.
 
 import type { Socket } from 'node:net';
 import type { Config } from '../config/index.ts';

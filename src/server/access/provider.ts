@@ -13,7 +13,10 @@ import type { GuardedRequest, GuardedResponse } from '../egress/index.ts';
 import type { Refusal } from '../listener/access-control.ts';
 
 export interface ProviderPorts {
-  /** It keeps to the egress policy, follows no redirect, and bounds the time and the length of an answer. */
+  /**
+   * It keeps to the egress policy, follows no redirect, and bounds the time and the length of an
+   * answer.
+   */
   readonly request: (url: URL, request?: GuardedRequest) => Promise<GuardedResponse>;
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
   readonly logger: Logger;
@@ -44,7 +47,10 @@ class Kept<T> {
     this.#fetch = fetch;
   }
 
-  /** Waits for the provider only if nothing is kept that `suffices`. Undefined: the provider is down. */
+  /**
+   * Waits for the provider only if nothing is kept that `suffices`. Undefined: the provider is
+   * down.
+   */
   async get(suffices: (value: T) => boolean = () => true): Promise<T | undefined> {
     const nowMs = this.#ports.clock.monotonicMs();
     const ageMs = nowMs - this.#fetchedMs;
@@ -73,7 +79,10 @@ class Kept<T> {
 type Document = Readonly<Record<string, unknown>>;
 type KeySet = ReturnType<typeof createLocalJWKSet>;
 
-/** Empty if the body is no JSON object. The error of the parser is dropped, because it quotes the text. */
+/**
+ * Empty if the body is no JSON object. The error of the parser is dropped, because it quotes the
+ * text.
+ */
 export function documentOf(body: Uint8Array): Document {
   try {
     const value: unknown = JSON.parse(new TextDecoder().decode(body));

@@ -7,7 +7,10 @@ import { createHmac, hash, randomBytes } from 'node:crypto';
 import type { Arrival } from '../listener/access-control.ts';
 import { isSecure } from './arrival.ts';
 
-/** By this a token is told from the credentials of a proxy, and scanners can find one that has leaked. */
+/**
+ * By this a token is told from the credentials of a proxy, and scanners can find one that has
+ * leaked.
+ */
 export const TOKEN_PREFIX = 'assent_';
 
 export function newSecret(): string {
@@ -33,7 +36,9 @@ export function secretOfAuthorization(header: string): string {
 
 type CookieKind = 'login' | 'oidc';
 
-/** With this prefix, browsers take the cookie only from this very host. They allow it only with TLS. */
+/**
+ * With this prefix, browsers take the cookie only from this very host. They allow it only with TLS.
+ */
 function cookieName(arrival: Arrival, kind: CookieKind): string {
   return `${isSecure(arrival) ? '__Host-' : ''}assent-${kind}`;
 }

@@ -1,9 +1,13 @@
-// The stream of events. It is read from the Raft log, so it can begin at any index that the log still has, on any node.
+// The stream of events. It is read from the Raft log, so it can begin at any index that the log
+// still has, on any node.
 //
 // Invariants
-//   EV1. Whoever has the event with the id N has been told of all changes up to the index N, or has been told to resync.
-//   EV2. Only entries are told that this node has applied. So whoever asks because of an event finds the change.
-//   EV3. Nothing is queued for a client. It has a place in the log, from which it goes on when it has taken its last event.
+//   EV1. Whoever has the event with the id N has been told of all changes up to the index N, or has
+//        been told to resync.
+//   EV2. Only entries are told that this node has applied. So whoever asks because of an event
+//        finds the change.
+//   EV3. Nothing is queued for a client. It has a place in the log, from which it goes on when it
+//        has taken its last event.
 //   EV4. While nobody listens, there is no timer, and nothing is read.
 
 import { setTimeout as delay } from 'node:timers/promises';

@@ -19,7 +19,10 @@ import { ApiError, type Call, type Handlers } from './call.ts';
 
 /** How long a person may take at the identity provider. */
 const OIDC_MS = 10 * 60_000;
-/** Of one actor, because each is a write on every node. By OIDC also of one address, because each asks the provider. */
+/**
+ * Of one actor, because each is a write on every node. By OIDC also of one address, because each
+ * asks the provider.
+ */
 const LOGINS_PER_MINUTE = 60;
 
 export function loginHandlers() {
@@ -43,7 +46,8 @@ export function loginHandlers() {
 
     'POST /v1/login': async (_input, call) => {
       const { actor, parts, request } = call;
-      // A cookie must not renew itself, and nothing would end the login of a machine or a certificate.
+      // A cookie must not renew itself, and nothing would end the login of a machine or a
+      // certificate.
       if (request.arrival.headers.authorization === undefined) {
         throw new ApiError(
           'BAD_REQUEST',

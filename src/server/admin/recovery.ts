@@ -1,6 +1,7 @@
 // Serves backups, shows a quarantine, and ends it (docs/operations/restore.md).
 //
-// Owns: the responses and the audit records. Does not own: what is done (engine/backup/recovery.ts).
+// Owns: the responses and the audit records. Does not own: what is done
+// (engine/backup/recovery.ts).
 
 import type { Backup, Recovery } from '../../engine/backup/index.ts';
 import type { OperationOutcome } from '../../engine/operations/index.ts';
@@ -19,7 +20,8 @@ export const recoveryHandlers = {
     if (begun.kind === 'refused') throw new ApiError(begun.code, begun.message);
     const backup = begun.value;
     try {
-      // The state is taken before this record is written, because a full disk might have no room for a newer one.
+      // The state is taken before this record is written, because a full disk might have no room
+      // for a newer one.
       await note(call, { ...SAVING, outcome: 'begun', after: { index: backup.index } }, reason);
     } catch (error) {
       await backup.close();

@@ -1,14 +1,15 @@
 // Accounts for in-flight gRPC messages in both directions, and ends them on a timeout or when there
 // are too many (P8).
 //
-// Owns: from the first byte of a call to its half-close (or to each message of a stream), and from a long
-// answer to the end of its stream. Does not own: the bytes of a whole message while it is answered
-// (grpc-server.ts).
-// Invariant: what is taken from the admission here is given back, at the latest when the stream closes.
+// Owns: from the first byte of a call to its half-close (or to each message of a stream), and from
+// a long answer to the end of its stream. Does not own: the bytes of a whole message while it is
+// answered (grpc-server.ts).
+// Invariant: what is taken from the admission here is given back, at the latest when the stream
+// closes.
 //
-// The library hands over whole messages only, and keeps the parts of unfinished ones without a bound over
-// all streams; a client that opens many and finishes none would fill the memory. So this reads along on the
-// call's HTTP/2 stream.
+// The library hands over whole messages only, and keeps the parts of unfinished ones without a
+// bound over all streams; a client that opens many and finishes none would fill the memory. So this
+// reads along on the call's HTTP/2 stream.
 
 import { constants, type ServerHttp2Stream } from 'node:http2';
 import { ServerInterceptingCall, type ServerInterceptor, type ServerListener } from '@grpc/grpc-js';
@@ -19,7 +20,9 @@ import { streamOfInterceptedCall } from './library-patches.ts';
 import { UnfinishedCalls } from './unfinished-calls.ts';
 
 export interface TransferLimits {
-  /** From the call's headers to its half-close; calls that stream their requests may take longer. */
+  /**
+   * From the call's headers to its half-close; calls that stream their requests may take longer.
+   */
   readonly receiveTimeoutMs: number;
   /** From a response to the moment at which its client has taken it. */
   readonly sendTimeoutMs: number;
@@ -27,10 +30,16 @@ export interface TransferLimits {
 
 /** Shorter answers of all streams of a connection fit into what the library may hold for one. */
 const LONG_ANSWER_BYTES = 16 * 1024;
-/** Of a call that has no priority. Anybody may check the health, and could otherwise take the room of all others. */
+/**
+ * Of a call that has no priority. Anybody may check the health, and could otherwise take the room
+ * of all others.
+ */
 const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
 
-/** Resets a stream (`ENHANCE_YOUR_CALM`, `CANCEL`) rather than answering it: a response would not stop its sender. */
+/**
+ * Resets a stream (`ENHANCE_YOUR_CALM`, `CANCEL`) rather than answering it: a response would not
+ * stop its sender.
+ */
 export function countBytesUnderWay(
   limits: TransferLimits,
   admission: Admission,
@@ -105,7 +114,10 @@ export function countBytesUnderWay(
   };
 }
 
-/** Returns what is to be called when the message has arrived, or never will. `end` is called when that takes too long. */
+/**
+ * Returns what is to be called when the message has arrived, or never will. `end` is called when
+ * that takes too long.
+ */
 function limitArriving(
   { session }: ServerHttp2Stream,
   unfinished: UnfinishedCalls,
@@ -121,7 +133,10 @@ function limitArriving(
   };
 }
 
-/** Returns what is to be called for each response. `end` is called when the client does not take it in time. */
+/**
+ * Returns what is to be called for each response. `end` is called when the client does not take it
+ * in time.
+ */
 function limitWaiting(
   stream: ServerHttp2Stream,
   timeoutMs: number,

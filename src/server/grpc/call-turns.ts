@@ -1,12 +1,15 @@
-// When gRPC clients begin more calls than the node can see to at once, their connections take turns (P8).
+// When gRPC clients begin more calls than the node can see to at once, their connections take turns
+// (P8).
 //
-// Node reads up to two megabytes from each connection before it looks at a timer, and a call can be begun with a few bytes. The
-// library spends a tenth of a millisecond on it, before it asks anybody. So twenty connections that begin a thousand
-// calls each take seconds, and a leader that sends no heartbeat for so long loses its place.
+// Node reads up to two megabytes from each connection before it looks at a timer, and a call can be
+// begun with a few bytes. The library spends a tenth of a millisecond on it, before it asks
+// anybody. So twenty connections that begin a thousand calls each take seconds, and a leader that
+// sends no heartbeat for so long loses its place.
 //
-// Owns: when a call begins, and which connections are read meanwhile. Does not own: when its message is served (TurnQueue).
-// Invariants: no event loop iteration begins calls for much longer than TURN_MS_MAX. A connection with few calls does not
-// wait for all those of another one.
+// Owns: when a call begins, and which connections are read meanwhile. Does not own: when its
+// message is served (TurnQueue).
+// Invariants: no event loop iteration begins calls for much longer than TURN_MS_MAX. A connection
+// with few calls does not wait for all those of another one.
 
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';
@@ -14,8 +17,8 @@ import type { Clock } from '../../base/ports.ts';
 const TURN_MS_MAX = 5;
 
 /**
- * What Node reads from once HTTP/2 has taken over a socket, whose own `pause()` does nothing from then on. A test fails if a new
- * version of Node has no such handle.
+ * What Node reads from once HTTP/2 has taken over a socket, whose own `pause()` does nothing from
+ * then on. A test fails if a new version of Node has no such handle.
  */
 interface Handle {
   readStart(): unknown;
@@ -48,7 +51,10 @@ export class CallTurns {
     });
   }
 
-  /** Runs `begin` now, or in a later event loop iteration. The calls of one connection begin in their order. */
+  /**
+   * Runs `begin` now, or in a later event loop iteration. The calls of one connection begin in
+   * their order.
+   */
   take(connection: Connection, begin: () => void): void {
     if (this.#waiting.size === 0 && !this.#isOver()) {
       this.#begin(begin);

@@ -1,7 +1,7 @@
 // The gRPC server of a node: carries calls to methods and answers back, within bounds.
 //
-// Owns: listening, limits, what is counted. Does not own: what a method means (dtm-methods.ts), what
-// a reply is as a status (status.ts), the steps shared with HTTP (listener/pipeline.ts).
+// Owns: listening, limits, what is counted. Does not own: what a method means (dtm-methods.ts),
+// what a reply is as a status (status.ts), the steps shared with HTTP (listener/pipeline.ts).
 //
 // The sockets are accepted here and handed to the library, so that connections can be counted and
 // bounded, which it does not do. TLS ends here as well, so the library sees only plaintext.
@@ -86,7 +86,9 @@ const HEADERS_MAX = 64;
 const KEEPALIVE_MS = 60_000;
 const KEEPALIVE_TIMEOUT_MS = 20_000;
 const CONNECTION_AGE_GRACE_MS = 60_000;
-/** Connections close by themselves when their last answer has left; this is for those that do not. */
+/**
+ * Connections close by themselves when their last answer has left; this is for those that do not.
+ */
 const CLOSE_GRACE_MS = 200;
 const MIB = 1024 * 1024;
 const NO_BYTES = Buffer.alloc(0);
@@ -194,13 +196,19 @@ export class GrpcServer {
     return bound;
   }
 
-  /** Sends the clients away, and waits up to `waitMs` until they have gone. Their calls may take `moreMs` beyond that. */
+  /**
+   * Sends the clients away, and waits up to `waitMs` until they have gone. Their calls may take
+   * `moreMs` beyond that.
+   */
   async dismiss(waitMs: number, moreMs: number): Promise<void> {
     this.#sendAway(waitMs + moreMs);
     await this.#connectionsClosed(waitMs);
   }
 
-  /** Sends the clients away. Resolves once no call is in flight, or after `timeoutMs`: how many were left. */
+  /**
+   * Sends the clients away. Resolves once no call is in flight, or after `timeoutMs`: how many were
+   * left.
+   */
   drain(timeoutMs: number): Promise<number> {
     this.#sendAway(timeoutMs);
     return this.#pipeline.drain(timeoutMs);
@@ -215,7 +223,10 @@ export class GrpcServer {
     await this.#connectionsClosed(CLOSE_GRACE_MS);
   }
 
-  /** Accepts no further connection, and sends a GOAWAY on the others. They are cut off after `graceMs`. */
+  /**
+   * Accepts no further connection, and sends a GOAWAY on the others. They are cut off after
+   * `graceMs`.
+   */
   #sendAway(graceMs: number): void {
     this.#listener.close();
     this.#handshakes?.close();
@@ -255,7 +266,10 @@ export class GrpcServer {
     this.#injector.injectConnection(socket);
   }
 
-  /** After a GOAWAY, calls that have begun are answered, and the client sends later ones again on a new connection. */
+  /**
+   * After a GOAWAY, calls that have begun are answered, and the client sends later ones again on a
+   * new connection.
+   */
   #retire(socket: Socket, isLate: boolean): void {
     const session = this.#sessionOfSocket.get(socket);
     if (session === undefined || session.destroyed) {
@@ -342,7 +356,8 @@ export class GrpcServer {
       request: { message, length, problem },
     } = call;
     const request = { method, message, metadata, permit: this.#permitOf(call) };
-    // A service that passes its metadata on cannot pass this on: its library writes its own name there.
+    // A service that passes its metadata on cannot pass this on: its library writes its own name
+    // there.
     if (isCallOfNode({ 'user-agent': metadata.get('user-agent')[0] })) {
       this.#answer(request, OWN_CALL, answer, startedMs);
       return;

@@ -18,8 +18,8 @@ export function limitMetadata(): void {
 }
 
 /**
- * HTTP/2 packs headers, so that a byte can stand for four kilobytes. Calls with more than this are refused before anything
- * is made of them.
+ * HTTP/2 packs headers, so that a byte can stand for four kilobytes. Calls with more than this are
+ * refused before anything is made of them.
  */
 export function limitHeaders(server: Server, headersMax: number, headerBytesMax: number): void {
   const { commonServerOptions } = server as unknown as { commonServerOptions: Http2Options };
@@ -33,7 +33,8 @@ export function limitHeaders(server: Server, headersMax: number, headerBytesMax:
 type StreamHandler = (interceptors: unknown, stream: ServerHttp2Stream, ...rest: unknown[]) => void;
 
 /**
- * Lets `arrived` decide when the library sees to a call. A call whose client has gone by then costs nothing.
+ * Lets `arrived` decide when the library sees to a call. A call whose client has gone by then costs
+ * nothing.
  */
 export function onCallArrived(
   server: Server,

@@ -1,8 +1,9 @@
 // How much metadata of a gRPC call is read.
 //
-// HTTP/2 packs headers: a few bytes can stand for many kilobytes, again and again. The library takes all of them
-// apart as soon as they arrive, each value and each part of it, for every call. So 37 kB on one connection could take 4 GB.
-// Assent itself reads only what belongs to the protocol.
+// HTTP/2 packs headers: a few bytes can stand for many kilobytes, again and again. The library
+// takes all of them apart as soon as they arrive, each value and each part of it, for every call.
+// So 37 kB on one connection could take 4 GB. Assent itself reads only what belongs to the
+// protocol.
 
 import type { IncomingHttpHeaders } from 'node:http2';
 
@@ -40,8 +41,9 @@ function withinLimit(headers: IncomingHttpHeaders): IncomingHttpHeaders {
 }
 
 /**
- * A few kilobytes can be unpacked to many megabytes, with the threads that also write to the disk. So requests must not be
- * compressed. Of any name but its own two, the library says that it does not know this compression.
+ * A few kilobytes can be unpacked to many megabytes, with the threads that also write to the disk.
+ * So requests must not be compressed. Of any name but its own two, the library says that it does
+ * not know this compression.
  */
 function withoutCompression(headers: IncomingHttpHeaders): IncomingHttpHeaders {
   const encoding = headers['grpc-encoding'];

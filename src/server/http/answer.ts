@@ -29,8 +29,8 @@ const SUCCESS: Answer = {
 };
 
 /**
- * Clients take a 200 for an error if it contains certain words (docs/protocol.md §1.2, §10.6), and a stored
- * text may have them.
+ * Clients take a 200 for an error if it contains certain words (docs/protocol.md §1.2, §10.6), and
+ * a stored text may have them.
  */
 export function valueAnswer(value: unknown): Answer {
   const body = jsonTextWithoutReservedWords(value);
@@ -71,8 +71,8 @@ export function invalidAnswer(message: string): Answer {
 }
 
 /**
- * The response to a registerBranch that is no flat map: 400, with JSON in the body but a content type of plain
- * text, as from dtm (docs/protocol.md §1.2).
+ * The response to a registerBranch that is no flat map: 400, with JSON in the body but a content
+ * type of plain text, as from dtm (docs/protocol.md §1.2).
  */
 export function unreadableAnswer(message: string): Answer {
   const answer = invalidAnswer(message);
@@ -148,8 +148,8 @@ export function jsonText(value: unknown): string {
 }
 
 // Clients search the raw text of a reply for these two words (P7). Where they come from a client's
-// own values, in a reply that is no response about a transaction, one letter is written as an escape:
-// the same JSON, another text.
+// own values, in a reply that is no response about a transaction, one letter is written as an
+// escape: the same JSON, another text.
 const RESERVED = /FAILURE|ONGOING/g;
 
 export function jsonTextWithoutReservedWords(value: unknown): string {

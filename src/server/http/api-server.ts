@@ -3,9 +3,10 @@
 // Owns: listening, limits, bodies, the mapping of what is no request to a response.
 // Does not own: what a route means, and the steps shared with gRPC (listener/pipeline.ts).
 //
-// Node parses every request. Fastify routes and replies. Its body parser, its schemas and its log are not used,
-// because they cost time on every saga and know nothing of our bounds. Requests that change transactions do not go
-// through Fastify at all, which saves CPU (docs/benchmarks.md, "Own code against libraries").
+// Node parses every request. Fastify routes and replies. Its body parser, its schemas and its log
+// are not used, because they cost time on every saga and know nothing of our bounds. Requests that
+// change transactions do not go through Fastify at all, which saves CPU (docs/benchmarks.md, "Own
+// code against libraries").
 
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
@@ -54,12 +55,18 @@ export interface ApiServerDeps extends PipelineDeps {
 
 /** How late Node may notice that a request does not arrive. */
 const CONNECTIONS_CHECK_MS_MAX = 2_000;
-/** New connections that wait for this process. More are dropped, and their clients try again after a second. */
+/**
+ * New connections that wait for this process. More are dropped, and their clients try again after a
+ * second.
+ */
 const BACKLOG = 4_096;
 /** Idle connections are closed at once; the last answers have this long to leave. */
 const CLOSE_GRACE_MS = 200;
 const JSON_TYPE = 'application/json; charset=utf-8';
-/** A browser must not run, keep or frame what operators are answered. The responses of dtm's routes stay as dtm gives them. */
+/**
+ * A browser must not run, keep or frame what operators are answered. The responses of dtm's routes
+ * stay as dtm gives them.
+ */
 const BROWSER_HEADERS = new Map([
   ['x-content-type-options', 'nosniff'],
   ['cache-control', 'no-store'],
@@ -68,7 +75,10 @@ const BROWSER_HEADERS = new Map([
 /** Of a name in a path; Fastify's default of 100 is shorter than a topic's name may be. */
 const SEGMENT_LENGTH_MAX = 1_024;
 
-/** Requests sent on one connection before the first is answered: nobody takes the places of all others. */
+/**
+ * Requests sent on one connection before the first is answered: nobody takes the places of all
+ * others.
+ */
 const PIPELINED_MAX = 32;
 /** Enough for the end of a login. */
 const STRANGER_BODY_BYTES_MAX = 16 * 1_024;
@@ -80,7 +90,10 @@ export class ApiServer {
   readonly #admission: Admission;
   readonly #permits = new WeakMap<FastifyRequest, Permit>();
   readonly #uploads: Uploads;
-  /** Anybody can begin a login and hold its body back. That must not take the places of those who have a role. */
+  /**
+   * Anybody can begin a login and hold its body back. That must not take the places of those who
+   * have a role.
+   */
   readonly #ofStrangers: Uploads;
   readonly #app: FastifyInstance;
   readonly #connections: Connections<IncomingMessage>;
@@ -114,7 +127,8 @@ export class ApiServer {
   }
 
   async listen(address: { readonly host: string; readonly port: number }): Promise<AddressInfo> {
-    // For this name Fastify would start a second server at ::1, which has neither TLS nor our limits.
+    // For this name Fastify would start a second server at ::1, which has neither TLS nor our
+    // limits.
     const host = address.host === 'localhost' ? '127.0.0.1' : address.host;
     await this.#app.listen({ host, port: address.port, backlog: BACKLOG });
     const bound = this.#app.server.address();
@@ -192,9 +206,9 @@ export class ApiServer {
   }
 
   /**
-   * Bytes that are no request, or never become a whole one. Whoever waits for the response to a request before
-   * them would take ours for it, although that request is carried out: it is answered first, then the
-   * connection is closed.
+   * Bytes that are no request, or never become a whole one. Whoever waits for the response to a
+   * request before them would take ours for it, although that request is carried out: it is
+   * answered first, then the connection is closed.
    */
   #rejectBytes(error: { readonly code?: string }, socket: Socket): void {
     if (socket.writableFinished) {
@@ -213,8 +227,9 @@ export class ApiServer {
   /**
    * Covers every route of Fastify, whoever registers it.
    *
-   * A client may pipeline expensive requests without reading the responses, so those of one connection
-   * are served in order. Each is authorized only in its turn, because its token may be revoked meanwhile.
+   * A client may pipeline expensive requests without reading the responses, so those of one
+   * connection are served in order. Each is authorized only in its turn, because its token may be
+   * revoked meanwhile.
    */
   #authorizeAll(app: FastifyInstance): void {
     app.addHook('onRequest', (request, reply, next) => {
@@ -251,8 +266,8 @@ export class ApiServer {
   }
 
   /**
-   * Takes every request first. Serves the routes that are asked by their whole path, and leaves all others to
-   * Fastify.
+   * Takes every request first. Serves the routes that are asked by their whole path, and leaves all
+   * others to Fastify.
    */
   #serveDirectly(app: FastifyInstance): void {
     const direct = new Map(
@@ -264,7 +279,8 @@ export class ApiServer {
     app.server.removeAllListeners('request');
     app.server.on('request', (request: IncomingMessage, response: ServerResponse) => {
       const { socket } = request;
-      // A client can send a thousand requests in one piece: those behind the last one cost next to nothing.
+      // A client can send a thousand requests in one piece: those behind the last one cost next to
+      // nothing.
       if (this.#connections.isEnding(socket)) {
         // Otherwise they would pile up until the last one is answered.
         this.#connections.pause(socket);
@@ -374,10 +390,12 @@ export class ApiServer {
 
   #send(exchange: Exchange, answer: Answer, closes = false): void {
     const headers: Record<string, string> = { 'content-type': answer.contentType ?? JSON_TYPE };
-    // The one place where an invalid request is told from a branch without a result: both are dtm's 500.
+    // The one place where an invalid request is told from a branch without a result: both are dtm's
+    // 500.
     if (answer.code !== undefined) headers['assent-code'] = answer.code;
     if (answer.headers !== undefined) Object.assign(headers, answer.headers);
-    // A browser would answer the challenge Basic with a dialog, and then send the token along with every request.
+    // A browser would answer the challenge Basic with a dialog, and then send the token along with
+    // every request.
     if (answer.status === 401) headers['www-authenticate'] = 'Bearer';
     if (answer.retryAfterMs !== undefined) {
       headers['retry-after'] = String(Math.max(1, Math.ceil(answer.retryAfterMs / 1_000)));

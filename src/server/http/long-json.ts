@@ -1,5 +1,5 @@
-// JSON text of any length, made in pieces of some 64 KiB: no event loop iteration is long, whatever the
-// text holds, and nothing is copied into one string (P8).
+// JSON text of any length, made in pieces of some 64 KiB: no event loop iteration is long, whatever
+// the text holds, and nothing is copied into one string (P8).
 //
 // A view is an object whose long values are `LongValue`s. One that has no room is left out; the key
 // `omitted` names it.
@@ -116,7 +116,10 @@ export async function viewText(
   return text;
 }
 
-/** The text in one piece, where all values that could be long are short texts. That is so for most workflows. */
+/**
+ * The text in one piece, where all values that could be long are short texts. That is so for most
+ * workflows.
+ */
 function shortViewText(view: View): string | undefined {
   const short = { ...view };
   for (const key of Object.keys(view)) {
@@ -142,7 +145,9 @@ export function* textPieces(text: string): Generator<string> {
   yield '"';
 }
 
-/** The JSON text of bytes in base64, which has nothing to escape: half the work of any other text. */
+/**
+ * The JSON text of bytes in base64, which has nothing to escape: half the work of any other text.
+ */
 export function* base64Pieces({ buffer, byteOffset, length }: Uint8Array): Generator<string> {
   yield '"';
   for (let at = 0; at < length; at += BASE64_PIECE_BYTES) {
@@ -155,7 +160,9 @@ export function* base64Pieces({ buffer, byteOffset, length }: Uint8Array): Gener
   yield '"';
 }
 
-/** Its first unit. Written as an escape, it joins no reserved word from the end of the piece before. */
+/**
+ * Its first unit. Written as an escape, it joins no reserved word from the end of the piece before.
+ */
 function escaped(piece: string): string {
   return `\\u${piece.charCodeAt(0).toString(16).padStart(4, '0')}`;
 }

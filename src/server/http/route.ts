@@ -1,5 +1,5 @@
-// What a route is, to the server that carries it: a name, a priority, and a function from a request to an
-// answer. Nothing of the framework.
+// What a route is, to the server that carries it: a name, a priority, and a function from a request
+// to an answer. Nothing of the framework.
 
 import type { Priority } from '../../base/priority.ts';
 import type { Actor } from '../../engine/machine/index.ts';
@@ -22,7 +22,10 @@ export interface ApiRequest {
   readonly isCrowded: boolean;
   /** Its client has left: the response would go nowhere. */
   readonly isGone: () => boolean;
-  /** Counts what was read for the response as in flight until the response is made. @throws CrowdedError */
+  /**
+   * Counts what was read for the response as in flight until the response is made.
+   * @throws CrowdedError
+   */
   readonly hold: (bytes: number) => void;
 }
 

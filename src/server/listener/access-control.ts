@@ -1,4 +1,5 @@
-// What the request pipeline needs of authentication and authorization (server/access implements it).
+// What the request pipeline needs of authentication and authorization (server/access implements
+// it).
 
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';

@@ -1,7 +1,8 @@
 // The protocol-neutral reply to a request. HTTP, JSON-RPC and gRPC each map it to a response.
 //
-// Business answers (failure, ongoing) come only from what the log says of a transaction; a condition of the
-// cluster is an error with a code and never uses the reserved words (P7; docs/protocol.md §1.2).
+// Business answers (failure, ongoing) come only from what the log says of a transaction; a
+// condition of the cluster is an error with a code and never uses the reserved words (P7;
+// docs/protocol.md §1.2).
 
 import type { OperationOutcome, ReadOutcome, RefusalCode } from '../../engine/operations/index.ts';
 import { ACCEPTED_BEFORE, type OperationResult } from '../../engine/transaction/index.ts';
@@ -33,8 +34,9 @@ interface Explained {
 export interface ErrorReply extends Explained {
   readonly kind: 'error';
   /**
-   * Of the catalogue, which also says whether to retry and whether it may have happened. Undefined: dtm's
-   * plain error, and the transaction goes on, as when a branch that was waited for gave no result.
+   * Of the catalogue, which also says whether to retry and whether it may have happened. Undefined:
+   * dtm's plain error, and the transaction goes on, as when a branch that was waited for gave no
+   * result.
    */
   readonly code: ErrorCode | undefined;
   readonly message: string;
@@ -52,7 +54,10 @@ export function successReply<T>(value: T): SuccessReply<T> {
   return { kind: 'success', value };
 }
 
-/** The text always ends in the word FAILURE, and has it there only once (docs/protocol.md §5.12, §11.6). */
+/**
+ * The text always ends in the word FAILURE, and has it there only once (docs/protocol.md §5.12,
+ * §11.6).
+ */
 export function failureReply(text: string): FailureReply {
   return { kind: 'failure', message: text.endsWith(' FAILURE') ? text : `${text} FAILURE` };
 }

@@ -17,7 +17,10 @@ const ADMISSION_WAIT_SHARE = 0.8;
 /** Overhead around the largest body or entry: headers, lengths, options. */
 const ENTRY_OVERHEAD_BYTES = 1024 * 1024;
 
-/** The scheduler, the alerts and the coordinator look up each setting that can change when they need it. */
+/**
+ * The scheduler, the alerts and the coordinator look up each setting that can change when they need
+ * it.
+ */
 export function liveReplicaConfig(settings: LiveSettings): ReplicaConfig {
   return {
     ...replicaConfig(settings.started),
@@ -99,7 +102,10 @@ function alertsConfig({ alerts, transactions }: Config): AlertsConfig {
   };
 }
 
-/** A leader calls services for four fifths of the shortest election timeout. This stays within the rest. */
+/**
+ * A leader calls services for four fifths of the shortest election timeout. This stays within the
+ * rest.
+ */
 const SEND_DELAY_SHARE = 0.15;
 
 export function participantsConfig(config: Config, certificates: Certificates): ParticipantsConfig {
@@ -124,7 +130,8 @@ export function participantsConfig(config: Config, certificates: Certificates): 
     addressRefreshMs: participants.addressRefreshMs,
     grpcIdleMs: participants.grpcIdleMs,
     grpcTls: certificates.participants?.material.pem,
-    // A variable of dtm. It is set inside a container whose host runs the services (docs/protocol.md §4.2).
+    // A variable of dtm. It is set inside a container whose host runs the services
+    // (docs/protocol.md §4.2).
     dockerHost: isDocker(),
   };
 }

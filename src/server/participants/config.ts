@@ -7,7 +7,10 @@ export interface ParticipantsConfig {
   readonly queuePerTargetMax: number;
   /** Calls waiting for a free connection to any target, HTTP and gRPC each. */
   readonly queueTotalMax: number;
-  /** Targets remembered, HTTP and gRPC each. Beyond it, one that is idle is forgotten, or a silent one given up. */
+  /**
+   * Targets remembered, HTTP and gRPC each. Beyond it, one that is idle is forgotten, or a silent
+   * one given up.
+   */
   readonly targetsMax: number;
   /** Requests in flight to all targets, HTTP and gRPC each. A target may always have a few. */
   readonly inflightTotalMax: number;
@@ -21,11 +24,20 @@ export interface ParticipantsConfig {
   readonly detailBytesMax: number;
   readonly redirectsMax: number;
   readonly connectTimeoutMs: number;
-  /** A request over TLS that would be sent later than this after it was written is not sent: another node may lead by then. */
+  /**
+   * A request over TLS that would be sent later than this after it was written is not sent: another
+   * node may lead by then.
+   */
   readonly sendDelayMsMax: number;
-  /** Idle connections are closed after this long, unless the service announces a shorter time. 0: none is used again. */
+  /**
+   * Idle connections are closed after this long, unless the service announces a shorter time. 0:
+   * none is used again.
+   */
   readonly keepAliveMs: number;
-  /** The first connections on which a path answers are watched so long for a second response, and not used again. 0: none. */
+  /**
+   * The first connections on which a path answers are watched so long for a second response, and
+   * not used again. 0: none.
+   */
   readonly watchMs: number;
   /** Error pages and pages behind redirects are read like any answer, as dtm does. */
   readonly trustAnyPage: boolean;
@@ -33,12 +45,17 @@ export interface ParticipantsConfig {
   readonly circuitFailuresMax: number;
   readonly circuitDelayMsMin: number;
   readonly circuitDelayMsMax: number;
-  /** The addresses of a name are looked up again after this time, and one that was left out is tried again. */
+  /**
+   * The addresses of a name are looked up again after this time, and one that was left out is tried
+   * again.
+   */
   readonly addressRefreshMs: number;
   readonly userAgent: string;
   /** Asked only when calls are made, because a node that waits to join has no cluster yet. */
   readonly clusterId?: () => string;
-  /** A gRPC channel that was not used for this long is closed, at the latest after twice as long. */
+  /**
+   * A gRPC channel that was not used for this long is closed, at the latest after twice as long.
+   */
   readonly grpcIdleMs: number;
   /** PEM texts; undefined: plaintext, as dtm calls. Without CAs: those of Node. */
   readonly grpcTls:

@@ -40,7 +40,9 @@ function topicView(topic: Topic, time: TimeFormat, actor: Actor): View {
   };
 }
 
-/** A page that grows too long ends early: the next one begins behind the last topic that is shown. */
+/**
+ * A page that grows too long ends early: the next one begins behind the last topic that is shown.
+ */
 async function pageText(page: TopicPage, time: TimeFormat, lengthMax: number, actor: Actor) {
   const timeSlice = requestSlice();
   const kv = new PartedText();
@@ -105,7 +107,9 @@ export function topicRoutes(options: TopicRoutesOptions): readonly Route[] {
     return kvAnswer(kv, `,"next_position":"${nextPosition}"`);
   }
 
-  /** Without a key the whole category, as far as one page holds it (P8); scanKV goes on from there. */
+  /**
+   * Without a key the whole category, as far as one page holds it (P8); scanKV goes on from there.
+   */
   async function query({ coordinator, parameters, hold, actor }: ApiRequest): Promise<Answer> {
     if (isOtherCategory(parameters)) return valueAnswer({ kv: [] });
     const filter = { name: parameters.text('key'), position: '', limit: listLimitMax, bytesMax };

@@ -24,8 +24,8 @@ export function heldBytes({ definition, state }: Transaction): number {
 }
 
 /**
- * What a query of it takes: the length of its text, or what it is made from, if that is more. To be known before
- * the text is made: it costs much, and would be thrown away where it finds no room.
+ * What a query of it takes: the length of its text, or what it is made from, if that is more. To be
+ * known before the text is made: it costs much, and would be thrown away where it finds no room.
  */
 export function queryBytes(transaction: Transaction, lengthMax: number): number {
   const { payloads } = transaction.definition;
@@ -97,8 +97,8 @@ export async function queryText(
 }
 
 /**
- * prepareWorkflow: `progresses` is never null, `transaction` always there (docs/protocol.md §1.4). Its client
- * needs every step, so nothing is left out: what may be registered bounds it.
+ * prepareWorkflow: `progresses` is never null, `transaction` always there (docs/protocol.md §1.4).
+ * Its client needs every step, so nothing is left out: what may be registered bounds it.
  */
 export async function workflowText(
   transaction: Transaction,

@@ -1,8 +1,8 @@
 // One HTTP call, from its start to its outcome, over all redirects.
 //
-// Does not own: queues, limits and deadlines. Invariants: only the first `settle` has an effect. After each
-// `dispatch`, `slotFreed` is called exactly once. The outcome is `notSent` only if no byte was written, not
-// even before a redirect.
+// Does not own: queues, limits and deadlines. Invariants: only the first `settle` has an effect.
+// After each `dispatch`, `slotFreed` is called exactly once. The outcome is `notSent` only if no
+// byte was written, not even before a redirect.
 
 import { errors } from 'undici';
 import {
@@ -33,8 +33,8 @@ import { isAnswerToCall, type Redirection } from './gateway-pages.ts';
 import type { RequestController, ResponseHandler } from './plain-connection.ts';
 
 /**
- * There are as many connections as calls in flight. So a request is written at once, or as soon as its own
- * connection stands, and never waits behind another.
+ * There are as many connections as calls in flight. So a request is written at once, or as soon as
+ * its own connection stands, and never waits behind another.
  */
 export interface HttpConnections extends Connections {
   /** From now on the connection reports to the call. */
@@ -60,7 +60,9 @@ export interface Route {
 
 export interface RoutedCall extends DispatchedCall {
   readonly isSettled: boolean;
-  /** It is set before `onRequestStart`. From then on it is the call that tells the route of its end. */
+  /**
+   * It is set before `onRequestStart`. From then on it is the call that tells the route of its end.
+   */
   route: Route | undefined;
 }
 
@@ -203,8 +205,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
   }
 
   /**
-   * The lease has ended, or the call is not wanted any more. Possible only before something of the current
-   * request is sent.
+   * The lease has ended, or the call is not wanted any more. Possible only before something of the
+   * current request is sent.
    */
   refuseWrite(): void {
     this.settle(
@@ -223,7 +225,9 @@ export class HttpCall implements RoutedCall, QueuedCall {
     this.settle(this.unknown(`is where a redirect leads, and was not called: ${why}`));
   }
 
-  /** `what` went wrong. The text continues the sentence that begins with the name of the request. */
+  /**
+   * `what` went wrong. The text continues the sentence that begins with the name of the request.
+   */
   unknown(what: string, said = ''): CallOutcome {
     const reason = `${requestName(this.method, this.path)} ${what}`;
     return unknownOutcome(reason, said, this.#durationMs());
@@ -234,7 +238,10 @@ export class HttpCall implements RoutedCall, QueuedCall {
     return this.#controller?.hasUnread === true;
   }
 
-  /** The time for the whole call is over. The request is broken off, and its connection is free. `isHeldUp`: by this node. */
+  /**
+   * The time for the whole call is over. The request is broken off, and its connection is free.
+   * `isHeldUp`: by this node.
+   */
   timedOut(isHeldUp: boolean): void {
     const { timeoutMs } = this.call;
     if (isHeldUp && !this.#anythingWritten) this.refuse(QUEUE_FULL);
@@ -394,8 +401,8 @@ export class HttpCall implements RoutedCall, QueuedCall {
     if (error === GIVEN_UP && this.#hopWritten) {
       return 'silent';
     }
-    // If a connection breaks while it is used, this says nothing about the target: the service may just be
-    // restarting.
+    // If a connection breaks while it is used, this says nothing about the target: the service may
+    // just be restarting.
     return this.#hopWritten || isOurs(error) ? 'nothing' : 'notConnected';
   }
 

@@ -1,5 +1,5 @@
-// How a branch is called over HTTP: what is sent, and what the response means. JSON-RPC has another form
-// (json-rpc-caller.ts). Pure.
+// How a branch is called over HTTP: what is sent, and what the response means. JSON-RPC has another
+// form (json-rpc-caller.ts). Pure.
 //
 // Source: docs/protocol.md §4.2, §4.4.
 
@@ -50,9 +50,10 @@ export const branchForm: HttpForm = {
 // ------------------------------------------------------------------------------------------------
 // What an HTTP answer means. Pure.
 //
-// The order matters (docs/protocol.md §4.4). First the reserved words are looked for in the body, ONGOING
-// before FAILURE, and only then the status counts. Only 200 is a success: 201, 202 and 204 are not.
-// An error status may be that of a gateway, so there the words count only in the forms that services use.
+// The order matters (docs/protocol.md §4.4). First the reserved words are looked for in the body,
+// ONGOING before FAILURE, and only then the status counts. Only 200 is a success: 201, 202 and 204
+// are not. An error status may be that of a gateway, so there the words count only in the forms
+// that services use.
 
 export type AnswerKind = 'success' | 'failure' | 'ongoing' | 'unknown';
 

@@ -1,5 +1,5 @@
-// Calls branches by JSON-RPC. It uses the connections and the limits of HTTP, because a target is the same
-// service, whatever is spoken there.
+// Calls branches by JSON-RPC. It uses the connections and the limits of HTTP, because a target is
+// the same service, whatever is spoken there.
 
 import type { Random } from '../../../base/ports.ts';
 import type { BranchCall, ParticipantCaller, TargetStatus } from '../../../engine/targets/index.ts';
@@ -49,8 +49,9 @@ function newId(random: Random): string {
 // A JSON-RPC call is an HTTP POST to the URL as it is. The parameter `method` of the URL names the method.
 // The params are the members of the payload and the four ids. Pure.
 //
-// Source: docs/protocol.md §4.3, §4.4. Unlike in dtm, the codes of failure and ongoing are recognised
-// (§12.3), and a branch can be called whose payload is no object (§12.4, json-rpc-params.ts).
+// Source: docs/protocol.md §4.3, §4.4. Unlike in dtm, the codes of failure and ongoing are
+// recognised (§12.3), and a branch can be called whose payload is no object (§12.4,
+// json-rpc-params.ts).
 
 const FAILURE_CODE = -32901;
 const ONGOING_CODE = -32902;

@@ -1,11 +1,12 @@
 // The connection pool for one address of a service, with keep-alive.
 //
-// undici takes more CPU (docs/benchmarks.md), and refuses answers that dtm reads. Does not own: how many calls there are at
-// once. Its owner limits them, and every call has a connection of its own.
+// undici takes more CPU (docs/benchmarks.md), and refuses answers that dtm reads. Does not own: how
+// many calls there are at once. Its owner limits them, and every call has a connection of its own.
 //
-// Invariant: before a request is written to a connection that was used before, the event loop has looked at
-// this connection. So we notice if the service has closed it, or has sent something that nobody asked for. If
-// the service closes it later, the request is not sent again, because it may have taken effect.
+// Invariant: before a request is written to a connection that was used before, the event loop has
+// looked at this connection. So we notice if the service has closed it, or has sent something that
+// nobody asked for. If the service closes it later, the request is not sent again, because it may
+// have taken effect.
 
 import { errors } from 'undici';
 import type { Cancel, Clock } from '../../../base/ports.ts';
@@ -48,7 +49,10 @@ export class PlainHttpPool implements HttpConnections {
   /** Their responses ended since the last turn. */
   #justFreed: PlainHttpConnection[] = [];
   #waiting: DispatchedCall[] = [];
-  /** They wait for a connection that was just freed. Each does so once, so that later calls cannot pass it. */
+  /**
+   * They wait for a connection that was just freed. Each does so once, so that later calls cannot
+   * pass it.
+   */
   #postponed: DispatchedCall[] = [];
   #isTurnAwaited = false;
   #cancelIdleTimer: Cancel | undefined;
