@@ -235,8 +235,8 @@ function submitPrepared(
 }
 
 /**
- * The rows were checked with the protocol that was prepared. With another one, some could be called
- * only uselessly, and the transaction would never end.
+ * The rows were checked with the protocol that was prepared. With another one, some could never be
+ * called successfully, and the transaction would never end.
  */
 function protocolProblem(
   { branches, protocol: stored }: TransactionDefinition,

@@ -188,7 +188,7 @@ export class LeaderSteps {
   }
 
   /**
-   * An attempt holds up all transactions for a moment. So none is made uselessly, and one that
+   * An attempt holds up all transactions for a moment. So none is made needlessly, and one that
    * fails is not repeated.
    */
   async #handOver(to: NodeId | undefined, { voters }: Configuration): Promise<MembershipOutcome> {
