@@ -1,17 +1,25 @@
-// A set of keys that stores a 45-bit hash of each, in about five bytes. Unlike a Bloom filter it
-// supports deletion, and with ten million keys it takes one new key in three million for a member.
+// A set of keys that stores a 61-bit hash of each, in about seven bytes. Unlike a Bloom filter it
+// supports deletion. A false positive rejects a valid gid, hence the long hash: when the set is
+// full, it takes one new key in 10^11 for a member.
 
 import type { Key } from '../state/index.ts';
 
-/** 13 bits of the hash choose a bucket, and 32 more are stored in it. */
+/** 13 bits of the hash choose a bucket, and 48 more are stored in it. */
 const BUCKETS = 2 ** 13;
-/** 64 MiB in all, for 16 million keys. A key whose bucket is full is left out. */
+/** 96 MiB in all, for 16 million keys. A key whose bucket is full is left out. */
 const BUCKET_KEYS_MAX = 2_048;
 const GROWTH = 1.25;
-const EMPTY = new Int32Array(0);
+
+/** Parallel arrays: the first hash, and the upper half of the second. */
+interface Slots {
+  readonly firsts: Int32Array;
+  readonly seconds: Uint16Array;
+}
+
+const EMPTY = newSlots(0);
 
 export class FingerprintSet {
-  readonly #buckets = new Map<number, Int32Array>();
+  readonly #buckets = new Map<number, Slots>();
   readonly #sizes = new Uint16Array(BUCKETS);
   readonly #hash = new KeyHash();
 
@@ -25,13 +33,15 @@ export class FingerprintSet {
     const size = this.#sizes[bucket] ?? 0;
     if (size === BUCKET_KEYS_MAX) return;
     let slots = this.#buckets.get(bucket) ?? EMPTY;
-    if (size === slots.length) {
-      const larger = new Int32Array(Math.min(BUCKET_KEYS_MAX, Math.ceil(GROWTH * size) + 8));
-      larger.set(slots);
+    if (size === slots.firsts.length) {
+      const larger = newSlots(Math.min(BUCKET_KEYS_MAX, Math.ceil(GROWTH * size) + 8));
+      larger.firsts.set(slots.firsts);
+      larger.seconds.set(slots.seconds);
       slots = larger;
       this.#buckets.set(bucket, slots);
     }
-    slots[size] = this.#hash.first;
+    slots.firsts[size] = this.#hash.first;
+    slots.seconds[size] = this.#hash.second >>> 16;
     this.#sizes[bucket] = size + 1;
   }
 
@@ -40,7 +50,9 @@ export class FingerprintSet {
     if (at < 0) return;
     const bucket = this.#bucket();
     const last = (this.#sizes[bucket] ?? 0) - 1;
-    this.#buckets.get(bucket)?.copyWithin(at, last, last + 1);
+    const { firsts, seconds } = this.#buckets.get(bucket) ?? EMPTY;
+    firsts.copyWithin(at, last, last + 1);
+    seconds.copyWithin(at, last, last + 1);
     this.#sizes[bucket] = last;
   }
 
@@ -48,16 +60,21 @@ export class FingerprintSet {
   #find(key: Key): number {
     this.#hash.take(key);
     const bucket = this.#bucket();
-    const slots = this.#buckets.get(bucket) ?? EMPTY;
-    const { first } = this.#hash;
-    let at = (this.#sizes[bucket] ?? 0) - 1;
-    while (at >= 0 && slots[at] !== first) at -= 1;
-    return at;
+    const { firsts, seconds } = this.#buckets.get(bucket) ?? EMPTY;
+    for (let end = this.#sizes[bucket] ?? 0; end > 0; ) {
+      end = firsts.lastIndexOf(this.#hash.first, end - 1);
+      if (end >= 0 && seconds[end] === this.#hash.second >>> 16) return end;
+    }
+    return -1;
   }
 
   #bucket(): number {
     return this.#hash.second & (BUCKETS - 1);
   }
+}
+
+function newSlots(length: number): Slots {
+  return { firsts: new Int32Array(length), seconds: new Uint16Array(length) };
 }
 
 /**

@@ -1,7 +1,7 @@
 // Which records LevelDB need not be asked for. A filter that forgot one would let a transaction run twice.
 
 import { describe, expect, test } from 'vitest';
-import { FingerprintSet } from '../../../../src/engine/store/fingerprint-set.ts';
+import { FingerprintSet, KeyHash } from '../../../../src/engine/store/fingerprint-set.ts';
 import { KeySet, RecordFilter } from '../../../../src/engine/store/record-filter.ts';
 import { applyEntry, ManualClock, StoreFixture, settle, text } from './harness.ts';
 
@@ -34,6 +34,29 @@ test('a set of fingerprints has what was added and not deleted, and nothing else
   for (const key of [...deleted, ...gids(200_000, 1_000)]) set.delete(key);
   expect(kept.every((key) => set.has(key))).toBe(true);
   expect([...deleted, ...gids(300_000, 60_000)].filter((key) => set.has(key))).toEqual([]);
+});
+
+// Found among 16 million gids. A false positive would reject the second gid on a healthy cluster.
+test.each([
+  ['order-ery78z-890', 'order-1ewpm48-129'],
+  ['order-mg9bku-397', 'order-c38tfi-678'],
+  ['order-h1z37m-218', 'order-nj2hm-549'],
+  ['order-1q3rdzj-245', 'order-9oukts-65'],
+])('a set of fingerprints tells %s from %s, whose hashes share 45 bits', (a, b) => {
+  const [one, other] = [`\x01${a}`, `\x01${b}`];
+  const sharedBits = (key: string) => {
+    const hash = new KeyHash();
+    hash.take(key);
+    return [hash.first, hash.second & 0x1fff];
+  };
+  expect(sharedBits(one)).toEqual(sharedBits(other));
+  const set = new FingerprintSet();
+  set.add(one);
+  expect(set.has(other)).toBe(false);
+  set.add(other);
+  expect([set.has(one), set.has(other)]).toEqual([true, true]);
+  set.delete(one);
+  expect([set.has(one), set.has(other)]).toEqual([false, true]);
 });
 
 describe('the records of a store', () => {
