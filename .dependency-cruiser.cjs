@@ -79,7 +79,9 @@ module.exports = {
       name: 'engine-has-no-sockets',
       severity: 'error',
       from: { path: '^src/(raft|engine)/' },
-      to: { path: '^(node:)?(net|tls|dns|dgram|https?|http2)(/|$)|node_modules/(undici|fastify|@grpc)/' },
+      to: {
+        path: '^(node:)?(net|tls|dns|dgram|https?|http2)(/|$)|node_modules/(undici|fastify|@grpc)/',
+      },
     },
     {
       name: 'core-knows-only-itself',

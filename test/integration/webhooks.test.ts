@@ -171,7 +171,9 @@ it('the command check warns of dead letters, and fails when a hook has lost an e
   expect(await check()).toMatch(/warning +webhooks +ledger has 1 dead letter/);
   await node.submit(saga('lost', [NO_CALLS]));
   await becomes({ dropped: 1 });
-  expect(await check()).toMatch(/^5 .*problem +webhooks +ledger has dropped 1 event.*webhook list/s);
+  expect(await check()).toMatch(
+    /^5 .*problem +webhooks +ledger has dropped 1 event.*webhook list/s,
+  );
 }, 120_000);
 
 it('the egress policy holds when a hook is added, and for a connection that is open already', async () => {

@@ -10,9 +10,9 @@ import { dirname, resolve } from 'node:path';
 import { parseAddress } from '../../../base/addresses.ts';
 import {
   BackupError,
+  bootstrapCluster,
   type Census,
   type DataPorts,
-  bootstrapCluster,
   openBackup,
   openSurvivor,
   requireEmpty,
