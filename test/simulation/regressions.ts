@@ -106,6 +106,12 @@ export const REGRESSIONS: readonly Regression[] = [
     found: 'both records of a transaction vanished on a running node, and it read as absent',
   },
   {
+    seed: 1_110_369_527,
+    level: 'integrity',
+    found:
+      'a copy that was restored twice had an older boot id, and the simulator had no handshake to refuse it',
+  },
+  {
     seed: 561_142_946,
     level: 'cluster',
     found:

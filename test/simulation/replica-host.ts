@@ -267,6 +267,9 @@ export class ReplicaHost {
           random.split('transport'),
           this.clusterVersionMax,
         );
+        this.transport.onOutdated = () => {
+          if (isCurrent()) this.replica?.startCheck.calledOutdated();
+        };
         return { transport: this.transport, forward: this.transport };
       },
       observers: [

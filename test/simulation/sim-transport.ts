@@ -49,6 +49,8 @@ type ChunkItem =
 
 /** One life of one node's connections. */
 export class SimTransport implements Transport, ForwardTransport {
+  onOutdated: () => void = () => undefined;
+  readonly #newestBoots = new Map<NodeId, number>();
   readonly clusterVersionMax: number;
   readonly #world: TransportWorld;
   readonly #process: SimProcess;
@@ -88,9 +90,18 @@ export class SimTransport implements Transport, ForwardTransport {
       this.#world.sent(message);
       this.#world.network.send(this.#process.nodeId, message.to, laneOf(message), () => {
         this.#world.received(message);
-        this.#world.peer(message.to)?.receiver?.message(message);
+        const peer = this.#world.peer(message.to);
+        if (peer !== undefined && peer.#isOutdated(message)) this.onOutdated();
+        peer?.receiver?.message(message);
       });
     }
+  }
+
+  /** The real handshake refuses an older boot, and tells the sender (server/peer/handshake.ts). */
+  #isOutdated({ from, fromBoot }: Message): boolean {
+    const newest = Math.max(fromBoot, this.#newestBoots.get(from) ?? 0);
+    this.#newestBoots.set(from, newest);
+    return fromBoot < newest;
   }
 
   // --------------------------------------------------------------------------------- snapshots

@@ -66,6 +66,14 @@ export interface Storage extends OpenedSegmentedLog {
 const COPY_BOOT_STEP = 1_000;
 
 /**
+ * Varies with the time. If the same copy is restored twice and gets the same boot id again, the
+ * leader sees no restart, keeps its match index, and never sends the entries that the node lacks.
+ */
+function copyBootStep(clock: Clock): number {
+  return COPY_BOOT_STEP + (Math.floor(Math.abs(clock.wallMs())) % COPY_BOOT_STEP);
+}
+
+/**
  * @param node what only the running node knows; it starts after the storage is open.
  * @throws {LogError, StoreError} what opening cannot decide.
  */
@@ -86,7 +94,7 @@ export async function openStorage(
       fatal,
       logger,
       startOver,
-      bootStep: isCopy ? COPY_BOOT_STEP : 1,
+      bootStep: isCopy ? copyBootStep(clock) : 1,
     });
   let opened = await open(false);
   const marked = await hasMark(files, directory, REBUILD_MARK);

@@ -106,6 +106,20 @@ describe('with the comparison too slow to help, a leader', () => {
   });
 });
 
+it('a copy that is restored twice does not get the same boot id again', async () => {
+  const cluster = await new Cluster(3).start();
+  const host = cluster.hosts[1] as ReplicaHost;
+  const restore = host.snapshotDisk();
+  const bootIds = new Set<number>();
+  for (let round = 0; round < 2; round += 1) {
+    await restore(true);
+    host.start();
+    while (host.replica === undefined) await cluster.pass(1);
+    bootIds.add(host.replica.bootId);
+  }
+  expect(bootIds.size).toBe(2);
+});
+
 it('no node rebuilds for a record that all of them lack', async () => {
   const cluster = await new Cluster(3).start();
   await cluster.settled(
