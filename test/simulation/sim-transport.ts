@@ -91,14 +91,14 @@ export class SimTransport implements Transport, ForwardTransport {
       this.#world.network.send(this.#process.nodeId, message.to, laneOf(message), () => {
         this.#world.received(message);
         const peer = this.#world.peer(message.to);
-        if (peer !== undefined && peer.#isOutdated(message)) this.onOutdated();
+        if (peer?.isOutdated(message)) this.onOutdated();
         peer?.receiver?.message(message);
       });
     }
   }
 
   /** The real handshake refuses an older boot, and tells the sender (server/peer/handshake.ts). */
-  #isOutdated({ from, fromBoot }: Message): boolean {
+  isOutdated({ from, fromBoot }: Message): boolean {
     const newest = Math.max(fromBoot, this.#newestBoots.get(from) ?? 0);
     this.#newestBoots.set(from, newest);
     return fromBoot < newest;
