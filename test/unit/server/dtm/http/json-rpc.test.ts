@@ -267,14 +267,14 @@ describe('errors (docs/protocol.md §2)', () => {
 describe('metrics of the routes', () => {
   it('11.35, 12.27: the label of a route never holds what a client wrote', async () => {
     const { get, delete: remove, post, metrics } = testApi();
-    await get('/api/dtmsvr/subscribe?topic=secret&url=http://s/a');
-    await get('/api/dtmsvr/queryKV?cat=topics&key=secret');
-    await remove('/api/dtmsvr/topic/secret');
-    await post('registerXaBranch', { gid: 'secret' });
+    await get('/api/dtmsvr/subscribe?topic=mytext&url=http://s/a');
+    await get('/api/dtmsvr/queryKV?cat=topics&key=mytext');
+    await remove('/api/dtmsvr/topic/mytext');
+    await post('registerXaBranch', { gid: 'mytext' });
     const text = await metrics.text();
     for (const api of ['subscribe', 'querykv', 'topic', 'registerxabranch']) {
       expect(text).toContain(`assent_api_requests_total{api="${api}",status=`);
     }
-    expect(text).not.toContain('secret');
+    expect(text).not.toContain('mytext');
   });
 });
