@@ -7,10 +7,11 @@
 // Verifying a certificate chain can take more than a second if the service is malicious: it may
 // send a hundred certificates with crafted keys. On the main thread, that would be enough to lose
 // the leadership.
+//
+// It imports none of our modules, because tests run it from a data: URL.
 
 import { connect, type TLSSocket } from 'node:tls';
 import { parentPort, workerData } from 'node:worker_threads';
-import { messageOf } from '../../../base/errors.ts';
 
 export interface Address {
   readonly address: string;
@@ -284,7 +285,7 @@ parentPort?.on('message', (message: ToThread) => {
     } catch (cause) {
       // A key that does not fit must not end the other connections.
       const error = {
-        message: messageOf(cause),
+        message: cause instanceof Error ? cause.message : String(cause),
         code: undefined,
       };
       tell({ kind: 'closed', id: message.id, requestsSent: 0, error });
