@@ -34,15 +34,7 @@ export function loginHandlers() {
         actor.loginHash === undefined ? undefined : secretOfCookie(request.arrival, 'login'),
       ),
 
-    'GET /v1/login': (_input, { parts, request }) => {
-      const { profile, oidcClientId } = parts.settings.current.security;
-      const has = {
-        local: parts.authorizer.identities.isLocal(request.arrival),
-        token: true,
-        oidc: oidcClientId !== '',
-      };
-      return { profile, ways: (['local', 'token', 'oidc'] as const).filter((way) => has[way]) };
-    },
+    'GET /v1/login': (_input, call) => loginWays(call),
 
     'POST /v1/login': async (_input, call) => {
       const { actor, parts, request } = call;
@@ -108,6 +100,16 @@ export function loginHandlers() {
       return { login, index };
     },
   } satisfies Partial<Handlers>;
+}
+
+function loginWays({ parts, request }: Call): AnswerOf<'GET /v1/login'> {
+  const { profile, oidcClientId } = parts.settings.current.security;
+  const has = {
+    local: parts.authorizer.identities.isLocal(request.arrival),
+    token: true,
+    oidc: oidcClientId !== '',
+  };
+  return { profile, ways: (['local', 'token', 'oidc'] as const).filter((way) => has[way]) };
 }
 
 function idOf({ loginHash }: Login): string {

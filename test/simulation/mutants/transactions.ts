@@ -2,7 +2,7 @@
 
 import type { Mutant } from './types.ts';
 
-const CALLS_TOO_EARLY = "from './calls-too-early.ts';\n";
+const CALLS_TOO_EARLY = "from '../../../test/simulation/mutants/calls-too-early.ts';\n";
 
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {

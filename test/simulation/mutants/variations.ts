@@ -43,7 +43,7 @@ export const VARIATIONS: readonly Variation[] = [
       {
         file: 'engine/replica/replica.ts',
         replace: 'import { createPatterns }',
-        by: "import { failingPatterns } from './failing-patterns.ts';\nimport { createPatterns }",
+        by: "import { failingPatterns } from '../../../test/simulation/mutants/failing-patterns.ts';\nimport { createPatterns }",
       },
       {
         file: 'engine/replica/replica.ts',
