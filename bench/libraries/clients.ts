@@ -50,7 +50,9 @@ export async function httpClients(): Promise<Pair> {
         library.dispatch({ method, path, headers, body }, call);
       }),
     cpuUsage,
-    close: async () => void (await Promise.all([own.close(), library.close(), stopProcess(child)])),
+    close: async () => {
+      await Promise.all([own.close(), library.close(), stopProcess(child)]);
+    },
   };
 }
 

@@ -1,5 +1,5 @@
 import { getEventListeners, once } from 'node:events';
-import { createServer, type RequestListener } from 'node:http';
+import { createServer, type RequestListener, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { guardedRequest, RequestTimeoutError } from '../../../../src/server/egress/index.ts';
@@ -56,7 +56,7 @@ it.each<[string, RequestListener]>([
   const { server, url } = await serve(listener);
   const clock = new ManualClock();
   const outcome = guardedRequest(testEgress(), url, { clock }).catch((error: unknown) => error);
-  const [, response] = await once(server, 'request');
+  const [, response] = (await once(server, 'request')) as [unknown, ServerResponse];
   const closed = once(response, 'close');
   await clock.advance(10_000);
   expect(await outcome).toBeInstanceOf(RequestTimeoutError);
