@@ -6,6 +6,7 @@
 //   npm run bench:compare -- --rate 500,1000                 at a fixed rate, whatever the answers do
 //   npm run bench:compare -- --build 0.2=../old/dist/server/main.js     another version as well
 //   npm run bench:compare -- --systems assent --kinds tcc-wait,xa-wait   other transactions (bench/lib/kinds.ts)
+//   npm run bench:patterns                                   every pattern over HTTP and gRPC, beside dtm on Redis
 //   npm run bench:compare -- --json results.json             for npm run bench:page
 //
 // dtm is built from its Go module, and left out where that cannot be done. The table goes to standard
@@ -13,7 +14,12 @@
 
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { cpuMicros, startListener, stopProcess } from '../test/helpers/processes.ts';
+import {
+  cpuMicros,
+  mainThreadCpuMicros,
+  startListener,
+  stopProcess,
+} from '../test/helpers/processes.ts';
 import type { Comparison, Measurement } from './lib/comparison.ts';
 import { conditionsText, floorWarnings, renderTable, USUAL_KIND } from './lib/comparison.ts';
 import type { FlushTime } from './lib/conditions.ts';
@@ -133,6 +139,9 @@ async function startLoad(): Promise<Load> {
     interruption.signal.throwIfAborted();
     const { urls, grpcAddresses = [], workers } = await system.target();
     const cpuBefore = workers.map(({ pid }) => cpuMicros(pid));
+    const leader = workers.find(({ role }) => role === 'leader');
+    const mainThread = (): number => (leader === undefined ? 0 : mainThreadCpuMicros(leader.pid));
+    const mainThreadBefore = mainThread();
     const measured = await runLoad({
       urls,
       grpcAddresses,
@@ -146,7 +155,8 @@ async function startLoad(): Promise<Load> {
       role,
       micros: (cpuMicros(pid) - (cpuBefore[at] ?? 0)) / answered,
     }));
-    return { perSecond, p50Ms, p99Ms, errors, cpuMicros: cpu };
+    const mainThreadMicros = leader && (mainThread() - mainThreadBefore) / answered;
+    return { perSecond, p50Ms, p99Ms, errors, cpuMicros: cpu, mainThreadMicros };
   };
 }
 

@@ -2,7 +2,7 @@
 // beside the page. What is not given stays as it is.
 //
 //   npm run bench:compare -- --json comparison.json
-//   npm run --silent bench:cluster > PATTERNS
+//   npm run --silent bench:patterns > PATTERNS
 //   npm run --silent bench:failover > FAILOVER
 //   npm run bench:page -- --comparison comparison.json --patterns PATTERNS --failover FAILOVER
 

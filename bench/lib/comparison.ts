@@ -1,5 +1,5 @@
 // What bench/compare.ts measured, and what it amounts to: for every load and system the median over the
-// rounds with its range, and the ratio to the floor.
+// rounds with its range, and the ratios to the floor and to dtm on Redis.
 
 import type { Conditions, FlushTime } from './conditions.ts';
 import { conditionsLine } from './conditions.ts';
@@ -18,6 +18,8 @@ export interface Measurement {
   readonly errors: number;
   /** CPU time per saga of each process: that which answers the client first. */
   readonly cpuMicros: readonly { readonly role: string; readonly micros: number }[];
+  /** The part of the leader's CPU time that its main thread took. Undefined without a leader. */
+  readonly mainThreadMicros?: number | undefined;
 }
 
 export interface Comparison {
@@ -44,12 +46,16 @@ export interface Summary {
   readonly p50Ms: Spread;
   readonly p99Ms: Spread;
   readonly cpuMicros: readonly { readonly role: string; readonly micros: Spread }[];
+  readonly mainThreadMicros: number | undefined;
   readonly errors: number;
   /** Medians of the ratios within each round; undefined without a floor. */
   readonly toFloor: { readonly perSecond: number; readonly cpu: number } | undefined;
+  /** The same for the throughput of dtm on Redis. */
+  readonly toDtmRedis: number | undefined;
 }
 
 export const FLOOR = 'floor';
+const DTM_REDIS = 'dtm-redis';
 /** Systems whose names end in this are one process, and are compared with the floor of one process. */
 const SINGLE = '-single';
 /** What is measured unless somebody asks for something else; the tables do not name it. */
@@ -74,17 +80,19 @@ function summaryOf(
   system: string,
   own: readonly Measurement[],
   floors: readonly Measurement[],
+  dtms: readonly Measurement[],
 ): Summary | undefined {
   const [first] = own;
   if (first === undefined) return undefined;
   const spread = (value: (measurement: Measurement) => number) => spreadOf(own.map(value));
-  const ratio = (value: (measurement: Measurement) => number) =>
+  const ratio = (others: readonly Measurement[], value: (measurement: Measurement) => number) =>
     spreadOf(
       own.flatMap((measurement) => {
-        const floor = floors.find(({ round }) => round === measurement.round);
-        return floor === undefined ? [] : [value(measurement) / value(floor)];
+        const other = others.find(({ round }) => round === measurement.round);
+        return other === undefined ? [] : [value(measurement) / value(other)];
       }),
     ).median;
+  const mainThreads = own.flatMap(({ mainThreadMicros }) => mainThreadMicros ?? []);
   return {
     system,
     kind: first.kind,
@@ -96,11 +104,13 @@ function summaryOf(
       role,
       micros: spread(({ cpuMicros }) => cpuMicros[at]?.micros ?? Number.NaN),
     })),
+    mainThreadMicros: mainThreads.length === 0 ? undefined : spreadOf(mainThreads).median,
     errors: own.reduce((sum, { errors }) => sum + errors, 0),
     toFloor:
       floors.length === 0
         ? undefined
-        : { perSecond: ratio(({ perSecond }) => perSecond), cpu: ratio(cpuOfAll) },
+        : { perSecond: ratio(floors, ({ perSecond }) => perSecond), cpu: ratio(floors, cpuOfAll) },
+    toDtmRedis: dtms.length === 0 ? undefined : ratio(dtms, ({ perSecond }) => perSecond),
   };
 }
 
@@ -114,9 +124,8 @@ export function summarise({ systems, measurements }: Comparison): readonly Summa
     const atLoad = measurements.filter((measurement) => loadText(measurement) === load);
     return systems.flatMap(({ name }) => {
       const floor = name.endsWith(SINGLE) ? FLOOR + SINGLE : FLOOR;
-      const floors = atLoad.filter(({ system }) => system === floor);
-      const own = atLoad.filter(({ system }) => system === name);
-      return summaryOf(name, own, floors) ?? [];
+      const of = (wanted: string) => atLoad.filter(({ system }) => system === wanted);
+      return summaryOf(name, of(name), of(floor), of(DTM_REDIS)) ?? [];
     });
   });
 }
@@ -135,12 +144,18 @@ function cell(spread: Spread): string {
   return min === max ? short(median) : `${short(median)} (${short(min)}–${short(max)})`;
 }
 
-function cpuCell({ cpuMicros }: Summary): string {
-  return cpuMicros.map(({ role, micros }) => `${role} ${whole(micros.median)}`).join(', ');
+function cpuCell({ cpuMicros, mainThreadMicros }: Summary): string {
+  const mainThread =
+    mainThreadMicros === undefined ? '' : ` (main thread ${whole(mainThreadMicros)})`;
+  return cpuMicros
+    .map(
+      ({ role, micros }) => `${role} ${whole(micros.median)}${role === 'leader' ? mainThread : ''}`,
+    )
+    .join(', ');
 }
 
 const HEADINGS = [
-  ...['load', 'system', 'per second', '× floor', 'p50 ms', 'p99 ms'],
+  ...['load', 'system', 'per second', '× floor', `× ${DTM_REDIS}`, 'p50 ms', 'p99 ms'],
   ...['CPU µs each', 'CPU × floor', 'errors'],
 ];
 
@@ -151,6 +166,7 @@ export function renderTable(comparison: Comparison): string {
     summary.system,
     cell(summary.perSecond),
     summary.toFloor?.perSecond.toFixed(2) ?? '',
+    summary.toDtmRedis?.toFixed(2) ?? '',
     cell(summary.p50Ms),
     cell(summary.p99Ms),
     cpuCell(summary),

@@ -13,10 +13,11 @@ const BINARY = join(import.meta.dirname, '../../node_modules/.cache/assent-bench
 /** The first build also downloads dtm's dependencies. */
 const BUILD_TIMEOUT_MS = 600_000;
 
-export type DtmStore = 'bolt' | 'redis';
+export type DtmStore = 'bolt' | 'redis' | 'redis-always';
 
 export interface RunningDtm {
   readonly url: string;
+  readonly grpcAddress: string;
   readonly version: string;
   readonly server: ServerProcess;
   /** Undefined: the store is inside the server. */
@@ -41,8 +42,10 @@ async function buildDtm(): Promise<string> {
   return BINARY;
 }
 
-/** Appends every change to a file, and flushes it once a second: up to a second can be lost. */
-async function startRedis(): Promise<{ readonly server: ServerProcess; readonly port: number }> {
+/** Appends every change to a file. With `everysec`, up to a second of them can be lost. */
+async function startRedis(
+  appendfsync: 'everysec' | 'always',
+): Promise<{ readonly server: ServerProcess; readonly port: number }> {
   const binary = findBinary(['redis-server']);
   if (binary === undefined) throw new Error('no redis-server');
   const directory = await temporaryFolder('bench-redis');
@@ -51,7 +54,7 @@ async function startRedis(): Promise<{ readonly server: ServerProcess; readonly 
     binary,
     parameters: [
       ...['--port', `${port}`, '--bind', '127.0.0.1', '--dir', directory],
-      ...['--save', '', '--appendonly', 'yes', '--appendfsync', 'everysec'],
+      ...['--save', '', '--appendonly', 'yes', '--appendfsync', appendfsync],
     ],
     port,
     directory,
@@ -62,7 +65,8 @@ async function startRedis(): Promise<{ readonly server: ServerProcess; readonly 
 
 export async function startDtm(store: DtmStore): Promise<RunningDtm> {
   const binary = await buildDtm();
-  const redis = store === 'redis' ? await startRedis() : undefined;
+  const redis =
+    store === 'bolt' ? undefined : await startRedis(store === 'redis' ? 'everysec' : 'always');
   try {
     const directory = await temporaryFolder('bench-dtm');
     const [port, grpcPort, jsonRpcPort] = [await freePort(), await freePort(), await freePort()];
@@ -88,7 +92,13 @@ export async function startDtm(store: DtmStore): Promise<RunningDtm> {
       stopSignal: 'SIGTERM',
     });
     const url = `http://127.0.0.1:${port}`;
-    return { url, version: pinnedVersion(), server, store: redis?.server };
+    return {
+      url,
+      grpcAddress: `127.0.0.1:${grpcPort}`,
+      version: pinnedVersion(),
+      server,
+      store: redis?.server,
+    };
   } catch (error) {
     await redis?.server.stop();
     throw error;

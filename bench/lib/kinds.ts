@@ -134,8 +134,11 @@ export function loadKinds({ http, grpc }: Participants): ReadonlyMap<string, Kin
     ['tcc-wait', overHttp(tcc(h))],
     ['grpc-tcc-wait', overGrpc(tcc(g))],
     ['msg-wait', overHttp(msg(h, true))],
+    ['grpc-msg-wait', overGrpc(msg(g, true))],
     ['msg-submit-wait', overHttp(msg(h, false))],
     ['xa-wait', overHttp(xa(h))],
+    ['grpc-xa-wait', overGrpc(xa(g))],
     ['workflow', overHttp(workflow(h))],
+    ['grpc-workflow', overGrpc(workflow(g))],
   ]);
 }

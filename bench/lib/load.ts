@@ -70,12 +70,11 @@ async function succeeds({ sends }: Target, gid: string): Promise<boolean> {
 }
 
 export async function runLoad(options: LoadOptions): Promise<Measured> {
-  const run = randomUUID().slice(0, 8);
   const targets = targetsOf(options);
-  const measured = await runAtPace(options.pace, options, (client, transaction) => {
+  const measured = await runAtPace(options.pace, options, (client) => {
     const target = targets[client % targets.length];
     if (target === undefined) throw new Error('no server to send to');
-    return succeeds(target, `${run}-${client}-${transaction}`);
+    return succeeds(target, randomUUID());
   });
   await Promise.all(targets.flatMap(({ wires }) => wires.map((wire) => wire.close())));
   return measured;

@@ -1,5 +1,6 @@
 // How long commits stop for the clients of one node while something happens to the cluster.
 
+import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { Pool } from 'undici';
 
@@ -19,11 +20,10 @@ export async function longestStandstill(
   const pool = new Pool(url, { connections: CLIENTS });
   const answeredAt: number[] = [];
   let stop = false;
-  const client = async (number: number): Promise<void> => {
-    for (let i = 0; !stop; i += 1) {
-      const gid = `failover-${Date.now()}-${number}-${i}`;
+  const client = async (): Promise<void> => {
+    while (!stop) {
       const body = JSON.stringify({
-        gid,
+        gid: randomUUID(),
         trans_type: 'saga',
         steps: [{ action: '', compensate: '' }],
         payloads: ['{}'],
@@ -35,7 +35,7 @@ export async function longestStandstill(
       if (response?.statusCode === 200) answeredAt.push(performance.now());
     }
   };
-  const clients = Array.from({ length: CLIENTS }, (_, number) => client(number));
+  const clients = Array.from({ length: CLIENTS }, client);
   await wait(WARMUP_MS);
   const disturbedAt = performance.now();
   const disturbed = disturb();

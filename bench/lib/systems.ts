@@ -120,14 +120,14 @@ export async function startFloor(processes = 3): Promise<RunningSystem> {
 }
 
 export async function startDtmOn(kind: DtmStore): Promise<RunningSystem> {
-  const { url, version, server, store } = await startDtm(kind);
+  const { url, grpcAddress, version, server, store } = await startDtm(kind);
   const workers = [
     { role: 'server', pid: server.pid ?? 0 },
     ...(store === undefined ? [] : [{ role: 'store', pid: store.pid ?? 0 }]),
   ];
   return {
     version,
-    target: () => Promise.resolve({ urls: [url], workers }),
+    target: () => Promise.resolve({ urls: [url], grpcAddresses: [grpcAddress], workers }),
     stop: async () => {
       await server.stop();
       await store?.stop();
@@ -148,6 +148,7 @@ export const SYSTEMS: ReadonlyMap<string, System> = new Map([
   ['floor', { start: startFloor, isOptional: false }],
   ['dtm-bolt', { start: () => startDtmOn('bolt'), isOptional: true }],
   ['dtm-redis', { start: () => startDtmOn('redis'), isOptional: true }],
+  ['dtm-redis-always', { start: () => startDtmOn('redis-always'), isOptional: true }],
   ['assent-spread', { start: () => startAssent({ isSpread: true }), isOptional: false }],
   ['assent-single', { start: () => startAssent({ nodes: 1 }), isOptional: false }],
   ['floor-single', { start: () => startFloor(1), isOptional: false }],

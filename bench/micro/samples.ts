@@ -86,8 +86,10 @@ export function advanceOf(seq: number, atMs: number): Command {
   };
 }
 
+/** Scattered like a random gid, yet known from the number: multiplying by an odd number permutes 32 bits. */
 export function gidOf(seq: number): string {
-  return `bench-2f6c1a9b-${seq}`;
+  const scattered = (Math.imul(seq, 0x9e3779b1) >>> 0).toString(16).padStart(8, '0');
+  return `${scattered}-2f6c1a9b-${seq}`;
 }
 
 export function entryOf(index: number, commandCount: number): Entry {

@@ -33,16 +33,21 @@ export function pidOf(child: ChildProcess | undefined): number {
 
 /** User and system time of a process, all its threads, in microseconds. */
 export function cpuMicros(pid: number): number {
-  return statMicros(pid, 11);
+  return statMicros(`${pid}`, 11);
+}
+
+/** The same for its main thread alone. */
+export function mainThreadCpuMicros(pid: number): number {
+  return statMicros(`${pid}/task/${pid}`, 11);
 }
 
 /** The same for its children that have ended. */
 export function endedChildrenCpuMicros(pid: number): number {
-  return statMicros(pid, 13);
+  return statMicros(`${pid}`, 13);
 }
 
-function statMicros(pid: number, at: number): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
+function statMicros(folder: string, at: number): number {
+  const fields = readFileSync(`/proc/${folder}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
   return ((Number(fields[at]) + Number(fields[at + 1])) * 1_000_000) / CLOCK_TICKS_PER_SECOND;
 }
 

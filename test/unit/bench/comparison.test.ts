@@ -54,13 +54,27 @@ describe('the table of a comparison', () => {
   it('has the median with its range, and the median of the ratios within each round', () => {
     // With 1 client: 300/600, 200/800, 250/500. The ratio of the medians would be 0.42.
     expect(renderTable(comparison).split('\n')).toEqual([
-      '| load | system | per second | × floor | p50 ms | p99 ms | CPU µs each | CPU × floor | errors |',
-      '| --- | --- | --- | --- | --- | --- | --- | --- | --- |',
-      '| 1 client | assent | 250 (200–300) | 0.50 | 2.00 | 20.0 (10.0–30.0) | leader 200, follower 60, follower 40 | 2.5 | 3 |',
-      '| 1 client | floor | 600 (500–800) | 1.00 | 2.00 | 20.0 (10.0–30.0) | leader 100, follower 12, follower 8 | 1.0 | 3 |',
-      '| 64 clients | assent | 3,000 (2,000–4,000) | 0.50 | 2.00 | 20.0 (10.0–30.0) | leader 200, follower 60, follower 40 | 2.5 | 3 |',
-      '| 64 clients | floor | 6,000 (5,000–8,000) | 1.00 | 2.00 | 20.0 (10.0–30.0) | leader 100, follower 12, follower 8 | 1.0 | 3 |',
+      '| load | system | per second | × floor | × dtm-redis | p50 ms | p99 ms | CPU µs each | CPU × floor | errors |',
+      '| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |',
+      '| 1 client | assent | 250 (200–300) | 0.50 |  | 2.00 | 20.0 (10.0–30.0) | leader 200, follower 60, follower 40 | 2.5 | 3 |',
+      '| 1 client | floor | 600 (500–800) | 1.00 |  | 2.00 | 20.0 (10.0–30.0) | leader 100, follower 12, follower 8 | 1.0 | 3 |',
+      '| 64 clients | assent | 3,000 (2,000–4,000) | 0.50 |  | 2.00 | 20.0 (10.0–30.0) | leader 200, follower 60, follower 40 | 2.5 | 3 |',
+      '| 64 clients | floor | 6,000 (5,000–8,000) | 1.00 |  | 2.00 | 20.0 (10.0–30.0) | leader 100, follower 12, follower 8 | 1.0 | 3 |',
     ]);
+  });
+
+  it("has the ratio to dtm on Redis, and the leader's main thread", () => {
+    const measurements = [
+      ...measurementsOf('assent', 64).map((one) => ({ ...one, mainThreadMicros: 150 })),
+      ...measurementsOf('floor', 64).map((one) => ({
+        ...one,
+        system: 'dtm-redis',
+        perSecond: 2000,
+      })),
+    ];
+    expect(renderTable({ ...comparison, measurements }).split('\n')[2]).toBe(
+      '| 64 clients | assent | 3,000 (2,000–4,000) |  | 1.50 | 2.00 | 20.0 (10.0–30.0) | leader 200 (main thread 150), follower 60, follower 40 |  | 3 |',
+    );
   });
 
   it('compares a single node with the floor of a single process', () => {
