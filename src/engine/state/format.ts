@@ -3,6 +3,7 @@
 // diverge.
 
 import { Packr, RESET_BUFFER_MODE } from 'msgpackr';
+import { packPlain } from './plain-packer.ts';
 
 const packr = new Packr({
   useRecords: false,
@@ -39,7 +40,7 @@ export class IncompleteTransactionError extends Error {
 // the block. Larger values and the packer's buffer are never shared.
 export const SHARED_BLOCK_BYTES = 16_384;
 const SHARED_BYTES_MAX = 1024;
-let block = new Uint8Array(SHARED_BLOCK_BYTES);
+let block = new ArrayBuffer(SHARED_BLOCK_BYTES);
 let blockUsed = 0;
 let blockNumber = 0;
 
@@ -52,16 +53,22 @@ export function sharedBlockNumber(): number {
 export function allocateBytes(length: number): Uint8Array {
   if (length > SHARED_BYTES_MAX) return new Uint8Array(length);
   if (blockUsed + length > SHARED_BLOCK_BYTES) {
-    block = new Uint8Array(SHARED_BLOCK_BYTES);
+    block = new ArrayBuffer(SHARED_BLOCK_BYTES);
     blockUsed = 0;
     blockNumber += 1;
   }
-  const bytes = block.subarray(blockUsed, blockUsed + length);
+  const bytes = new Uint8Array(block, blockUsed, length);
   blockUsed += length;
   return bytes;
 }
 
 export function packVersioned(version: number, fields: readonly unknown[]): Uint8Array {
+  const plain = packPlain(version, fields);
+  if (plain !== undefined) {
+    const bytes = allocateBytes(plain.length);
+    bytes.set(plain);
+    return bytes;
+  }
   const packed = packr.pack(fields, RESET_BUFFER_MODE);
   const bytes = allocateBytes(packed.length + 1);
   bytes[0] = version;
