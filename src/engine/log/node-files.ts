@@ -2,6 +2,7 @@
 // node:fs/promises costs an extra event loop iteration per call.
 
 import * as fs from 'node:fs';
+import { performance } from 'node:perf_hooks';
 import { LogError } from './errors.ts';
 import type { FileHandle, Files } from './ports.ts';
 

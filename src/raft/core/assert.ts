@@ -6,8 +6,9 @@ export class InvariantViolation extends Error {
   override readonly name = 'InvariantViolation';
 }
 
-export function assertThat(condition: boolean, what: string): asserts condition {
-  if (!condition) throw new InvariantViolation(what);
+/** Where every entry passes, a text with numbers is given as a function: formatting them is slow. */
+export function assertThat(condition: boolean, what: string | (() => string)): asserts condition {
+  if (!condition) throw new InvariantViolation(typeof what === 'string' ? what : what());
 }
 
 /** For values that an earlier check guarantees. Throws if there is none after all. */

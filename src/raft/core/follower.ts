@@ -38,10 +38,10 @@ const RECOVERING_FLAG_VERSION = 5;
 
 /** On a message from the current leader: follows it, and sticks to it for an election timeout. */
 function follow(state: CoreState, leaderId: NodeId): void {
-  assertThat(state.role !== 'leader', `node ${leaderId} also leads term ${state.term}`);
+  assertThat(state.role !== 'leader', () => `node ${leaderId} also leads term ${state.term}`);
   assertThat(
     state.leaderId === undefined || state.leaderId === leaderId,
-    `nodes ${String(state.leaderId)} and ${leaderId} lead term ${state.term}`,
+    () => `nodes ${String(state.leaderId)} and ${leaderId} lead term ${state.term}`,
   );
   if (state.role !== 'follower' || state.leaderId !== leaderId) {
     becomeFollower(state, state.term, leaderId);
@@ -164,7 +164,7 @@ function assertContiguous(entries: readonly Entry[], prevLogIndex: LogIndex): vo
   let expected = prevLogIndex;
   for (const entry of entries) {
     expected += 1;
-    assertThat(entry.index === expected, `received an append with a hole at ${expected}`);
+    assertThat(entry.index === expected, () => `received an append with a hole at ${expected}`);
   }
 }
 

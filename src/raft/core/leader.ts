@@ -219,7 +219,10 @@ function onAccepted(
   peer: Progress,
   matchIndex: LogIndex,
 ): void {
-  assertThat(matchIndex <= state.lastIndex, `node ${peer.nodeId} matches ${matchIndex}, unknown`);
+  assertThat(
+    matchIndex <= state.lastIndex,
+    () => `node ${peer.nodeId} matches ${matchIndex}, unknown`,
+  );
   const news = peer.acknowledge(matchIndex);
   // If the other node can continue from the log, it does not need the snapshot any more.
   const canContinue = peer.state === 'probe' || peer.matchIndex >= state.trail.baseIndex;

@@ -104,6 +104,7 @@ export class ConfigurationHistory {
 
   /** The configuration that counted at `index`, or else the oldest one that is known. */
   at(index: LogIndex): Configuration {
+    if (index >= this.#last().index) return this.#last().configuration;
     const item = this.#items.findLast((each) => each.index <= index) ?? this.#items[0];
     return defined(item, 'the configuration of the base').configuration;
   }

@@ -1,8 +1,8 @@
 // The only place that counts nodes, for votes, commits, reads, check-quorum and clocks.
 //
 // Pure. A joint configuration needs a majority of `voters` and one of `outgoing` (thesis §4.3). An
-// empty set always agrees. There are at most nine values, so they are simply sorted: an incremental
-// structure that lost its order would commit entries without a majority.
+// empty set always agrees. There are at most nine values, so they are simply counted: an
+// incremental structure that lost its order would commit entries without a majority.
 
 import type { Configuration, NodeId } from './types.ts';
 
@@ -54,8 +54,13 @@ function halfHas(ids: readonly NodeId[], has: (id: NodeId) => boolean): boolean 
 }
 
 function halfValue(ids: readonly NodeId[], reachedBy: (id: NodeId) => number): number {
-  const values: number[] = [];
-  for (const id of ids) values.push(reachedBy(id));
-  values.sort((left, right) => right - left);
-  return values[majorityOf(ids.length) - 1] ?? Number.POSITIVE_INFINITY;
+  if (ids.length === 0) return Number.POSITIVE_INFINITY;
+  const values = ids.map((id) => reachedBy(id));
+  let largest = Number.NEGATIVE_INFINITY;
+  for (const value of values) {
+    let count = 0;
+    for (const other of values) if (other >= value) count += 1;
+    if (count >= majorityOf(ids.length) && value > largest) largest = value;
+  }
+  return largest;
 }

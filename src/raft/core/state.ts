@@ -242,7 +242,7 @@ export class CoreState {
   }
 
   append(entry: Entry, bytes: number): void {
-    assertThat(entry.term <= this.term, `entry of term ${entry.term} in term ${this.term}`);
+    assertThat(entry.term <= this.term, () => `entry of term ${entry.term} in term ${this.term}`);
     this.trail.append(entry.index, entry.term);
     this.window.append(entry, bytes);
     this.outbox.persistEntry(entry);
@@ -267,7 +267,10 @@ export class CoreState {
   /** Whether the commit index advanced. It does not while a snapshot is being installed. */
   commitTo(index: LogIndex): boolean {
     if (index <= this.commitIndex || this.installing !== undefined) return false;
-    assertThat(index <= this.lastIndex, `commit ${index} beyond the log's end ${this.lastIndex}`);
+    assertThat(
+      index <= this.lastIndex,
+      () => `commit ${index} beyond the log's end ${this.lastIndex}`,
+    );
     this.commitIndex = index;
     this.outbox.emit({ kind: 'commit', index });
     return true;

@@ -120,27 +120,18 @@ export class Proposals<Command> {
 
   get empty(): boolean {
     const { admission, progress } = this.#queues;
-    return [admission, progress, this.#large].every(({ proposals }) => proposals.length === 0);
+    return (
+      admission.proposals.length + progress.proposals.length + this.#large.proposals.length === 0
+    );
   }
 
   propose(command: Command, bytes: number, priority: Priority, done: ProposeDone): void {
-    const { clock, limits } = this.#deps;
+    const { clock } = this.#deps;
     const queue = this.#queueOf({ priority, bytes });
-    const refuse = (reason: DropReason): void => {
+    const reason = this.#objectionTo(bytes, queue);
+    if (reason !== undefined) {
       const refusal = this.#deps.refusal(reason);
       clock.defer(() => done(refusal));
-    };
-    if (this.#stopped) {
-      refuse('notLeader');
-      return;
-    }
-    if (bytes > limits.commandBytesMax) {
-      refuse(this.#deps.leads() ? 'tooLarge' : 'notLeader');
-      return;
-    }
-    // A single one may be larger than all of them should be.
-    if (queue.bytes > 0 && queue.bytes + bytes > limits.queueBytesMax) {
-      refuse('overloaded');
       return;
     }
     queue.proposals.push({ command, bytes, priority, sinceMs: clock.monotonicMs(), done });
@@ -208,6 +199,14 @@ export class Proposals<Command> {
     for (const proposal of [...take(progress), ...take(admission), ...take(this.#large)]) {
       proposal.done(refusal);
     }
+  }
+
+  #objectionTo(bytes: number, queue: Queue<Command>): DropReason | undefined {
+    const { limits } = this.#deps;
+    if (this.#stopped) return 'notLeader';
+    if (bytes > limits.commandBytesMax) return this.#deps.leads() ? 'tooLarge' : 'notLeader';
+    // A single one may be larger than all of them should be.
+    return queue.bytes > 0 && queue.bytes + bytes > limits.queueBytesMax ? 'overloaded' : undefined;
   }
 
   /** Appends one entry of large commands, once the previous one is committed. */

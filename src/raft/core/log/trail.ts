@@ -68,9 +68,15 @@ export class Trail {
   }
 
   append(index: LogIndex, term: Term): void {
-    assertThat(index === this.#lastIndex + 1, `entry ${index} does not follow ${this.#lastIndex}`);
+    assertThat(
+      index === this.#lastIndex + 1,
+      () => `entry ${index} does not follow ${this.#lastIndex}`,
+    );
     const lastTerm = this.lastTerm;
-    assertThat(term >= lastTerm, `entry ${index} of term ${term} follows one of term ${lastTerm}`);
+    assertThat(
+      term >= lastTerm,
+      () => `entry ${index} of term ${term} follows one of term ${lastTerm}`,
+    );
     if (this.#terms.length === 0 || term !== lastTerm) {
       this.#firsts.push(index);
       this.#terms.push(term);

@@ -37,7 +37,7 @@ export class Window {
   }
 
   append(entry: Entry, bytes: number): void {
-    assertThat(entry.index === this.nextIndex, `payload ${entry.index} leaves a hole`);
+    assertThat(entry.index === this.nextIndex, () => `payload ${entry.index} leaves a hole`);
     this.#slots.push(entry);
     this.#sizes.push(bytes);
     this.#bytes += bytes;

@@ -59,7 +59,7 @@ export class Writes {
 
   /** `writeId` and all writes before it have completed. Idempotent. */
   complete(writeId: number): void {
-    assertThat(writeId <= this.#lastWriteId, `write ${writeId} was never asked for`);
+    assertThat(writeId <= this.#lastWriteId, () => `write ${writeId} was never asked for`);
     let done = 0;
     for (const write of this.#outstanding) {
       if (write.writeId > writeId) break;

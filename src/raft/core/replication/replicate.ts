@@ -178,7 +178,7 @@ function sendEntries(state: CoreState, peer: Progress, entries: readonly Entry[]
   let expected = prevLogIndex;
   for (const entry of entries) {
     expected += 1;
-    assertThat(entry.index === expected, `append leaves a hole at ${expected}`);
+    assertThat(entry.index === expected, () => `append leaves a hole at ${expected}`);
     bytes += state.window.sizeAt(entry.index) || entryBytes(entry);
   }
   state.send({
