@@ -75,7 +75,7 @@ export function recordResult(
     attemptCount: progress.attemptCount + 1,
     ongoingCount: progress.ongoingCount + (outcome === 'ongoing' ? 1 : 0),
     unknownCount: progress.unknownCount + (isUnknown ? 1 : 0),
-    firstAttempts: early ? firstAttempts.concat(attempt) : firstAttempts,
+    firstAttempts: early ? [...firstAttempts, attempt] : firstAttempts,
     lastAttempts: early ? lastAttempts : [...earlier, attempt].slice(-trace.lastMax),
   };
 }

@@ -13,6 +13,7 @@ import {
 import { originOf, releaseQuarantine } from '../state/index.ts';
 import {
   ACCEPTED_BEFORE,
+  draftOf,
   error,
   failure,
   isFinal,
@@ -29,6 +30,7 @@ import {
   unknownGid,
   urlProblem,
   withoutFailure,
+  withRows,
 } from '../transaction/index.ts';
 import {
   create,
@@ -203,16 +205,17 @@ function submitPrepared(
   const created = pattern.create(merged, defaults, at);
   // The prepared and registered rows are kept, never regenerated (docs/protocol.md §1.4).
   const { branches, payloads, trace } = definition;
-  const submitted = { ...created.definition, branches, payloads };
-  const { intervalMs } = created.state;
+  const submitted = withRows(created.definition, branches, payloads);
+  const draft = draftOf(created.state);
+  const { intervalMs } = draft;
+  draft.repairs = state.repairs;
+  draft.updateTimeMs = context.timeMs;
+  draft.branches = state.branches.map((progress) =>
+    progress.intervalMs === intervalMs ? progress : { ...progress, intervalMs },
+  );
   const after = {
     definition: trace === undefined ? submitted : { trace, ...submitted },
-    state: {
-      ...created.state,
-      repairs: state.repairs,
-      updateTimeMs: context.timeMs,
-      branches: state.branches.map((progress) => ({ ...progress, intervalMs })),
-    },
+    state: draft,
   };
   return (
     uncallable(after, pattern) ?? success(context.table.save(stored, after, { opId: context.opId }))

@@ -40,6 +40,13 @@ interface Session {
   readonly highestSeq: number;
 }
 
+/** The stored bytes of a chunk, and the results that this entry adds to them. */
+interface Chunk {
+  readonly first: OperationId;
+  readonly stored: Uint8Array;
+  readonly added: { readonly position: number; readonly encoded: Uint8Array }[];
+}
+
 export type Admission =
   | { readonly kind: 'run' }
   | { readonly kind: 'repeat'; readonly result: OperationResult }
@@ -50,7 +57,9 @@ export type Admission =
 export class Sessions {
   readonly #state: MutableState;
   readonly #open = new Map<number, Session | undefined>();
-  readonly #chunks = new Map<Key, Uint8Array>();
+  readonly #chunks = new Map<Key, Chunk>();
+  /** The last that was added to. Building and hashing a key costs more than adding a result. */
+  #last: Chunk | undefined;
   readonly #changed = new Set<number>();
 
   constructor(state: MutableState) {
@@ -84,7 +93,7 @@ export class Sessions {
     if (seq - lowest > OPEN_SEQS_MAX) return { kind: 'refused' };
     // No operation that high was executed, so there is no result to be read.
     if (seq > session.highestSeq) return { kind: 'run' };
-    const result = findResult(this.#chunk(chunkKey(nodeId, bootId, seq)), seq % CHUNK_SEQS);
+    const result = findResult(this.#read(chunkKey(opId)), seq % CHUNK_SEQS);
     return result === undefined ? { kind: 'run' } : { kind: 'repeat', result };
   }
 
@@ -93,18 +102,8 @@ export class Sessions {
     const { nodeId, bootId, seq } = opId;
     const session = this.#session(nodeId);
     if (session === undefined) throw new Error(`node ${nodeId} has no session`);
-    const key = chunkKey(nodeId, bootId, seq);
-    const isNew = chunkOf(seq) > chunkOf(session.highestSeq);
-    const chunk = isNew ? NO_RESULTS : this.#chunk(key);
-    const encoded = encodeResult(result);
-    const bytes = allocateBytes(chunk.length + RESULT_HEADER_BYTES + encoded.length);
-    bytes.set(chunk);
-    bytes[0] = CHUNK_VERSION;
-    bytes[chunk.length] = seq % CHUNK_SEQS;
-    bytes[chunk.length + 1] = encoded.length >> 8;
-    bytes[chunk.length + 2] = encoded.length & 0xff;
-    bytes.set(encoded, chunk.length + RESULT_HEADER_BYTES);
-    this.#chunks.set(key, bytes);
+    const { added } = this.#chunkToChange(opId, session);
+    added.push({ position: seq % CHUNK_SEQS, encoded: encodeResult(result) });
     if (seq <= session.highestSeq) return;
     this.#set(nodeId, { bootId, lowestOpenSeq: session.lowestOpenSeq, highestSeq: seq });
   }
@@ -120,7 +119,7 @@ export class Sessions {
         packVersioned(SESSION_VERSION, [bootId, lowestOpenSeq, highestSeq]),
       );
     }
-    for (const [key, bytes] of this.#chunks) this.#state.put(key, bytes);
+    for (const [key, chunk] of this.#chunks) this.#state.put(key, bytesOf(chunk));
   }
 
   #session(nodeId: number): Session | undefined {
@@ -135,8 +134,21 @@ export class Sessions {
     this.#changed.add(nodeId);
   }
 
-  #chunk(key: Key): Uint8Array {
-    return this.#chunks.get(key) ?? this.#state.get(key) ?? NO_RESULTS;
+  #read(key: Key): Uint8Array {
+    const chunk = this.#chunks.get(key);
+    return chunk === undefined ? (this.#state.get(key) ?? NO_RESULTS) : bytesOf(chunk);
+  }
+
+  #chunkToChange(opId: OperationId, { highestSeq }: Session): Chunk {
+    if (this.#last !== undefined && sharesChunk(this.#last.first, opId)) return this.#last;
+    const key = chunkKey(opId);
+    this.#last = this.#chunks.get(key);
+    if (this.#last === undefined) {
+      const isNew = chunkOf(opId.seq) > chunkOf(highestSeq);
+      this.#last = { first: opId, stored: isNew ? NO_RESULTS : this.#read(key), added: [] };
+      this.#chunks.set(key, this.#last);
+    }
+    return this.#last;
   }
 
   /** Deletes the chunks whose sequences are all below `belowSeq`. */
@@ -145,7 +157,7 @@ export class Sessions {
     const end = Math.floor(Math.min(belowSeq, session.highestSeq + CHUNK_SEQS) / CHUNK_SEQS);
     for (let chunk = first; chunk < end; chunk += 1) {
       const key = sessionResultsKey(nodeId, session.bootId, chunk);
-      this.#chunks.delete(key);
+      if (this.#chunks.delete(key)) this.#last = undefined;
       this.#state.delete(key);
     }
   }
@@ -168,8 +180,30 @@ function chunkOf(seq: number): number {
   return Math.floor(seq / CHUNK_SEQS);
 }
 
-function chunkKey(nodeId: number, bootId: number, seq: number): Key {
+function chunkKey({ nodeId, bootId, seq }: OperationId): Key {
   return sessionResultsKey(nodeId, bootId, chunkOf(seq));
+}
+
+function sharesChunk(one: OperationId, other: OperationId): boolean {
+  const isSameSession = one.nodeId === other.nodeId && one.bootId === other.bootId;
+  return isSameSession && chunkOf(one.seq) === chunkOf(other.seq);
+}
+
+function bytesOf({ stored, added }: Chunk): Uint8Array {
+  let length = stored.length;
+  for (const { encoded } of added) length += RESULT_HEADER_BYTES + encoded.length;
+  const bytes = allocateBytes(length);
+  bytes.set(stored);
+  bytes[0] = CHUNK_VERSION;
+  let at = stored.length;
+  for (const { position, encoded } of added) {
+    bytes[at] = position;
+    bytes[at + 1] = encoded.length >> 8;
+    bytes[at + 2] = encoded.length & 0xff;
+    bytes.set(encoded, at + RESULT_HEADER_BYTES);
+    at += RESULT_HEADER_BYTES + encoded.length;
+  }
+  return bytes;
 }
 
 function findResult(chunk: Uint8Array, position: number): OperationResult | undefined {

@@ -92,12 +92,17 @@ const HOLD_MS = 20;
 export function heldResults({ state }: Transaction, knowledge: Knowledge): readonly BranchResult[] {
   const held: BranchResult[] = [];
   let isSorted = true;
+  let isReversed = true;
   for (const result of knowledge.held.values()) {
     if (state.branches[result.row]?.status !== 'prepared') continue;
-    isSorted &&= result.row > (held.at(-1)?.row ?? -1);
+    const last = held.at(-1);
+    isSorted &&= last === undefined || result.row > last.row;
+    isReversed &&= last === undefined || result.row < last.row;
     held.push(result);
   }
-  return isSorted ? held : held.sort((a, b) => a.row - b.row);
+  // `sort` allocates a kilobyte, and rows are nearly always called forwards or backwards.
+  if (isSorted) return held;
+  return isReversed ? held.reverse() : held.sort((a, b) => a.row - b.row);
 }
 
 /** As a command carries them. */

@@ -25,7 +25,7 @@ import {
 import { OWN_CALL_ROW, ownCall } from './attempts.ts';
 import { deliverAtMs, topicOf, validateMsg } from './msg-input.ts';
 import { checkBackAtMs, nextMsg } from './msg-next.ts';
-import { type CreatedAt, defaultTimeoutMs, newTransaction } from './new-transaction.ts';
+import { type CreatedAt, defaultTimeoutMs, NO_ORDERS, newTransaction } from './new-transaction.ts';
 import type { Answer, Pattern } from './types.ts';
 
 const NO_REASON_GIVEN = 'aborted by its client';
@@ -58,7 +58,7 @@ function createMsg(
       ...steps.flatMap((step, number) => rowsOf(step, number, at)),
     ],
     concurrent: input.options.concurrent === true,
-    orders: new Map(),
+    orders: NO_ORDERS,
     defaultTimeoutMs: defaultTimeoutMs(defaults),
   });
 }

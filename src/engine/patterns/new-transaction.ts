@@ -32,6 +32,8 @@ export interface Shape {
   readonly defaultTimeoutMs: number | undefined;
 }
 
+export const NO_ORDERS: Shape['orders'] = new Map();
+
 /** Without `dueMs`, which follows from the rest when the transaction is saved. */
 export function newTransaction(
   input: TransactionInput,

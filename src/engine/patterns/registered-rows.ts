@@ -9,6 +9,7 @@ import {
   samePayload,
   success,
   type Transaction,
+  withRows,
 } from '../transaction/index.ts';
 import { freshProgress } from './new-transaction.ts';
 import type { Answer } from './types.ts';
@@ -53,25 +54,19 @@ export function addRows(
   const full = boundReached(stored, request, rows);
   if (full !== undefined) return { result: error(full) };
   const payload = request.payload.length === 0 ? undefined : definition.payloads.length;
-  const added = rows.map(
-    ({ op, url }): BranchDefinition => ({ branchId: request.branchId, op, url, payload }),
-  );
+  const branches = definition.branches.slice();
+  const progress = state.branches.slice();
   const fresh = freshProgress(timeMs, definition.baseIntervalMs);
-  const progress = rows.map(({ status }) =>
-    status === 'prepared' ? fresh : { ...fresh, status, finishTimeMs: timeMs },
-  );
+  for (const { op, url, status } of rows) {
+    branches.push({ branchId: request.branchId, op, url, payload });
+    progress.push(status === 'prepared' ? fresh : { ...fresh, status, finishTimeMs: timeMs });
+  }
   const draft = draftOf(state);
   draft.updateTimeMs = timeMs;
-  draft.branches = state.branches.concat(progress);
-  const after: Transaction = {
-    definition: {
-      ...definition,
-      branches: [...definition.branches, ...added],
-      payloads:
-        payload === undefined ? definition.payloads : [...definition.payloads, request.payload],
-    },
-    state: draft,
-  };
+  draft.branches = progress;
+  const payloads =
+    payload === undefined ? definition.payloads : [...definition.payloads, request.payload];
+  const after: Transaction = { definition: withRows(definition, branches, payloads), state: draft };
   return { result: success(after), after };
 }
 

@@ -57,7 +57,8 @@ export function rowsInOrder(
   op: BranchOp,
 ): readonly number[] {
   const rows: number[] = [];
-  for (const [row, branch] of definition.branches.entries()) if (branch.op === op) rows.push(row);
+  const { branches } = definition;
+  for (let row = 0; row < branches.length; row += 1) if (branches[row]?.op === op) rows.push(row);
   return phases.newestFirst ? rows.reverse() : rows;
 }
 

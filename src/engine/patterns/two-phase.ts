@@ -8,7 +8,7 @@
 //       Rows of the other direction are never called. A failure is retried like an unknown error.
 
 import type { BranchOp, Decision, Transaction } from '../transaction/index.ts';
-import { defaultTimeoutMs, newTransaction } from './new-transaction.ts';
+import { defaultTimeoutMs, NO_ORDERS, newTransaction } from './new-transaction.ts';
 import { nextTwoPhase } from './two-phase-next.ts';
 import { abortTwoPhase, registerTwoPhase } from './two-phase-requests.ts';
 import { rowsInOrder, type TwoPhase, timeoutOf } from './two-phase-rows.ts';
@@ -26,7 +26,7 @@ export function createTwoPhasePattern(phases: TwoPhase): Pattern {
         payloads: [],
         branches: [],
         concurrent: false,
-        orders: new Map(),
+        orders: NO_ORDERS,
         defaultTimeoutMs: defaultTimeoutMs(defaults),
       }),
     next: (transaction, nowMs, knowledge) =>

@@ -20,7 +20,7 @@ import type {
   TransactionInput,
 } from '../transaction/index.ts';
 import { heldResults, OWN_CALL_ROW, ownCall, recordedResults } from './attempts.ts';
-import { type CreatedAt, newTransaction } from './new-transaction.ts';
+import { type CreatedAt, NO_ORDERS, newTransaction } from './new-transaction.ts';
 import type { Knowledge, NextActions, Pattern } from './types.ts';
 import { callbackOf, validateWorkflow } from './workflow-input.ts';
 import { acquireLease, leasedUntilMs } from './workflow-lease.ts';
@@ -56,7 +56,7 @@ function createWorkflow(
       payloads: [],
       branches: [ownCall('callback', input.queryPrepared ?? '')],
       concurrent: input.options.concurrent === true,
-      orders: new Map(),
+      orders: NO_ORDERS,
       defaultTimeoutMs: undefined,
     },
   );

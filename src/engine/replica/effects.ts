@@ -182,10 +182,15 @@ class EffectsWriter {
 
 class EffectsReader {
   readonly #bytes: Buffer;
+  /** Of `#bytes`. Its getters and `subarray` are slow. */
+  readonly #buffer: ArrayBufferLike;
+  readonly #offset: number;
   #at = 0;
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#buffer = bytes.buffer;
+    this.#offset = bytes.byteOffset;
+    this.#bytes = Buffer.from(this.#buffer, this.#offset, bytes.length);
   }
 
   u8(): number {
@@ -203,15 +208,14 @@ class EffectsReader {
   }
 
   texts(): readonly string[] {
-    const texts: string[] = [];
-    for (let left = this.u8(); left > 0; left -= 1) texts.push(this.text());
+    const texts = new Array<string>(this.u8());
+    for (let at = 0; at < texts.length; at += 1) texts[at] = this.text();
     return texts;
   }
 
   value(): Uint8Array {
     const length = this.u32();
-    const from = this.#take(length);
-    return this.#bytes.subarray(from, from + length);
+    return new Uint8Array(this.#buffer, this.#offset + this.#take(length), length);
   }
 
   rest(): Uint8Array {

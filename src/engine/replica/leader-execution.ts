@@ -11,7 +11,6 @@
 //        while too much is not applied yet.
 
 import type { Clock } from '../../base/ports.ts';
-import { SlotMap } from '../../base/slot-map.ts';
 import type { BuiltEntry, EntryBuilder, EntryPosition, Term } from '../../raft/index.ts';
 import type { AppliedEntry, Command, CommandEntry, Machine } from '../machine/index.ts';
 import { IncompleteTransactionError, type Key, type MutableState } from '../state/index.ts';
@@ -144,10 +143,10 @@ export class LeaderExecution implements EntryBuilder<Command> {
   }
 
   /** The entry that `find` gave has been applied. */
-  forget({ applied, changes, bytes }: ExecutedEntry): void {
+  forget({ applied, bytes }: ExecutedEntry): void {
     this.#unapplied.shift();
     this.#unappliedBytes -= bytes;
-    this.#view.applied(applied.index, changes);
+    this.#view.applied(applied.index);
   }
 }
 
@@ -162,25 +161,24 @@ export class LeaderExecution implements EntryBuilder<Command> {
 //        left it at the commit, they would for a moment be neither in the view nor in the applied
 //        state.
 //   LV2. Nothing is left of changes that were taken back (`savepoint`).
+//
+// The changes are kept in two generations, and a whole one is dropped when it has been applied. That
+// is cheaper than deleting each key, and lets the maps die young (base/slot-map.ts).
 
-interface Pending {
-  readonly value: Uint8Array | undefined;
-  /** The entry that wrote it last. */
-  readonly index: number;
-}
+type KeyChange = Extract<Change, { readonly key: Key }>;
 
-/** How `#pending` was before a change, to take it back. */
-interface Before {
-  readonly key: Key;
-  readonly pending: Pending | undefined;
-}
+const NO_CHANGES: ReadonlyMap<Key, KeyChange> = new Map();
 
 class LeaderView implements MutableState {
   readonly #applied: (key: Key) => Uint8Array | undefined;
-  readonly #pending = new SlotMap<Key, Pending>();
+  #newer = new Map<Key, KeyChange>();
+  #older = NO_CHANGES;
+  /** The last entry that has changes in `#older`. */
+  #olderIndex = 0;
   #index = 0;
   #changes: Change[] = [];
-  #before: Before[] = [];
+  /** For each of `#changes`, what it has replaced in `#newer`. */
+  #replaced: (KeyChange | undefined)[] = [];
   #bytes = 0;
   #readFailure: { readonly error: unknown } | undefined;
 
@@ -197,28 +195,28 @@ class LeaderView implements MutableState {
   begin(index: number): void {
     this.#index = index;
     this.#changes = [];
-    this.#before = [];
+    this.#replaced = [];
     this.#bytes = 0;
   }
 
   /** The changes since `begin`, in order. Rethrows any error of reading the applied state. */
   end(): readonly Change[] {
     if (this.#readFailure !== undefined) throw this.#readFailure.error;
-    this.#before = [];
+    this.#replaced = [];
     return this.#changes;
   }
 
   /** The changes of the entry at `index` are in the applied state (LV1). */
-  applied(index: number, changes: readonly Change[]): void {
-    for (const change of changes) {
-      if (change.kind === 'reindex') continue;
-      if (this.#pending.get(change.key)?.index === index) this.#pending.delete(change.key);
-    }
+  applied(index: number): void {
+    if (index < this.#olderIndex) return;
+    this.#older = index < this.#index ? this.#newer : NO_CHANGES;
+    this.#olderIndex = this.#index;
+    this.#newer = new Map();
   }
 
   get(key: Key): Uint8Array | undefined {
-    const pending = this.#pending.get(key);
-    if (pending !== undefined) return pending.value;
+    const change = this.#newer.get(key) ?? this.#older.get(key);
+    if (change !== undefined) return change.kind === 'put' ? change.value : undefined;
     try {
       return this.#applied(key);
     } catch (error) {
@@ -229,40 +227,37 @@ class LeaderView implements MutableState {
   }
 
   put(key: Key, value: Uint8Array, isNew = false): void {
-    this.#set(key, value);
-    this.#add({ kind: 'put', key, value, isNew });
+    this.#set({ kind: 'put', key, value, isNew });
   }
 
   delete(key: Key): void {
-    this.#set(key, undefined);
-    this.#add({ kind: 'delete', key });
+    this.#set({ kind: 'delete', key });
   }
 
   reindex(name: string, before: readonly string[], after: readonly string[]): void {
-    this.#add({ kind: 'reindex', name, before, after });
+    this.#add({ kind: 'reindex', name, before, after }, undefined);
   }
 
   savepoint(): () => void {
-    const changeCount = this.#changes.length;
-    const beforeCount = this.#before.length;
-    const bytes = this.#bytes;
+    const count = this.#changes.length;
     return () => {
-      this.#changes.length = changeCount;
-      this.#bytes = bytes;
-      for (const { key, pending } of this.#before.splice(beforeCount).reverse()) {
-        if (pending === undefined) this.#pending.delete(key);
-        else this.#pending.set(key, pending);
+      for (const change of this.#changes.splice(count).reverse()) {
+        const replaced = this.#replaced.pop();
+        this.#bytes -= sizeOf(change);
+        if (replaced !== undefined) this.#newer.set(replaced.key, replaced);
+        else if (change.kind !== 'reindex') this.#newer.delete(change.key);
       }
     };
   }
 
-  #set(key: Key, value: Uint8Array | undefined): void {
-    this.#before.push({ key, pending: this.#pending.get(key) });
-    this.#pending.set(key, { value, index: this.#index });
+  #set(change: KeyChange): void {
+    this.#add(change, this.#newer.get(change.key));
+    this.#newer.set(change.key, change);
   }
 
-  #add(change: Change): void {
+  #add(change: Change, replaced: KeyChange | undefined): void {
     this.#changes.push(change);
+    this.#replaced.push(replaced);
     this.#bytes += sizeOf(change);
   }
 }

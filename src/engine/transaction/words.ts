@@ -8,6 +8,7 @@ import type {
   BranchStatus,
   Protocol,
   Repair,
+  TransactionDefinition,
   TransactionState,
   TransactionStatus,
   TransactionType,
@@ -101,4 +102,32 @@ export function draftOf(state: TransactionState): StateDraft {
     lease: state.lease,
     branches: state.branches,
   };
+}
+
+/** The definition with other rows. It names every field, as `draftOf` does. */
+export function withRows(
+  definition: TransactionDefinition,
+  branches: TransactionDefinition['branches'],
+  payloads: TransactionDefinition['payloads'],
+): TransactionDefinition {
+  const copy = {
+    gid: definition.gid,
+    type: definition.type,
+    protocol: definition.protocol,
+    steps: definition.steps,
+    payloads,
+    queryPrepared: definition.queryPrepared,
+    customData: definition.customData,
+    options: definition.options,
+    branches,
+    concurrent: definition.concurrent,
+    orders: definition.orders,
+    timeoutMs: definition.timeoutMs,
+    requestTimeoutMs: definition.requestTimeoutMs,
+    baseIntervalMs: definition.baseIntervalMs,
+    retentionMs: definition.retentionMs,
+    preparedExpiryMs: definition.preparedExpiryMs,
+  };
+  const { trace } = definition;
+  return trace === undefined ? copy : { trace, ...copy };
 }
