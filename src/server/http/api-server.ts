@@ -1,9 +1,11 @@
 // A node's HTTP server. Node parses requests, and Fastify routes and replies. Fastify's body
 // parser, schemas and log are unused: they cost CPU, and ignore our limits. Requests that change
-// transactions bypass it entirely (docs/benchmarks.md, "Own code against libraries").
+// transactions bypass it entirely (docs/benchmarks.md, "Own code against libraries"), and most
+// of them Node's parser too (fast-path.ts).
 
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
+import { performance } from 'node:perf_hooks';
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import type { Priority } from '../../base/priority.ts';
 import { systemClock } from '../../base/system.ts';
@@ -15,15 +17,15 @@ import { ERROR_CODES } from '../listener/errors.ts';
 import { Connections } from '../listener/listening.ts';
 import { type PipelineDeps, RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
 import { hasComeBack } from '../participants/index.ts';
-import type { Handshakes, PortTls } from '../tls/index.ts';
+import type { PortTls } from '../tls/index.ts';
 import { type Answer, errorAnswer, overloadedAnswer, replyAnswer } from './answer.ts';
 import { closeCheaply, endInTurn } from './connection-ends.ts';
-import { DirectExchange, type Exchange, RoutedExchange } from './exchange.ts';
-import { serveHttps } from './https.ts';
+import { DirectExchange, type Exchange, type Incoming, RoutedExchange } from './exchange.ts';
+import { FastPath } from './fast-path.ts';
+import { type Https, serveHttps } from './https.ts';
 import { answerClientError, clientErrorCode, registerUnknownRoutes } from './not-served.ts';
 import { type OperatorRoutesOptions, registerOperatorRoutes } from './operator-routes.ts';
 import { type HttpRequest, httpProtocol } from './protocol.ts';
-import { discardBeforeClosing, readRequestBody } from './request-body.ts';
 import type { Route } from './route.ts';
 import { sendStream } from './stream.ts';
 import { Uploads } from './uploads.ts';
@@ -78,8 +80,10 @@ export class ApiServer {
   /** Anyone can start a login and withhold its body, which must not starve authorized clients. */
   readonly #ofStrangers: Uploads;
   readonly #app: FastifyInstance;
-  readonly #connections: Connections<IncomingMessage>;
-  readonly #handshakes: Handshakes | undefined;
+  readonly #connections: Connections<Incoming>;
+  readonly #https: Https | undefined;
+  /** By path: the routes that need no router. */
+  readonly #direct: ReadonlyMap<string, (exchange: Exchange) => void>;
   /** Apart from the requests, which shall not wait behind clients that have gone. */
   readonly #endTurns = new TurnQueue(systemClock);
 
@@ -92,8 +96,13 @@ export class ApiServer {
     this.#uploads = new Uploads(this.#admission);
     this.#ofStrangers = new Uploads(new Admission(limits));
     this.#connections = new Connections(limits);
+    this.#direct = new Map(
+      deps.routes
+        .filter(({ method, path }) => method === 'POST' && !path.includes(':'))
+        .map((route) => [route.path, this.#handlerOf(route)]),
+    );
     this.#app = this.#createApp();
-    this.#handshakes =
+    this.#https =
       deps.tls &&
       serveHttps(this.#app.server, deps.tls, this.#connections, limits.headersTimeoutMs);
     deps.metrics.observeApi({
@@ -128,7 +137,7 @@ export class ApiServer {
 
   async close(): Promise<void> {
     const timer = setTimeout(() => {
-      this.#handshakes?.close();
+      this.#https?.close();
       this.#app.server.closeAllConnections();
     }, CLOSE_GRACE_MS);
     await this.#app.close();
@@ -169,7 +178,16 @@ export class ApiServer {
       app.addHttpMethod(method, { hasBody: false, overrideExisting: true });
     }
     app.server.maxHeadersCount = HEADERS_MAX;
+    const fastPath = new FastPath({
+      server: app.server,
+      connections: this.#connections,
+      handlerOf: (url, socket) =>
+        isDtmPath(url) && this.#https?.isRetired(socket) !== true
+          ? this.#direct.get(url)
+          : undefined,
+    });
     app.server.on('connection', (socket: Socket) => {
+      fastPath.attach(socket);
       closeCheaply(socket);
       endInTurn(socket, this.#endTurns);
       this.#connections.accept(socket);
@@ -247,11 +265,6 @@ export class ApiServer {
 
   /** Sees every request first. Serves exact-path routes, and leaves the rest to Fastify. */
   #serveDirectly(app: FastifyInstance): void {
-    const direct = new Map(
-      this.#deps.routes
-        .filter(({ method, path }) => method === 'POST' && !path.includes(':'))
-        .map((route) => [route.path, { route, rule: ruleOf('POST', route.path) }]),
-    );
     const framework = app.server.listeners('request') as RequestListener[];
     app.server.removeAllListeners('request');
     app.server.on('request', (request: IncomingMessage, response: ServerResponse) => {
@@ -264,28 +277,38 @@ export class ApiServer {
       }
       this.#connections.requestBegan(socket, request);
       response.on('close', () => this.#connections.requestEnded(socket, request));
-      const found = request.method === 'POST' ? direct.get(request.url ?? '') : undefined;
-      if (!request.url?.startsWith('/api/')) response.setHeaders(BROWSER_HEADERS);
+      const { method, url = '' } = request;
+      const serve = method === 'POST' ? this.#direct.get(url) : undefined;
+      if (!isDtmPath(url)) response.setHeaders(BROWSER_HEADERS);
       if (this.#connections.countOf(socket) > PIPELINED_MAX) {
         this.#connections.closeAfter(socket, request);
         const answer = overloadedAnswer('too many requests at once on this connection');
         this.#send(new DirectExchange(request, response), answer, true);
         this.#deps.metrics.requestRejected('OVERLOADED');
-      } else if (isOwnCall(request)) {
-        const answer = errorAnswer('OWN_CALL', ERROR_CODES.OWN_CALL.meaning);
-        this.#send(new DirectExchange(request, response), answer);
-        this.#deps.metrics.requestRejected('OWN_CALL');
-      } else if (found === undefined) {
-        for (const listener of framework) listener(request, response);
-      } else {
+      } else if (serve !== undefined) {
         const exchange = new DirectExchange(request, response);
-        this.#connections.inTurn(socket, request, () =>
-          this.#pipeline.authorize(found.rule, exchange, (permit) =>
-            this.#serve(found.route, exchange, permit),
-          ),
-        );
+        this.#connections.inTurn(socket, request, () => serve(exchange));
+      } else if (isOwnCall(request)) {
+        this.#refuseOwnCall(new DirectExchange(request, response));
+      } else {
+        for (const listener of framework) listener(request, response);
       }
     });
+  }
+
+  /** For a request whose turn has come, whoever has parsed it. */
+  #handlerOf(route: Route): (exchange: Exchange) => void {
+    const rule = ruleOf(route.method, route.path);
+    return (exchange) => {
+      if (isOwnCall(exchange.request)) this.#refuseOwnCall(exchange);
+      else
+        this.#pipeline.authorize(rule, exchange, (permit) => this.#serve(route, exchange, permit));
+    };
+  }
+
+  #refuseOwnCall(exchange: Exchange): void {
+    this.#send(exchange, errorAnswer('OWN_CALL', ERROR_CODES.OWN_CALL.meaning));
+    this.#deps.metrics.requestRejected('OWN_CALL');
   }
 
   #serve(route: Route, exchange: Exchange, permit: Permit): void {
@@ -320,11 +343,11 @@ export class ApiServer {
       return;
     }
     const bytesMax = isStranger ? STRANGER_BODY_BYTES_MAX : this.#limits.bodyBytesMax;
-    readRequestBody(
-      exchange.request,
-      { bytesMax, priority: route.priority },
+    exchange.readBody({
+      bytesMax,
+      priority: route.priority,
       admission,
-      (outcome) => {
+      done: (outcome) => {
         uploads.arrived(exchange.request);
         switch (outcome.kind) {
           case 'body': {
@@ -336,7 +359,7 @@ export class ApiServer {
             return;
           }
           case 'tooLarge':
-            discardBeforeClosing(exchange.request, this.#limits);
+            exchange.discardBody(this.#limits);
             finish(
               errorAnswer('BODY_TOO_LARGE', `the body must be at most ${bytesMax} bytes`),
               true,
@@ -349,11 +372,11 @@ export class ApiServer {
             finish(undefined);
         }
       },
-    );
+    });
   }
 
   /** A long response counts as in flight until its client has taken it, or is gone. */
-  #holdUntilTaken(request: IncomingMessage, answer: Answer, priority: Priority): Answer {
+  #holdUntilTaken(request: Incoming, answer: Answer, priority: Priority): Answer {
     if (typeof answer.body === 'string') return answer;
     const { length } = answer.body;
     if (!this.#admission.takeBytes(length, priority)) {
@@ -400,6 +423,10 @@ export class ApiServer {
   }
 }
 
-function isOwnCall({ headers, url = '' }: IncomingMessage): boolean {
+function isDtmPath(url: string): boolean {
+  return url.startsWith('/api/');
+}
+
+function isOwnCall({ headers, url = '' }: Incoming): boolean {
   return hasComeBack(headers, url) || hasQueryOfCall(url);
 }

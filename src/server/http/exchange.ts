@@ -3,30 +3,64 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { Arrival } from '../listener/access-control.ts';
 import type { PartedText } from './long-json.ts';
+import {
+  type BodyReader,
+  type DiscardLimits,
+  discardBeforeClosing,
+  readRequestBody,
+} from './request-body.ts';
+
+/** A request without its body. The object identifies it throughout its life. */
+export interface Incoming extends Arrival {
+  readonly method?: string | undefined;
+  /** All of it has arrived. */
+  readonly complete: boolean;
+  readonly destroyed: boolean;
+}
 
 export interface Exchange {
-  readonly request: IncomingMessage;
+  readonly request: Incoming;
   readonly query: unknown;
   /** Parts of the path that the route has names for. */
   readonly parameters: unknown;
+  readBody(reader: BodyReader): void;
+  /** To be called before the last response of a connection, if the body was not read to its end. */
+  discardBody(limits: DiscardLimits): void;
   /** May add to `headers`. */
   send(status: number, headers: Record<string, string>, body: string | PartedText): void;
   /** For a handler that writes the response without `send`. */
   takeOver(): ServerResponse;
 }
 
-const NOTHING = {};
+export const NOTHING = {};
+
+/** Parsed by Node, which streams the body. */
+class ParsedExchange {
+  readonly request: IncomingMessage;
+
+  constructor(request: IncomingMessage) {
+    this.request = request;
+  }
+
+  readBody(reader: BodyReader): void {
+    readRequestBody(this.request, reader);
+  }
+
+  discardBody(limits: DiscardLimits): void {
+    discardBeforeClosing(this.request, limits);
+  }
+}
 
 /** Found by its whole path, so there is nothing to be taken from it. */
-export class DirectExchange implements Exchange {
-  readonly request: IncomingMessage;
+export class DirectExchange extends ParsedExchange implements Exchange {
   readonly query = NOTHING;
   readonly parameters = NOTHING;
   readonly #response: ServerResponse;
 
   constructor(request: IncomingMessage, response: ServerResponse) {
-    this.request = request;
+    super(request);
     this.#response = response;
   }
 
@@ -45,14 +79,13 @@ export class DirectExchange implements Exchange {
 }
 
 /** Found by Fastify. */
-export class RoutedExchange implements Exchange {
-  readonly request: IncomingMessage;
+export class RoutedExchange extends ParsedExchange implements Exchange {
   readonly query: unknown;
   readonly parameters: unknown;
   readonly #reply: FastifyReply;
 
   constructor(request: FastifyRequest, reply: FastifyReply) {
-    this.request = request.raw;
+    super(request.raw);
     this.query = request.query;
     this.parameters = request.params;
     this.#reply = reply;
@@ -74,13 +107,13 @@ export class RoutedExchange implements Exchange {
 }
 
 /** Undefined: it is long, and is written part by part, with backpressure. */
-function wholeText(body: string | PartedText): string | undefined {
+export function wholeText(body: string | PartedText): string | undefined {
   if (typeof body === 'string') return body;
   const [only = ''] = body.parts;
   return body.parts.length <= 1 ? only : undefined;
 }
 
-function lengthOf(body: string | PartedText): number {
+export function lengthOf(body: string | PartedText): number {
   if (typeof body === 'string') return Buffer.byteLength(body);
   return body.parts.reduce((sum, part) => sum + Buffer.byteLength(part), 0);
 }

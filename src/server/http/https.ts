@@ -6,13 +6,20 @@ import type { Socket } from 'node:net';
 import type { Connections } from '../listener/listening.ts';
 import { Handshakes, type PortTls, REJECTIONS, type Rejection } from '../tls/index.ts';
 
+export interface Https {
+  /** Its next response must close it. */
+  isRetired(socket: Socket): boolean;
+  /** Closes the connections whose handshake has not ended. */
+  close(): void;
+}
+
 /** To be called when the server has all its listeners for connections and requests. */
 export function serveHttps(
   server: Server,
   tls: PortTls,
   connections: Connections<unknown>,
   timeoutMs: number,
-): Handshakes {
+): Https {
   const listeners = server.listeners('connection');
   const retired = new WeakSet<Socket>();
   const handshakes = new Handshakes(tls, {
@@ -39,7 +46,7 @@ export function serveHttps(
   server.on('request', (request) => {
     if (retired.has(request.socket)) connections.closeAfter(request.socket, request);
   });
-  return handshakes;
+  return { isRetired: (socket) => retired.has(socket), close: () => handshakes.close() };
 }
 
 function explain(reason: Rejection): string {

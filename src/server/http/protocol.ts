@@ -5,7 +5,7 @@ import type { PermittedRequest, Protocol } from '../listener/pipeline.ts';
 import { bodyText } from '../listener/text.ts';
 import { type Answer, errorAnswer, replyAnswer } from './answer.ts';
 import type { Exchange } from './exchange.ts';
-import { discardBeforeClosing, Parameters } from './request-body.ts';
+import { type DiscardLimits, Parameters } from './request-body.ts';
 import type { ApiRequest, Route } from './route.ts';
 
 /** A request that is complete, and what was true when it became so. */
@@ -19,7 +19,7 @@ export interface HttpRequest extends PermittedRequest, Pick<ApiRequest, 'hold' |
 const SKIPPED_BYTES_MAX = 64 * 1_024;
 
 export function httpProtocol(
-  limits: { readonly bodyBytesMax: number; readonly sendTimeoutMs: number },
+  limits: DiscardLimits,
   logger: Logger,
   send: (exchange: Exchange, answer: Answer, closes: boolean) => void,
 ): Protocol<Exchange, HttpRequest, Answer> {
@@ -32,7 +32,7 @@ export function httpProtocol(
       const closes =
         headers['transfer-encoding'] !== undefined ||
         Number(headers['content-length']) > SKIPPED_BYTES_MAX;
-      if (closes) discardBeforeClosing(exchange.request, limits);
+      if (closes) exchange.discardBody(limits);
       send(exchange, errorAnswer(refusal.code, refusal.message, refusal), closes);
     },
     isStandalone: ({ route }) => route.standalone,

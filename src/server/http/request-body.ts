@@ -27,12 +27,33 @@ export type BodyOutcome =
   /** The client went away. */
   | { readonly kind: 'gone' };
 
-/** `done` runs once; synchronously when the declared length already decides. */
+export interface BodyReader {
+  readonly bytesMax: number;
+  readonly priority: Priority;
+  readonly admission: Admission;
+  /** Runs once; synchronously when the declared length already decides, or the body is there. */
+  readonly done: (outcome: BodyOutcome) => void;
+}
+
+export interface DiscardLimits {
+  readonly bodyBytesMax: number;
+  readonly sendTimeoutMs: number;
+}
+
+/** For a body that has arrived with its head. */
+export function takeWholeBody(
+  bytes: Buffer,
+  { bytesMax, priority, admission, done }: BodyReader,
+): void {
+  if (bytes.length > bytesMax) done({ kind: 'tooLarge' });
+  else if (bytes.length > 0 && !admission.takeBytes(bytes.length, priority))
+    done({ kind: 'overloaded' });
+  else done({ kind: 'body', bytes });
+}
+
 export function readRequestBody(
   request: IncomingMessage,
-  { bytesMax, priority }: { readonly bytesMax: number; readonly priority: Priority },
-  admission: Admission,
-  done: (outcome: BodyOutcome) => void,
+  { bytesMax, priority, admission, done }: BodyReader,
 ): void {
   if (Number(request.headers['content-length'] ?? 0) > bytesMax) {
     done({ kind: 'tooLarge' });
@@ -81,10 +102,7 @@ export function readRequestBody(
  * loses the response (RFC 9112, section 9.6). So only the sending side is closed at first, and the
  * rest of the body is thrown away, within bounds.
  */
-export function discardBeforeClosing(
-  request: IncomingMessage,
-  limits: { readonly bodyBytesMax: number; readonly sendTimeoutMs: number },
-): void {
+export function discardBeforeClosing(request: IncomingMessage, limits: DiscardLimits): void {
   const { socket } = request;
   // A request that was injected has no real connection.
   if (request.complete || !(socket instanceof Socket) || socket.destroyed) return;

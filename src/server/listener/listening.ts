@@ -151,6 +151,7 @@ interface Connection<Request> {
   unreadSinceMs: number | undefined;
   /** It stops being read at the end of this turn. */
   isPausing: boolean;
+  hasServed: boolean;
 }
 
 /** `Request`: the object that identifies one request throughout its life. */
@@ -188,6 +189,7 @@ export class Connections<Request> {
       last: undefined,
       unreadSinceMs: undefined,
       isPausing: false,
+      hasServed: false,
     });
     this.#idle.add(socket);
     socket.once('close', () => this.forget(socket));
@@ -216,6 +218,7 @@ export class Connections<Request> {
     const at = requests.findIndex((open) => open.request === request);
     if (at >= 0) requests.splice(at, 1)[0]?.done?.();
     connection.unreadSinceMs = undefined;
+    connection.hasServed = true;
     if (requests.length === 0) this.#idle.add(socket);
     if (request === last) {
       socket.destroySoon();
@@ -266,6 +269,20 @@ export class Connections<Request> {
   /** How many of its requests wait for their responses to leave. */
   countOf(socket: Socket): number {
     return this.#all.get(socket)?.requests.length ?? 0;
+  }
+
+  /** It has no open request, and may have another. */
+  isIdle(socket: Socket): boolean {
+    const connection = this.#all.get(socket);
+    return connection?.requests.length === 0 && connection.last === undefined;
+  }
+
+  /** Closes those between two requests. A new one is about to send its first, and stays. */
+  closeIdle(): void {
+    for (const socket of this.#idle) {
+      // One that has ended its side waits for its client to take the last response.
+      if (this.#all.get(socket)?.hasServed === true && socket.writable) socket.destroy();
+    }
   }
 
   /** No request behind its last one is served. */

@@ -32,15 +32,15 @@ describe('long bodies', () => {
       while (requests.length < CLIENTS) await nextTurn();
       let ended = 0;
       for (const request of requests) {
-        readRequestBody(
-          request,
-          { bytesMax: BODY_BYTES, priority: 'admission' },
+        readRequestBody(request, {
+          bytesMax: BODY_BYTES,
+          priority: 'admission',
           admission,
-          (outcome) => {
+          done: (outcome) => {
             expect(outcome.kind === 'body' && outcome.bytes.equals(body)).toBe(true);
             ended += 1;
           },
-        );
+        });
       }
       // The first turn also takes what Node had read ahead.
       await nextTurn();

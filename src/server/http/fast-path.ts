@@ -1,0 +1,191 @@
+// Takes the usual requests of dtm's clients from a connection before Node's HTTP parser sees them,
+// which saves its objects and streams. Node still owns the connection, and gets all other bytes.
+//
+// Invariants
+//   FP1. A request is taken only if one read holds all of it and nothing else. So Node's timeouts
+//        apply to every request that can be slow.
+//   FP2. A request is taken only where Node's parser would begin one: all bytes before it belonged
+//        to requests with simple heads. After any others, nothing is taken from that connection.
+//   FP3. Responses leave in the order of their requests: none is taken while another is open, and
+//        nothing is read while a taken one is.
+
+import { type IncomingHttpHeaders, type Server, STATUS_CODES } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Connections } from '../listener/listening.ts';
+import { type Exchange, type Incoming, lengthOf, NOTHING, wholeText } from './exchange.ts';
+import type { PartedText } from './long-json.ts';
+import { type BodyReader, takeWholeBody } from './request-body.ts';
+import { type SimpleHead, SimpleHeads } from './simple-head.ts';
+
+export interface FastPathParts {
+  readonly server: Server;
+  readonly connections: Connections<Incoming>;
+  /** Who serves a POST to this target on this connection. Undefined: it is left to Node. */
+  readonly handlerOf: (url: string, socket: Socket) => ((exchange: Exchange) => void) | undefined;
+}
+
+/** Longer bodies are read in turns (request-body.ts). */
+const BODY_BYTES_MAX = 16 * 1_024;
+
+export class FastPath {
+  readonly #parts: FastPathParts;
+  readonly #heads = new SimpleHeads();
+
+  constructor(parts: FastPathParts) {
+    this.#parts = parts;
+    const { server, connections } = parts;
+    // To Node, a connection looks idle while a taken request is served.
+    server.closeIdleConnections = () => connections.closeIdle();
+    server.on('timeout', (socket: Socket) => {
+      if (connections.countOf(socket) === 0) socket.destroy();
+    });
+  }
+
+  /** To be called when Node has set the connection up, and before it is read. */
+  attach(socket: Socket): void {
+    const [parse, ...others] = socket.listeners('data') as ((bytes: Buffer) => void)[];
+    if (parse === undefined || others.length > 0) return;
+    const lane = new Lane(socket, parse, this.#heads, this.#parts);
+    // With a listener of ours, Node stops feeding its parser behind the stream's back.
+    socket.off('data', parse).on('data', (bytes: Buffer) => lane.read(bytes));
+  }
+}
+
+/** One connection. */
+class Lane {
+  readonly socket: Socket;
+  readonly #parse: (bytes: Buffer) => void;
+  readonly #heads: SimpleHeads;
+  readonly #parts: FastPathParts;
+  /** What Node's parser still lacks of its request. Negative: that is not known any more (FP2). */
+  #owedBytes = 0;
+  /** Only after its first request does Node replace the headers' timeout with that of idleness. */
+  #isNew = true;
+  #isTaken = false;
+  #isHeld = false;
+
+  constructor(
+    socket: Socket,
+    parse: (bytes: Buffer) => void,
+    heads: SimpleHeads,
+    parts: FastPathParts,
+  ) {
+    this.socket = socket;
+    this.#parse = parse;
+    this.#heads = heads;
+    this.#parts = parts;
+  }
+
+  get keepAliveS(): number {
+    return Math.floor(this.#parts.server.keepAliveTimeout / 1_000);
+  }
+
+  read(bytes: Buffer): void {
+    if (this.#isTaken) {
+      this.#isHeld = true;
+      this.socket.pause().unshift(bytes);
+      return;
+    }
+    if (this.#owedBytes === 0) {
+      const head = this.#heads.read(bytes);
+      if (head !== undefined && this.#take(head, bytes)) return;
+      if (head !== undefined) this.#owedBytes = head.headBytes + head.bodyBytes;
+    }
+    this.#owedBytes -= bytes.length;
+    this.#isNew = false;
+    this.#parse(bytes);
+  }
+
+  /** The response has left this process, or never will. */
+  ended(request: Incoming): void {
+    this.#parts.connections.requestEnded(this.socket, request);
+    this.#isTaken = false;
+    if (!this.#isHeld) return;
+    this.#isHeld = false;
+    this.socket.resume();
+  }
+
+  #take(head: SimpleHead, bytes: Buffer): boolean {
+    const { socket } = this;
+    const { connections, handlerOf } = this.#parts;
+    const { method, url, headBytes, bodyBytes } = head;
+    if (this.#isNew || method !== 'POST' || !socket.writable) return false;
+    if (bytes.length !== headBytes + bodyBytes || bodyBytes > BODY_BYTES_MAX) return false;
+    const serve = handlerOf(url, socket);
+    if (serve === undefined || !connections.isIdle(socket)) return false;
+    const exchange = new FastExchange(this, head, bytes.subarray(headBytes));
+    this.#isTaken = true;
+    connections.requestBegan(socket, exchange);
+    serve(exchange);
+    return true;
+  }
+}
+
+/** It is its own request, and writes the bytes that Node would. */
+class FastExchange implements Exchange, Incoming {
+  readonly request: Incoming = this;
+  readonly query = NOTHING;
+  readonly parameters = NOTHING;
+  readonly method = 'POST';
+  readonly httpVersion = '1.1';
+  readonly complete = true;
+  readonly destroyed = false;
+  readonly socket: Socket;
+  readonly url: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly rawHeaders: readonly string[];
+  readonly #lane: Lane;
+  readonly #body: Buffer;
+
+  constructor(lane: Lane, head: SimpleHead, body: Buffer) {
+    this.socket = lane.socket;
+    this.url = head.url;
+    this.headers = head.headers;
+    this.rawHeaders = head.rawHeaders;
+    this.#lane = lane;
+    this.#body = body;
+  }
+
+  readBody(reader: BodyReader): void {
+    takeWholeBody(this.#body, reader);
+  }
+
+  discardBody(): void {
+    // Nothing of it is left on the connection.
+  }
+
+  takeOver(): never {
+    throw new Error('a route of the fast path cannot stream its response');
+  }
+
+  send(status: number, headers: Record<string, string>, body: string | PartedText): void {
+    let head = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? 'unknown'}\r\n`;
+    for (const name in headers) head += `${name}: ${headers[name] ?? ''}\r\n`;
+    head += `content-length: ${lengthOf(body)}\r\nDate: ${httpDate()}\r\n`;
+    if (headers['connection'] === undefined) {
+      head += `Connection: keep-alive\r\nKeep-Alive: timeout=${this.#lane.keepAliveS}\r\n`;
+    }
+    const whole = wholeText(body);
+    const parts = typeof body === 'string' || whole !== undefined ? [] : body.parts;
+    this.#write(`${head}\r\n${whole ?? ''}`, parts, 0);
+  }
+
+  /** Each part is written when the one before has left. */
+  #write(text: string, parts: readonly string[], next: number): void {
+    // The client has left, or ended its side. The close of the connection ends the request.
+    if (!this.socket.writable) return;
+    this.socket.write(text, () => {
+      const part = parts[next];
+      if (part === undefined) this.#lane.ended(this);
+      else this.#write(part, parts, next + 1);
+    });
+  }
+}
+
+let date = { second: 0, text: '' };
+
+function httpDate(): string {
+  const second = Math.floor(Date.now() / 1_000);
+  if (second !== date.second) date = { second, text: new Date(second * 1_000).toUTCString() };
+  return date.text;
+}
