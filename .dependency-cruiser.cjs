@@ -25,6 +25,7 @@ const ORDER = [
   'server/metrics',
   'server/listener',
   'server/tls',
+  'server/http2',
   'server/participants',
   'server/peer',
   'server/egress',

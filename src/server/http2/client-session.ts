@@ -1,0 +1,106 @@
+// The client's side of an HTTP/2 connection.
+// Invariant: a stream is `isRefused` only if the server has said that it did not look at it.
+
+import type { Duplex } from 'node:stream';
+import { type Field, type Headers, sizeOf } from './fields.ts';
+import { ERROR, FRAME, LOW_31_BITS, PREFACE, SETTING } from './frames.ts';
+import { Http2Session, type SessionParts } from './session.ts';
+import { Http2Stream, type StreamReader } from './stream.ts';
+
+export interface ClientSessionParts extends SessionParts {
+  /** The server has sent settings. `streamsMax` may have changed, also to 0. */
+  readonly settled: () => void;
+  /** It takes no further request. Told before the streams that the server refuses are closed. */
+  readonly ending: () => void;
+  readonly streamClosed: () => void;
+}
+
+/** A longer block could make the server end the connection, and all other requests with it. */
+const SENT_HEADER_BYTES_MAX = 64 * 1024;
+
+export class ClientSession extends Http2Session {
+  /** 0 until the server has spoken. */
+  streamsMax = 0;
+  readonly #parts: ClientSessionParts;
+  #hasSettings = false;
+  #isEnding = false;
+
+  constructor(socket: Duplex, parts: ClientSessionParts) {
+    super(socket, false, parts);
+    this.#parts = parts;
+    this.host.writer.raw(PREFACE);
+    this.greet([[SETTING.enablePush, 0]]);
+  }
+
+  /** It takes no further request. */
+  get hasEnded(): boolean {
+    return this.#isEnding || this.isClosed;
+  }
+
+  /**
+   * Writes the fields of all `parts`. The session must not have ended.
+   * @throws if they are too long; nothing is written then.
+   */
+  request(parts: readonly Headers[], reader: StreamReader): Http2Stream {
+    let bytes = 0;
+    for (const headers of parts) {
+      for (const name in headers) bytes += sizeOf(name, headers[name] ?? '');
+    }
+    if (bytes > SENT_HEADER_BYTES_MAX) throw new Error(`its headers have ${bytes} bytes`);
+    this.lastStreamId += this.lastStreamId === 0 ? 1 : 2;
+    const stream = new Http2Stream(this.lastStreamId, this.host);
+    this.streams.set(stream.id, stream);
+    this.host.writer.headers(stream.id, parts, false);
+    stream.read(reader);
+    if (stream.id === LOW_31_BITS) this.#end();
+    return stream;
+  }
+
+  /** Breaks off the streams that are open. */
+  close(): void {
+    this.sayGoodbye(ERROR.NO_ERROR);
+    this.finish('closed');
+  }
+
+  protected headArrived(id: number, fields: readonly Field[] | undefined, isEnd: boolean): void {
+    const stream = this.streams.get(id);
+    const headers = stream && this.checked(stream, fields, 'response');
+    if (stream === undefined || headers === undefined) return;
+    if (headers[':status']?.startsWith('1') === true) {
+      if (isEnd) this.fail(stream, ERROR.PROTOCOL_ERROR, 'an interim response at the end');
+      return;
+    }
+    stream.receiveHead(headers);
+    if (isEnd) stream.receiveEnd(headers);
+  }
+
+  protected streamClosed(): void {
+    this.#parts.streamClosed();
+  }
+
+  protected goodbyeHeard(lastId: number): void {
+    this.#end();
+    for (const stream of [...this.streams.values()]) {
+      if (stream.id <= lastId) continue;
+      stream.isRefused = !stream.hasHead;
+      stream.close('the service has said goodbye');
+    }
+  }
+
+  protected sayGoodbye(code: number): void {
+    this.host.writer.numbers(FRAME.goaway, 0, 0, code);
+  }
+
+  protected override settingsChanged(settings: ReadonlyMap<number, number>): void {
+    const before = this.#hasSettings ? this.streamsMax : Infinity;
+    this.#hasSettings = true;
+    this.streamsMax = settings.get(SETTING.maxConcurrentStreams) ?? before;
+    this.#parts.settled();
+  }
+
+  #end(): void {
+    if (this.#isEnding) return;
+    this.#isEnding = true;
+    this.#parts.ending();
+  }
+}

@@ -1,0 +1,86 @@
+// Header fields: which are valid (RFC 9113 §8.2, §8.3), and how a list of them becomes an object.
+// Both are as in node:http2, since access control reads the result.
+
+/** Names are in lower case. It has no prototype. */
+export type Headers = Readonly<Record<string, string | undefined>>;
+
+export interface Field {
+  readonly name: string;
+  readonly value: string;
+  /** `ignored`: it has characters that no field may have. `malformed` ends its stream. */
+  readonly kind: 'pseudo' | 'regular' | 'ignored' | 'malformed';
+}
+
+export type Section = 'request' | 'response' | 'trailers';
+
+/** What a field counts for beside its name and value (RFC 7541 §4.1). */
+const OVERHEAD_BYTES = 32;
+
+export function sizeOf(name: string, value: string): number {
+  return name.length + value.length + OVERHEAD_BYTES;
+}
+
+const NAME = /^[!#$%&'*+.^_`|~0-9a-z-]+$/;
+const VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
+const OF_CONNECTION: ReadonlySet<string> = new Set([
+  'connection',
+  'keep-alive',
+  'proxy-connection',
+  'transfer-encoding',
+  'upgrade',
+]);
+/** Of these, the first counts. The values of others are joined. */
+const SINGLE: ReadonlySet<string> = new Set([
+  'authorization',
+  'content-type',
+  'host',
+  'referer',
+  'user-agent',
+]);
+const PSEUDO: Readonly<Record<Section, readonly string[]>> = {
+  request: [':method', ':scheme', ':path', ':authority'],
+  response: [':status'],
+  trailers: [],
+};
+const STATUS = /^[1-9]\d\d$/;
+
+export function fieldOf(name: string, value: string): Field {
+  return { name, value, kind: kindOf(name, value) };
+}
+
+function kindOf(name: string, value: string): Field['kind'] {
+  if (name.startsWith(':')) return value !== '' && VALUE.test(value) ? 'pseudo' : 'malformed';
+  if (!NAME.test(name)) return /[A-Z]/.test(name) ? 'malformed' : 'ignored';
+  if (OF_CONNECTION.has(name)) return 'malformed';
+  if (name === 'te' && value.toLowerCase() !== 'trailers') return 'malformed';
+  return VALUE.test(value) ? 'regular' : 'ignored';
+}
+
+/** Undefined: malformed. */
+export function headersOf(fields: readonly Field[], section: Section): Headers | undefined {
+  const headers = Object.create(null) as Record<string, string | undefined>;
+  let isPastPseudo = false;
+  for (const { name, value, kind } of fields) {
+    const earlier = headers[name];
+    if (kind === 'malformed') return undefined;
+    if (kind === 'pseudo') {
+      if (isPastPseudo || earlier !== undefined || !PSEUDO[section].includes(name))
+        return undefined;
+      headers[name] = value;
+      continue;
+    }
+    isPastPseudo = true;
+    if (kind === 'ignored') continue;
+    if (earlier === undefined) headers[name] = value;
+    else if (!SINGLE.has(name))
+      headers[name] = `${earlier}${name === 'cookie' ? ';' : ','} ${value}`;
+  }
+  return isComplete(headers, section) ? headers : undefined;
+}
+
+function isComplete(headers: Headers, section: Section): boolean {
+  if (section === 'trailers') return true;
+  if (section === 'response') return STATUS.test(headers[':status'] ?? '');
+  const { ':method': method, ':scheme': scheme, ':path': path } = headers;
+  return method !== undefined && scheme !== undefined && path !== undefined;
+}

@@ -1,0 +1,323 @@
+// One HTTP/2 connection (RFC 9113), with what gRPC needs of it: no push and no priorities.
+// client-session.ts and server-session.ts add who opens streams.
+//
+// Invariants
+//   H1. When the connection ends, every stream is closed, and then `closed` is told once.
+//   H2. A peer that does not read is not read from, so responses cannot pile up (P8).
+//   H3. The event loop goes on after a bounded number of frames, whatever a peer sends (P8).
+
+import type { Duplex } from 'node:stream';
+import type { Cancel, Clock } from '../../base/ports.ts';
+import { SlotMap } from '../../base/slot-map.ts';
+import { type Field, type Headers, headersOf, type Section } from './fields.ts';
+import { FrameReader, unexpected } from './frame-reader.ts';
+import { FrameWriter } from './frame-writer.ts';
+import {
+  ConnectionError,
+  DEFAULT_WINDOW_BYTES,
+  ERROR,
+  errorName,
+  FLAG,
+  FRAME,
+  FRAME_BYTES_MAX,
+  SETTING,
+  WINDOW_BYTES_MAX,
+} from './frames.ts';
+import { type HeaderLimits, HpackDecoder } from './hpack-decoder.ts';
+import { HpackEncoder } from './hpack-encoder.ts';
+import { SendFlow } from './send-flow.ts';
+import type { Http2Stream, StreamHost } from './stream.ts';
+
+export interface SessionParts extends HeaderLimits {
+  readonly clock: Clock;
+  /** The header names whose values recur, and are no secrets. */
+  readonly repeatedHeaders: ReadonlySet<string>;
+  /** `why`: what the network or the peer said. */
+  readonly closed: (why: string) => void;
+}
+
+/** Of the connection. It is renewed as data arrives: the windows of streams bound what is held. */
+const RECEIVE_WINDOW_BYTES = 1024 * 1024;
+/** Well above what DATA frames alone can cause, or two peers could wait for each other. */
+const BACKLOG_BYTES_MAX = 256 * 1024;
+const FRAMES_PER_TURN_MAX = 1_000;
+/** Header blocks take time by their length. So many bytes of them count like a frame. */
+const BLOCK_BYTES_PER_FRAME = 64;
+/** Pings and settings in one read. Each must be answered. */
+const ACKS_PER_READ_MAX = 1_000;
+/** A shorter header block ends only its stream if it is beyond the limits. */
+const BLOCK_BYTES_MIN = 64 * 1024;
+const FRAME_BYTES_SETTING_MAX = 2 ** 24 - 1;
+/** For the peer to read the last frames: closing with unread input would reset the connection. */
+const LINGER_MS = 1_000;
+
+export abstract class Http2Session {
+  /** No stream is open, and none will be. */
+  isClosed = false;
+  protected readonly host: StreamHost;
+  protected readonly streams = new SlotMap<number, Http2Stream>();
+  /** The highest that the client has used. */
+  protected lastStreamId = 0;
+  readonly #socket: Duplex;
+  readonly #parts: SessionParts;
+  readonly #reader: FrameReader;
+  readonly #encoder: HpackEncoder;
+  readonly #decoder: HpackDecoder;
+  #receivedBytes = 0;
+  #ackCount = 0;
+  #isHeld = false;
+  #isYielding = false;
+  #isReading = true;
+  #cancelLinger: Cancel | undefined;
+
+  constructor(socket: Duplex, isServer: boolean, parts: SessionParts) {
+    this.#socket = socket;
+    this.#parts = parts;
+    this.#encoder = new HpackEncoder(parts.repeatedHeaders);
+    this.#decoder = new HpackDecoder(parts);
+    const writer = new FrameWriter(socket, this.#encoder, () => this.#sendAndRead());
+    this.host = {
+      isServer,
+      writer,
+      flow: new SendFlow(writer),
+      closed: (stream) => {
+        this.streams.delete(stream.id);
+        this.streamClosed(stream);
+      },
+    };
+    this.#reader = new FrameReader(
+      {
+        data: (id, bytes, frameBytes, isEnd) => this.#data(id, bytes, frameBytes, isEnd),
+        headers: (id, block, isEnd) => this.#headers(id, block, isEnd),
+        reset: (id, code) => this.#reset(id, code),
+        settings: (settings) => this.#settings(settings),
+        ping: (payload, isAck) => (isAck ? this.pingAnswered?.() : this.#ack(FRAME.ping, payload)),
+        goaway: (lastId, code) => this.#goaway(lastId, code),
+        windowUpdate: (id, bytes) => this.#windowUpdate(id, bytes),
+      },
+      isServer,
+      Math.max(BLOCK_BYTES_MIN, 2 * parts.headerBytesMax),
+    );
+    socket.on('data', (chunk: Buffer) => this.#read(chunk));
+    socket.on('error', ({ message }: Error) => this.destroy(message));
+    socket.on('end', () => this.destroy('other side closed'));
+    socket.on('close', () => {
+      this.#cancelLinger?.();
+      this.#closeStreams('closed');
+    });
+    socket.resume();
+  }
+
+  get streamCount(): number {
+    return this.streams.size;
+  }
+
+  /** Reads no more until `resume`. */
+  pause(): void {
+    this.#isHeld = true;
+    this.#readOrWait();
+  }
+
+  resume(): void {
+    this.#isHeld = false;
+    this.#readOrWait();
+  }
+
+  /** Closes the connection at once. What has not been written is dropped. */
+  destroy(why = 'closed'): void {
+    this.#socket.destroy();
+    this.#closeStreams(why);
+  }
+
+  /** Writes the first frames. */
+  protected greet(settings: readonly (readonly [id: number, value: number])[]): void {
+    const { writer } = this.host;
+    writer.settings([...settings, [SETTING.maxHeaderListSize, this.#parts.headerBytesMax]]);
+    writer.numbers(FRAME.windowUpdate, 0, RECEIVE_WINDOW_BYTES - DEFAULT_WINDOW_BYTES);
+  }
+
+  /** Closes the connection behind the frames that were written. */
+  protected finish(why: string): void {
+    if (this.isClosed) return;
+    this.host.writer.flush();
+    this.#socket.end();
+    this.#cancelLinger = this.#parts.clock.after(LINGER_MS, () => this.#socket.destroy());
+    this.#closeStreams(why);
+    this.#readOrWait();
+  }
+
+  /** Undefined: the stream has been reset. */
+  protected checked(
+    stream: Http2Stream,
+    fields: readonly Field[] | undefined,
+    section: Section,
+  ): Headers | undefined {
+    const headers = fields && headersOf(fields, section);
+    if (fields === undefined) this.fail(stream, ERROR.ENHANCE_YOUR_CALM, 'too many headers');
+    else if (headers === undefined) this.fail(stream, ERROR.PROTOCOL_ERROR, 'malformed headers');
+    return headers;
+  }
+
+  /** The peer has broken the protocol on this stream (RFC 9113 §5.4.2). */
+  protected fail(stream: Http2Stream, code: number, what: string): void {
+    stream.reset(code, `Protocol error: ${what}`);
+    this.streamWasted?.();
+  }
+
+  /** The first headers of the peer on a stream. `fields` undefined: beyond the limits. */
+  protected abstract headArrived(
+    id: number,
+    fields: readonly Field[] | undefined,
+    isEnd: boolean,
+  ): void;
+  protected abstract streamClosed(stream: Http2Stream): void;
+  /** The peer closes the connection in order. It has not looked at streams above `lastId`. */
+  protected abstract goodbyeHeard(lastId: number): void;
+  protected abstract sayGoodbye(code: number): void;
+  protected settingsChanged?(settings: ReadonlyMap<number, number>): void;
+  protected pingAnswered?(): void;
+  /** The peer has reset a stream, or made this side do so. @throws ConnectionError */
+  protected streamWasted?(): void;
+  /** All frames of one read have been handled. */
+  protected readEnded?(): void;
+
+  #read(chunk: Buffer): void {
+    if (this.isClosed) return;
+    this.#ackCount = 0;
+    try {
+      this.#reader.read(chunk);
+    } catch (error) {
+      if (!(error instanceof ConnectionError)) throw error;
+      this.sayGoodbye(error.code);
+      this.finish(error.message);
+    }
+    this.readEnded?.();
+    if (this.#reader.frameCount >= FRAMES_PER_TURN_MAX) this.#yield();
+    this.#sendAndRead();
+  }
+
+  #yield(): void {
+    this.#reader.frameCount = 0;
+    this.#isYielding = true;
+    this.#parts.clock.defer(() => {
+      this.#isYielding = false;
+      this.#readOrWait();
+    });
+  }
+
+  #sendAndRead(): void {
+    this.host.flow.send();
+    this.#readOrWait();
+  }
+
+  #readOrWait(): void {
+    const isBackedUp = this.host.writer.backlogBytes > BACKLOG_BYTES_MAX;
+    const shouldRead = !(this.#isHeld || this.#isYielding || isBackedUp);
+    if (shouldRead === this.#isReading) return;
+    this.#isReading = shouldRead;
+    if (shouldRead) this.#socket.resume();
+    else this.#socket.pause();
+  }
+
+  #closeStreams(why: string): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    this.#reader.stop();
+    for (const stream of [...this.streams.values()]) stream.close(why);
+    this.#parts.closed(why);
+  }
+
+  /** Undefined: closed. Its frames may have been on their way, and are ignored. */
+  #streamOf(id: number): Http2Stream | undefined {
+    if (id % 2 === 0 || id > this.lastStreamId) throw unexpected('a frame on an idle stream');
+    return this.streams.get(id);
+  }
+
+  #data(id: number, bytes: Buffer, frameBytes: number, isEnd: boolean): void {
+    const stream = this.#streamOf(id);
+    this.#receivedBytes += frameBytes;
+    if (2 * this.#receivedBytes >= RECEIVE_WINDOW_BYTES) {
+      this.host.writer.numbers(FRAME.windowUpdate, 0, this.#receivedBytes);
+      this.#receivedBytes = 0;
+    }
+    if (stream === undefined) return;
+    if (stream.hasArrived) this.fail(stream, ERROR.STREAM_CLOSED, 'data behind the end');
+    else if (!stream.hasHead) this.fail(stream, ERROR.PROTOCOL_ERROR, 'data before the headers');
+    else if (!stream.receiveData(bytes, frameBytes)) {
+      this.fail(stream, ERROR.FLOW_CONTROL_ERROR, 'data beyond the window');
+    } else if (isEnd) stream.receiveEnd(undefined);
+  }
+
+  #headers(id: number, block: Buffer, isEnd: boolean): void {
+    this.#reader.frameCount += Math.floor(block.length / BLOCK_BYTES_PER_FRAME);
+    const fields = this.#decoder.decode(block);
+    if (this.host.isServer && id % 2 === 1 && id > this.lastStreamId) {
+      this.headArrived(id, fields, isEnd);
+      return;
+    }
+    const stream = this.#streamOf(id);
+    if (stream === undefined) return;
+    if (!stream.hasHead) this.headArrived(id, fields, isEnd);
+    else if (stream.hasArrived) this.fail(stream, ERROR.STREAM_CLOSED, 'headers behind the end');
+    else if (!isEnd) this.fail(stream, ERROR.PROTOCOL_ERROR, 'trailers before the end');
+    else {
+      const trailers = this.checked(stream, fields, 'trailers');
+      if (trailers !== undefined) stream.receiveEnd(trailers);
+    }
+  }
+
+  #reset(id: number, code: number): void {
+    const stream = this.#streamOf(id);
+    if (stream === undefined) return;
+    stream.isRefused = code === ERROR.REFUSED_STREAM && !stream.hasHead;
+    stream.close(code === ERROR.NO_ERROR ? undefined : `Stream closed with ${errorName(code)}`);
+    this.streamWasted?.();
+  }
+
+  #settings(settings: ReadonlyMap<number, number>): void {
+    const { flow } = this.host;
+    const windowBytes = settings.get(SETTING.initialWindowSize) ?? flow.initialWindowBytes;
+    const frameBytes = settings.get(SETTING.maxFrameSize) ?? FRAME_BYTES_MAX;
+    if (windowBytes > WINDOW_BYTES_MAX) throw windowTooLarge();
+    if (frameBytes < FRAME_BYTES_MAX || frameBytes > FRAME_BYTES_SETTING_MAX) {
+      throw unexpected('an invalid frame size');
+    }
+    if ((settings.get(SETTING.enablePush) ?? 0) > 1) throw unexpected('an invalid setting of push');
+    flow.initialWindowBytes = windowBytes;
+    this.#encoder.limitTable(settings.get(SETTING.headerTableSize) ?? Infinity);
+    this.#ack(FRAME.settings, undefined);
+    this.settingsChanged?.(settings);
+  }
+
+  #ack(type: number, payload: Buffer | undefined): void {
+    this.#ackCount += 1;
+    if (this.#ackCount > ACKS_PER_READ_MAX) {
+      throw new ConnectionError(ERROR.ENHANCE_YOUR_CALM, 'too many pings or settings');
+    }
+    this.host.writer.frame(type, FLAG.ack, 0, payload);
+  }
+
+  #goaway(lastId: number, code: number): void {
+    if (code === ERROR.NO_ERROR) this.goodbyeHeard(lastId);
+    else this.destroy(`Session closed with ${errorName(code)}`);
+  }
+
+  #windowUpdate(id: number, bytes: number): void {
+    if (id === 0) {
+      if (bytes === 0) throw unexpected('an empty window update');
+      this.host.flow.windowBytes += bytes;
+      if (this.host.flow.windowBytes > WINDOW_BYTES_MAX) throw windowTooLarge();
+      return;
+    }
+    const stream = this.#streamOf(id);
+    if (stream === undefined) return;
+    if (bytes === 0) this.fail(stream, ERROR.PROTOCOL_ERROR, 'an empty window update');
+    else if (!stream.credit(bytes)) {
+      this.fail(stream, ERROR.FLOW_CONTROL_ERROR, 'a window that is too large');
+    }
+  }
+}
+
+function windowTooLarge(): ConnectionError {
+  return new ConnectionError(ERROR.FLOW_CONTROL_ERROR, 'a window that is too large');
+}
