@@ -1,13 +1,14 @@
-// dtm's gRPC API for load, straight on HTTP/2: the gRPC library would cost the load three times as
-// much CPU as a request costs here, on the cores that the nodes need.
+// dtm's gRPC API for load, on the nodes' own HTTP/2: node:http2 or the gRPC library would cost the load
+// several times as much CPU, on the cores that the system under test needs.
 //
 // A message is encoded once without its gid and sent behind it: in protobuf, the fields of two encoded
 // messages one after the other are one message with all of them.
 
-import type { IncomingHttpHeaders } from 'node:http';
-import { type ClientHttp2Session, connect } from 'node:http2';
+import { connect } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { loadSync } from '@grpc/proto-loader';
+import { ClientSession, type Headers } from '../../src/server/http2/index.ts';
+import { SESSION_PARTS } from './grpc-session.ts';
 import type { Body, BranchCall, Route, Send, Wire } from './wire.ts';
 
 const PROTO = fileURLToPath(new URL('../../proto/dtmgimp.proto', import.meta.url));
@@ -23,7 +24,12 @@ const GID_TAG = 0x0a;
 /** A gid's length is one byte of its encoding below this. */
 const GID_BYTES_MAX = 127;
 const PAYLOAD = Buffer.from('{"amount":30,"account":"a1"}');
-const HEADERS = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' };
+const HEADERS = {
+  ':method': 'POST',
+  ':scheme': 'http',
+  'content-type': 'application/grpc',
+  te: 'trailers',
+};
 
 interface Method {
   readonly path: string;
@@ -34,16 +40,13 @@ const SERVICE = loadSync(PROTO, { keepCase: true })['dtmgimp.Dtm'] as unknown as
 >;
 
 export class GrpcWire implements Wire {
-  readonly #sessions: readonly ClientHttp2Session[];
+  readonly #common: Headers;
+  readonly #sessions: ClientSession[];
   #turn = 0;
 
   constructor(address: string, connections: number) {
-    this.#sessions = Array.from({ length: connections }, () => {
-      const session = connect(`http://${address}`);
-      // Its calls report it.
-      session.on('error', () => undefined);
-      return session;
-    });
+    this.#common = { ...HEADERS, ':authority': address };
+    this.#sessions = Array.from({ length: connections }, () => this.#connect());
   }
 
   toServer(route: Route, body: Body): Send {
@@ -52,40 +55,55 @@ export class GrpcWire implements Wire {
     const rest = method.requestSerialize(
       route === 'registerBranch' ? branchRequest(body) : transactionRequest(body),
     );
-    return (gid) => this.#call({ ...HEADERS, ':path': method.path }, framed(gid, rest));
+    const headers = [this.#common, { ':path': method.path }];
+    return (gid) => this.#call(headers, framed(gid, rest));
   }
 
   toBranch({ url, type, branchId, op }: BranchCall): Send {
     const headers = {
-      ...HEADERS,
       ':path': url.slice(url.indexOf('/')),
       'dtm-trans_type': type,
       'dtm-branch_id': branchId,
       'dtm-op': op,
     };
     const message = Buffer.concat([prefix(PAYLOAD.length), PAYLOAD]);
-    return (gid) => this.#call({ ...headers, 'dtm-gid': gid }, message);
+    return (gid) => this.#call([this.#common, headers, { 'dtm-gid': gid }], message);
   }
 
   async close(): Promise<void> {
-    await Promise.all(
-      this.#sessions.map((session) => new Promise<void>((resolve) => session.close(resolve))),
-    );
+    for (const session of this.#sessions) session.close();
   }
 
-  #call(headers: Readonly<Record<string, string>>, message: Buffer): Promise<boolean> {
-    this.#turn += 1;
-    const session = this.#sessions[this.#turn % this.#sessions.length];
-    if (session === undefined || session.closed) return Promise.resolve(false);
+  #connect(): ClientSession {
+    const { hostname, port } = new URL(`http://${this.#common[':authority']}`);
+    const host = hostname.replace(/^\[|\]$/g, '');
+    return new ClientSession(connect({ host, port: Number(port), noDelay: true }), {
+      ...SESSION_PARTS,
+      settled: () => undefined,
+      ending: () => undefined,
+      streamClosed: () => undefined,
+    });
+  }
+
+  #call(headers: readonly Headers[], message: Buffer): Promise<boolean> {
+    this.#turn = (this.#turn + 1) % this.#sessions.length;
+    const known = this.#sessions[this.#turn];
+    const session = known?.hasEnded === false ? known : this.#connect();
+    this.#sessions[this.#turn] = session;
     return new Promise((resolve) => {
+      let answerBytes = 0;
       let isOk = false;
-      const stream = session.request(headers);
-      stream.on('trailers', (trailers: IncomingHttpHeaders) => {
-        isOk = trailers['grpc-status'] === '0';
+      const stream = session.request(headers, {
+        data: (bytes) => {
+          answerBytes += bytes.length;
+        },
+        end: (trailers) => {
+          isOk = trailers?.['grpc-status'] === '0' && answerBytes >= PREFIX_BYTES;
+        },
+        // A server that renews its connections refuses the calls that cross its goodbye.
+        closed: () =>
+          resolve(stream.isRefused && session.hasEnded ? this.#call(headers, message) : isOk),
       });
-      stream.on('error', () => undefined);
-      stream.on('close', () => resolve(isOk));
-      stream.resume();
       stream.end(message);
     });
   }

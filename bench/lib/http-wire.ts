@@ -1,51 +1,108 @@
-// dtm's HTTP API for load, as cheap as Node can: pooled connections, bodies encoded once.
+// dtm's HTTP API for load, as cheap as Node can: straight on sockets, with one request at a time on each,
+// and bodies encoded once.
 
-import type { Dispatcher } from 'undici';
-import { Pool } from 'undici';
+import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import { HttpMessages } from './http-messages.ts';
 import type { Body, BranchCall, Route, Send, Wire } from './wire.ts';
 
 const PREFIX = '/api/dtmsvr';
 const PAYLOAD = '{"amount":30,"account":"a1"}';
+const CLOSES = /\r\nconnection: *close/i;
+/** For all connections: each read is handled before the next. */
+const READ_BUFFER = Buffer.alloc(64 * 1024);
+
+interface Request {
+  readonly text: string;
+  readonly done: (isOk: boolean) => void;
+}
+
+interface Connection {
+  readonly socket: Socket;
+  done: Request['done'] | undefined;
+}
 
 export class HttpWire implements Wire {
-  readonly #pool: Pool;
-  readonly #prefix: string;
+  readonly #url: URL;
+  readonly #connectionsMax: number;
+  readonly #all = new Set<Connection>();
+  readonly #idle: Connection[] = [];
+  readonly #waiting: Request[] = [];
+  /** From behind the path to the length of the body. */
+  readonly #headers: string;
 
   constructor(url: string, connections: number) {
-    const { origin, pathname } = new URL(url);
-    this.#pool = new Pool(origin, { connections });
-    this.#prefix = pathname === '/' ? PREFIX : pathname;
+    this.#url = new URL(url);
+    this.#connectionsMax = connections;
+    this.#headers = ` HTTP/1.1\r\nhost: ${this.#url.host}\r\ncontent-type: application/json\r\ncontent-length: `;
   }
 
   toServer(route: Route, body: Body): Send {
-    const path = `${this.#prefix}/${route}`;
-    const rest = JSON.stringify(body).slice(1);
-    return (gid) => this.#post(path, `{"gid":"${gid}",${rest}`);
+    const { pathname } = this.#url;
+    const start = `POST ${pathname === '/' ? PREFIX : pathname}/${route}${this.#headers}`;
+    const rest = `",${JSON.stringify(body).slice(1)}`;
+    const otherBytes = Buffer.byteLength(`{"gid":"${rest}`);
+    return (gid) => this.#post(`${start}${otherBytes + gid.length}\r\n\r\n{"gid":"${gid}${rest}`);
   }
 
   toBranch({ url, type, branchId, op }: BranchCall): Send {
-    const path = `${new URL(url).pathname}?branch_id=${branchId}&op=${op}&trans_type=${type}&gid=`;
-    return (gid) => this.#post(path + gid, PAYLOAD);
+    const start = `POST ${new URL(url).pathname}?branch_id=${branchId}&op=${op}&trans_type=${type}&gid=`;
+    const rest = `${this.#headers}${PAYLOAD.length}\r\n\r\n${PAYLOAD}`;
+    return (gid) => this.#post(start + gid + rest);
   }
 
-  close(): Promise<void> {
-    return this.#pool.close();
+  async close(): Promise<void> {
+    for (const { done } of this.#waiting.splice(0)) done(false);
+    for (const { socket } of this.#all) socket.destroy();
   }
 
-  #post(path: string, body: string): Promise<boolean> {
-    return new Promise((resolve) => {
-      let status = 0;
-      const handler: Dispatcher.DispatchHandler = {
-        onRequestStart: () => undefined,
-        onResponseStart: (_controller, statusCode) => {
-          status = statusCode;
-        },
-        onResponseData: () => undefined,
-        onResponseEnd: () => resolve(status === 200),
-        onResponseError: () => resolve(false),
-      };
-      const headers = { 'content-type': 'application/json' };
-      this.#pool.dispatch({ method: 'POST', path, body, headers }, handler);
+  #post(text: string): Promise<boolean> {
+    return new Promise((done) => {
+      this.#waiting.push({ text, done });
+      this.#sendNext();
     });
+  }
+
+  #sendNext(): void {
+    if (this.#idle.length === 0 && this.#all.size >= this.#connectionsMax) return;
+    const request = this.#waiting.shift();
+    if (request === undefined) return;
+    const connection = this.#idle.pop() ?? this.#connect();
+    connection.done = request.done;
+    connection.socket.write(request.text);
+  }
+
+  #connect(): Connection {
+    const responses = new HttpMessages((head) => {
+      connection.done?.(head.startsWith('HTTP/1.1 200 '));
+      connection.done = undefined;
+      if (CLOSES.test(head)) socket.destroy();
+      else this.#idle.push(connection);
+      this.#sendNext();
+    });
+    const { protocol, hostname, port } = this.#url;
+    const isSecure = protocol === 'https:';
+    const callback = (length: number): boolean => {
+      responses.read(READ_BUFFER.toString('latin1', 0, length));
+      return true;
+    };
+    const options = {
+      host: hostname.replace(/^\[|\]$/g, ''),
+      port: Number(port || (isSecure ? 443 : 80)),
+      onread: { buffer: READ_BUFFER, callback },
+    };
+    const socket = (isSecure ? connectTls(options) : connect(options)).setNoDelay();
+    const connection: Connection = { socket, done: undefined };
+    this.#all.add(connection);
+    // Its request reports it.
+    socket.on('error', () => undefined);
+    socket.on('close', () => {
+      this.#all.delete(connection);
+      const at = this.#idle.indexOf(connection);
+      if (at >= 0) this.#idle.splice(at, 1);
+      connection.done?.(false);
+      this.#sendNext();
+    });
+    return connection;
   }
 }

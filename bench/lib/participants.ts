@@ -1,24 +1,29 @@
-// Participants for load: answer every branch call with 200 at once, as cheaply as Node can.
+// Participants for load: answer every branch call with 200 at once, as cheaply as Node can (straight on
+// sockets).
 //
 // Run as its own process: prints "listening PORT", serves until its standard input closes.
 
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, createServer } from 'node:net';
+import { HttpMessages } from './http-messages.ts';
 
-const ANSWER = Buffer.from('{"dtm_result":"SUCCESS"}');
-const HEADERS = { 'content-type': 'application/json', 'content-length': ANSWER.length };
-let calls = 0;
+const BODY = '{"dtm_result":"SUCCESS"}';
 
-const server = createServer((request, response) => {
-  if (request.url === '/calls') {
-    response.end(String(calls));
-    return;
-  }
-  calls += 1;
-  request.resume();
-  response.writeHead(200, HEADERS).end(ANSWER);
+/** With the headers that an ordinary server sends. */
+function currentAnswer(): Buffer {
+  const headers = `Content-Type: application/json\r\nDate: ${new Date().toUTCString()}\r\nContent-Length: ${BODY.length}`;
+  return Buffer.from(`HTTP/1.1 200 OK\r\n${headers}\r\n\r\n${BODY}`);
+}
+
+let answer = currentAnswer();
+setInterval(() => {
+  answer = currentAnswer();
+}, 1000);
+
+const server = createServer({ noDelay: true }, (socket) => {
+  const requests = new HttpMessages(() => socket.write(answer));
+  socket.on('data', (bytes) => requests.read(bytes.toString('latin1')));
+  socket.on('error', () => undefined);
 });
-server.keepAliveTimeout = 60_000;
 server.listen(0, '127.0.0.1', () => {
   console.log(`listening ${(server.address() as AddressInfo).port}`);
 });
