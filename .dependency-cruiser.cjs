@@ -10,6 +10,7 @@ const ORDER = [
   'engine/state',
   'engine/machine',
   'engine/log',
+  'engine/history',
   'engine/store',
   'engine/operations',
   'engine/targets',

@@ -120,6 +120,7 @@ async function openIn(directory: string): Promise<Store> {
     {
       opener: new LevelKvOpener(DEFAULT_STORE_CONFIG),
       directories: new NodeFiles(),
+      files: new NodeFiles(),
       clock,
       logger: silent,
       fatal,

@@ -47,6 +47,8 @@ export const KEEP_UNSYNCED: CrashChoices = { keepSector: () => true, keepNames: 
 export class MemoryFiles implements Files {
   #cachedNames = new Map<string, Inode>();
   #durableNames = new Map<string, Inode>();
+  /** Directories whose files come back after a crash, until the parent is synced. */
+  readonly #removed = new Set<string>();
   #epoch = 0;
   #operations = 0;
   #fault: { readonly at: (operation: DiskOperation) => boolean; readonly code: string } | undefined;
@@ -71,6 +73,7 @@ export class MemoryFiles implements Files {
   /** The process is gone. What was not synced survives as `choices` say; faults are cleared. */
   crash(choices: CrashChoices = LOSE_UNSYNCED): void {
     this.#epoch += 1;
+    this.#removed.clear();
     this.#fault = undefined;
     const directories = new Map<string, boolean>();
     const names = new Map<string, Inode>();
@@ -180,6 +183,7 @@ export class MemoryFiles implements Files {
 
   async removeDirectory(path: string): Promise<void> {
     await this.#begin('remove', path, this.#epoch);
+    this.#removed.add(path);
     for (const name of [...this.#cachedNames.keys()]) {
       if (name.startsWith(`${path}/`)) this.#cachedNames.delete(name);
     }
@@ -202,7 +206,12 @@ export class MemoryFiles implements Files {
   async syncDirectory(path: string): Promise<void> {
     await this.#begin('syncDirectory', path, this.#epoch);
     for (const name of [...this.#durableNames.keys()]) {
-      if (directoryOf(name) === path) this.#durableNames.delete(name);
+      const isOfRemoved =
+        directoryOf(directoryOf(name)) === path && this.#removed.has(directoryOf(name));
+      if (directoryOf(name) === path || isOfRemoved) this.#durableNames.delete(name);
+    }
+    for (const removed of this.#removed) {
+      if (directoryOf(removed) === path || removed === path) this.#removed.delete(removed);
     }
     for (const [name, inode] of this.#cachedNames) {
       if (directoryOf(name) === path) this.#durableNames.set(name, inode);
@@ -228,6 +237,10 @@ export class MemoryFiles implements Files {
         this.onOperation?.({ number: 0, kind: 'read', path });
         if (!isOpen) throw new DiskError('EBADF', 'read');
         await this.slowReads;
+        return inode.cached.slice(offset, offset + length);
+      },
+      readAtSync: (offset, length) => {
+        if (!isOpen) throw new DiskError('EBADF', 'read');
         return inode.cached.slice(offset, offset + length);
       },
       datasync: async () => {

@@ -272,7 +272,7 @@ export class SchedulerNode {
     const config = { ...DEFAULT_SCHEDULER_CONFIG, ...options.config };
     this.scheduler = new Scheduler(ports, config);
     const expiry = { expiryHorizonMs: async () => clock.nowMs, hasArchive: () => false };
-    const retention = { start: () => new Retention({ ...ports, ...expiry }, config) };
+    const retention = [{ start: () => new Retention({ ...ports, ...expiry }, config) }];
     const { scheduler, targets, alerts } = this;
     this.#tasks = new LeaderTasks(engineTasks({ scheduler, retention, targets, alerts }), {
       ...shared,

@@ -9,13 +9,14 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openSurvivor } from '../../src/engine/backup/index.ts';
 import { inspectLog, NodeFiles } from '../../src/engine/log/index.ts';
 import { applyEffects } from '../../src/engine/replica/index.ts';
-import { ORIGIN_KEY, sessionRange, stateKey } from '../../src/engine/state/index.ts';
+import { keyByGid, ORIGIN_KEY, sessionRange, stateKey } from '../../src/engine/state/index.ts';
 import { DEFAULT_STORE_CONFIG, LevelKvOpener } from '../../src/engine/store/index.ts';
 import { loadConfig } from '../../src/server/config/index.ts';
 import { parseCommandLine } from '../../src/server/node/command-line.ts';
 import { runDataCommand } from '../../src/server/node/data/index.ts';
 import { exitCodeOf } from '../../src/server/node/exit.ts';
 import { LocalCluster, type LocalNode, until } from '../helpers/local-cluster.ts';
+import { imageOf } from '../simulation/state-image.ts';
 import { MemoryState } from '../unit/engine/machine/fixtures.ts';
 import { Client, NO_CALLS, saga } from './lib/client.ts';
 import { ERROR, Participant } from './lib/participant.ts';
@@ -67,9 +68,7 @@ async function json<T>(...request: Parameters<typeof succeeding>): Promise<T> {
 function comparable(pairs: Iterable<readonly [string, Uint8Array]>): Record<string, string> {
   const { gte, lt } = sessionRange();
   const kept = [...pairs].filter(([key]) => key !== ORIGIN_KEY && (key < gte || key >= lt));
-  return Object.fromEntries(
-    kept.map(([key, value]) => [key, Buffer.from(value).toString('base64')]),
-  );
+  return Object.fromEntries(imageOf(0, 0, kept).pairs);
 }
 
 /** The state at an index, made from nothing but the log. */
@@ -97,7 +96,7 @@ async function opened(node: LocalNode) {
 }
 
 function lacking(gids: readonly string[], state: object): readonly string[] {
-  return gids.filter((gid) => !(stateKey(gid) in state));
+  return gids.filter((gid) => !(stateKey(gid) in state || keyByGid(gid) in state));
 }
 
 describe('a cluster that is lost', { timeout: HANGS_MS }, () => {

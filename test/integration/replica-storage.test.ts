@@ -81,6 +81,7 @@ class KilledAt implements Files {
       path,
       writeAt: (offset, bytes) => this.#change(() => handle.writeAt(offset, bytes)),
       readAt: (offset, length) => handle.readAt(offset, length),
+      readAtSync: (offset, length) => handle.readAtSync(offset, length),
       datasync: () => this.#change(() => handle.datasync()),
       size: () => handle.size(),
       close: () => handle.close(),

@@ -2,6 +2,7 @@
 
 import type { LevelDefinition } from './feature.ts';
 import { FEATURES } from './features.ts';
+import { drawHistoryOptions } from './history-options.ts';
 import {
   drawClusterOptions,
   drawIntegrityOptions,
@@ -11,7 +12,7 @@ import {
 } from './options.ts';
 import type { Level } from './run-result.ts';
 
-const DEFINITIONS: readonly LevelDefinition[] = [
+const BASIC: readonly LevelDefinition[] = [
   { name: 'raft', summary: 'cores of consensus alone', ciSeeds: 500 },
   { name: 'replica', summary: 'whole nodes', ciSeeds: 500, drawOptions: drawReplicaOptions },
   {
@@ -39,6 +40,16 @@ const DEFINITIONS: readonly LevelDefinition[] = [
     drawOptions: drawTargetOptions,
   },
   ...FEATURES.flatMap(({ level }) => level ?? []),
+];
+
+const DEFINITIONS: readonly LevelDefinition[] = [
+  ...BASIC,
+  {
+    name: 'history',
+    summary: 'any of these with history files, which are merged, migrated, dropped and damaged',
+    ciSeeds: 120,
+    drawOptions: (random, nodes) => drawHistoryOptions(BASIC, random, nodes),
+  },
 ];
 
 export const LEVELS: readonly Level[] = DEFINITIONS.map(({ name }) => name);

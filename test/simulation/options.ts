@@ -6,10 +6,12 @@
 // Sources: raft simulators' published ranges (TigerBeetle, openraft); Groce et al. 2012 (swarm).
 
 import type { AlertsConfig } from '../../src/engine/alerts/index.ts';
+import type { HistoryConfig } from '../../src/engine/history/index.ts';
 import type { SchedulerConfig } from '../../src/engine/scheduler/index.ts';
 import type { StoreConfig } from '../../src/engine/store/index.ts';
 import { CLUSTER_VERSION_MAX, type RaftConfig } from '../../src/raft/index.ts';
 import type { Prng } from './prng.ts';
+import type { Level } from './run-result.ts';
 import { PROBATION_MS } from './scenarios/wrong-clocks.ts';
 import type { NetworkOptions } from './sim-network.ts';
 import type { ParticipantOptions } from './sim-participants.ts';
@@ -261,7 +263,18 @@ export function drawTargetOptions(random: Prng, nodes: number | undefined): Repl
   };
 }
 
+export interface HistoryOptions {
+  /** The level whose workload, operators and faults the run has. */
+  readonly like: Level;
+  /** Yesterday had no history, so its transactions are migrated. */
+  readonly beginsInTheMorning: boolean;
+  readonly damageMeanMs: number | undefined;
+  readonly config: HistoryConfig;
+}
+
 export interface ReplicaOptions {
+  /** Absent: finished transactions stay in the live state, as below cluster version 6. */
+  readonly history?: HistoryOptions;
   /** The cluster is bootstrapped at the newest cluster version, which a feature may need. */
   readonly hasNewestVersion?: boolean;
   /** Absent: no backups are taken, and none of these faults happens. */

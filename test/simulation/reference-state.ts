@@ -13,16 +13,20 @@ import {
   Machine,
 } from '../../src/engine/machine/index.ts';
 import {
+  decodeHistoryRecord,
   definitionKey,
+  gidOfChangedKey,
   IncompleteTransactionError,
+  isHistoryKey,
   type Key,
   type MutableState,
   stateKey,
+  watermarkOf,
 } from '../../src/engine/state/index.ts';
 import { moveIndexKeys } from '../helpers/index-keys.ts';
 import { describeApplied } from './describe-applied.ts';
 import { FEATURES } from './features.ts';
-import type { StateImage } from './state-image.ts';
+import { imageOf, type StateImage } from './state-image.ts';
 import { InvariantViolated } from './violation.ts';
 
 /** The budget of read-budget.ts, and one more of the largest transactions that clients send. */
@@ -30,7 +34,7 @@ const COMMAND_READ_BYTES_MAX = 2 * 1024 * 1024 + 128 * 1024;
 
 interface Executed {
   readonly entry: CommandEntry;
-  readonly applied: AppliedEntry;
+  applied: AppliedEntry;
 }
 
 export class ReferenceState {
@@ -62,9 +66,11 @@ export class ReferenceState {
     if (entry.index > this.#lastIndex) {
       this.#lastIndex = entry.index;
       this.#loseRecords(applied.faults.filter(({ gid }) => lostGids.has(gid)));
+      const watermarkMs = watermarkOf(this.#state);
       this.#executeAgain(executed);
+      this.#addExpired(executed, watermarkMs ?? 0);
     }
-    return applied;
+    return executed.applied;
   }
 
   /** Of the commands that were executed. */
@@ -78,12 +84,26 @@ export class ReferenceState {
 
   /** As it was after the entry at `index`. */
   image(index: number): StateImage {
-    const pairs = new Map<string, string>();
     const changeCount = this.#changeCounts.findLast((one) => one.index <= index)?.count ?? 0;
-    for (const [key, value] of this.#state.after(changeCount)) {
-      pairs.set(key, Buffer.from(value).toString('latin1'));
+    return imageOf(0, index, [...this.#state.after(changeCount)]);
+  }
+
+  /** The watermark names no transactions. The checks are told of each that it has deleted. */
+  #addExpired(executed: Executed, beforeMs: number): void {
+    const afterMs = watermarkOf(this.#state) ?? 0;
+    if (afterMs < beforeMs) throw new InvariantViolated('RETENTION', 'the watermark goes back');
+    if (afterMs === beforeMs) return;
+    const { values } = this.#state;
+    const changes = [...executed.applied.changes];
+    for (const [key, bytes] of values) {
+      if (!isHistoryKey(key)) continue;
+      const gid = gidOfChangedKey(key)!;
+      const { expiresMs, status } = decodeHistoryRecord(bytes);
+      const isLive = values.has(stateKey(gid)) || changes.some((one) => one.gid === gid);
+      if (expiresMs > beforeMs && expiresMs <= afterMs && !isLive)
+        changes.push({ gid, before: status, after: undefined, opId: undefined });
     }
-    return { nodeId: 0, index, pairs };
+    executed.applied = { ...executed.applied, changes };
   }
 
   #executeAgain({ entry, applied }: Executed): void {

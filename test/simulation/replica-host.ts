@@ -68,6 +68,8 @@ export class ReplicaHost {
   isHarmed = false;
   /** What its program says that it knows. The code is that of today in any case. */
   clusterVersionMax = CLUSTER_VERSION_MAX;
+  /** As leader it does not start the history. */
+  isBeforeHistory = false;
   #isRetired = false;
   readonly #deathListeners: (() => void)[] = [];
   readonly #world: ReplicaWorld;
@@ -301,8 +303,10 @@ export class ReplicaHost {
       // A state that is put aside is never opened again.
       rename: async (from, to) => {
         const name = from.slice(DIRECTORY.length + 1);
-        if ((await kv.list(DIRECTORY)).includes(name)) await kv.removeDirectory(from);
-        else await files.rename(from, to);
+        if (!(await kv.list(DIRECTORY)).includes(name) && !name.startsWith('state-'))
+          return files.rename(from, to);
+        await kv.removeDirectory(from);
+        await this.files.disk.removeDirectory(from);
       },
       removeDirectory: async (path) => {
         await kv.removeDirectory(path);
@@ -320,6 +324,7 @@ export class ReplicaHost {
     return {
       directory: DIRECTORY,
       addresses: new Map(this.#identity.voters.map(({ nodeId }) => [nodeId, addressOf(nodeId)])),
+      isHistoryOff: options.history === undefined || this.isBeforeHistory,
       trailingEntries: options.trailingEntries,
       outageProbationMs: options.outageProbationMs ?? 3_000,
       ...(options.alerts && { alerts: options.alerts }),
@@ -341,6 +346,7 @@ export class ReplicaHost {
         receiveBatchBytes: 8 * 1024,
         scrubRestMs: 5_000,
         ...options.comparison,
+        ...(options.history && { history: options.history.config }),
       },
       scheduler: {
         ...DEFAULT_SCHEDULER_CONFIG,

@@ -34,6 +34,7 @@ import type { Level, RunRequest, RunResult } from './run-result.ts';
 import type { Scenario } from './scenario.ts';
 import { Backups } from './scenarios/backups.ts';
 import { DeadService } from './scenarios/dead-service.ts';
+import { HistoryWatch } from './scenarios/history-watch.ts';
 import { Pauses } from './scenarios/pauses.ts';
 import { Restores } from './scenarios/restores.ts';
 import { RivalRuns } from './scenarios/rival-runs.ts';
@@ -113,7 +114,7 @@ class ReplicaSimulation {
     );
     this.#operator = options.operator && this.#makeOperator(options.operator);
     this.#repairer = options.repair && this.#makeRepairer(options.repair);
-    this.#scenarios = this.#makeScenarios(level);
+    this.#scenarios = this.#makeScenarios(options.history?.like ?? level);
   }
 
   get stats(): Record<string, number> {
@@ -132,10 +133,11 @@ class ReplicaSimulation {
     for (const host of this.#hosts) {
       await host.format();
     }
+    const { yesterdayMs = 0, history } = this.options;
     for (const host of this.#hosts) {
+      host.isBeforeHistory = yesterdayMs > 0 && history?.beginsInTheMorning === true;
       host.start();
     }
-    const { yesterdayMs = 0 } = this.options;
     if (yesterdayMs > 0) await this.#liveYesterday(yesterdayMs);
     this.#faults.start();
     this.#operator?.start();
@@ -174,7 +176,10 @@ class ReplicaSimulation {
     await this.#runFor(morningMs - this.time.nowMs);
     this.#participants.faulty = true;
     this.#network.faulty = true;
-    for (const host of this.#hosts) host.start();
+    for (const host of this.#hosts) {
+      host.isBeforeHistory = false;
+      host.start();
+    }
   }
 
   #makeOperator(options: OperatorOptions): ClusterOperator {
@@ -217,7 +222,7 @@ class ReplicaSimulation {
   }
 
   #makeScenarios(level: Level): readonly Scenario[] {
-    const { integrity, alerts, scheduler } = this.options;
+    const { integrity, alerts, scheduler, history } = this.options;
     const world = {
       time: this.time,
       hosts: this.#hosts,
@@ -236,6 +241,7 @@ class ReplicaSimulation {
       integrity?.staleReads && new StaleReads(world, random('stale reads')),
       integrity?.restores && new Restores(world, random('restores')),
       integrity?.wrongClocks && new WrongClocks(world, random('wrong clocks')),
+      history && new HistoryWatch(world, random('history'), history),
       alerts && new RivalRuns(world, random('rival runs')),
       alerts && new Pauses(world, random('paused targets')),
       alerts && new DeadService(world, random('dead service'), scheduler?.unfinishedMax ?? 0),

@@ -8,6 +8,7 @@ export type Level =
   | 'repair'
   | 'integrity'
   | 'targets'
+  | 'history'
   | FeatureLevel;
 type FeatureLevel = 'archive' | 'webhook';
 

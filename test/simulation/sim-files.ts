@@ -144,6 +144,7 @@ export class SimFiles {
       path: handle.path,
       writeAt: (offset, bytes) => this.#later(0.05, () => handle.writeAt(offset, bytes)),
       readAt: (offset, length) => this.#later(0.02, () => handle.readAt(offset, length)),
+      readAtSync: (offset, length) => handle.readAtSync(offset, length),
       datasync: () => this.#later(this.#syncMs(), () => handle.datasync()),
       size: () => this.#later(0.01, () => handle.size()),
       close: () => this.#later(0.01, () => handle.close()),

@@ -1,6 +1,15 @@
 // The whole replicated state of a node, as its readers are given it, to be held against the others'.
 
+import { kindOfBlock, Pairs, splitBlocks } from '../../src/engine/history/block.ts';
+import { indexPairsOf, isPieceKey, type Pair } from '../../src/engine/history/index.ts';
 import type { LocalReplica } from '../../src/engine/replica/index.ts';
+import {
+  expiryOfValue,
+  HISTORY_INDEXES,
+  isHistoryKey,
+  LIVE_END,
+  WATERMARK_KEY,
+} from '../../src/engine/state/index.ts';
 import { StoreError } from '../../src/engine/store/index.ts';
 
 /** Bounds of the machine's keys; the store's own lie below. */
@@ -13,6 +22,30 @@ export interface StateImage {
   readonly nodeId: number;
   readonly index: number;
   readonly pairs: ReadonlyMap<string, string>;
+}
+
+/** What a reader would be given of these pairs, which may have records and pieces of the history. */
+export function imageOf(nodeId: number, index: number, stored: readonly Pair[]): StateImage {
+  const watermark = stored.find(([key]) => key === WATERMARK_KEY)?.[1];
+  const watermarkMs = watermark === undefined ? 0 : expiryOfValue(watermark);
+  const visible = stored
+    .flatMap(unfolded)
+    .filter(([key, value]) => key < LIVE_END || expiryOfValue(value) > watermarkMs);
+  const pairs = new Map(
+    visible.map(([key, value]) => [key, Buffer.from(value).toString('latin1')]),
+  );
+  if (pairs.size < visible.length) throw new Error(`n${nodeId} has a key twice at ${index}`);
+  return { nodeId, index, pairs };
+}
+
+function unfolded(pair: Pair): readonly Pair[] {
+  const [key, value] = pair;
+  if (isHistoryKey(key)) return indexPairsOf([pair], HISTORY_INDEXES);
+  if (!isPieceKey(key)) return [pair];
+  return splitBlocks(value)
+    .filter((block) => kindOfBlock(block) !== 'index')
+    .map((block) => new Pairs(block))
+    .flatMap((pairs) => pairs.keys.map((one, at): Pair => [one, pairs.value(at)]));
 }
 
 /** Undefined: the read itself found damage. */

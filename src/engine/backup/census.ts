@@ -16,6 +16,7 @@ import {
   recordKeysOf,
 } from '../state/index.ts';
 import type { StateImage } from '../store/index.ts';
+import { HistoryCensus } from './history-census.ts';
 
 export interface Census {
   readonly keyCount: number;
@@ -49,8 +50,10 @@ export async function takeCensus(image: StateImage): Promise<Census> {
     partsNamed: 0,
   };
   let origin: Origin | undefined;
+  const history = new HistoryCensus(image.meta.timeMs - MINUTE_MS);
   for await (const [key, value] of image.pairs()) {
     count.keys += 1;
+    history.add(key, value);
     const createTimeMs = createTimeOfListingKey(key);
     if (createTimeMs !== undefined) {
       count.listed += 1;
@@ -68,7 +71,7 @@ export async function takeCensus(image: StateImage): Promise<Census> {
   const timed = count.unfinished + count.finished;
   const agrees = [states, listed, timed].every((other) => other === definitions);
   const problem = `Records are missing: ${definitions} transactions have a definition, ${states} a state, ${listed} a place in the listing, and ${timed} a due time or an expiry.`;
-  const problems = agrees ? [] : [problem];
+  const problems = [...(agrees ? [] : [problem]), ...history.problems];
   if (count.parts !== count.partsNamed) {
     problems.push(
       `Large transactions name ${count.partsNamed} parts, and there are ${count.parts}.`,
@@ -76,9 +79,9 @@ export async function takeCensus(image: StateImage): Promise<Census> {
   }
   return {
     keyCount: count.keys,
-    transactionCount: definitions,
+    transactionCount: definitions + history.transactionCount,
     unfinishedCount: count.unfinished,
-    lastMinuteCount: count.recent,
+    lastMinuteCount: count.recent + history.recentCount,
     origin,
     problems,
   };

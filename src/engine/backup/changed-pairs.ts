@@ -1,6 +1,6 @@
 // Overlays changes on a state while it is read, without modifying the state.
 
-import type { Key, MutableState } from '../state/index.ts';
+import { type Key, liveIndexes, type MutableState } from '../state/index.ts';
 import type { StatePair } from '../store/index.ts';
 
 const NO_VALUE = new Uint8Array();
@@ -26,8 +26,8 @@ export class ChangedPairs implements MutableState {
   }
 
   reindex(name: string, before: readonly string[], after: readonly string[]): void {
-    for (const prefix of before) this.delete(prefix + name);
-    for (const prefix of after) this.put(prefix + name, NO_VALUE);
+    for (const prefix of liveIndexes(before)) this.delete(prefix + name);
+    for (const prefix of liveIndexes(after)) this.put(prefix + name, NO_VALUE);
   }
 
   async *over(

@@ -99,7 +99,7 @@ export async function createNode(
   const generation = FIRST_GENERATION;
   const begin = async () => {
     await fill(async (pairs, uncertainGids) => {
-      const disk = { opener, directories: files };
+      const disk = { opener, directories: files, files };
       await writeImage({ directory, generation }, { meta, pairs }, disk, store);
       await writeUncertain(ports, directory, uncertainGids);
     });

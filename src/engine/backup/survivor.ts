@@ -13,7 +13,7 @@
 import type { SnapshotMeta } from '../../raft/index.ts';
 import { type InspectedLog, initialConfiguration, inspectLog } from '../log/index.ts';
 import { applyEffects, hasMark, REBUILD_MARK } from '../replica/index.ts';
-import { gidOfStateKey } from '../state/index.ts';
+import { gidOfChangedKey } from '../state/index.ts';
 import { openImage, type StoredImage } from '../store/index.ts';
 import { ChangedPairs } from './changed-pairs.ts';
 import { BackupError, type DataPorts, type Source } from './types.ts';
@@ -90,7 +90,7 @@ async function openStored(
   const image = await openImage(
     { directory, generation },
     expected,
-    { opener, directories: files },
+    { opener, directories: files, files },
     store,
   );
   if (image === undefined)
@@ -103,7 +103,7 @@ async function readRest(log: InspectedLog, start: SnapshotMeta) {
   const changes = new ChangedPairs();
   const gids = new Set<string>();
   const changed = (key: string): void => {
-    const gid = gidOfStateKey(key);
+    const gid = gidOfChangedKey(key);
     if (gid !== undefined) gids.add(gid);
   };
   let meta = start;

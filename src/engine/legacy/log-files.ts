@@ -64,13 +64,15 @@ function relabelled(files: Files, relabel: Relabel): Files {
     async open(path) {
       const handle = await files.open(path, 'read');
       const name = path.slice(path.lastIndexOf('/') + 1);
+      const relabelled = (read: Uint8Array, offset: number): Uint8Array => {
+        const bytes = Buffer.from(read);
+        relabel(name, bytes, offset);
+        return bytes;
+      };
       return {
         path,
-        async readAt(offset, length) {
-          const bytes = Buffer.from(await handle.readAt(offset, length));
-          relabel(name, bytes, offset);
-          return bytes;
-        },
+        readAt: async (offset, length) => relabelled(await handle.readAt(offset, length), offset),
+        readAtSync: (offset, length) => relabelled(handle.readAtSync(offset, length), offset),
         size: () => handle.size(),
         close: () => handle.close(),
         writeAt: refuse,

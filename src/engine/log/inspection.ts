@@ -87,6 +87,7 @@ function withoutWrites(files: Files, handles: FileHandle[]): Files {
       return {
         path,
         readAt: (offset, length) => handle.readAt(offset, length),
+        readAtSync: (offset, length) => handle.readAtSync(offset, length),
         size: () => handle.size(),
         writeAt: skip,
         datasync: skip,

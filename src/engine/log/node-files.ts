@@ -82,6 +82,17 @@ class NodeFileHandle implements FileHandle {
     return bytes.subarray(0, read);
   }
 
+  readAtSync(offset: number, length: number): Uint8Array {
+    const bytes = Buffer.allocUnsafeSlow(length);
+    let read = 0;
+    while (read < length) {
+      const count = fs.readSync(this.#descriptor, bytes, read, length - read, offset + read);
+      if (count === 0) break;
+      read += count;
+    }
+    return bytes.subarray(0, read);
+  }
+
   datasync(): Promise<void> {
     return call<undefined>((done) => fs.fdatasync(this.#descriptor, done));
   }

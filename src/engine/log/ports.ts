@@ -7,6 +7,8 @@ export interface FileHandle {
   writeAt(offset: number, bytes: Uint8Array): Promise<void>;
   /** Up to `length` bytes from `offset`; shorter at the end of the file. */
   readAt(offset: number, length: number): Promise<Uint8Array>;
+  /** Blocks the event loop. Only for command execution, which is synchronous. */
+  readAtSync(offset: number, length: number): Uint8Array;
   /** Resolves when everything written before the call is on stable storage. */
   datasync(): Promise<void>;
   size(): Promise<number>;

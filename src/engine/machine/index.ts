@@ -14,6 +14,12 @@ export {
   type Token,
 } from './admin/credentials.ts';
 export { discardTransaction, objectionToDiscard } from './admin/discard.ts';
+export {
+  expireHistory,
+  migrateHistory,
+  migrationCursorOf,
+  raiseWatermark,
+} from './admin/history.ts';
 export { isOwnGid, lackForSettings, lackOf, may, PERMISSIONS } from './admin/permissions.ts';
 export {
   holdInherited,
@@ -50,6 +56,7 @@ export {
   type Asker,
   type AuditEvent,
   CLUSTER_ACTOR,
+  HISTORY_VERSION,
   INTEGRITY_VERSION,
   PLATFORM_VERSION,
   type Role,

@@ -10,6 +10,8 @@
 //       a result.
 //   T4. A large transaction is stored in parts (transaction-parts.ts), and stays so. Every other
 //       one is stored in two records.
+//   T5. Such a one moves into the history when it ends. If it changes afterwards, it gets its two
+//       records again, and keeps them (state/history.ts H1).
 
 import { SlotMap } from '../../base/slot-map.ts';
 import type { Patterns } from '../patterns/index.ts';
@@ -19,10 +21,14 @@ import {
   dueIndex,
   type ErrorClass,
   encodeDefinition,
+  encodeHistoryRecord,
   encodeState,
   endedMs,
   expiryIndex,
   gidBytes,
+  historyKey,
+  historyListingIndex,
+  historyRecordOf,
   IncompleteTransactionError,
   isInParts,
   type Key,
@@ -33,6 +39,7 @@ import {
   stateKey,
   stuckIndex,
   targetOf,
+  watermarkOf,
 } from '../state/index.ts';
 import { draftOf, isFinal, lastAttempt, type Transaction } from '../transaction/index.ts';
 import { holdsUp } from './describe.ts';
@@ -125,6 +132,8 @@ export class TransactionTable {
   readonly #parts: TransactionParts;
   readonly #timeMs: number;
   #lastKeys: RecordKeys | undefined;
+  /** Only true is remembered: a command of this entry may start the history. */
+  #hasHistory = false;
 
   /** Adds to `changes`. */
   constructor(
@@ -146,7 +155,7 @@ export class TransactionTable {
   }
 
   load(gid: string): Transaction | undefined {
-    const stored = this.#records(gid);
+    const stored = this.#records(gid) ?? this.#historyRecords(gid);
     if (stored === undefined) return undefined;
     const { definition, state } = stored;
     if (isInParts(state)) return this.#parts.load(gid, definition, state);
@@ -163,10 +172,13 @@ export class TransactionTable {
     return bytes;
   }
 
-  /** What `remove` needs to know; the rows of a large transaction are left out. */
+  /**
+   * What `remove` needs to know; the rows of a large transaction are left out. Undefined while the
+   * history has it: removing a live copy would bring its older version back.
+   */
   loadToRemove(gid: string): Transaction | undefined {
     const stored = this.#records(gid);
-    if (stored === undefined) return undefined;
+    if (stored === undefined || this.#historyRecords(gid) !== undefined) return undefined;
     const { definition, state } = stored;
     return isInParts(state)
       ? this.#parts.loadHeads(gid, definition, state)
@@ -194,6 +206,22 @@ export class TransactionTable {
     return { definition, state };
   }
 
+  #historyRecords(gid: string): Records | undefined {
+    const record = historyRecordOf(this.#state, gid);
+    if (record !== undefined)
+      this.#basis.budget.spend(1, record.definition.length + record.state.length);
+    return record;
+  }
+
+  /** Moves one that ended before the cluster had a history. Nothing else changes for it. */
+  migrate(gid: string): void {
+    const stored = this.#records(gid);
+    if (stored === undefined || isInParts(stored.state)) return;
+    if (this.#historyRecords(gid) !== undefined) return;
+    const transaction = decodeTransaction(stored.definition, stored.state);
+    if (this.#mayEnterHistory(transaction)) this.#enterHistory(transaction, transaction, stored);
+  }
+
   /**
    * Replaces `before` and its index keys, and reports the change. The pattern sets the due time
    * unless the command does. If it throws, nothing is written.
@@ -206,8 +234,7 @@ export class TransactionTable {
     const decided = settled(before, after);
     const dueMs = by.dueMs ?? this.#dueMs(decided);
     const saved = dueMs === decided.state.dueMs ? decided : withDue(decided, dueMs);
-    const stored = this.#write(before, saved);
-    this.#writeIndexes(before, saved);
+    const stored = this.#store(before, saved);
     if (before?.state.status !== saved.state.status) {
       for (const listener of this.#basis.statusListeners)
         listener.statusChanged(this.#state, before?.state.status, saved.state, this.#timeMs);
@@ -217,13 +244,60 @@ export class TransactionTable {
     return stored;
   }
 
+  #store(before: Transaction | undefined, after: Transaction): Transaction {
+    const { gid } = after.definition;
+    const wasOver = before !== undefined && isFinal(before.state.status);
+    if (wasOver && this.#state.get(this.#keysOf(gid).state) === undefined) {
+      this.#state.reindex(gidBytes(gid), historyIndexesOf(before), indexesOf(after));
+      return this.#write(undefined, after);
+    }
+    if (!wasOver && this.#mayEnterHistory(after) && !this.#isInParts(before, after)) {
+      const isChanged = before?.definition !== after.definition;
+      const unchanged = isChanged ? undefined : this.#state.get(this.#keysOf(gid).definition);
+      const definition = unchanged ?? encodeDefinition(after.definition);
+      this.#enterHistory(before, after, { definition, state: encodeState(after.state) });
+      return after;
+    }
+    const stored = this.#write(before, after);
+    this.#writeIndexes(before, after);
+    return stored;
+  }
+
+  /** H3. */
+  #mayEnterHistory(transaction: Transaction): boolean {
+    if ((expiresMs(transaction) ?? 0) <= this.#timeMs) return false;
+    this.#hasHistory ||= watermarkOf(this.#state) !== undefined;
+    return this.#hasHistory;
+  }
+
+  #enterHistory(before: Transaction | undefined, after: Transaction, records: Records): void {
+    const keys = this.#keysOf(after.definition.gid);
+    if (before !== undefined) {
+      this.#state.delete(keys.definition);
+      this.#state.delete(keys.state);
+    }
+    const record = encodeHistoryRecord(after, {
+      endedMs: endedMs(after.state),
+      expiresMs: expiresMs(after) ?? 0,
+      definition: records.definition,
+      state: records.state,
+    });
+    this.#state.put(historyKey(keys.gid), record, true);
+    const present = before === undefined ? [] : indexesOf(before);
+    this.#state.reindex(gidBytes(keys.gid), present, historyIndexesOf(after));
+    this.#basis.running.delete(keys.gid);
+  }
+
+  #isInParts(before: Transaction | undefined, { definition }: Transaction): boolean {
+    const isChanged = before?.definition !== definition;
+    return this.#parts.has(definition.gid) || (isChanged && this.#basis.isLarge(definition));
+  }
+
   #write(before: Transaction | undefined, after: Transaction): Transaction {
+    if (this.#isInParts(before, after)) return this.#parts.save(before, after);
     const { definition, state } = after;
     const isNew = before === undefined;
     const isChanged = before?.definition !== definition;
-    if (this.#parts.has(definition.gid) || (isChanged && this.#basis.isLarge(definition))) {
-      return this.#parts.save(before, after);
-    }
     const keys = this.#keysOf(definition.gid);
     if (isChanged) this.#state.put(keys.definition, encodeDefinition(definition), isNew);
     const stateBytes = encodeState(state);
@@ -291,6 +365,10 @@ function withDue({ definition, state }: Transaction, dueMs: number | undefined):
 export function expiresMs({ definition, state }: Transaction): number | undefined {
   if (!isFinal(state.status)) return undefined;
   return endedMs(state) + definition.retentionMs;
+}
+
+function historyIndexesOf({ definition, state }: Transaction): readonly string[] {
+  return [historyListingIndex(listingIndex(state.status, definition.type, state.createTimeMs))];
 }
 
 /** The distinct prefixes of a transaction's index keys (T1). Each key ends with the gid. */

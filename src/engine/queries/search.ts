@@ -10,8 +10,8 @@
 import type { TimeSlice } from '../../base/time-slice.ts';
 import { type IsHeld, matches, type TransactionFilter } from '../machine/index.ts';
 import {
-  gidPlace,
-  gidPrefixRange,
+  gidPlaces,
+  gidPrefixRanges,
   type Key,
   listingPlaces,
   listRanges,
@@ -98,12 +98,8 @@ async function placesAfter(
   const statuses = TRANSACTION_STATUSES.filter(
     (status) => filter.statuses?.includes(status) !== false && !(mustBeStuck && isFinal(status)),
   );
-  if (gidPrefix !== '' && statuses.some(isFinal)) {
-    const range = gidPrefixRange(gidPrefix, position);
-    if (range === undefined) return undefined;
-    const pairs = await reader.range({ ...range, limit, bytesMax: BYTES_MAX / 8 });
-    return pairs.map(([key]) => gidPlace(key));
-  }
+  if (gidPrefix !== '' && statuses.some(isFinal))
+    return placesByGid(reader, gidPrefix, position, limit);
   const ranges = statuses.flatMap((status) =>
     listRanges({ status, type, createdFromMs, createdToMs, position }),
   );
@@ -112,6 +108,31 @@ async function placesAfter(
   const pages = await Promise.all(ranges.map((range) => reader.range({ ...range, limit })));
   return listingPlaces(
     pages.flat().map(([key]) => key),
+    limit,
+  );
+}
+
+async function placesByGid(
+  reader: StateReader,
+  prefix: string,
+  position: string,
+  limit: number,
+): Promise<readonly Place[] | undefined> {
+  const ranges = gidPrefixRanges(prefix, position);
+  if (ranges === undefined) return undefined;
+  const bytesMax = BYTES_MAX / 8;
+  const pages = await Promise.all(
+    ranges.map((range) => reader.range({ ...range, limit, bytesMax })),
+  );
+  // Behind the end of a page that was cut short, its range may have gids that were not read.
+  const ends = pages
+    .filter(
+      (page) => page.reduce((sum, [key, { length }]) => sum + key.length + length, 0) >= bytesMax,
+    )
+    .map((page) => page.at(-1)?.[0].slice(1) ?? '');
+  const keys = pages.flat().map(([key]) => key);
+  return gidPlaces(
+    keys.filter((key) => ends.every((end) => key.slice(1) <= end)),
     limit,
   );
 }

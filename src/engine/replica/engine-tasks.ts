@@ -7,7 +7,8 @@ import type { LeaderTask } from './leader-tasks.ts';
 
 interface EngineParts {
   readonly scheduler: Scheduler;
-  readonly retention: LeaderTask;
+  /** For the live state, and for the history. */
+  readonly retention: readonly LeaderTask[];
   readonly targets: Targets;
   readonly alerts: AlertManager | undefined;
 }
@@ -19,7 +20,7 @@ export function engineTasks({
   targets,
   alerts,
 }: EngineParts): readonly LeaderTask[] {
-  return [taskOf(scheduler), retention, taskOf(targets), ...(alerts ? [taskOf(alerts)] : [])];
+  return [taskOf(scheduler), ...retention, taskOf(targets), ...(alerts ? [taskOf(alerts)] : [])];
 }
 
 /** For a part that outlives terms, because it also answers on followers. */

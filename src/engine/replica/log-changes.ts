@@ -4,7 +4,9 @@
 import type { Entry } from '../../raft/index.ts';
 import {
   collectionOfKey,
-  gidOfStateKey,
+  decodeHistoryRecord,
+  gidOfChangedKey,
+  isHistoryKey,
   isTopicKey,
   type Key,
   statusOfState,
@@ -26,8 +28,9 @@ export function changesOf(entries: readonly Entry[]): LogChanges {
   const states = new Map<string, Uint8Array | undefined>();
   const collections = new Set<string>();
   const note = (key: Key, value?: Uint8Array): void => {
-    const gid = gidOfStateKey(key);
-    if (gid !== undefined) states.set(gid, value);
+    const gid = gidOfChangedKey(key);
+    if (gid !== undefined)
+      states.set(gid, value && isHistoryKey(key) ? decodeHistoryRecord(value).state : value);
     const collection = isTopicKey(key) ? 'topics' : collectionOfKey(key);
     if (collection !== undefined) collections.add(collection);
   };

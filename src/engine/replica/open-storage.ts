@@ -179,6 +179,7 @@ function storePorts(
   return {
     opener: kvOpener,
     directories: files,
+    files,
     clock,
     logger: logger,
     fatal,

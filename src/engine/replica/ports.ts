@@ -55,6 +55,8 @@ export interface ReplicaConfig extends StorageConfig {
   readonly addresses?: ReadonlyMap<NodeId, string>;
   /** For the simulator, whose runs are shorter than the default. */
   readonly outageProbationMs?: number;
+  /** For the simulator: the cluster goes on like one below version 6. */
+  readonly isHistoryOff?: boolean;
   /** The release of Assent, which the list of members shows. */
   readonly version?: string;
 }

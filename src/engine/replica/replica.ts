@@ -54,6 +54,7 @@ import { Targets } from '../targets/index.ts';
 import { diskStats, keepRoom } from './disk-room.ts';
 import { engineTasks } from './engine-tasks.ts';
 import { expiryHorizonMs } from './expiry-horizon.ts';
+import { historyTask } from './history-task.ts';
 import { integrityChecks } from './integrity.ts';
 import { LeaderExecution } from './leader-execution.ts';
 import { LeaderTasks, type LoggingPart } from './leader-tasks.ts';
@@ -353,8 +354,14 @@ export class LocalReplica {
       hasArchive: () => hasArchive(this.store.apply),
       fatal,
     };
-    const retention = { start: () => new Retention(deps, this.#config.scheduler) };
-    const { scheduler, targets, alerts, admin } = this;
+    const { scheduler, targets, alerts, admin, store } = this;
+    const { scheduler: config, isHistoryOff = false } = this.#config;
+    const retention = [
+      { start: () => new Retention(deps, config) },
+      ...(isHistoryOff
+        ? []
+        : [historyTask({ store, admin, aheadMs: () => this.raft.timeAheadMs(), config })]),
+    ];
     return new LeaderTasks(
       [
         ...engineTasks({ scheduler, retention, targets, alerts }),

@@ -17,7 +17,7 @@ import type {
   Term,
 } from '../../raft/index.ts';
 import type { AppliedEntry } from '../machine/index.ts';
-import { collectionOfKey, gidOfStateKey, type Key } from '../state/index.ts';
+import { collectionOfKey, gidOfChangedKey, type Key } from '../state/index.ts';
 import type { Store } from '../store/index.ts';
 import { applyEffects, makeChange } from './effects.ts';
 import type { LeaderExecution } from './leader-execution.ts';
@@ -139,7 +139,7 @@ export class ReplicatedMachine implements StateMachine {
       content,
       apply,
       (key) => {
-        const gid = gidOfStateKey(key);
+        const gid = gidOfChangedKey(key);
         if (gid !== undefined) changedGids.push(gid);
         else this.#noteCollection(key);
       },

@@ -23,7 +23,7 @@ import type { Cancel, Clock, Fatal, Logger } from '../../base/ports.ts';
 import { type Configuration, type LogIndex, memberIds, type NodeId } from '../../raft/index.ts';
 import type { AppliedEntry, Comparison, ComparisonAnswer } from '../machine/index.ts';
 import type { Consensus } from '../operations/index.ts';
-import { type Key, restOfKind } from '../state/index.ts';
+import { HISTORY_INDEXES, type Key, type KeyRange, restOfKind } from '../state/index.ts';
 import { checksumOfRange, type Store, type StoreConfig, StoreError } from '../store/index.ts';
 import { judge } from './verdict.ts';
 
@@ -81,8 +81,9 @@ export class StateComparison {
   readonly #deps: StateComparisonDeps;
   readonly #config: StoreConfig;
   readonly #stats = { completeCount: 0, differentCount: 0, undecidedCount: 0 };
-  /** Every node keeps it, so that the next leader goes on there. */
-  #next: Key = '';
+  /** Every node keeps them, so that the next leader goes on there. */
+  readonly #next: Record<'live' | 'history', Key> = { live: '', history: '' };
+  #last: 'live' | 'history' = 'history';
   #round: Round | undefined;
   #asked: Asked | undefined;
   /** When the last order to any node was applied here. */
@@ -154,7 +155,8 @@ export class StateComparison {
     this.#isReading = true;
     try {
       const { checksum, next } = await checksumOfRange(store, range);
-      this.#next = next;
+      this.#last = range.gte < HISTORY_INDEXES.gte ? 'live' : 'history';
+      this.#next[this.#last] = next;
       const answer = { index, bootId, checksum };
       if (leaderId === nodeId) this.answered(nodeId, answer);
       else send(leaderId, answer);
@@ -191,7 +193,11 @@ export class StateComparison {
   #nextRange(): Comparison['range'] {
     const { compareKeysMax, scrubBytesMax } = this.#config;
     const bytesMax = Math.min(scrubBytesMax, RANGE_BYTES_MAX);
-    return { ...restOfKind(this.#next), limit: compareKeysMax, bytesMax };
+    // In turn, because a history that grows faster than it is compared would starve the live state.
+    const hasHistory = this.#deps.store.metrics().history.fileCount > 0;
+    const { live, history } = this.#next;
+    const range = hasHistory && this.#last === 'live' ? restOfHistory(history) : restOfKind(live);
+    return { ...range, limit: compareKeysMax, bytesMax };
   }
 
   #ask(comparison: Comparison, suspect?: NodeId): void {
@@ -251,4 +257,9 @@ export class StateComparison {
   #members(): readonly NodeId[] {
     return memberIds(this.#deps.store.apply.configuration);
   }
+}
+
+function restOfHistory(from: Key): KeyRange {
+  const { gte, lt } = HISTORY_INDEXES;
+  return from < gte || from >= lt ? HISTORY_INDEXES : { gte: from, lt };
 }

@@ -25,8 +25,9 @@
 //   0x0e catalog [00 name]                the names in a catalog, and its documents (collections.ts)
 //   0x0f journal [00 seq]                 the bounds of a journal, and its records (collections.ts)
 //   0x10 hook 00 (part | queue number)    the outbox of a webhook: its statistics, and its events (outbox.ts)
+//   0x11, and 0xfa to 0xfd                the history (history.ts)
 //
-// A transaction that ends soon costs four keys in the end: definition, state, listing, expiry.
+// A transaction leaves these keys when it ends, unless it is large or changes afterwards.
 
 import {
   type Attempt,
@@ -55,7 +56,8 @@ export const ORIGIN_KEY: Key = '\x0d';
 const CATALOG = '\x0e';
 const JOURNAL = '\x0f';
 const OUTBOX = '\x10';
-const END = '\xff';
+/** The keys of the history begin here. */
+export const LIVE_END: Key = '\xfa';
 
 /** Times and counters in keys are below this: 48 bits, some 8,900 years in milliseconds. */
 const U48_MAX = 2 ** 48 - 1;
@@ -70,13 +72,13 @@ export interface KeyRange {
 }
 
 /**
- * For a walk through all keys that begins again at its end: those from `from` on that are of the
+ * For a walk through all live keys that begins again at its end: those from `from` on that are of the
  * same kind. A range over several kinds would have all recent changes sorted. The last kind
  * includes whatever lies behind it.
  */
 export function restOfKind(from: Key): KeyRange {
-  const gte = from < DEFINITION || from >= END ? DEFINITION : from;
-  return { gte, lt: gte >= PAYLOAD ? END : String.fromCharCode(gte.charCodeAt(0) + 1) };
+  const gte = from < DEFINITION || from >= LIVE_END ? DEFINITION : from;
+  return { gte, lt: gte >= PAYLOAD ? LIVE_END : String.fromCharCode(gte.charCodeAt(0) + 1) };
 }
 
 // ---------------------------------------------------------------------------------------- gids
@@ -176,8 +178,12 @@ export function remainsRanges(): readonly KeyRange[] {
 /** The bytes of the gid in a key of `remainsRanges`. */
 export function nameInKey(key: Key): string {
   if (key.startsWith(STUCK)) return key.slice(key.indexOf('\x00\x01') + 3);
-  if (key.startsWith(LISTING)) return key.slice(LISTING_TIME_AT + TIME_BYTES);
+  if (key.startsWith(LISTING)) return nameInListing(key);
   return key.slice(1 + (key >= ROWS ? PART_BYTES : TIME_BYTES));
+}
+
+export function nameInListing(key: Key): string {
+  return key.slice(LISTING_TIME_AT + TIME_BYTES);
 }
 
 /** All definitions, by gid. */
@@ -213,7 +219,11 @@ export function listingOrder(key: Key): string {
 
 /** Undefined: it is another kind of key. */
 export function createTimeOfListingKey(key: Key): number | undefined {
-  return key.startsWith(LISTING) ? U48_MAX - readU48(key, LISTING_TIME_AT) : undefined;
+  return key.startsWith(LISTING) ? createTimeInListing(key) : undefined;
+}
+
+export function createTimeInListing(key: Key): number {
+  return U48_MAX - readU48(key, LISTING_TIME_AT);
 }
 
 /** The listing prefix comes first. Undefined: there is none, so the transaction does not exist. */
@@ -254,6 +264,10 @@ export function expiryIndex(expiresMs: number): string {
 /** Finished transactions whose retention ends at or before `untilMs`, earliest first. */
 export function expiryRange(untilMs: number): KeyRange {
   return { gte: EXPIRY, lt: EXPIRY + u48(untilMs + 1) };
+}
+
+export function isExpiryKey(key: Key): boolean {
+  return key.startsWith(EXPIRY);
 }
 
 export function timeOfExpiryKey(key: Key): number {
@@ -379,7 +393,7 @@ export function newestFirst(timeMs: number): string {
   return u48(U48_MAX - clampU48(timeMs));
 }
 
-function u48(value: number): string {
+export function u48(value: number): string {
   const clamped = clampU48(value);
   const high = Math.floor(clamped / 2 ** 24);
   const low = clamped % 2 ** 24;

@@ -1,14 +1,16 @@
-// Pages through transactions, newest first, by merging at most 25 (status, type) ranges of one
-// index. The cursor (creation time, gid) is immutable, so a transaction is seen exactly once,
+// Pages through transactions, newest first, by merging the (status, type) ranges of the live
+// listing and of the history's. The cursor (creation time, gid) is immutable, so a transaction is seen exactly once,
 // unless its status enters or leaves the filter.
 
 import {
+  isFinal,
   TRANSACTION_STATUSES,
   TRANSACTION_TYPES,
   type TransactionState,
   type TransactionStatus,
   type TransactionType,
 } from '../transaction/index.ts';
+import { inHistory } from './history.ts';
 import {
   gidBytes,
   gidOfBytes,
@@ -33,7 +35,7 @@ export interface ListQuery {
   readonly position: string;
 }
 
-/** The ranges to read, `limit` + 1 keys of each. Undefined: invalid cursor. */
+/** The ranges to read in one turn, `limit` + 1 keys of each. Undefined: invalid cursor. */
 export function listRanges(query: ListQuery): readonly KeyRange[] | undefined {
   const after = query.position === '' ? '' : decodePosition(query.position);
   if (after === undefined) return undefined;
@@ -46,7 +48,10 @@ export function listRanges(query: ListQuery): readonly KeyRange[] | undefined {
     for (const type of query.type === undefined ? TRANSACTION_TYPES : [query.type]) {
       const prefix = listingPrefix(status, type);
       const lt = end === undefined ? `${prefix}\xff\xff\xff\xff\xff\xff\xff` : prefix + end;
-      if (prefix + start < lt) ranges.push({ gte: prefix + start, lt });
+      const range = { gte: prefix + start, lt };
+      if (range.gte >= lt) continue;
+      ranges.push(range);
+      if (isFinal(status)) ranges.push(inHistory(range, 'listing'));
     }
   }
   return ranges;
@@ -57,11 +62,11 @@ export function mergeListing(
   keysOfRanges: readonly (readonly Key[])[],
   limit: number,
 ): { readonly gids: readonly string[]; readonly nextPosition: string } {
-  const keys = keysOfRanges.flat();
-  const page = listingPlaces(keys, limit);
+  const places = listingPlaces(keysOfRanges.flat(), limit + 1);
+  const page = places.slice(0, limit);
   return {
     gids: page.map(({ gid }) => gid),
-    nextPosition: keys.length <= limit ? '' : (page.at(-1)?.position ?? ''),
+    nextPosition: places.length <= limit ? '' : (page.at(-1)?.position ?? ''),
   };
 }
 
@@ -71,14 +76,19 @@ export interface Place {
   readonly position: string;
 }
 
-/** The first `limit` of keys from several ranges. */
+/** The first `limit` of keys from several ranges. A live copy has the place of its record. */
 export function listingPlaces(keys: readonly Key[], limit: number): readonly Place[] {
-  const orders = keys.map(listingOrder).sort().slice(0, limit);
+  const orders = [...new Set(keys.map(listingOrder))].sort().slice(0, limit);
   return orders.map((order) => ({ gid: gidOfListingOrder(order), position: toOpaque(order) }));
 }
 
-/** The state keys with this gid prefix, after the cursor. Undefined: invalid cursor. */
-export function gidPrefixRange(prefix: string, position: string): KeyRange | undefined {
+/** The gids with this prefix after the cursor, live and in the history. Undefined: invalid cursor. */
+export function gidPrefixRanges(prefix: string, position: string): readonly KeyRange[] | undefined {
+  const live = stateRange(prefix, position);
+  return live && [live, inHistory(live, 'gid')];
+}
+
+function stateRange(prefix: string, position: string): KeyRange | undefined {
   const first = stateKey(prefix);
   // UTF-8 never has this byte.
   const lt = `${first}\xff`;
@@ -87,8 +97,10 @@ export function gidPrefixRange(prefix: string, position: string): KeyRange | und
   return last !== undefined && last >= first && last < lt ? { gte: `${last}\x00`, lt } : undefined;
 }
 
-export function gidPlace(key: Key): Place {
-  return { gid: nameOf(key), position: toOpaque(key) };
+/** The first `limit` of keys from those ranges. */
+export function gidPlaces(keys: readonly Key[], limit: number): readonly Place[] {
+  const names = [...new Set(keys.map((key) => key.slice(1)))].sort().slice(0, limit);
+  return names.map(gidOfBytes).map((gid) => ({ gid, position: toOpaque(stateKey(gid)) }));
 }
 
 /** The position just behind a transaction, for a page that ends early. */

@@ -2,6 +2,7 @@
 
 import { hashPayload, type Transaction, type TransactionStatus } from '../transaction/index.ts';
 import { IncompleteTransactionError } from './format.ts';
+import { decodeHistoryRecord, getUnexpired, historyKey } from './history.ts';
 import { packSteps } from './input-codec.ts';
 import { definitionKey, payloadKey, progressKey, rowsKey, stateKey } from './keyspace.ts';
 import {
@@ -32,7 +33,8 @@ export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transac
   let unfitBefore: string | undefined;
   for (;;) {
     const [definition, state] = yield [definitionKey(gid), stateKey(gid)];
-    if (definition === undefined && state === undefined) return undefined;
+    // A transaction only ever moves into the history, so this order of reads cannot miss it.
+    if (definition === undefined && state === undefined) return yield* readingOfHistory(gid);
     if (definition === undefined || state === undefined) {
       // It may have been created or deleted between the two reads.
       halfCount += 1;
@@ -65,6 +67,13 @@ export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transac
   }
 }
 
+function* readingOfHistory(gid: string): Reading<Transaction | undefined> {
+  const [bytes] = yield [historyKey(gid)];
+  if (bytes === undefined) return undefined;
+  const { definition, state } = decodeHistoryRecord(bytes);
+  return decodeTransaction(definition, state);
+}
+
 /** Synchronous, so no entry is applied meanwhile. @throws {IncompleteTransactionError} */
 export function readNow(
   state: Pick<MutableState, 'get'>,
@@ -73,7 +82,7 @@ export function readNow(
 ): Transaction | undefined {
   const reading = readingOf(gid, payloads);
   let step = reading.next();
-  while (step.done !== true) step = reading.next(step.value.map((key) => state.get(key)));
+  while (step.done !== true) step = reading.next(step.value.map((key) => getUnexpired(state, key)));
   return step.value;
 }
 

@@ -6,10 +6,20 @@
 //   AS2. The applied index only grows.
 
 import type { Configuration } from '../../raft/index.ts';
-import { IncompleteTransactionError, type Key, type MutableState } from '../state/index.ts';
+import {
+  expiryOfValue,
+  IncompleteTransactionError,
+  isHistoryKey,
+  type Key,
+  LIVE_END,
+  liveIndexes,
+  type MutableState,
+  WATERMARK_KEY,
+} from '../state/index.ts';
 import { invariant } from './errors.ts';
+import type { HistoryReader } from './history-reader.ts';
 import type { KvLease } from './kv-lease.ts';
-import { type Applied, KEY_BYTES_MAX, KEYS_FROM, KEYS_TO } from './layout.ts';
+import { type Applied, KEY_BYTES_MAX, KEYS_FROM } from './layout.ts';
 import type { LostRecords } from './lost-records.ts';
 import type { RecordFilter } from './record-filter.ts';
 import type { SealedReader } from './sealed-reader.ts';
@@ -50,6 +60,7 @@ export class ApplyState implements ApplyTarget {
   readonly #reader: SealedReader;
   readonly #records: Pick<RecordFilter, 'mayHave'>;
   readonly #lost: LostRecords;
+  readonly #history: HistoryReader;
   readonly #overlayBytesMax: number;
   readonly #digest: StateDigest;
   #applied: Omit<Applied, 'digest'>;
@@ -67,6 +78,7 @@ export class ApplyState implements ApplyTarget {
       readonly reader: SealedReader;
       readonly records: Pick<RecordFilter, 'mayHave'>;
       readonly lost: LostRecords;
+      readonly history: HistoryReader;
     },
     start: ApplyStart,
     overlayBytesMax: number,
@@ -76,6 +88,7 @@ export class ApplyState implements ApplyTarget {
     this.#reader = parts.reader;
     this.#records = parts.records;
     this.#lost = parts.lost;
+    this.#history = parts.history;
     this.#overlayBytesMax = overlayBytesMax;
     this.#applied = start.applied;
     this.#configuration = start.configuration;
@@ -103,11 +116,12 @@ export class ApplyState implements ApplyTarget {
   }
 
   /**
-   * Reads LevelDB where memory does not know the key, which takes some microseconds.
+   * Reads the disk where memory does not know the key, which takes some microseconds.
    * @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED,
    * IncompleteTransactionError}
    */
   get(key: Key): Uint8Array | undefined {
+    if (isHistoryKey(key)) return this.#history.getSync(key);
     const known = this.#layers.lookup(key);
     if (known !== undefined) return known.value;
     this.#lost.requireNotBlocked(key);
@@ -120,8 +134,14 @@ export class ApplyState implements ApplyTarget {
 
   /** The store keeps `value`: it must not be changed afterwards. */
   put(key: Key, value: Uint8Array, isNew = false): void {
-    this.#mutate(key);
-    this.#layers.put(key, value, isNew);
+    if (isHistoryKey(key)) {
+      this.#isEntryOpen = true;
+      this.#layers.addRecord(key, value);
+    } else {
+      this.#mutate(key);
+      this.#layers.put(key, value, isNew);
+      if (key === WATERMARK_KEY) this.#layers.watermarkMs = expiryOfValue(value);
+    }
     this.#digest.put(key, value);
   }
 
@@ -133,7 +153,7 @@ export class ApplyState implements ApplyTarget {
 
   reindex(name: string, before: readonly string[], after: readonly string[]): void {
     this.#isEntryOpen = true;
-    this.#layers.move(name, before, after);
+    this.#layers.move(name, liveIndexes(before), liveIndexes(after));
     this.#digest.move(name, before, after);
   }
 
@@ -182,7 +202,7 @@ export class ApplyState implements ApplyTarget {
 
   #mutate(key: Key): void {
     invariant(
-      key >= KEYS_FROM && key < KEYS_TO && key.length <= KEY_BYTES_MAX,
+      key >= KEYS_FROM && key < LIVE_END && key.length <= KEY_BYTES_MAX,
       'a key is outside of the keyspace of the machine',
       { key },
     );

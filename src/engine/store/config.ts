@@ -1,6 +1,9 @@
 // The bounds and rates of the state store; each is a config key of the node.
 
+import { DEFAULT_HISTORY_CONFIG, type HistoryConfig } from '../history/index.ts';
+
 export interface StoreConfig {
+  readonly history: HistoryConfig;
   /** A change waits at most about this long before a flush begins. */
   readonly flushIntervalMs: number;
   /** Bytes in the active overlay at which a flush begins at once. */
@@ -43,6 +46,7 @@ const MIB = 1024 * KIB;
 export const RECORD_BYTES_MAX = 520 * MIB;
 
 export const DEFAULT_STORE_CONFIG: StoreConfig = {
+  history: DEFAULT_HISTORY_CONFIG,
   flushIntervalMs: 1_000,
   flushBytes: 16 * MIB,
   overlayBytesMax: 64 * MIB,

@@ -1,5 +1,6 @@
 // Errors of the state store: expected failures with a code, and broken invariants.
 
+import { isOutOfResources } from '../history/index.ts';
 import type { KvErrorCode } from './ports.ts';
 
 export type StoreErrorCode =
@@ -64,7 +65,7 @@ export function invariant(
   if (!condition) throw new StoreInvariantError(message, state);
 }
 
-/** The cause of an error of an `OrderedKv`. An unknown error counts as one of the disk. */
+/** The cause of an error of LevelDB or the history. An unknown error counts as one of the disk. */
 export function kvErrorCode(error: unknown): KvErrorCode {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   switch (code) {
@@ -74,7 +75,7 @@ export function kvErrorCode(error: unknown): KvErrorCode {
     case 'KV_NO_RESOURCES':
       return code;
     default:
-      return 'EIO';
+      return isOutOfResources(error) ? 'KV_NO_RESOURCES' : 'EIO';
   }
 }
 

@@ -2,6 +2,7 @@
 // supports deletion. A false positive rejects a valid gid, hence the long hash: when the set is
 // full, it takes one new key in 10^11 for a member.
 
+import { KeyHash } from '../../base/key-hash.ts';
 import type { Key } from '../state/index.ts';
 
 /** 13 bits of the hash choose a bucket, and 48 more are stored in it. */
@@ -75,32 +76,4 @@ export class FingerprintSet {
 
 function newSlots(length: number): Slots {
   return { firsts: new Int32Array(length), seconds: new Uint16Array(length) };
-}
-
-/**
- * Two independent 32-bit hashes of the key that was taken last. Reused, so that hashing allocates
- * nothing.
- */
-export class KeyHash {
-  first = 0;
-  second = 0;
-
-  take(key: Key): void {
-    let first = 0x811c9dc5;
-    let second = 0x9e3779b1;
-    for (let at = 0; at < key.length; at += 1) {
-      const unit = key.charCodeAt(at);
-      first = Math.imul(first ^ unit, 0x01000193);
-      second = Math.imul(second ^ unit, 0x85ebca6b);
-    }
-    this.first = avalanche(first);
-    this.second = avalanche(second);
-  }
-}
-
-/** Lets every bit of `hash` change every other. */
-function avalanche(hash: number): number {
-  let bits = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-  bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);
-  return bits ^ (bits >>> 16);
 }

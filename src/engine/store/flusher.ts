@@ -1,5 +1,5 @@
-// Flushes the in-memory overlay to LevelDB: in the background, as one synced batch, and never ahead
-// of the durable log.
+// Flushes the in-memory overlay in the background, and never ahead of the durable log: finished
+// transactions to a new history file, and then the rest to LevelDB as one synced batch.
 //
 // Invariants
 //   FL1. The applied index is written in the same batch as the changes up to it. Otherwise, after a
@@ -16,6 +16,7 @@
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal } from '../../base/ports.ts';
 import type { Configuration } from '../../raft/index.ts';
+import type { History, Manifest, Upkeep } from '../history/index.ts';
 import type { ApplyState } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
 import { invariant, kvErrorCode } from './errors.ts';
@@ -51,6 +52,8 @@ export interface FlusherParts {
   readonly lease: KvLease;
   readonly ledger: Ledger;
   readonly sums: ShadowSums;
+  readonly history: History;
+  readonly upkeep: Pick<Upkeep, 'wake'>;
   /** Where the scrub stands, to be written when it has moved; undefined: it has not. */
   readonly takeScrubPosition: () => Uint8Array | undefined;
 }
@@ -207,25 +210,31 @@ export class Flusher {
   }
 
   async #flushOnce(): Promise<void> {
-    const { layers, apply } = this.#parts;
+    const { layers, apply, history } = this.#parts;
     invariant(!apply.isEntryOpen, 'AS1: a flush between entries', { index: apply.appliedIndex });
     const applied = apply.applied();
     const { configuration } = apply;
     const startedMs = this.#ports.clock.monotonicMs();
+    const { watermarkMs } = layers;
     const frozen = layers.freeze();
     apply.admit();
+    const historyBytes =
+      frozen.records.size === 0
+        ? 0
+        : await history.stage(frozen.records, applied.timeMs, () => this.#turn());
     const batch = await this.#prepare(frozen, configuration);
     // The state can be ahead of the local log if a quorum of others has the entries (FL2).
     while (this.#isOpen() && this.#ports.durableIndex() < applied.index) {
       await this.#sleep(this.#config.flushPollMs);
     }
     if (!this.#isOpen()) return;
-    await this.#write(applied, configuration, batch);
+    const manifest = history.manifest(watermarkMs);
+    await this.#write(applied, configuration, batch, manifest);
     const elapsedMs = this.#ports.clock.monotonicMs() - startedMs;
     this.#metrics = {
       flushCount: this.#metrics.flushCount + 1,
-      flushedKeyCount: this.#metrics.flushedKeyCount + frozen.size,
-      flushedBytes: this.#metrics.flushedBytes + batch.bytes,
+      flushedKeyCount: this.#metrics.flushedKeyCount + frozen.size + frozen.records.size,
+      flushedBytes: this.#metrics.flushedBytes + batch.bytes + historyBytes,
       lastFlushMs: elapsedMs,
       totalFlushMs: this.#metrics.totalFlushMs + elapsedMs,
     };
@@ -239,17 +248,29 @@ export class Flusher {
     };
     await this.#ports.recordFlushMark(mark);
     this.#settleWaiters();
+    if (history.hasRetired) await history.deleteRetired(manifest);
+    this.#parts.upkeep.wake();
   }
 
-  async #write(applied: Applied, configuration: Configuration, batch: Batch): Promise<void> {
+  async #write(
+    applied: Applied,
+    configuration: Configuration,
+    batch: Batch,
+    history: Manifest,
+  ): Promise<void> {
     const { operations, meta } = this.#parts.ledger.next(applied, batch.bytes);
     const stamp = this.#parts.sums.stamp(meta.ledger);
-    const bookkeeping = [...operations, stamp, sealedPut(META_KEY, encodeMeta(meta))];
+    const bookkeeping = [
+      ...operations,
+      stamp,
+      sealedPut(META_KEY, encodeMeta({ ...meta, history })),
+    ];
     this.#batchInFlight = true;
     await this.#parts.lease.use(async (kv) => {
       await kv.batch([...batch.operations, ...bookkeeping], { sync: true });
     });
     this.#batchInFlight = false;
+    this.#parts.history.commit(history);
     this.#flushed = applied;
     this.#flushedConfiguration = configuration;
     const waiting = this.#betweenBatches;

@@ -1,12 +1,14 @@
-// One open generation: a LevelDB directory with its overlay, flusher, scrub and readers.
+// One open generation: a LevelDB directory with its history files, overlay, flusher, scrub and readers.
 
-import type { Clock } from '../../base/ports.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
 import type { Configuration, SnapshotSource } from '../../raft/index.ts';
+import { EMPTY_MANIFEST, type History, type HistoryMetrics, Upkeep } from '../history/index.ts';
 import type { Key, StateReader } from '../state/index.ts';
 import { ApplyState, type ApplyTarget } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
 import { Flusher, type FlusherPorts, type FlushMetrics } from './flusher.ts';
+import { HistoryReader } from './history-reader.ts';
 import { KvLease } from './kv-lease.ts';
 import { KEYS_FROM, type StateMeta, toKey } from './layout.ts';
 import { Ledger } from './ledger.ts';
@@ -23,6 +25,7 @@ import { LayeredReader } from './state-reader.ts';
 
 export interface GenerationPorts extends FlusherPorts {
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly onDamage: (key: Key) => void;
   readonly onLostRecord: (record: LostRecord) => void;
 }
@@ -31,6 +34,7 @@ export interface GenerationStart {
   readonly number: number;
   readonly kv: OrderedKv;
   readonly sums: ShadowSums;
+  readonly history: History;
   /** Undefined: nothing was ever flushed. */
   readonly meta: StateMeta | undefined;
   readonly configuration: Configuration;
@@ -52,6 +56,7 @@ export interface GenerationMetrics {
   readonly damagedCount: number;
   readonly flush: FlushMetrics;
   readonly scrub: ScrubMetrics;
+  readonly history: HistoryMetrics;
 }
 
 export class Generation {
@@ -68,6 +73,8 @@ export class Generation {
   readonly #ledger: Ledger;
   readonly #flusher: Flusher;
   readonly #scrub: Scrub;
+  readonly #history: History;
+  readonly #upkeep: Upkeep;
 
   constructor(start: GenerationStart, ports: GenerationPorts, config: StoreConfig) {
     this.number = start.number;
@@ -85,7 +92,10 @@ export class Generation {
       ports.onLostRecord,
     );
     this.#lost = lost;
-    const parts = { layers: this.#layers, records: this.#records, lost, ...disk };
+    this.#history = start.history;
+    this.#layers.watermarkMs = start.history.flushedWatermarkMs;
+    const history = new HistoryReader(start.history, { layers: this.#layers, ...disk });
+    const parts = { layers: this.#layers, records: this.#records, lost, history, ...disk };
     this.reader = new LayeredReader(parts, config, ports.clock);
     const meta = start.meta ?? EMPTY_META;
     const { configuration } = start;
@@ -93,6 +103,7 @@ export class Generation {
     this.#ledger = new Ledger(meta, config);
     const position = start.scrubPosition && toKey(start.scrubPosition);
     this.#scrub = new Scrub(ports.clock, parts, position, config);
+    this.#upkeep = this.#makeUpkeep(ports);
     this.#flusher = new Flusher(
       ports,
       {
@@ -101,6 +112,8 @@ export class Generation {
         lease: this.#lease,
         ledger: this.#ledger,
         sums: start.sums,
+        history: start.history,
+        upkeep: this.#upkeep,
         takeScrubPosition: () => this.#scrub.takePosition(),
       },
       { flushed: meta, configuration },
@@ -108,6 +121,21 @@ export class Generation {
     );
     this.#records.fill();
     this.#scrub.start();
+    this.#upkeep.wake();
+  }
+
+  #makeUpkeep({ clock, logger }: GenerationPorts): Upkeep {
+    const ports = {
+      clock,
+      logger,
+      nowMs: () => this.#apply.appliedTimeMs,
+      spaceLow: this.#spaceLow,
+      onDamage: (error: Error) => {
+        logger.error({ error: error.message }, 'a history file is damaged');
+        this.#sealed.failure(error, '');
+      },
+    };
+    return new Upkeep(this.#history, ports, this.#config);
   }
 
   get apply(): ApplyTarget {
@@ -116,6 +144,10 @@ export class Generation {
 
   get flushedIndex(): number {
     return this.#flusher.flushed.index;
+  }
+
+  get historyPaths(): readonly string[] {
+    return this.#history.files.map(({ path }) => path);
   }
 
   get failed(): boolean {
@@ -136,13 +168,15 @@ export class Generation {
       if (index === 0) throw new StoreError('SNAPSHOT_EMPTY', 'nothing has been applied yet');
       const configuration = this.#flusher.flushedConfiguration;
       const kv = this.#lease.acquire();
-      const image = await kv.checkpoint().catch((error: unknown) => {
+      const history = this.#history.view();
+      const image = await kv.checkpoint().catch(async (error: unknown) => {
+        await history.close();
         this.#lease.release();
         throw this.#sealed.failure(error, KEYS_FROM);
       });
       return new SnapshotSender(
         { meta: { index, term, timeMs, configuration }, digest },
-        { kv, image, reader: this.#sealed },
+        { kv, image, history, reader: this.#sealed },
         this.#config,
         () => this.#lease.release(),
       );
@@ -153,8 +187,10 @@ export class Generation {
   async close(): Promise<void> {
     this.#scrub.stop();
     this.#records.stop();
+    const upkeepStopped = this.#upkeep.stop();
     await this.#flusher.stop();
-    await this.#lease.retire();
+    await upkeepStopped;
+    await this.#lease.retire().finally(() => this.#history.close());
   }
 
   metrics(): GenerationMetrics {
@@ -171,6 +207,7 @@ export class Generation {
       damagedCount: this.#sealed.damagedCount + this.#lost.count,
       flush: this.#flusher.metrics,
       scrub: this.#scrub.metrics,
+      history: this.#history.metrics(),
     };
   }
 }
@@ -183,4 +220,5 @@ const EMPTY_META: StateMeta = {
   ledger: 0,
   ledgerFirst: 1,
   bytesTotal: 0,
+  history: EMPTY_MANIFEST,
 };

@@ -5,11 +5,14 @@
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
 import type { Configuration } from '../../raft/index.ts';
+import { EMPTY_MANIFEST, type Manifest } from '../history/index.ts';
 import type { Key } from '../state/index.ts';
 import { StoreError } from './errors.ts';
 import type { KvOperation } from './ports.ts';
 
 export const STATE_FORMAT = 1;
+/** The meta value ends with a manifest. Only cluster version 6 has a history. */
+const HISTORY_FORMAT = 2;
 
 /** Bounds of the machine's keys: `KEYS_FROM ≤ key < KEYS_TO`. */
 export const KEYS_FROM: Key = '\x01';
@@ -42,6 +45,7 @@ export interface StateMeta extends Applied {
   readonly ledgerFirst: number;
   /** Bytes of all batches ever written to this generation. */
   readonly bytesTotal: number;
+  readonly history: Manifest;
 }
 
 export interface LedgerEntry {
@@ -75,10 +79,14 @@ export function sealedPut(key: Uint8Array, value: Uint8Array): KvOperation {
 }
 
 const META_BYTES = 2 + 7 * 8;
+/** The manifest: the watermark u48, and for each file its number u48 and three u32. */
+const WATERMARK_BYTES = 6;
+const FILE_BYTES = 6 + 3 * 4;
 
 export function encodeMeta(meta: StateMeta): Uint8Array {
-  const bytes = Buffer.alloc(META_BYTES);
-  bytes.writeUInt16BE(STATE_FORMAT, 0);
+  const manifest = encodeManifest(meta.history);
+  const bytes = Buffer.concat([Buffer.alloc(META_BYTES), manifest]);
+  bytes.writeUInt16BE(manifest.length === 0 ? STATE_FORMAT : HISTORY_FORMAT, 0);
   bytes.writeBigUInt64BE(BigInt(meta.index), 2);
   bytes.writeBigUInt64BE(BigInt(meta.term), 10);
   bytes.writeDoubleBE(meta.timeMs, 18);
@@ -87,6 +95,33 @@ export function encodeMeta(meta: StateMeta): Uint8Array {
   bytes.writeBigUInt64BE(BigInt(meta.ledgerFirst), 42);
   bytes.writeBigUInt64BE(BigInt(meta.bytesTotal), 50);
   return bytes;
+}
+
+function encodeManifest({ watermarkMs, files }: Manifest): Uint8Array {
+  if (watermarkMs === 0 && files.length === 0) return new Uint8Array(0);
+  const bytes = Buffer.alloc(WATERMARK_BYTES + FILE_BYTES * files.length);
+  let at = bytes.writeUIntBE(watermarkMs, 0, WATERMARK_BYTES);
+  for (const file of files) {
+    at = bytes.writeUIntBE(file.number, at, 6);
+    for (const field of [file.bytes, file.indexOffset, file.indexChecksum])
+      at = bytes.writeUInt32BE(field, at);
+  }
+  return bytes;
+}
+
+function decodeManifest(format: number, bytes: Buffer): Manifest | undefined {
+  if (format === STATE_FORMAT) return bytes.length === 0 ? EMPTY_MANIFEST : undefined;
+  if (bytes.length % FILE_BYTES !== WATERMARK_BYTES) return undefined;
+  const files = [];
+  for (let at = WATERMARK_BYTES; at < bytes.length; at += FILE_BYTES) {
+    files.push({
+      number: bytes.readUIntBE(at, 6),
+      bytes: bytes.readUInt32BE(at + 6),
+      indexOffset: bytes.readUInt32BE(at + 10),
+      indexChecksum: bytes.readUInt32BE(at + 14),
+    });
+  }
+  return { watermarkMs: bytes.readUIntBE(0, WATERMARK_BYTES), files };
 }
 
 export type DecodedMeta =
@@ -99,8 +134,10 @@ export function decodeMeta(sealed: Uint8Array): DecodedMeta {
   if (value === undefined || value.length < 2) return { kind: 'damaged' };
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   const format = bytes.readUInt16BE(0);
-  if (format !== STATE_FORMAT) return { kind: 'unknownFormat', format };
-  if (bytes.length !== META_BYTES) return { kind: 'damaged' };
+  if (format !== STATE_FORMAT && format !== HISTORY_FORMAT)
+    return { kind: 'unknownFormat', format };
+  const history = decodeManifest(format, bytes.subarray(META_BYTES));
+  if (bytes.length < META_BYTES || history === undefined) return { kind: 'damaged' };
   return {
     kind: 'meta',
     meta: {
@@ -111,6 +148,7 @@ export function decodeMeta(sealed: Uint8Array): DecodedMeta {
       ledger: Number(bytes.readBigUInt64BE(34)),
       ledgerFirst: Number(bytes.readBigUInt64BE(42)),
       bytesTotal: Number(bytes.readBigUInt64BE(50)),
+      history,
     },
   };
 }

@@ -48,7 +48,7 @@ export class Ledger {
   next(
     applied: Applied,
     batchBytes: number,
-  ): { readonly operations: readonly KvOperation[]; readonly meta: StateMeta } {
+  ): { readonly operations: readonly KvOperation[]; readonly meta: Omit<StateMeta, 'history'> } {
     this.#last += 1;
     const bytes = batchBytes + BOOKKEEPING_BYTES;
     this.#bytesTotal += bytes;

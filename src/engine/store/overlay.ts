@@ -34,6 +34,8 @@ const NEW_INDEX_KEY: OverlayEntry = { value: NO_VALUE, absentBelow: true };
 const OLD_INDEX_KEY: OverlayEntry = { value: NO_VALUE, absentBelow: false };
 
 export class Overlay {
+  /** New records of the history. They go to its files, and are never sorted here. */
+  readonly records = new Map<Key, Uint8Array>();
   readonly #byKey = new Map<Key, OverlayEntry>();
   /** The sorted keys, as each was when a range with its kind was last asked for. */
   readonly #sorted: SortedMap<OverlayEntry> = createSortedMap<OverlayEntry>();
@@ -66,6 +68,11 @@ export class Overlay {
       before === undefined
         ? key.length + ENTRY_OVERHEAD_BYTES + sizeOf(entry)
         : sizeOf(entry) - sizeOf(before);
+  }
+
+  addRecord(key: Key, record: Uint8Array): void {
+    this.records.set(key, record);
+    this.#bytes += key.length + ENTRY_OVERHEAD_BYTES + record.length;
   }
 
   remove(key: Key, before: OverlayEntry): void {
@@ -138,6 +145,7 @@ export class Overlay {
 
   /** Copies all values, which may be small parts of large entries of the log. */
   copyValues(copy: (value: Uint8Array) => Uint8Array): void {
+    for (const [key, record] of this.records) this.records.set(key, copy(record));
     for (const [key, { value, absentBelow }] of this.#byKey) {
       if (value === undefined || value.length === 0) continue;
       this.#byKey.set(key, { value: copy(value), absentBelow });

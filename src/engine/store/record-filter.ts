@@ -11,6 +11,7 @@
 //   RF4. `#stored` has no definition that a flush has deleted. Otherwise an expired gid could not
 //        be used again.
 
+import { KeyHash } from '../../base/key-hash.ts';
 import type { Clock } from '../../base/ports.ts';
 import {
   isDefinitionKey,
@@ -21,7 +22,7 @@ import {
   recordRange,
 } from '../state/index.ts';
 import type { StoreConfig } from './config.ts';
-import { FingerprintSet, KeyHash } from './fingerprint-set.ts';
+import { FingerprintSet } from './fingerprint-set.ts';
 import type { KvLease } from './kv-lease.ts';
 import { toBytes, toKey } from './layout.ts';
 import type { SealedReader } from './sealed-reader.ts';

@@ -1,10 +1,18 @@
 // Writes a received snapshot into a new generation, which the caller removes on failure.
 //
 // Chunks and values are verified, and written in synced batches with ledger entries, the last with
-// the meta record. The store is reopened, so that LevelDB syncs its log again, and checked against
+// the meta record, after the history files. The store is reopened, so that LevelDB syncs its log again, and checked against
 // the ledger and the stream's totals. Last, the directories are synced, against power failure.
 
 import type { Configuration, SnapshotMeta } from '../../raft/index.ts';
+import {
+  HistoryDamage,
+  type HistoryFiles,
+  HistoryFolder,
+  HistoryReceiver,
+  type Manifest,
+} from '../history/index.ts';
+import { expiryOfValue, LIVE_END, WATERMARK_KEY } from '../state/index.ts';
 import { auditState } from './audit.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
@@ -19,6 +27,7 @@ import {
   META_KEY,
   sealedPut,
   toBytes,
+  toKey,
   unseal,
 } from './layout.ts';
 import { Ledger } from './ledger.ts';
@@ -36,6 +45,7 @@ import {
 
 export interface ReceiveTarget {
   readonly opener: KvOpener;
+  readonly files: HistoryFiles;
   /** Does not exist yet. */
   readonly directory: string;
   readonly config: StoreConfig;
@@ -48,9 +58,14 @@ export async function receiveSnapshot(
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<void> {
   const kv = await target.opener.open(target.directory);
+  const folder = new HistoryFolder(target.files, target.directory, [], target.config.history);
+  const history = new HistoryReceiver(folder, meta.timeMs);
   let totals: SnapshotTotals;
   try {
-    totals = await new SnapshotWriter(kv, meta, target.config).write(chunks);
+    totals = await new SnapshotWriter({ kv, history }, meta, target.config).write(chunks);
+  } catch (error) {
+    await history.abandon();
+    throw error instanceof HistoryDamage ? damagedSnapshot(error.message, error) : error;
   } finally {
     await kv.close();
   }
@@ -64,27 +79,39 @@ export async function receiveSnapshot(
 
 const FIRST_KEY = toBytes(KEYS_FROM);
 const END_OF_KEYS = toBytes(KEYS_TO);
+const END_OF_LIVE_KEYS = LIVE_END.charCodeAt(0);
+const WATERMARK = toBytes(WATERMARK_KEY);
 
 class SnapshotWriter {
   readonly #kv: OrderedKv;
+  readonly #history: HistoryReceiver;
   readonly #meta: SnapshotMeta;
   readonly #config: StoreConfig;
   readonly #ledger: Ledger;
   readonly #parser: RecordParser;
   readonly #tally = new RecordTally();
+  /** Of the records that go to LevelDB. They come first. */
+  #liveTotals = this.#tally.totals;
+  #watermarkMs = 0;
   #applied: Applied | undefined;
   #operations: KvOperation[] = [];
   #bytes = 0;
   #lastKey: Uint8Array = toBytes('');
 
-  constructor(kv: OrderedKv, meta: SnapshotMeta, config: StoreConfig) {
+  constructor(
+    { kv, history }: { readonly kv: OrderedKv; readonly history: HistoryReceiver },
+    meta: SnapshotMeta,
+    config: StoreConfig,
+  ) {
     this.#kv = kv;
+    this.#history = history;
     this.#meta = meta;
     this.#config = config;
     this.#ledger = new Ledger({ ledger: 0, ledgerFirst: 1, bytesTotal: 0 }, config);
     this.#parser = new RecordParser(config.recordBytesMax);
   }
 
+  /** Resolves to the totals of what is in LevelDB. */
   async write(chunks: AsyncIterable<Uint8Array>): Promise<SnapshotTotals> {
     const reader = new ChunkReader();
     let totals: SnapshotTotals | undefined;
@@ -112,8 +139,9 @@ class SnapshotWriter {
     if (!this.#parser.isAtBorder || !this.#tally.equals(totals)) {
       throw damagedSnapshot('the content does not match its totals');
     }
-    await this.#flush(this.#applied, this.#meta.configuration);
-    return totals;
+    const history = { watermarkMs: this.#watermarkMs, files: await this.#history.finish() };
+    await this.#flush(this.#applied, { configuration: this.#meta.configuration, history });
+    return this.#liveTotals;
   }
 
   #begin(payload: Uint8Array): void {
@@ -129,32 +157,45 @@ class SnapshotWriter {
     const applied = this.#applied;
     if (applied === undefined) return;
     for (const { key, sealed, record } of this.#parser.push(payload)) {
+      const value = unseal(key, sealed);
+      const [kind = 0] = key;
       if (
         Buffer.compare(key, this.#lastKey) <= 0 ||
         Buffer.compare(key, FIRST_KEY) < 0 ||
         Buffer.compare(key, END_OF_KEYS) >= 0 ||
-        unseal(key, sealed) === undefined
+        (kind >= END_OF_LIVE_KEYS && !HistoryReceiver.takes(kind)) ||
+        value === undefined
       ) {
         throw damagedSnapshot('a record is damaged or out of order');
       }
       this.#tally.add(record);
       this.#lastKey = key;
+      if (kind >= END_OF_LIVE_KEYS) {
+        await this.#history.add(toKey(key), value);
+        continue;
+      }
+      if (Buffer.compare(key, WATERMARK) === 0) this.#watermarkMs = expiryOfValue(value);
+      this.#liveTotals = this.#tally.totals;
       this.#operations.push({ type: 'put', key, value: sealed });
       this.#bytes += record.length;
       if (this.#bytes >= this.#config.receiveBatchBytes) await this.#flush(applied);
     }
   }
 
-  async #flush(applied: Applied, configuration?: Configuration): Promise<void> {
+  async #flush(
+    applied: Applied,
+    last?: { readonly configuration: Configuration; readonly history: Manifest },
+  ): Promise<void> {
     const operations = this.#operations;
     this.#operations = [];
     this.#bytes = 0;
-    if (configuration !== undefined) {
-      operations.push(sealedPut(CONFIGURATION_KEY, encodeConfiguration(configuration)));
+    if (last !== undefined) {
+      operations.push(sealedPut(CONFIGURATION_KEY, encodeConfiguration(last.configuration)));
     }
     const { operations: ledger, meta } = this.#ledger.next(applied, batchBytes(operations));
     operations.push(...ledger);
-    if (configuration !== undefined) operations.push(sealedPut(META_KEY, encodeMeta(meta)));
+    if (last !== undefined)
+      operations.push(sealedPut(META_KEY, encodeMeta({ ...meta, history: last.history })));
     await this.#kv.batch(operations, { sync: true });
   }
 }

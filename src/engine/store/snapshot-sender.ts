@@ -1,11 +1,12 @@
-// Sends a checkpoint of LevelDB in checksummed chunks, while applying and flushing continue. Each
-// value is verified on reading, so that corruption does not spread to other nodes.
+// Sends a checkpoint of LevelDB and the history files in checksummed chunks, while applying and
+// flushing continue. All is verified on reading, so that corruption does not spread to other nodes.
 
 import type { SnapshotMeta, SnapshotSource } from '../../raft/index.ts';
+import { type HistoryView, piecesOf } from '../history/index.ts';
 import type { Key } from '../state/index.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
-import { KEYS_FROM, toKey } from './layout.ts';
+import { KEYS_FROM, seal, toBytes, toKey } from './layout.ts';
 import type { KvPair, KvSnapshot, OrderedKv } from './ports.ts';
 import type { SealedReader } from './sealed-reader.ts';
 import {
@@ -21,7 +22,7 @@ export type StatePair = readonly [Key, Uint8Array];
 
 export interface StateImage {
   readonly meta: SnapshotMeta;
-  /** In the order of their keys, each checked. May be called more than once. */
+  /** In the order of their keys, each checked. The pieces of history files come last. May be called more than once. */
   pairs(): AsyncIterable<StatePair>;
 }
 
@@ -29,6 +30,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
   readonly #header: SnapshotHeader;
   readonly #kv: OrderedKv;
   readonly #snapshot: KvSnapshot;
+  readonly #history: HistoryView;
   readonly #reader: SealedReader;
   readonly #config: StoreConfig;
   readonly #onClose: () => void;
@@ -36,13 +38,19 @@ export class SnapshotSender implements SnapshotSource, StateImage {
 
   constructor(
     header: SnapshotHeader,
-    parts: { readonly kv: OrderedKv; readonly image: KvSnapshot; readonly reader: SealedReader },
+    parts: {
+      readonly kv: OrderedKv;
+      readonly image: KvSnapshot;
+      readonly history: HistoryView;
+      readonly reader: SealedReader;
+    },
     config: StoreConfig,
     onClose: () => void,
   ) {
     this.#header = header;
     this.#kv = parts.kv;
     this.#snapshot = parts.image;
+    this.#history = parts.history;
     this.#reader = parts.reader;
     this.#config = config;
     this.#onClose = onClose;
@@ -56,24 +64,32 @@ export class SnapshotSender implements SnapshotSource, StateImage {
   chunks(): AsyncGenerator<Uint8Array, void> {
     return snapshotChunks(
       this.#header,
-      this.#read((pair) => pair),
+      this.#read({
+        live: (pair) => pair,
+        piece: ([name, value]): KvPair => [toBytes(name), seal(toBytes(name), value)],
+      }),
       this.#config,
     );
   }
 
   /** Also checks LevelDB's files, since a corrupt block can hide keys. Throws like `chunks`. */
   pairs(): AsyncIterable<StatePair> {
-    return this.#read(([key], value) => [toKey(key), value], checkFiles(this.#kv));
+    return this.#read<StatePair>(
+      { live: ([key], value) => [toKey(key), value], piece: (pair) => pair },
+      checkFiles(this.#kv),
+    );
   }
 
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
+    const closed = this.#history.close();
     await this.#snapshot.close().finally(this.#onClose);
+    await closed;
   }
 
   async *#read<T>(
-    shape: (pair: KvPair, value: Uint8Array) => T,
+    shape: { live(pair: KvPair, value: Uint8Array): T; piece(pair: StatePair): T },
     checks?: AsyncIterator<void>,
   ): AsyncGenerator<T, void> {
     let from = KEYS_FROM;
@@ -85,11 +101,13 @@ export class SnapshotSender implements SnapshotSource, StateImage {
           limit: this.#config.pageKeysMax,
           bytesMax: this.#config.pageBytesMax,
         });
-        for (const pair of page) yield shape(pair, this.#reader.open(pair));
+        for (const pair of page) yield shape.live(pair, this.#reader.open(pair));
         const last = page.at(-1);
         if (last !== undefined) from = `${toKey(last[0])}\x00`;
-        else if (isChecked) return;
+        else if (isChecked) break;
       }
+      for await (const piece of piecesOf(this.#history.files, this.#config.history.runBytes))
+        yield shape.piece(piece);
     } catch (error) {
       // LevelDB refuses to read an image that was closed meanwhile. The state is not damaged.
       if (this.#closed) throw new StoreError('STORE_CLOSED', 'the snapshot was aborted');

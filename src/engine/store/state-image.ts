@@ -27,20 +27,20 @@ export interface StoredImage extends StateImage {
 export async function openImage(
   location: StoreLocation,
   expected: OpenExpectation,
-  { opener, directories }: DiskPorts & { readonly opener: CopyingKvOpener },
+  { opener, directories, files }: DiskPorts & { readonly opener: CopyingKvOpener },
   config: StoreConfig,
 ): Promise<StoredImage | Stale | undefined> {
   const { directory, generation } = location;
   const paths = (await directories.list(directory)).map((name) => `${directory}/${name}`);
   if (!paths.includes(generationPath(directory, generation))) return undefined;
-  const ports = { directories, opener: { open: (path: string) => opener.openCopy(path) } };
+  const ports = { directories, files, opener: { open: (path: string) => opener.openCopy(path) } };
   const opened = await openSound(location, expected, { ports, config });
   if (opened.kind === 'stale') return opened;
-  const { kv, configuration } = opened;
+  const { kv, history, configuration } = opened;
   const { index = 0, term = 0, timeMs = 0, digest = 0n } = opened.meta ?? {};
   const meta = { index, term, timeMs, configuration };
   const reader = new SealedReader(opened.sums, () => undefined);
-  const parts = { kv, image: kv.snapshot(), reader };
+  const parts = { kv, image: kv.snapshot(), history: history.view(), reader };
   const sender = new SnapshotSender({ meta, digest }, parts, config, () => undefined);
   return {
     kind: 'image',
@@ -48,6 +48,7 @@ export async function openImage(
     pairs: () => sender.pairs(),
     async close() {
       await sender.close();
+      await history.close();
       await kv.close();
     },
   };
@@ -57,7 +58,7 @@ export async function openImage(
 export async function writeImage(
   location: StoreLocation,
   image: StateImage,
-  { opener, directories }: DiskPorts,
+  { opener, directories, files }: DiskPorts,
   config: StoreConfig,
 ): Promise<void> {
   const directory = generationPath(location.directory, location.generation);
@@ -65,7 +66,7 @@ export async function writeImage(
   const header = { meta: image.meta, digest: new StateDigest().value() };
   await directories.removeDirectory(directory);
   const chunks = snapshotChunks(header, sealedPairs(image), config);
-  await receiveSnapshot({ opener, directory, config }, image.meta, chunks);
+  await receiveSnapshot({ opener, files, directory, config }, image.meta, chunks);
   await directories.syncDirectory(directory);
   await directories.syncDirectory(location.directory);
 }

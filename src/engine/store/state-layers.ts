@@ -1,4 +1,5 @@
-// The layers of the state: the active overlay, the frozen one being flushed, and LevelDB.
+// The layers of the state: the active overlay, the frozen one being flushed, and below them LevelDB
+// and the history files.
 //
 // Invariants
 //   SL1. What `#cache` contains is what LevelDB has, except for keys in the frozen overlay. Only
@@ -8,6 +9,7 @@
 //        and keeps all of it in memory.
 
 import { apart } from '../../base/bytes.ts';
+import { indexPairsOf, type Pair } from '../history/index.ts';
 import type { Key, KeyRange } from '../state/index.ts';
 import { invariant } from './errors.ts';
 import { Overlay, type OverlayEntry, type SortedMap } from './overlay.ts';
@@ -21,6 +23,8 @@ export type Known = Pick<OverlayEntry, 'value'>;
 const SHARED_BLOCK_BYTES = 16 * 1024;
 
 export class StateLayers {
+  /** As of the applied index. */
+  watermarkMs = 0;
   readonly #records: Pick<RecordFilter, 'add' | 'delete'>;
   readonly #cache: ReadCache;
   #active: Overlay;
@@ -43,7 +47,7 @@ export class StateLayers {
     return this.#active.bytes;
   }
   get activeKeys(): number {
-    return this.#active.size;
+    return this.#active.size + this.#active.records.size;
   }
   get frozenBytes(): number {
     return this.#frozen?.bytes ?? 0;
@@ -58,6 +62,20 @@ export class StateLayers {
     if (entry !== undefined) return entry;
     const value = this.#cache.get(key);
     return value && { value };
+  }
+
+  /** A record of the history that is not flushed, even if it has expired. */
+  record(key: Key): Uint8Array | undefined {
+    return this.#active.records.get(key) ?? this.#frozen?.records.get(key);
+  }
+
+  addRecord(key: Key, record: Uint8Array): void {
+    this.#active.addRecord(key, record);
+  }
+
+  /** What those records have in `range` of the history's indexes, in no order. */
+  indexPairs(range: KeyRange): readonly Pair[] {
+    return [this.#active, this.#frozen].flatMap((one) => indexPairsOf(one?.records ?? [], range));
   }
 
   /** What LevelDB holds of a key that no layer knows, read in this very turn (SL1). */

@@ -2,20 +2,29 @@
 // iteration, so a read sees one applied index, however many pages it takes.
 
 import type { Clock } from '../../base/ports.ts';
+import type { Pair } from '../history/index.ts';
 import {
+  HISTORY_INDEXES,
+  historyKeyOfRecordKey,
   IncompleteTransactionError,
+  isHistoryKey,
+  isRecordKey,
   type Key,
+  LIVE_END,
   readingOf,
   type StateReader,
   type WithPayloads,
 } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import type { StoreConfig } from './config.ts';
+import { invariant } from './errors.ts';
+import type { HistoryReader } from './history-reader.ts';
 import type { KvLease } from './kv-lease.ts';
-import { KEYS_FROM, KEYS_TO, toBytes } from './layout.ts';
+import { KEYS_FROM, toBytes } from './layout.ts';
 import type { LostRecords } from './lost-records.ts';
 import type { OrderedKv } from './ports.ts';
 import { type KeyRange, mergeRange } from './range-merge.ts';
+import type { RecordFilter } from './record-filter.ts';
 import type { SealedReader } from './sealed-reader.ts';
 import type { StateLayers } from './state-layers.ts';
 
@@ -27,6 +36,8 @@ export class LayeredReader implements StateReader {
   readonly #lease: KvLease;
   readonly #sealed: SealedReader;
   readonly #lost: LostRecords;
+  readonly #records: Pick<RecordFilter, 'mayHave'>;
+  readonly #history: HistoryReader;
   readonly #config: StoreConfig;
   readonly #clock: Pick<Clock, 'defer'>;
   #largeTurn: Promise<void> = Promise.resolve();
@@ -37,6 +48,8 @@ export class LayeredReader implements StateReader {
       readonly lease: KvLease;
       readonly reader: SealedReader;
       readonly lost: LostRecords;
+      readonly records: Pick<RecordFilter, 'mayHave'>;
+      readonly history: HistoryReader;
     },
     config: StoreConfig,
     clock: Pick<Clock, 'defer'>,
@@ -46,6 +59,8 @@ export class LayeredReader implements StateReader {
     this.#lease = parts.lease;
     this.#sealed = parts.reader;
     this.#lost = parts.lost;
+    this.#records = parts.records;
+    this.#history = parts.history;
     this.#config = config;
   }
 
@@ -54,14 +69,22 @@ export class LayeredReader implements StateReader {
    * IncompleteTransactionError}
    */
   async get(key: Key): Promise<Uint8Array | undefined> {
+    if (isHistoryKey(key)) return this.#history.get(key);
     const known = this.#layers.lookup(key);
     if (known !== undefined) return this.#inTurn(known.value);
     this.#lost.requireNotBlocked(key);
+    if (this.#hasLeftLiveState(key)) return undefined;
     try {
       return await this.#lease.use((kv) => this.#read(kv, key));
     } catch (error) {
       throw error instanceof IncompleteTransactionError ? error : this.#sealed.failure(error, key);
     }
+  }
+
+  /** Spares LevelDB two reads for each finished transaction that is read. */
+  #hasLeftLiveState(key: Key): boolean {
+    if (!isRecordKey(key) || this.#records.mayHave(key)) return false;
+    return this.#history.mayHave(historyKeyOfRecordKey(key));
   }
 
   /** One large value per event loop iteration, so that a burst delays no heartbeat. */
@@ -82,7 +105,25 @@ export class LayeredReader implements StateReader {
   }
 
   /** @throws {STATE_DAMAGED, STATE_UNREADABLE, STATE_NO_RESOURCES, STORE_CLOSED} */
-  async range(range: KeyRange): Promise<readonly (readonly [Key, Uint8Array])[]> {
+  range(range: KeyRange): Promise<readonly Pair[]> {
+    return range.lt <= HISTORY_INDEXES.gte ? this.#liveRange(range) : this.#withHistory(range);
+  }
+
+  async #withHistory(range: KeyRange): Promise<readonly Pair[]> {
+    const [live, history] = await Promise.all([
+      range.gte < LIVE_END ? this.#liveRange(range) : [],
+      this.#history.range(range),
+    ]);
+    invariant(range.reverse !== true || history.length === 0, 'the history is read forwards', {});
+    let bytesLeft = range.bytesMax ?? Number.POSITIVE_INFINITY;
+    return [...live, ...history].slice(0, range.limit).filter(([key, value]) => {
+      const hasRoom = bytesLeft > 0;
+      bytesLeft -= key.length + value.length;
+      return hasRoom;
+    });
+  }
+
+  async #liveRange(range: KeyRange): Promise<readonly Pair[]> {
     const kv = this.#lease.acquire();
     const snapshot = kv.snapshot();
     try {
@@ -108,7 +149,7 @@ export class LayeredReader implements StateReader {
 function withoutBookkeeping(range: KeyRange): KeyRange {
   const { gte, lt } = range;
   const from = gte < KEYS_FROM ? { gte: KEYS_FROM } : {};
-  const to = lt > KEYS_TO ? { lt: KEYS_TO } : {};
+  const to = lt > LIVE_END ? { lt: LIVE_END } : {};
   return { ...range, ...from, ...to };
 }
 

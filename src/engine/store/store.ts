@@ -13,6 +13,7 @@
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
 import type { Configuration, SnapshotMeta, SnapshotSource } from '../../raft/index.ts';
+import { EMPTY_MANIFEST, History, type HistoryFiles, HistoryFolder } from '../history/index.ts';
 import type { Key, StateReader } from '../state/index.ts';
 import type { ApplyTarget } from './apply-state.ts';
 import { auditState, type Sound, type Stale } from './audit.ts';
@@ -29,6 +30,7 @@ import type { StateImage } from './snapshot-sender.ts';
 export interface StorePorts {
   readonly opener: KvOpener;
   readonly directories: Directories;
+  readonly files: HistoryFiles;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly fatal: Fatal;
@@ -44,7 +46,7 @@ export interface StorePorts {
   onLostRecord?(record: LostRecord): void;
 }
 
-export type DiskPorts = Pick<StorePorts, 'opener' | 'directories'>;
+export type DiskPorts = Pick<StorePorts, 'opener' | 'directories' | 'files'>;
 
 export interface StoreLocation {
   /** Holds the generations' directories; exists. */
@@ -142,6 +144,11 @@ export class Store {
     return this.#current.flushedIndex;
   }
 
+  /** The history files that are in use. */
+  historyPaths(): readonly string[] {
+    return this.#current.historyPaths;
+  }
+
   /** See `Flusher.flush`. */
   flush(): Promise<boolean> {
     return this.#current.flush();
@@ -166,7 +173,11 @@ export class Store {
     const directory = generationPath(this.#directory, number);
     try {
       await ports.directories.removeDirectory(directory);
-      await receiveSnapshot({ opener: ports.opener, directory, config }, meta, chunks);
+      await receiveSnapshot(
+        { opener: ports.opener, files: ports.files, directory, config },
+        meta,
+        chunks,
+      );
       await ports.directories.syncDirectory(directory);
       await ports.directories.syncDirectory(this.#directory);
       return number;
@@ -272,6 +283,7 @@ interface OpenedSound {
   readonly kind: 'sound';
   readonly kv: OrderedKv;
   readonly sums: ShadowSums;
+  readonly history: History;
   readonly meta: Sound['meta'];
   readonly configuration: Configuration;
   readonly scrubPosition: Sound['scrubPosition'];
@@ -305,7 +317,15 @@ export async function openSound(
         : decodeConfiguration(audit.configuration);
     const { meta, scrubPosition } = audit;
     const sums = await ShadowSums.open(opened, meta?.ledger ?? 0);
-    return { kind: 'sound', kv: opened, sums, meta, configuration, scrubPosition };
+    const manifest = meta?.history ?? EMPTY_MANIFEST;
+    const folder = new HistoryFolder(
+      environment.ports.files,
+      generationPath(location.directory, location.generation),
+      manifest.files.map(({ number }) => number),
+      environment.config.history,
+    );
+    const history = await History.open(folder, manifest);
+    return { kind: 'sound', kv: opened, sums, history, meta, configuration, scrubPosition };
   } catch (error) {
     await opened.close();
     const isDamaged =
@@ -352,6 +372,7 @@ function damagedState(error: unknown): Stale {
 function generationPorts(ports: StorePorts, generation: number) {
   return {
     clock: ports.clock,
+    logger: ports.logger,
     fatal: ports.fatal,
     durableIndex: () => ports.durableIndex(),
     spaceLow: () => ports.spaceLow(),

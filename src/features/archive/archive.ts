@@ -4,11 +4,13 @@
 // cursor is kept: what is still in the state goes into the next file, so a failure can cause
 // duplicates but no gap.
 
+import { historyHorizonMs } from '../../engine/replica/index.ts';
+import { stateKey } from '../../engine/state/index.ts';
 import { archiveLine, headerRule } from './archive-line.ts';
-import { type Archived, purgeArchived } from './commands.ts';
+import { type Archived, expireArchived, purgeArchived } from './commands.ts';
 import type { ExportContext } from './context.ts';
 import { stampOf } from './destination.ts';
-import { readExpired } from './expired.ts';
+import { type Expired, readExpired, readExpiredHistory } from './expired.ts';
 import { archiveDueMs } from './status.ts';
 
 const FILE_TRANSACTIONS_MAX = 50_000;
@@ -22,8 +24,12 @@ const PURGE_LENGTH_MAX = 1_000;
 
 /** What has been found while a file was written. */
 interface Found {
+  /** Of the live state. */
   readonly archived: Archived[];
-  isFull: boolean;
+  /** The expiry of the last record from the history. */
+  historyUntilMs?: number;
+  count: number;
+  length: number;
   damage?: Error;
 }
 
@@ -42,44 +48,73 @@ export async function archiveIfDue(context: ExportContext, isDoubted: boolean): 
   }
   const stamp = stampOf(nowMs);
   const name = `${stamp.slice(0, 10)}/${stamp}-${context.deps.io.randomName()}.ndjson.gz`;
-  const found: Found = { archived: [], isFull: false };
+  const found: Found = { archived: [], count: 0, length: 0 };
   await context.succeeded(await context.write(name, content(context, found)), nowMs);
+  // First, because a live copy is deleted only after its record.
+  const { historyUntilMs: untilMs } = found;
+  if (untilMs !== undefined) await context.propose(expireArchived, { untilMs });
   const length = Math.min(config.retention.purgeBatchMax, PURGE_LENGTH_MAX);
   for (let at = 0; at < found.archived.length; ) {
     const archived = found.archived.slice(at, at + length);
     at += await context.propose(purgeArchived, { archived });
   }
   // A damaged one stays due. Without the pause after a failure, tiny files would follow each other.
-  if (found.damage !== undefined && !found.isFull) throw found.damage;
+  if (found.damage !== undefined && !isFull(found)) throw found.damage;
   return 0;
 }
 
 async function* content(context: ExportContext, found: Found): AsyncGenerator<Uint8Array> {
-  const { replica, config, io } = context.deps;
+  const { config, io } = context.deps;
   const isKept = headerRule(config.archive.keptHeaders);
-  const { archived } = found;
+  let text = '';
+  for (const source of [fromHistory, fromLiveState]) {
+    for await (const expired of source(context, found)) {
+      for await (const piece of archiveLine(expired, isKept)) {
+        text += piece;
+        found.length += piece.length;
+        await context.yieldIfOver();
+        if (text.length < MEMBER_LENGTH) continue;
+        yield await io.compress(text, MEMBER_LENGTH);
+        text = '';
+      }
+      found.count += 1;
+    }
+  }
+  if (found.count === 0 && found.historyUntilMs === undefined)
+    throw found.damage ?? new Error('the expired transactions could not be read');
+  yield await io.compress(text);
+}
+
+type Source = AsyncGenerator<Omit<Expired, 'stateHash'>>;
+
+async function* fromHistory({ deps }: ExportContext, found: Found): Source {
+  const { store, raft } = deps.replica;
+  const untilMs = await historyHorizonMs(store, raft.timeAheadMs());
+  for await (const expired of readExpiredHistory(store.reader, untilMs)) {
+    // The watermark cannot divide a millisecond.
+    if (isFull(found) && expired.expiresMs > (found.historyUntilMs ?? 0)) return;
+    found.historyUntilMs = expired.expiresMs;
+    // A live copy is newer, and is archived in its turn.
+    if (store.apply.get(stateKey(expired.transaction.state.gid)) === undefined) yield expired;
+  }
+}
+
+async function* fromLiveState({ deps }: ExportContext, found: Found): Source {
+  if (isFull(found)) return;
+  const { replica } = deps;
   const onDamaged = (gid: string): void => {
     found.damage ??= new Error(
       `transaction ${JSON.stringify(gid)} is damaged, so it is neither archived nor deleted`,
     );
   };
-  let text = '';
-  let length = 0;
   const untilMs = await replica.expiryHorizonMs();
   for await (const expired of readExpired(replica.store.reader, untilMs, onDamaged)) {
-    for await (const piece of archiveLine(expired, isKept)) {
-      text += piece;
-      length += piece.length;
-      await context.yieldIfOver();
-      if (text.length < MEMBER_LENGTH) continue;
-      yield await io.compress(text, MEMBER_LENGTH);
-      text = '';
-    }
-    archived.push([expired.transaction.state.gid, expired.stateHash]);
-    found.isFull = archived.length >= FILE_TRANSACTIONS_MAX || length >= FILE_LENGTH_MAX;
-    if (found.isFull) break;
+    yield expired;
+    found.archived.push([expired.transaction.state.gid, expired.stateHash]);
+    if (isFull(found)) return;
   }
-  if (archived.length === 0)
-    throw found.damage ?? new Error('the expired transactions could not be read');
-  yield await io.compress(text);
+}
+
+function isFull({ count, length }: Found): boolean {
+  return count >= FILE_TRANSACTIONS_MAX || length >= FILE_LENGTH_MAX;
 }

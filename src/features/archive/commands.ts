@@ -4,18 +4,21 @@
 // Does not own: the files. The leader writes them (loop.ts).
 //
 // Invariants
-//   F1. While the settings of the cluster name an archive, only `purgeArchived` deletes
+//   F1. While the settings of the cluster name an archive, only its commands delete
 //       transactions. So it does not matter with which settings a leader was started.
-//   F2. It deletes a transaction only if its state is still the one that was archived. Every change
-//       writes the state, and a gid that is used again has another time of creation.
+//   F2. A live transaction is deleted only if its state is still the one that was archived. Every change
+//       writes the state, and a gid that is used again has another time of creation. The history
+//       needs no such check: what has expired there is final (state/history.ts H3).
 
 import {
   type AdminContext,
   type AdminOutcome,
   adminCommand,
+  HISTORY_VERSION,
   OTHER_TERM,
   PLATFORM_VERSION,
   purge,
+  raiseWatermark,
   timeJumpsOf,
 } from '../../engine/machine/index.ts';
 import { Catalog, type ReadableState } from '../../engine/state/index.ts';
@@ -89,4 +92,15 @@ export const purgeArchived = adminCommand({
   },
 });
 
-export const COMMANDS = [purgeArchived, recordExport];
+/** All records of the history that expire by `untilMs` are archived. */
+export const expireArchived = adminCommand({
+  name: 'expireArchived',
+  needs: 'cluster:admin',
+  since: HISTORY_VERSION,
+  run(context: AdminContext, { untilMs }: { readonly untilMs: number }): AdminOutcome<null> {
+    raiseWatermark(context, untilMs);
+    return { kind: 'done', answer: null };
+  },
+});
+
+export const COMMANDS = [purgeArchived, expireArchived, recordExport];

@@ -4,11 +4,13 @@
 // ones are fetched one by one, and so are their payloads.
 
 import {
+  decodeHistoryRecord,
   decodePayloadPart,
   decodeTransaction,
   definitionKey,
   expiryRange,
   gidOfExpiryKey,
+  historyExpiryRange,
   isInParts,
   payloadKey,
   type StateReader,
@@ -19,6 +21,7 @@ import { readTransaction, StoreError } from '../../engine/store/index.ts';
 import { hashPayload, type Transaction } from '../../engine/transaction/index.ts';
 
 const PAGE_LENGTH = 256;
+const PAGE_BYTES_MAX = 1024 * 1024;
 
 export interface Expired {
   readonly transaction: Transaction;
@@ -58,6 +61,25 @@ export async function* readExpired(
       }
       const payload = (part: number) => payloadOf(reader, gid, part);
       yield { transaction, stateHash: hashPayload(state), payload };
+    }
+    const last = pairs.at(-1);
+    if (last === undefined) return;
+    range = { gte: `${last[0]}\x00`, lt: range.lt };
+  }
+}
+
+/** The records of the history that expire by `untilMs`, in that order. They have no parts. */
+export async function* readExpiredHistory(
+  reader: StateReader,
+  untilMs: number,
+): AsyncGenerator<Omit<Expired, 'stateHash'> & { readonly expiresMs: number }> {
+  for (let range = historyExpiryRange(untilMs); ; ) {
+    const pairs = await reader.range({ ...range, limit: PAGE_LENGTH, bytesMax: PAGE_BYTES_MAX });
+    for (const [, bytes] of pairs) {
+      const { definition, state, expiresMs } = decodeHistoryRecord(bytes);
+      const transaction = decodeTransaction(definition, state);
+      const payload = (part: number) => payloadOf(reader, transaction.state.gid, part);
+      yield { transaction, payload, expiresMs };
     }
     const last = pairs.at(-1);
     if (last === undefined) return;

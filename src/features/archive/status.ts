@@ -3,7 +3,7 @@
 
 import type { AnswerOf } from '../../contract/index.ts';
 import { PLATFORM_VERSION } from '../../engine/machine/index.ts';
-import type { LocalReplica } from '../../engine/replica/index.ts';
+import { firstExpiredMs, type LocalReplica } from '../../engine/replica/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { readSchedule } from '../../server/config/archive.ts';
 import type { Config } from '../../server/config/index.ts';
@@ -27,8 +27,11 @@ export async function archiveDueMs(
   replica: LocalReplica,
   { archive }: ExportConfig,
 ): Promise<number | null> {
-  const expiryMs = await firstExpiryMs(replica.store.reader, await replica.expiryHorizonMs());
-  return expiryMs === null ? null : expiryMs + archive.intervalMs;
+  const { store, raft } = replica;
+  const liveMs = await firstExpiryMs(store.reader, await replica.expiryHorizonMs());
+  const now = { timeMs: raft.logTimeNowMs(), aheadMs: raft.timeAheadMs() };
+  const expiries = [liveMs, await firstExpiredMs(store, now)].filter((one) => one !== null);
+  return expiries.length === 0 ? null : Math.min(...expiries) + archive.intervalMs;
 }
 
 export function backupDueMs({ backup }: ExportConfig, lastMs: number): number {

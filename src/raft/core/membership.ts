@@ -17,8 +17,9 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *   3  releases 0.6 and 0.7: admin commands, and what they keep: the audit log, settings, tokens, targets, alerts and jobs
  *   4  release 0.8: the trace of a transaction, and what is kept for webhooks, archives and scheduled backups
  *   5  release 0.9: checks on what a leader has read, the identity of a start, and time that only elapses
+ *   6  release 0.11: history files
  */
-export const CLUSTER_VERSION_MAX = 5;
+export const CLUSTER_VERSION_MAX = 6;
 
 export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
   return version;

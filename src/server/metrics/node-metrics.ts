@@ -109,6 +109,18 @@ const STORE: readonly Metric<StoreStatus>[] = [
     (store) => +store.wasDamagedAtStart,
   ),
   metric('store_overlay_bytes', 'Size of unflushed changes.', (store) => store.overlayBytes),
+  metric('history_files', 'History files in use.', ({ history }) => history.fileCount),
+  metric('history_bytes', 'Size of the history files.', ({ history }) => history.bytes),
+  metric(
+    'history_transactions',
+    'Transactions in history files, including expired ones whose file is not yet deleted.',
+    ({ history }) => history.transactionCount,
+  ),
+  metric(
+    'history_migration_pending',
+    '1 until the transactions that ended before cluster version 6 are in history files.',
+    (store) => +store.isMigrating,
+  ),
   metric(
     'store_generation',
     'Number of the database directory in use.',
@@ -124,7 +136,7 @@ const STORE_TOTALS: readonly Metric<StoreStatus>[] = [
   metric('store_flushes_total', 'Flushes to LevelDB.', (store) => store.flushesTotal),
   metric(
     'store_flushed_bytes_total',
-    'Bytes flushed to LevelDB.',
+    'Bytes flushed to LevelDB and to history files.',
     (store) => store.flushedBytesTotal,
   ),
   metric(

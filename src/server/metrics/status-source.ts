@@ -40,6 +40,12 @@ export interface StoreStatus {
   /** What a durable flush mark covers. */
   readonly flushedIndex: number;
   readonly overlayBytes: number;
+  readonly history: {
+    readonly fileCount: number;
+    readonly bytes: number;
+    readonly transactionCount: number;
+  };
+  readonly isMigrating: boolean;
   readonly generation: number;
   readonly isQuarantined: boolean;
   readonly flushesTotal: number;

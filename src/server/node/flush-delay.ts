@@ -11,6 +11,7 @@ export function withFlushDelay(files: Files, delayMs: number): Files {
         path: handle.path,
         writeAt: (offset, bytes) => handle.writeAt(offset, bytes),
         readAt: (offset, length) => handle.readAt(offset, length),
+        readAtSync: (offset, length) => handle.readAtSync(offset, length),
         datasync: async () => {
           await handle.datasync();
           await delay(delayMs);

@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../base/ports.ts';
 import type { AlertStats } from '../../engine/alerts/index.ts';
+import { migrationCursorOf } from '../../engine/machine/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { ParticipantCaller, TargetStats, TargetStatus } from '../../engine/targets/index.ts';
 import { type RaftStatus, toleranceOf } from '../../raft/index.ts';
@@ -103,6 +104,8 @@ export class ReplicaStatus implements NodeStatusSource {
       appliedIndex: store.appliedIndex,
       flushedIndex: store.flushedIndex,
       overlayBytes: metrics.overlayBytes,
+      history: metrics.history,
+      isMigrating: migrationCursorOf(store.apply) !== null,
       generation: store.generation,
       isQuarantined: quarantine.isActive,
       flushesTotal: metrics.flush.flushCount,

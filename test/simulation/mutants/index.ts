@@ -6,6 +6,7 @@
 import { FEATURES } from '../features.ts';
 import { CONSENSUS_MUTANTS } from './consensus.ts';
 import { GUARD_MUTANTS } from './guards.ts';
+import { HISTORY_MUTANTS } from './history.ts';
 import { INTEGRITY_MUTANTS } from './integrity.ts';
 import { MEMBER_MUTANTS } from './members.ts';
 import { OPERATING_MUTANTS } from './operating.ts';
@@ -27,6 +28,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REPAIR_MUTANTS,
   ...INTEGRITY_MUTANTS,
   ...TARGET_MUTANTS,
+  ...HISTORY_MUTANTS,
   ...FEATURES.flatMap(({ mutants }) => mutants),
 ];
 

@@ -5,7 +5,7 @@ import { type StatePair, StoreError } from '../../../src/engine/store/index.ts';
 import type { Prng } from '../prng.ts';
 import type { ReplicaHost } from '../replica-host.ts';
 import { repeatWhileFaulty, type Scenario, type ScenarioWorld } from '../scenario.ts';
-import { findDifference } from '../state-image.ts';
+import { findDifference, imageOf } from '../state-image.ts';
 import { InvariantViolated } from '../violation.ts';
 
 export class Backups implements Scenario {
@@ -33,7 +33,7 @@ export class Backups implements Scenario {
     this.#world.note(nodeId, 'backup', '');
     try {
       const image = await replica.store.snapshot();
-      const pairs = new Map<string, string>();
+      const pairs = [] as StatePair[];
       const slow = { meta: image.meta, pairs: () => this.#copy(image.pairs(), pairs) };
       const { problems } = await takeCensus(slow).finally(() => image.close());
       if (problems.length > 0) {
@@ -43,7 +43,7 @@ export class Backups implements Scenario {
       const { index } = image.meta;
       const difference = findDifference([
         this.#world.reference.image(index),
-        { nodeId, index, pairs },
+        imageOf(nodeId, index, pairs),
       ]);
       if (difference !== undefined) throw new InvariantViolated('BACKUP', difference);
       this.stats['backup.equal'] += 1;
@@ -55,9 +55,9 @@ export class Backups implements Scenario {
     }
   }
 
-  async *#copy(from: AsyncIterable<StatePair>, to: Map<string, string>): AsyncIterable<StatePair> {
+  async *#copy(from: AsyncIterable<StatePair>, to: StatePair[]): AsyncIterable<StatePair> {
     for await (const pair of from) {
-      to.set(pair[0], Buffer.from(pair[1]).toString('latin1'));
+      to.push(pair);
       if (this.#random.chance(0.01)) await this.#world.client.pause(this.#random.exponential(100));
       yield pair;
     }

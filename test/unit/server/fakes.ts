@@ -156,6 +156,8 @@ export function statusSource(changes: Partial<NodeStatusSource> = {}): NodeStatu
       appliedIndex: 10,
       flushedIndex: 8,
       overlayBytes: 1,
+      history: { fileCount: 1, bytes: 1, transactionCount: 1 },
+      isMigrating: false,
       generation: 1,
       isQuarantined: false,
       flushesTotal: 1,

@@ -5,6 +5,7 @@ import { recordNote } from './audit.ts';
 import type { AdminCommand, AdminCommands } from './command.ts';
 import { changeToken, logIn, logOut, revokeLogin } from './credentials.ts';
 import { discardTransaction } from './discard.ts';
+import { expireHistory, migrateHistory } from './history.ts';
 import { holdInherited, repairTransaction } from './repairs.ts';
 import { changeSettings } from './settings.ts';
 import { changeTarget, recordReaches } from './targets.ts';
@@ -22,6 +23,8 @@ const OWN: readonly AdminCommand[] = [
   holdInherited,
   recordAlerts,
   recordReaches,
+  expireHistory,
+  migrateHistory,
 ];
 
 /** @throws if two commands have the same name. */

@@ -6,6 +6,8 @@ export const ADMIN_VERSION = 3;
 export const PLATFORM_VERSION = 4;
 /** From this cluster version on, what 0.9 has added may be stored and replicated. */
 export const INTEGRITY_VERSION = 5;
+/** Finished transactions go to history files. */
+export const HISTORY_VERSION = 6;
 
 export type Role = 'viewer' | 'service' | 'operator' | 'admin';
 

@@ -126,7 +126,7 @@ export class Exports implements Scenario {
         files.set(name, file);
         if (use === 'backup') this.stats['export.backups'] += 1;
         else
-          for (const line of file.toString().trimEnd().split('\n'))
+          for (const line of file.toString().split('\n').filter(Boolean))
             this.#archived.add((JSON.parse(line) as { gid: string }).gid);
         // The response can get lost, too.
         await request();

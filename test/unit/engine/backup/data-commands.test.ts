@@ -92,6 +92,7 @@ describe('a state on disk', HANGS, () => {
     const ports = {
       opener,
       directories: files,
+      files,
       clock: new ManualClock(),
       logger: SILENT,
       fatal: ignore,

@@ -9,7 +9,7 @@ import {
   sessionRange,
 } from '../../../../src/engine/state/index.ts';
 import { writeImage } from '../../../../src/engine/store/index.ts';
-import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../helpers/memory-files.ts';
+import { KEEP_UNSYNCED, LOSE_UNSYNCED, MemoryFiles } from '../../../helpers/memory-files.ts';
 import { START_MS } from '../machine/fixtures.ts';
 import { Disk, sourceOf, TARGET, withSagas } from './fixture.ts';
 
@@ -96,7 +96,7 @@ describe('founding a cluster on an old state', () => {
       const writing = writeImage(
         { directory, generation: 1 },
         sourceOf(withSagas('a')),
-        { opener, directories },
+        { opener, directories, files: new MemoryFiles() },
         store,
       );
       await expect(writing).rejects.toThrow('the sync failed');

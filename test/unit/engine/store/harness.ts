@@ -12,6 +12,7 @@ import {
   type StorePorts,
 } from '../../../../src/engine/store/index.ts';
 import type { Configuration } from '../../../../src/raft/index.ts';
+import { type CrashChoices, KEEP_UNSYNCED, MemoryFiles } from '../../../helpers/memory-files.ts';
 import { MemoryKvDisk } from '../../../helpers/memory-kv.ts';
 
 /** mulberry32: small, seeded, good enough to choose faults. */
@@ -105,6 +106,7 @@ export const SMALL_CONFIG: StoreConfig = {
 export class StoreFixture {
   readonly clock = new ManualClock();
   readonly disk: MemoryKvDisk;
+  readonly files = new MemoryFiles();
   readonly config: StoreConfig;
   readonly marks: FlushMark[] = [];
   readonly fatals: {
@@ -133,6 +135,7 @@ export class StoreFixture {
     return {
       opener: this.disk.opener,
       directories: this.disk,
+      files: this.files,
       clock: this.clock,
       logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },
       fatal: (error, context) => void this.fatals.push({ error, context }),
@@ -163,14 +166,16 @@ export class StoreFixture {
   }
 
   /** Power cut; the process and its timers are gone. */
-  crash(): void {
+  crash(choices?: CrashChoices): void {
     this.clock.clear();
+    this.files.crash(choices);
     this.disk.crash();
   }
 
   /** kill −9: the kernel keeps what it has. */
   kill(): void {
     this.clock.clear();
+    this.files.crash(KEEP_UNSYNCED);
     this.disk.kill();
   }
 }

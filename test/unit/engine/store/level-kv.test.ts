@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { NodeFiles } from '../../../../src/engine/log/index.ts';
 import {
   DEFAULT_STORE_CONFIG,
   type Directories,
@@ -58,6 +59,7 @@ async function tryOpen(generation = 1, parent = directory): Promise<OpenStoreRes
   const ports: StorePorts = {
     opener: new LevelKvOpener(DEFAULT_STORE_CONFIG),
     directories,
+    files: new NodeFiles(),
     clock,
     logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },
     fatal: (_error, context) => void fatals.push(context),

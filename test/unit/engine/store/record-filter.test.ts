@@ -1,7 +1,8 @@
 // Which records LevelDB need not be asked for. A filter that forgot one would let a transaction run twice.
 
 import { describe, expect, test } from 'vitest';
-import { FingerprintSet, KeyHash } from '../../../../src/engine/store/fingerprint-set.ts';
+import { KeyHash } from '../../../../src/base/key-hash.ts';
+import { FingerprintSet } from '../../../../src/engine/store/fingerprint-set.ts';
 import { KeySet, RecordFilter } from '../../../../src/engine/store/record-filter.ts';
 import { applyEntry, ManualClock, StoreFixture, settle, text } from './harness.ts';
 

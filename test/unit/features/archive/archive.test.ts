@@ -2,8 +2,15 @@
 
 import { buffer } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
+import { byKey, indexPairsOf, type Pair } from '../../../../src/engine/history/index.ts';
 import { type AdminCommand, CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
-import type { StateReader } from '../../../../src/engine/state/index.ts';
+import { getUnexpired } from '../../../../src/engine/state/history.ts';
+import {
+  isHistoryKey,
+  LIVE_END,
+  type StateReader,
+  watermarkOf,
+} from '../../../../src/engine/state/index.ts';
 import {
   definitionKey,
   payloadKey,
@@ -15,7 +22,7 @@ import type { ExportContext } from '../../../../src/features/archive/context.ts'
 import { ARCHIVE_MACHINE } from '../../../../src/features/archive/engine.ts';
 import { systemIo } from '../../../../src/features/archive/io.ts';
 import { LiveSettings } from '../../../../src/server/config/index.ts';
-import { DAY_MS, Replica, result, sagaInput } from '../../engine/machine/fixtures.ts';
+import { DAY_MS, DEFAULTS, Replica, result, sagaInput } from '../../engine/machine/fixtures.ts';
 import { configWith, testEgress } from '../../server/fakes.ts';
 import { type ArchiveLine, linesOf } from './helpers.ts';
 
@@ -32,15 +39,33 @@ class Archiving extends Replica {
     this.advance(gid, 'submitted', [result(1, 'success')], { to: 'succeed' });
   }
 
+  give(name: string, given: object): void {
+    const input = JSON.stringify(given);
+    this.operate({ kind: 'directive', name, input, actor: CLUSTER_ACTOR, reason: '' });
+  }
+
+  #history(range: Parameters<StateReader['range']>[0]): readonly Pair[] {
+    const records = [...this.state.values].filter(
+      ([key]) => isHistoryKey(key) && getUnexpired(this.state, key),
+    );
+    return indexPairsOf(records, range).toSorted(byKey).slice(0, range.limit);
+  }
+
   archive(): Promise<number> {
     this.nowMs += 30 * DAY_MS;
     const reader: StateReader = {
       get: async (key) => this.state.get(key),
-      range: async (range) => this.state.keys(range).map((key) => [key, this.state.get(key)!]),
+      range: async (range) =>
+        range.gte < LIVE_END
+          ? this.state.keys(range).map((key) => [key, this.state.get(key)!])
+          : this.#history(range),
     };
     const replica = {
-      store: { reader },
-      raft: { logTimeNowMs: () => this.nowMs },
+      store: {
+        reader,
+        apply: { get: (key: string) => this.state.get(key), appliedTimeMs: this.nowMs },
+      },
+      raft: { logTimeNowMs: () => this.nowMs, timeAheadMs: () => 0 },
       expiryHorizonMs: async () => this.nowMs,
     };
     const context = {
@@ -53,10 +78,9 @@ class Archiving extends Replica {
       succeeded: async () => undefined,
       write: async (_name: string, content: AsyncIterable<Uint8Array>) =>
         this.lines.push(...linesOf(await buffer(content))),
-      propose: async ({ name }: AdminCommand, given: { archived: unknown[] }) => {
-        const input = JSON.stringify(given);
-        this.operate({ kind: 'directive', name, input, actor: CLUSTER_ACTOR, reason: '' });
-        return given.archived.length;
+      propose: async ({ name }: AdminCommand, given: { archived?: unknown[] }) => {
+        this.give(name, given);
+        return given.archived?.length;
       },
     };
     return archiveIfDue(context as unknown as ExportContext, false);
@@ -85,4 +109,22 @@ it('a password with a blank or a quote is taken out of a URL, too', async () => 
   await replica.archive();
   expect(JSON.stringify(replica.lines)).toContain('http://[redacted]@bank/do');
   expect(JSON.stringify(replica.lines)).not.toContain('canary');
+});
+
+it('the history is archived before its watermark rises, a changed transaction in its newest version', async () => {
+  const replica = new Archiving();
+  replica.give('expireHistory', { untilMs: 0 });
+  replica.finish('a');
+  replica.submit(sagaInput('changed', 1));
+  replica.operate({ kind: 'forceStop', gid: 'changed', by: 'operator', reason: 'test' });
+  replica.advance('changed', 'submitted', [result(1, 'success')]);
+  const expiryMs = replica.nowMs + 3 * DAY_MS;
+  replica.nowMs += 28 * DAY_MS;
+  replica.submit(sagaInput('later', 1), { ...DEFAULTS, retentionMs: 90 * DAY_MS });
+  replica.advance('later', 'submitted', [result(1, 'success')], { to: 'succeed' });
+  await replica.archive();
+  expect(replica.lines.map(({ gid }) => gid)).toEqual(['a', 'changed']);
+  expect(JSON.stringify(replica.lines[1])).toContain('"succeed"');
+  expect(watermarkOf(replica.state)).toBe(expiryMs);
+  expect(replica.state.get(stateKey('changed'))).toBeUndefined();
 });

@@ -39,7 +39,7 @@ it('P8: the largest record that the settings allow passes a backup, its check, a
   const files = new NodeFiles();
   const backup = await openBackup(files, `${folder.place}b`);
   // This goes the way of a snapshot, and compares what it has written.
-  const ports = { opener: new LevelKvOpener(DEFAULT_STORE_CONFIG), directories: files };
+  const ports = { opener: new LevelKvOpener(DEFAULT_STORE_CONFIG), directories: files, files };
   await writeImage({ directory: root, generation: 1 }, backup, ports, DEFAULT_STORE_CONFIG);
   await backup.close();
   expect(readdirSync(root)).toContain('state-1');

@@ -1,0 +1,29 @@
+// A fast hash of keys for filters. History files store such filters, so it never changes.
+
+/**
+ * Two independent 32-bit hashes of the key that was taken last. Reused, so that hashing allocates
+ * nothing.
+ */
+export class KeyHash {
+  first = 0;
+  second = 0;
+
+  take(key: string, from = 0): void {
+    let first = 0x811c9dc5;
+    let second = 0x9e3779b1;
+    for (let at = from; at < key.length; at += 1) {
+      const unit = key.charCodeAt(at);
+      first = Math.imul(first ^ unit, 0x01000193);
+      second = Math.imul(second ^ unit, 0x85ebca6b);
+    }
+    this.first = avalanche(first);
+    this.second = avalanche(second);
+  }
+}
+
+/** Lets every bit of `hash` change every other. */
+function avalanche(hash: number): number {
+  let bits = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
+  bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);
+  return bits ^ (bits >>> 16);
+}

@@ -1,0 +1,73 @@
+// Counts the history in the pairs of a state: what has not expired, and has no live copy.
+
+import { HistoryDamage, indexBlocksOf, indexPairsOf, isPieceKey } from '../history/index.ts';
+import {
+  createTimeOfHistoryKey,
+  expiryOfValue,
+  HISTORY_INDEXES,
+  isExpiryKey,
+  isHistoryKey,
+  isKeyByGid,
+  type Key,
+  nameInKey,
+  nameInListing,
+  WATERMARK_KEY,
+} from '../state/index.ts';
+
+/** With more finished transactions in the live state, a live copy may be counted twice. */
+const LIVE_NAMES_MAX = 1_000_000;
+
+export class HistoryCensus {
+  transactionCount = 0;
+  recentCount = 0;
+  readonly #recentAfterMs: number;
+  readonly #liveNames = new Set<string>();
+  #watermarkMs = 0;
+  #gidCount = 0;
+  #listedCount = 0;
+  #damage: string | undefined;
+
+  constructor(recentAfterMs: number) {
+    this.#recentAfterMs = recentAfterMs;
+  }
+
+  get problems(): readonly string[] {
+    if (this.#damage !== undefined) return [`A history file is damaged: ${this.#damage}.`];
+    if (this.#gidCount === this.#listedCount) return [];
+    return [
+      `The history has ${this.#gidCount} gids, and ${this.#listedCount} places in its listing.`,
+    ];
+  }
+
+  /** To be given all pairs, in the order of their keys. */
+  add(key: Key, value: Uint8Array): void {
+    if (key === WATERMARK_KEY) this.#watermarkMs = expiryOfValue(value);
+    else if (isPieceKey(key)) this.#addPiece(value);
+    else if (isHistoryKey(key)) {
+      for (const [indexKey] of indexPairsOf([[key, value]], HISTORY_INDEXES))
+        this.#count(indexKey, expiryOfValue(value));
+    } else if (isExpiryKey(key) && this.#liveNames.size < LIVE_NAMES_MAX)
+      this.#liveNames.add(nameInKey(key));
+  }
+
+  #addPiece(piece: Uint8Array): void {
+    try {
+      for (const pairs of indexBlocksOf(piece))
+        for (const [at, key] of pairs.keys.entries()) this.#count(key, pairs.expiryMs(at));
+    } catch (error) {
+      if (!(error instanceof HistoryDamage)) throw error;
+      this.#damage ??= error.message;
+    }
+  }
+
+  #count(key: Key, expiryMs: number): void {
+    if (expiryMs <= this.#watermarkMs) return;
+    if (isKeyByGid(key)) this.#gidCount += 1;
+    const createTimeMs = createTimeOfHistoryKey(key);
+    if (createTimeMs === undefined) return;
+    this.#listedCount += 1;
+    if (this.#liveNames.size > 0 && this.#liveNames.has(nameInListing(key))) return;
+    this.transactionCount += 1;
+    if (createTimeMs > this.#recentAfterMs) this.recentCount += 1;
+  }
+}

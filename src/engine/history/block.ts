@@ -1,0 +1,144 @@
+// A history file is a sequence of checksummed blocks: sorted pairs, and last the file's index.
+//
+//   block = length of the payload u32 · kind u8 · payload · CRC-32 of all that u32
+//   pair  = length of the key u16 · length of the value u32 · key · value
+
+import { Buffer } from 'node:buffer';
+import { crc32, deflateRawSync, inflateRawSync } from 'node:zlib';
+import { expiryOfValue, type Key } from '../state/index.ts';
+import { HistoryDamage } from './errors.ts';
+
+const KINDS = ['pairs', 'deflatedPairs', 'index'] as const;
+export type BlockKind = (typeof KINDS)[number];
+
+const HEAD_BYTES = 5;
+const CRC_BYTES = 4;
+const PAIR_HEAD_BYTES = 6;
+/** Records are so alike that higher levels gain a few percent, for twice the time. */
+const DEFLATE = { level: 1, memLevel: 6 };
+/** Above a block with the largest record. */
+const INFLATE = { chunkSize: 48 * 1024, maxOutputLength: 1024 ** 3 };
+
+export function encodeBlock(kind: BlockKind, content: Uint8Array): Buffer {
+  const payload = kind === 'deflatedPairs' ? deflateRawSync(content, DEFLATE) : content;
+  const block = Buffer.allocUnsafe(HEAD_BYTES + payload.length + CRC_BYTES);
+  block.writeUInt32BE(payload.length, 0);
+  block[4] = KINDS.indexOf(kind);
+  block.set(payload, HEAD_BYTES);
+  block.writeUInt32BE(crc32(block.subarray(0, -CRC_BYTES)), block.length - CRC_BYTES);
+  return block;
+}
+
+export function checksumOfBlock(block: Buffer): number {
+  return block.readUInt32BE(block.length - CRC_BYTES);
+}
+
+/** Splits whole blocks, and verifies each. @throws {HistoryDamage} */
+export function splitBlocks(blocks: Uint8Array): readonly Buffer[] {
+  const bytes = Buffer.from(blocks.buffer, blocks.byteOffset, blocks.length);
+  const found: Buffer[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const hasHead = at + HEAD_BYTES <= bytes.length;
+    const end = at + HEAD_BYTES + (hasHead ? bytes.readUInt32BE(at) : 0) + CRC_BYTES;
+    if (end > bytes.length) throw new HistoryDamage('a block is cut off');
+    const block = bytes.subarray(at, end);
+    if (checksumOfBlock(block) !== crc32(block.subarray(0, -CRC_BYTES)))
+      throw new HistoryDamage('a block does not match its checksum');
+    found.push(block);
+    at = end;
+  }
+  return found;
+}
+
+export function kindOfBlock(block: Buffer): BlockKind {
+  const kind = KINDS[block[4] ?? -1];
+  if (kind === undefined) throw new HistoryDamage(`a block has the unknown kind ${block[4]}`);
+  return kind;
+}
+
+/** Of a verified block. */
+export function contentOfBlock(block: Buffer): Buffer {
+  const payload = block.subarray(HEAD_BYTES, -CRC_BYTES);
+  return kindOfBlock(block) === 'deflatedPairs' ? inflateRawSync(payload, INFLATE) : payload;
+}
+
+/** The decoded pairs of a block, in the order of their keys. */
+export class Pairs {
+  readonly keys: Key[] = [];
+  readonly #content: Buffer;
+  /** Where each value begins and ends. */
+  readonly #bounds: number[] = [];
+
+  constructor(block: Buffer) {
+    const content = contentOfBlock(block);
+    this.#content = content;
+    for (let at = 0; at < content.length; ) {
+      const keyAt = at + PAIR_HEAD_BYTES;
+      const valueAt = keyAt + content.readUInt16BE(at);
+      at = valueAt + content.readUInt32BE(at + 2);
+      this.keys.push(content.toString('latin1', keyAt, valueAt));
+      this.#bounds.push(valueAt, at);
+    }
+  }
+
+  /** In memory, about. */
+  get bytes(): number {
+    return this.#content.length + 96 * this.keys.length;
+  }
+
+  value(position: number): Uint8Array {
+    return this.#content.subarray(this.#bounds[2 * position], this.#bounds[2 * position + 1]);
+  }
+
+  expiryMs(position: number): number {
+    return expiryOfValue(this.#content, this.#bounds[2 * position]);
+  }
+
+  /** The position of the first key that is not below `key`. */
+  seek(key: Key): number {
+    let low = 0;
+    for (let high = this.keys.length; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if ((this.keys[middle] ?? '') < key) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  get(key: Key): Uint8Array | undefined {
+    const position = this.seek(key);
+    return this.keys[position] === key ? this.value(position) : undefined;
+  }
+}
+
+/** Gathers the content of one block after another in one buffer. */
+export class PairsBuilder {
+  #buffer = Buffer.allocUnsafe(1024);
+  #length = 0;
+
+  get length(): number {
+    return this.#length;
+  }
+
+  /** Takes the first `length` bytes of `value`. */
+  add(key: Key, value: Uint8Array, length: number): void {
+    const keyAt = this.#length + PAIR_HEAD_BYTES;
+    const valueAt = keyAt + key.length;
+    if (valueAt + length > this.#buffer.length)
+      this.#buffer = Buffer.concat([this.#buffer], 2 * (valueAt + length));
+    const buffer = this.#buffer;
+    buffer.writeUInt16BE(key.length, this.#length);
+    buffer.writeUInt32BE(length, this.#length + 2);
+    buffer.write(key, keyAt, 'latin1');
+    if (length === value.length) buffer.set(value, valueAt);
+    else for (let at = 0; at < length; at += 1) buffer[valueAt + at] = value[at] ?? 0;
+    this.#length = valueAt + length;
+  }
+
+  /** Valid until the next `add`. */
+  take(): Uint8Array {
+    const content = this.#buffer.subarray(0, this.#length);
+    this.#length = 0;
+    return content;
+  }
+}

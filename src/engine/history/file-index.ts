@@ -1,0 +1,146 @@
+// The last block of a history file, which stays in memory as it is stored: about four bytes for each
+// transaction.
+//
+//   index = format u8 · transactions u32 · first expiry u48 · last expiry u48 · blocks u32 ·
+//           a row for each block · their last keys · the Bloom filter
+//   row   = end in the file u32 · checksum u32 · last expiry u48 · end of its last key u32 ·
+//           length of the hint u8 · hint: the start of its first key, 9 bytes
+
+import { Buffer } from 'node:buffer';
+import type { Key } from '../state/index.ts';
+import { HistoryDamage } from './errors.ts';
+
+const FORMAT = 1;
+const HEAD_BYTES = 21;
+/** Reaches to the end of the time in a listing key. */
+const HINT_BYTES = 9;
+const ROW_BYTES = 19 + HINT_BYTES;
+
+export interface BlockFacts {
+  readonly bytes: number;
+  readonly checksum: number;
+  readonly lastExpiryMs: number;
+  /** Not above any key of the block. */
+  readonly lowerBound: Key;
+  readonly lastKey: Key;
+}
+
+export interface FileFacts {
+  readonly transactionCount: number;
+  readonly firstExpiryMs: number;
+  readonly lastExpiryMs: number;
+}
+
+export function encodeIndex(
+  facts: FileFacts,
+  blocks: readonly BlockFacts[],
+  bloom: Uint8Array,
+): Uint8Array {
+  const table = Buffer.alloc(HEAD_BYTES + ROW_BYTES * blocks.length);
+  table.writeUInt8(FORMAT, 0);
+  table.writeUInt32BE(facts.transactionCount, 1);
+  table.writeUIntBE(facts.firstExpiryMs, 5, 6);
+  table.writeUIntBE(facts.lastExpiryMs, 11, 6);
+  table.writeUInt32BE(blocks.length, 17);
+  let end = 0;
+  let keyEnd = table.length;
+  for (const [number, block] of blocks.entries()) {
+    const at = rowAt(number);
+    end += block.bytes;
+    keyEnd += block.lastKey.length;
+    table.writeUInt32BE(end, at);
+    table.writeUInt32BE(block.checksum, at + 4);
+    table.writeUIntBE(block.lastExpiryMs, at + 8, 6);
+    table.writeUInt32BE(keyEnd, at + 14);
+    table[at + 18] = table.write(block.lowerBound, at + 19, HINT_BYTES, 'latin1');
+  }
+  const keys = Buffer.from(blocks.map(({ lastKey }) => lastKey).join(''), 'latin1');
+  return Buffer.concat([table, keys, bloom]);
+}
+
+export class FileIndex implements FileFacts {
+  readonly transactionCount: number;
+  readonly firstExpiryMs: number;
+  readonly lastExpiryMs: number;
+  readonly blockCount: number;
+  readonly bloom: Uint8Array;
+  readonly #bytes: Buffer;
+
+  /** `content`: of a verified block. @throws {HistoryDamage} */
+  constructor(content: Buffer) {
+    if (content[0] !== FORMAT) throw new HistoryDamage(`the format ${content[0]} is unknown`);
+    this.#bytes = content;
+    this.transactionCount = content.readUInt32BE(1);
+    this.firstExpiryMs = content.readUIntBE(5, 6);
+    this.lastExpiryMs = content.readUIntBE(11, 6);
+    this.blockCount = content.readUInt32BE(17);
+    this.bloom = content.subarray(this.#keyAt(this.blockCount));
+  }
+
+  get bytes(): number {
+    return this.#bytes.length;
+  }
+
+  /** For `blockCount`, where the index itself begins. */
+  offsetOf(block: number): number {
+    return block === 0 ? 0 : this.#bytes.readUInt32BE(rowAt(block - 1));
+  }
+
+  checksumOf(block: number): number {
+    return this.#bytes.readUInt32BE(rowAt(block) + 4);
+  }
+
+  lastExpiryMsOf(block: number): number {
+    return this.#bytes.readUIntBE(rowAt(block) + 8, 6);
+  }
+
+  lastKeyOf(block: number): Key {
+    return this.#bytes.toString('latin1', this.#keyAt(block), this.#keyAt(block + 1));
+  }
+
+  /** Lets a merge of files put off reading the block until its keys may be next. */
+  lowerBoundOf(block: number): Key {
+    const at = rowAt(block) + 19;
+    const hint = this.#bytes.toString('latin1', at, at + this.#bytes.readUInt8(at - 1));
+    if (block === 0) return hint;
+    const before = this.lastKeyOf(block - 1);
+    return before.startsWith(hint) ? before : hint;
+  }
+
+  factsOf(block: number): BlockFacts {
+    return {
+      bytes: this.offsetOf(block + 1) - this.offsetOf(block),
+      checksum: this.checksumOf(block),
+      lastExpiryMs: this.lastExpiryMsOf(block),
+      lowerBound: this.lowerBoundOf(block),
+      lastKey: this.lastKeyOf(block),
+    };
+  }
+
+  /** The first block that has a key from `key` on, or `blockCount`. */
+  seek(key: Key): number {
+    let low = 0;
+    for (let high = this.blockCount; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if (this.lastKeyOf(middle) < key) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** The end of a run of blocks from `from` that reaches `bytes`. It has at least one. */
+  runEnd(from: number, bytes: number): number {
+    const offsetMax = this.offsetOf(from) + bytes;
+    let end = from + 1;
+    while (end < this.blockCount && this.offsetOf(end) < offsetMax) end += 1;
+    return end;
+  }
+
+  #keyAt(block: number): number {
+    return block === 0 ? rowAt(this.blockCount) : this.#bytes.readUInt32BE(rowAt(block - 1) + 14);
+  }
+}
+
+function rowAt(block: number): number {
+  return HEAD_BYTES + ROW_BYTES * block;
+}

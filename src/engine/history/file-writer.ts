@@ -1,0 +1,128 @@
+// Writes one history file from pairs in the order of their keys. It counts only once a manifest
+// names it, so a crash in between leaves a file that is deleted unread.
+
+import { Buffer } from 'node:buffer';
+import { KeyHash } from '../../base/key-hash.ts';
+import type { FileHandle } from '../log/index.ts';
+import {
+  EXPIRY_BYTES,
+  expiryOfValue,
+  groupBytesOf,
+  isKeyByExpiry,
+  isKeyByGid,
+  type Key,
+} from '../state/index.ts';
+import { checksumOfBlock, contentOfBlock, encodeBlock, PairsBuilder } from './block.ts';
+import { addToBloom, newBloom } from './bloom.ts';
+import type { HistoryConfig } from './config.ts';
+import { type BlockFacts, encodeIndex, FileIndex } from './file-index.ts';
+import { HistoryFile } from './history-file.ts';
+
+export class FileWriter {
+  readonly #handle: FileHandle;
+  readonly #number: number;
+  readonly #config: HistoryConfig;
+  readonly #bloom: Uint8Array;
+  readonly #hash = new KeyHash();
+  readonly #pairs = new PairsBuilder();
+  readonly #blocks: BlockFacts[] = [];
+  readonly #facts = { transactionCount: 0, firstExpiryMs: 2 ** 48 - 1, lastExpiryMs: 0 };
+  /** Of the block that is being filled. */
+  #firstKey: Key = '';
+  #group = '';
+  #lastKey: Key = '';
+  #lastExpiryMs = 0;
+  #unwritten: Uint8Array[] = [];
+  /** Before compression, so that it also measures the work since the last `drain`. */
+  #gatheredBytes = 0;
+  #offset = 0;
+
+  /** `handle`: of a new file. It will have at most `transactionsMax`. */
+  constructor(handle: FileHandle, number: number, transactionsMax: number, config: HistoryConfig) {
+    this.#handle = handle;
+    this.#number = number;
+    this.#config = config;
+    this.#bloom = newBloom(transactionsMax);
+  }
+
+  /** Time to await `drain`. */
+  get isFull(): boolean {
+    return this.#gatheredBytes >= this.#config.runBytes;
+  }
+
+  /** For an index without records, `value` may be the whole record. */
+  add(key: Key, value: Uint8Array): void {
+    if (key <= this.#lastKey) throw new Error('the keys of a history file must ascend');
+    if (!key.startsWith(this.#group)) this.#endBlock();
+    if (this.#pairs.length === 0) {
+      this.#firstKey = key;
+      this.#group = key.slice(0, groupBytesOf(key));
+    }
+    const hasRecord = isKeyByExpiry(key);
+    const expiryMs = expiryOfValue(value);
+    this.#pairs.add(key, value, hasRecord ? value.length : EXPIRY_BYTES);
+    this.#lastKey = key;
+    this.#lastExpiryMs = Math.max(this.#lastExpiryMs, expiryMs);
+    if (isKeyByGid(key)) this.#count(key, expiryMs);
+    if (this.#pairs.length >= this.#config.blockBytes / (hasRecord ? 1 : 4)) this.#endBlock();
+  }
+
+  /** Takes a block of another file as it is. Not one of gids, which the filter must see. */
+  copy(block: Uint8Array, facts: BlockFacts): void {
+    this.#endBlock();
+    this.#lastKey = facts.lastKey;
+    this.#blocks.push(facts);
+    this.#unwritten.push(block);
+    this.#gatheredBytes += block.length;
+  }
+
+  async drain(): Promise<void> {
+    const bytes = Buffer.concat(this.#unwritten);
+    const offset = this.#offset;
+    this.#unwritten = [];
+    this.#gatheredBytes = 0;
+    this.#offset += bytes.length;
+    await this.#handle.writeAt(offset, bytes);
+  }
+
+  /** Resolves when the content is durable. The caller syncs the directory. */
+  async finish(): Promise<HistoryFile> {
+    this.#endBlock();
+    const block = encodeBlock('index', encodeIndex(this.#facts, this.#blocks, this.#bloom));
+    this.#unwritten.push(block);
+    await this.drain();
+    await this.#handle.datasync();
+    const entry = {
+      number: this.#number,
+      bytes: this.#offset,
+      indexOffset: this.#offset - block.length,
+      indexChecksum: checksumOfBlock(block),
+    };
+    return new HistoryFile(this.#handle, entry, new FileIndex(contentOfBlock(block)));
+  }
+
+  #count(key: Key, expiryMs: number): void {
+    const facts = this.#facts;
+    this.#hash.take(key, 1);
+    addToBloom(this.#bloom, this.#hash);
+    facts.transactionCount += 1;
+    facts.firstExpiryMs = Math.min(facts.firstExpiryMs, expiryMs);
+    facts.lastExpiryMs = Math.max(facts.lastExpiryMs, expiryMs);
+  }
+
+  #endBlock(): void {
+    if (this.#pairs.length === 0) return;
+    const content = this.#pairs.take();
+    const block = encodeBlock(isKeyByExpiry(this.#firstKey) ? 'deflatedPairs' : 'pairs', content);
+    this.#blocks.push({
+      bytes: block.length,
+      checksum: checksumOfBlock(block),
+      lastExpiryMs: this.#lastExpiryMs,
+      lowerBound: this.#firstKey,
+      lastKey: this.#lastKey,
+    });
+    this.#lastExpiryMs = 0;
+    this.#unwritten.push(block);
+    this.#gatheredBytes += content.length;
+  }
+}

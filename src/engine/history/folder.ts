@@ -1,0 +1,87 @@
+// Creates and deletes the history files in the directory of one state.
+
+import type { FileHandle } from '../log/index.ts';
+import type { HistoryConfig } from './config.ts';
+import { FileWriter } from './file-writer.ts';
+import { type HistoryFile, type HistoryFiles, historyPath, numberOfName } from './history-file.ts';
+import { divideByExpiry, type Pair, writeRecords } from './records.ts';
+
+export class HistoryFolder {
+  readonly files: HistoryFiles;
+  readonly directory: string;
+  readonly config: HistoryConfig;
+  readonly #kept: ReadonlySet<number>;
+  #lastNumber = 0;
+  #tidied: Promise<void> | undefined;
+
+  /** `kept`: the numbers of the files that the manifest names. */
+  constructor(files: HistoryFiles, directory: string, kept: number[], config: HistoryConfig) {
+    this.files = files;
+    this.directory = directory;
+    this.config = config;
+    this.#kept = new Set(kept);
+  }
+
+  /** Deletes what a crash has left, once. */
+  tidy(): Promise<void> {
+    this.#tidied ??= this.#tidy().catch((error: unknown) => {
+      this.#tidied = undefined;
+      throw error;
+    });
+    return this.#tidied;
+  }
+
+  async create(): Promise<{ readonly handle: FileHandle; readonly number: number }> {
+    await this.tidy();
+    this.#lastNumber += 1;
+    const number = this.#lastNumber;
+    return { handle: await this.files.open(historyPath(this.directory, number), 'create'), number };
+  }
+
+  /** Resolves when the content is durable. If it fails, nothing is left. */
+  async write(
+    transactionsMax: number,
+    fill: (writer: FileWriter) => Promise<void>,
+  ): Promise<HistoryFile> {
+    const { handle, number } = await this.create();
+    try {
+      const writer = new FileWriter(handle, number, transactionsMax, this.config);
+      await fill(writer);
+      return await writer.finish();
+    } catch (error) {
+      await handle.close().catch(() => undefined);
+      await this.remove(handle.path);
+      throw error;
+    }
+  }
+
+  /** Yields each file when its content is durable. */
+  async *writeRecords(
+    records: Iterable<Pair>,
+    nowMs: number,
+    pause: () => Promise<void>,
+  ): AsyncGenerator<HistoryFile, void> {
+    for (const list of divideByExpiry(records, nowMs, this.config)) {
+      yield await this.write(list.length, (writer) => writeRecords(writer, list, pause));
+    }
+  }
+
+  /** Makes the names of new files durable. */
+  sync(): Promise<void> {
+    return this.files.syncDirectory(this.directory);
+  }
+
+  /** If it fails, the file goes after the next start. */
+  remove(path: string): Promise<void> {
+    return this.files.remove(path).catch(() => undefined);
+  }
+
+  async #tidy(): Promise<void> {
+    for (const name of await this.files.list(this.directory)) {
+      const number = numberOfName(name);
+      if (number === undefined) continue;
+      this.#lastNumber = Math.max(this.#lastNumber, number);
+      if (!this.#kept.has(number)) await this.files.remove(`${this.directory}/${name}`);
+    }
+  }
+}

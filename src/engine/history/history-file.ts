@@ -1,0 +1,131 @@
+// One open, immutable history file. Every block that is read is verified against its own checksum
+// and against the one in the index, which also catches a block in the wrong place.
+
+import type { Buffer } from 'node:buffer';
+import type { FileHandle, Files } from '../log/index.ts';
+import { checksumOfBlock, contentOfBlock, kindOfBlock, splitBlocks } from './block.ts';
+import { HistoryDamage, readFailure } from './errors.ts';
+import { FileIndex } from './file-index.ts';
+
+export type HistoryFiles = Pick<Files, 'open' | 'remove' | 'list' | 'syncDirectory' | 'freeBytes'>;
+
+/** What the store's manifest says of a file. Enough to tell it from any other. */
+export interface FileEntry {
+  readonly number: number;
+  readonly bytes: number;
+  readonly indexOffset: number;
+  readonly indexChecksum: number;
+}
+
+const FILE_NAME = /^history-(\d+)$/;
+
+export function historyPath(directory: string, number: number): string {
+  return `${directory}/history-${String(number).padStart(10, '0')}`;
+}
+
+/** Undefined: it is another kind of file. */
+export function numberOfName(name: string): number | undefined {
+  const digits = FILE_NAME.exec(name)?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
+export class HistoryFile {
+  readonly entry: FileEntry;
+  readonly index: FileIndex;
+  readonly #handle: FileHandle;
+  /** The owner is one of them. */
+  #userCount = 1;
+
+  constructor(handle: FileHandle, entry: FileEntry, index: FileIndex) {
+    this.#handle = handle;
+    this.entry = entry;
+    this.index = index;
+  }
+
+  /** @throws {HistoryDamage}, or that no descriptors are left */
+  static async open(
+    files: HistoryFiles,
+    directory: string,
+    entry: FileEntry,
+  ): Promise<HistoryFile> {
+    const path = historyPath(directory, entry.number);
+    let handle: FileHandle | undefined;
+    try {
+      handle = await files.open(path, 'read');
+      const size = await handle.size();
+      if (size !== entry.bytes) throw new HistoryDamage(`it has ${size} of ${entry.bytes} bytes`);
+      return new HistoryFile(handle, entry, await readIndex(handle, entry));
+    } catch (error) {
+      await handle?.close().catch(() => undefined);
+      throw readFailure(path, error);
+    }
+  }
+
+  get path(): string {
+    return this.#handle.path;
+  }
+
+  /** Keeps it readable, also once it is deleted, until `release`. */
+  acquire(): this {
+    this.#userCount += 1;
+    return this;
+  }
+
+  async release(): Promise<void> {
+    this.#userCount -= 1;
+    // Everything was synced before, so a failure loses nothing.
+    if (this.#userCount === 0) await this.#handle.close().catch(() => undefined);
+  }
+
+  /** The blocks from `from` up to `to`, as they are stored. @throws {HistoryDamage} */
+  async read(from: number, to: number): Promise<{ bytes: Uint8Array; blocks: readonly Buffer[] }> {
+    const offset = this.index.offsetOf(from);
+    try {
+      const bytes = await this.#handle.readAt(offset, this.index.offsetOf(to) - offset);
+      return { bytes, blocks: this.#verified(bytes, from, to) };
+    } catch (error) {
+      throw readFailure(this.path, error);
+    }
+  }
+
+  /** For command execution, which is synchronous. @throws {HistoryDamage} */
+  readSync(from: number, to: number): readonly Buffer[] {
+    const offset = this.index.offsetOf(from);
+    try {
+      const bytes = this.#handle.readAtSync(offset, this.index.offsetOf(to) - offset);
+      return this.#verified(bytes, from, to);
+    } catch (error) {
+      throw readFailure(this.path, error);
+    }
+  }
+
+  /** From the disk, where it may have changed since the file was opened. @throws {HistoryDamage} */
+  async readIndexBlock(): Promise<Buffer> {
+    try {
+      return await readIndexBlock(this.#handle, this.entry);
+    } catch (error) {
+      throw readFailure(this.path, error);
+    }
+  }
+
+  #verified(bytes: Uint8Array, from: number, to: number): readonly Buffer[] {
+    const blocks = splitBlocks(bytes);
+    const isRight = (block: Buffer, at: number): boolean =>
+      checksumOfBlock(block) === this.index.checksumOf(from + at);
+    if (blocks.length !== to - from || !blocks.every(isRight))
+      throw new HistoryDamage(`blocks ${from} to ${to} are not those of the index`);
+    return blocks;
+  }
+}
+
+async function readIndex(handle: FileHandle, entry: FileEntry): Promise<FileIndex> {
+  return new FileIndex(contentOfBlock(await readIndexBlock(handle, entry)));
+}
+
+async function readIndexBlock(handle: FileHandle, entry: FileEntry): Promise<Buffer> {
+  const { bytes, indexOffset, indexChecksum } = entry;
+  const [block] = splitBlocks(await handle.readAt(indexOffset, bytes - indexOffset));
+  if (!block || checksumOfBlock(block) !== indexChecksum || kindOfBlock(block) !== 'index')
+    throw new HistoryDamage('its index is not the one that was written');
+  return block;
+}

@@ -1,0 +1,103 @@
+// Finds a record by its gid: the filters name the files, the index by gid gives the expiry, and the
+// expiry the block. The blocks read last are cached, because a list shows neighbours.
+
+import type { Buffer } from 'node:buffer';
+import { KeyHash } from '../../base/key-hash.ts';
+import { expiryOfValue, type Key, keyByExpiry, keyByGid } from '../state/index.ts';
+import { Pairs } from './block.ts';
+import { mayBeInBloom } from './bloom.ts';
+import { HistoryDamage } from './errors.ts';
+import type { HistoryFile } from './history-file.ts';
+
+/** Asks for blocks, and is given them as they are stored. */
+type Search = Generator<
+  { readonly file: HistoryFile; readonly block: number },
+  Uint8Array | undefined,
+  Buffer | undefined
+>;
+
+const NONE: readonly HistoryFile[] = [];
+
+export class Lookup {
+  readonly #hash = new KeyHash();
+  readonly #cacheBytesMax: number;
+  /** By file and block, the least recently used first. */
+  readonly #cache = new Map<string, Pairs>();
+  #cacheBytes = 0;
+
+  constructor(cacheBytesMax: number) {
+    this.#cacheBytesMax = cacheBytesMax;
+  }
+
+  /** Those of `files` that may have the gid of `key`, which is all of it but the first byte. */
+  candidates(files: readonly HistoryFile[], key: Key): readonly HistoryFile[] {
+    if (files.length === 0) return NONE;
+    this.#hash.take(key, 1);
+    let found = NONE;
+    for (const file of files)
+      if (mayBeInBloom(file.index.bloom, this.#hash)) found = [...found, file];
+    return found;
+  }
+
+  /** @throws {HistoryDamage} */
+  findSync(files: readonly HistoryFile[], key: Key, watermarkMs: number): Uint8Array | undefined {
+    const search = this.#search(files, key.slice(1), watermarkMs);
+    let step = search.next();
+    while (step.done !== true) {
+      const { file, block } = step.value;
+      step = search.next(file.readSync(block, block + 1)[0]);
+    }
+    return step.value;
+  }
+
+  /** @throws {HistoryDamage} */
+  async find(
+    files: readonly HistoryFile[],
+    key: Key,
+    watermarkMs: number,
+  ): Promise<Uint8Array | undefined> {
+    const search = this.#search(files, key.slice(1), watermarkMs);
+    let step = search.next();
+    while (step.done !== true) {
+      const { file, block } = step.value;
+      step = search.next((await file.read(block, block + 1)).blocks[0]);
+    }
+    return step.value;
+  }
+
+  *#search(files: readonly HistoryFile[], name: string, watermarkMs: number): Search {
+    for (const file of files) {
+      const expiry = yield* this.#get(file, keyByGid(name));
+      // The gid of an expired record may have been used again.
+      if (expiry === undefined || expiryOfValue(expiry) <= watermarkMs) continue;
+      const record = yield* this.#get(file, keyByExpiry(expiryOfValue(expiry), name));
+      if (record !== undefined) return record;
+      throw new HistoryDamage(`${file.path} lacks a record that its index names`);
+    }
+    return undefined;
+  }
+
+  *#get(file: HistoryFile, key: Key): Search {
+    const block = file.index.seek(key);
+    if (block === file.index.blockCount) return undefined;
+    const name = `${file.entry.number} ${block}`;
+    let pairs = this.#cache.get(name);
+    if (pairs === undefined) {
+      const stored = yield { file, block };
+      if (stored === undefined) throw new Error('a read has given no block');
+      pairs = this.#cache.get(name) ?? new Pairs(stored);
+    }
+    this.#keep(name, pairs);
+    return pairs.get(key);
+  }
+
+  #keep(name: string, pairs: Pairs): void {
+    if (!this.#cache.delete(name)) this.#cacheBytes += pairs.bytes;
+    this.#cache.set(name, pairs);
+    for (const [oldest, { bytes }] of this.#cache) {
+      if (this.#cacheBytes <= this.#cacheBytesMax) return;
+      this.#cache.delete(oldest);
+      this.#cacheBytes -= bytes;
+    }
+  }
+}

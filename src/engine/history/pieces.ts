@@ -1,0 +1,132 @@
+// History files in a snapshot or a backup. They follow the pairs of the live state as pairs of their
+// own, so they are copied without being decoded.
+//
+//   key   = 0xfe · position of the file u32 · offset in the file u32
+//   value = whole blocks. The last piece of a file is its index alone.
+
+import { Buffer } from 'node:buffer';
+import type { FileHandle } from '../log/index.ts';
+import { isHistoryKey, type Key } from '../state/index.ts';
+import { checksumOfBlock, kindOfBlock, Pairs, splitBlocks } from './block.ts';
+import { HistoryDamage } from './errors.ts';
+import type { HistoryFolder } from './folder.ts';
+import { type FileEntry, HistoryFile } from './history-file.ts';
+import type { Pair } from './records.ts';
+
+const PIECE = 0xfe;
+const KEY_BYTES = 9;
+/** Records that come outside of files are written when they take this many runs. */
+const LOOSE_RUNS_MAX = 64;
+
+export function isPieceKey(key: Key): boolean {
+  return key.charCodeAt(0) === PIECE;
+}
+
+/** Each piece is verified, so that corruption does not spread. @throws {HistoryDamage} */
+export async function* piecesOf(
+  files: readonly HistoryFile[],
+  runBytes: number,
+): AsyncGenerator<Pair, void> {
+  for (const [position, file] of files.entries()) {
+    const { index } = file;
+    for (let from = 0; from < index.blockCount; ) {
+      const to = index.runEnd(from, runBytes);
+      yield [pieceKey(position, index.offsetOf(from)), (await file.read(from, to)).bytes];
+      from = to;
+    }
+    yield [pieceKey(position, file.entry.indexOffset), await file.readIndexBlock()];
+  }
+}
+
+/** The blocks of a piece that belong to the indexes without records. @throws {HistoryDamage} */
+export function indexBlocksOf(piece: Uint8Array): readonly Pairs[] {
+  return splitBlocks(piece)
+    .filter((block) => kindOfBlock(block) === 'pairs')
+    .map((block) => new Pairs(block));
+}
+
+function pieceKey(position: number, offset: number): Key {
+  const key = Buffer.alloc(KEY_BYTES, PIECE);
+  key.writeUInt32BE(position, 1);
+  key.writeUInt32BE(offset, 5);
+  return key.toString('latin1');
+}
+
+/** Writes the history of a snapshot: pieces, and single records from the tail of a log. */
+export class HistoryReceiver {
+  readonly #folder: HistoryFolder;
+  readonly #nowMs: number;
+  readonly #entries: FileEntry[] = [];
+  #loose: Pair[] = [];
+  #looseBytes = 0;
+  #open: { readonly handle: FileHandle; readonly number: number; offset: number } | undefined;
+
+  constructor(folder: HistoryFolder, nowMs: number) {
+    this.#folder = folder;
+    this.#nowMs = nowMs;
+  }
+
+  static takes(firstByte: number): boolean {
+    return firstByte === PIECE || isHistoryKey(String.fromCharCode(firstByte));
+  }
+
+  /** @throws {HistoryDamage}, and what writing throws */
+  async add(key: Key, value: Uint8Array): Promise<void> {
+    if (isPieceKey(key)) return this.#addPiece(Buffer.from(key, 'latin1'), value);
+    this.#loose.push([key, value]);
+    this.#looseBytes += value.length;
+    if (this.#looseBytes >= LOOSE_RUNS_MAX * this.#folder.config.runBytes) await this.#writeLoose();
+  }
+
+  /** Resolves when all files are durable, and were read again. Throws like `add`. */
+  async finish(): Promise<readonly FileEntry[]> {
+    if (this.#open !== undefined) throw new HistoryDamage('a history file lacks its index');
+    await this.#writeLoose();
+    const { files, directory, config } = this.#folder;
+    if (this.#entries.length > 0) await this.#folder.sync();
+    for (const entry of this.#entries) {
+      const file = await HistoryFile.open(files, directory, entry);
+      try {
+        const pieces = piecesOf([file], 4 * config.runBytes);
+        while ((await pieces.next()).done !== true);
+      } finally {
+        await file.release();
+      }
+    }
+    return this.#entries;
+  }
+
+  /** After a failure. */
+  async abandon(): Promise<void> {
+    await this.#open?.handle.close().catch(() => undefined);
+    this.#open = undefined;
+  }
+
+  async #addPiece(key: Buffer, piece: Uint8Array): Promise<void> {
+    const open = this.#open ?? { ...(await this.#folder.create()), offset: 0 };
+    this.#open = open;
+    const { handle, number, offset } = open;
+    const [first] = splitBlocks(piece);
+    if (first === undefined || key.length !== KEY_BYTES || key.readUInt32BE(5) !== offset)
+      throw new HistoryDamage('a piece of a history file is missing');
+    await handle.writeAt(offset, piece);
+    open.offset += piece.length;
+    if (kindOfBlock(first) !== 'index') return;
+    await handle.datasync();
+    this.#open = undefined;
+    await handle.close();
+    const indexChecksum = checksumOfBlock(first);
+    this.#entries.push({ number, bytes: open.offset, indexOffset: offset, indexChecksum });
+  }
+
+  async #writeLoose(): Promise<void> {
+    const records = this.#loose;
+    this.#loose = [];
+    this.#looseBytes = 0;
+    const pause = (): Promise<void> => Promise.resolve();
+    for await (const file of this.#folder.writeRecords(records, this.#nowMs, pause)) {
+      this.#entries.push(file.entry);
+      await file.release();
+    }
+  }
+}

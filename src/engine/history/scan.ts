@@ -1,0 +1,142 @@
+// Walks several history files at once, in the order of their keys, without what has expired. A
+// block is read only when its keys may be next, so a page of a list touches few files.
+
+import type { Buffer } from 'node:buffer';
+import type { Key, KeyRange } from '../state/index.ts';
+import { Pairs } from './block.ts';
+import type { HistoryFile } from './history-file.ts';
+
+export interface Scan extends KeyRange {
+  readonly watermarkMs: number;
+  /** How much of a file is read at a time. At least one block is. */
+  readonly runBytes: number;
+}
+
+export class Cursor {
+  readonly file: HistoryFile;
+  /** The next key once the block is decoded; before, a lower bound. Undefined: at the end. */
+  head: Key | undefined;
+  block: number;
+  readonly #scan: Scan;
+  #pairs: Pairs | undefined;
+  #position = 0;
+  #run: readonly Buffer[] = [];
+  #runFrom = 0;
+
+  constructor(file: HistoryFile, scan: Scan) {
+    this.file = file;
+    this.#scan = scan;
+    this.block = file.index.seek(scan.gte);
+    this.#enter(this.block);
+  }
+
+  get isDecoded(): boolean {
+    return this.#pairs !== undefined;
+  }
+
+  /** The current block as it is stored. Undefined: `fetch` must be awaited first. */
+  get stored(): Buffer | undefined {
+    return this.#run[this.block - this.#runFrom];
+  }
+
+  async fetch(): Promise<void> {
+    const { file, block } = this;
+    this.#run = (await file.read(block, file.index.runEnd(block, this.#scan.runBytes))).blocks;
+    this.#runFrom = block;
+  }
+
+  decode(stored: Buffer): void {
+    const pairs = new Pairs(stored);
+    this.#pairs = pairs;
+    this.#settle(pairs, pairs.seek(this.#scan.gte));
+  }
+
+  /** The value of `head`. Moves on. */
+  take(): Uint8Array {
+    const pairs = this.#pairs;
+    if (pairs === undefined) throw new Error('the block is not decoded');
+    const value = pairs.value(this.#position);
+    this.#settle(pairs, this.#position + 1);
+    return value;
+  }
+
+  skipBlock(): void {
+    this.#enter(this.block + 1);
+  }
+
+  #settle(pairs: Pairs, from: number): void {
+    const { keys } = pairs;
+    let position = from;
+    while (position < keys.length && pairs.expiryMs(position) <= this.#scan.watermarkMs)
+      position += 1;
+    this.#position = position;
+    if (position < keys.length) this.#setHead(keys[position]);
+    else this.skipBlock();
+  }
+
+  #enter(from: number): void {
+    const { index } = this.file;
+    let block = from;
+    while (block < index.blockCount && index.lastExpiryMsOf(block) <= this.#scan.watermarkMs)
+      block += 1;
+    this.block = block;
+    this.#pairs = undefined;
+    this.#setHead(block < index.blockCount ? index.lowerBoundOf(block) : undefined);
+  }
+
+  #setHead(key: Key | undefined): void {
+    this.head = key !== undefined && key < this.#scan.lt ? key : undefined;
+  }
+}
+
+/** Cursors by their heads. */
+export class Cursors {
+  /** Descending, so that the first is at the end. */
+  readonly #sorted: Cursor[];
+
+  constructor(files: readonly HistoryFile[], scan: Scan) {
+    this.#sorted = files
+      .map((file) => new Cursor(file, scan))
+      .filter(({ head }) => head !== undefined)
+      .sort((a, b) => ((a.head ?? '') < (b.head ?? '') ? 1 : -1));
+  }
+
+  /** The lowest head of the others. */
+  get secondHead(): Key | undefined {
+    return this.#sorted.at(-2)?.head;
+  }
+
+  /** The cursor with the lowest head. Only the one that this has returned last may have moved. */
+  first(): Cursor | undefined {
+    const sorted = this.#sorted;
+    const moved = sorted.at(-1);
+    const head = moved?.head;
+    if (moved === undefined || head === undefined) {
+      sorted.pop();
+      return sorted.at(-1);
+    }
+    let at = sorted.length - 1;
+    for (let next = sorted[at - 1]; at > 0 && next && (next.head ?? '') < head; ) {
+      sorted[at] = next;
+      at -= 1;
+      next = at > 0 ? sorted[at - 1] : undefined;
+    }
+    sorted[at] = moved;
+    return sorted.at(-1);
+  }
+}
+
+/** Calls `visit` for each pair until it returns false. @throws {HistoryDamage} */
+export async function scanFiles(
+  files: readonly HistoryFile[],
+  scan: Scan,
+  visit: (key: Key, value: Uint8Array) => boolean,
+): Promise<void> {
+  const cursors = new Cursors(files, scan);
+  for (let cursor = cursors.first(); cursor !== undefined; cursor = cursors.first()) {
+    const { head = '', stored } = cursor;
+    if (stored === undefined) await cursor.fetch();
+    else if (!cursor.isDecoded) cursor.decode(stored);
+    else if (!visit(head, cursor.take())) return;
+  }
+}

@@ -1,0 +1,42 @@
+// How far the watermark may be raised. No command can check that for millions of records, so it is
+// worked out here, from the applied state alone: its time and its jumps belong together, and what has
+// expired by then is final (state/history.ts H3).
+
+import { type Now, retentionTimeMs, timeJumpsOf } from '../machine/index.ts';
+import { decodeHistoryRecord, historyExpiryRange } from '../state/index.ts';
+import type { Store } from '../store/index.ts';
+
+const PAGE = { limit: 512, bytesMax: 256 * 1024 };
+/** Looked at for one step of the watermark. The records of one millisecond may exceed it. */
+const RECORDS_MAX = 50_000;
+
+/** `aheadMs`: how far cluster time is ahead of the clocks. @throws what reading the state throws. */
+export async function historyHorizonMs({ apply, reader }: Store, aheadMs: number): Promise<number> {
+  const now = { timeMs: apply.appliedTimeMs, aheadMs };
+  const jumps = timeJumpsOf(apply);
+  if (jumps.length === 0) return now.timeMs;
+  let count = 0;
+  let lastMs = 0;
+  for (let range = historyExpiryRange(now.timeMs); ; ) {
+    const page = await reader.range({ ...range, ...PAGE });
+    for (const [, bytes] of page) {
+      const { endedMs, expiresMs } = decodeHistoryRecord(bytes);
+      const isEnough = count >= RECORDS_MAX && expiresMs > lastMs;
+      if (isEnough || expiresMs > retentionTimeMs(jumps, endedMs, now)) return expiresMs - 1;
+      count += 1;
+      lastMs = expiresMs;
+    }
+    const last = page.at(-1);
+    if (last === undefined) return now.timeMs;
+    range = { gte: `${last[0]}\x00`, lt: range.lt };
+  }
+}
+
+/** The expiry of the first record, if it may be deleted. @throws what reading the state throws. */
+export async function firstExpiredMs({ apply, reader }: Store, now: Now): Promise<number | null> {
+  const jumps = timeJumpsOf(apply);
+  const [first] = await reader.range({ ...historyExpiryRange(now.timeMs), limit: 1 });
+  if (first === undefined) return null;
+  const { endedMs, expiresMs } = decodeHistoryRecord(first[1]);
+  return expiresMs <= retentionTimeMs(jumps, endedMs, now) ? expiresMs : null;
+}

@@ -1,0 +1,122 @@
+// The leader's work on the history: it starts it once the cluster version allows, migrates what has
+// ended before, and raises the watermark.
+
+import { asError } from '../../base/errors.ts';
+import type { Cancel } from '../../base/ports.ts';
+import {
+  CLUSTER_ACTOR,
+  expireHistory,
+  HISTORY_VERSION,
+  hasArchive,
+  migrateHistory,
+  migrationCursorOf,
+} from '../machine/index.ts';
+import type { Admin } from '../operations/index.ts';
+import { expiryRange, gidOfExpiryKey, watermarkOf } from '../state/index.ts';
+import type { Store } from '../store/index.ts';
+import { firstExpiredMs, historyHorizonMs } from './history-horizon.ts';
+import type { Leader, LeaderTask, RunningTask } from './leader-tasks.ts';
+
+export interface HistoryTaskDeps {
+  readonly store: Store;
+  readonly admin: Pick<Admin, 'isAtLeast'>;
+  readonly aheadMs: () => number;
+  readonly config: { readonly purgeIntervalMs: number; readonly purgeBatchMax: number };
+}
+
+/** While more is to be done. With the default batch, it migrates up to 5,000 a second. */
+const BUSY_INTERVAL_MS = 100;
+/** An upgrade is noticed within this time. */
+const START_INTERVAL_MS = 1_000;
+/** Keeps a command of the longest gids below a megabyte. */
+const CANDIDATE_BYTES_MAX = 64 * 1024;
+
+export function historyTask(deps: HistoryTaskDeps): LeaderTask {
+  return { start: (leader) => new HistoryTask(deps, leader) };
+}
+
+class HistoryTask implements RunningTask {
+  readonly #deps: HistoryTaskDeps;
+  readonly #leader: Leader;
+  readonly #timers = new Set<Cancel>();
+  #isStopped = false;
+
+  constructor(deps: HistoryTaskDeps, leader: Leader) {
+    this.#deps = deps;
+    this.#leader = leader;
+    this.#repeat(0, () => this.#begin());
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const cancel of this.#timers) cancel();
+  }
+
+  /** `step` resolves to the delay before the next one, or to undefined at the end. */
+  #repeat(delayMs: number | undefined, step: () => Promise<number | undefined>): void {
+    if (this.#isStopped || delayMs === undefined) return;
+    const cancel = this.#leader.clock.after(delayMs, () => {
+      this.#timers.delete(cancel);
+      step().then(
+        (nextMs) => this.#repeat(nextMs, step),
+        (error: unknown) => {
+          if (!this.#isStopped)
+            this.#leader.fatal(asError(error), { during: 'reading the history' });
+        },
+      );
+    });
+    this.#timers.add(cancel);
+  }
+
+  async #begin(): Promise<number | undefined> {
+    const { store, admin, config } = this.#deps;
+    if (!admin.isAtLeast(HISTORY_VERSION)) return START_INTERVAL_MS;
+    if (watermarkOf(store.apply) === undefined && !(await this.#expireUntil(0)))
+      return BUSY_INTERVAL_MS;
+    // Only now: from here on nothing ends that the migration would have to find.
+    this.#repeat(0, () => this.#migrate());
+    this.#repeat(config.purgeIntervalMs, () => this.#expire());
+    return undefined;
+  }
+
+  async #migrate(): Promise<number | undefined> {
+    const { store, config } = this.#deps;
+    const after = migrationCursorOf(store.apply);
+    if (after === null) return undefined;
+    const { gte, lt } = expiryRange(Number.POSITIVE_INFINITY);
+    const pairs = await store.reader.range({
+      gte: after === '' ? gte : `${after}\x00`,
+      lt,
+      limit: config.purgeBatchMax,
+      bytesMax: CANDIDATE_BYTES_MAX,
+    });
+    if (this.#isStopped) return undefined;
+    const candidates = pairs.map(([key]) => [key, gidOfExpiryKey(key)] as const);
+    const { admin, loggerOf } = this.#leader;
+    const given = await admin.propose(migrateHistory, { candidates }, { actor: CLUSTER_ACTOR });
+    if (given.kind === 'failed') return START_INTERVAL_MS;
+    if (pairs.length === 0 && after !== '')
+      loggerOf('txn').info({}, 'the finished transactions are migrated to history files');
+    return BUSY_INTERVAL_MS;
+  }
+
+  async #expire(): Promise<number> {
+    const { store, aheadMs, config } = this.#deps;
+    if (hasArchive(store.apply)) return config.purgeIntervalMs;
+    const nowMs = this.#leader.nowMs();
+    const firstMs = await firstExpiredMs(store, { timeMs: nowMs, aheadMs: aheadMs() });
+    if (firstMs === null || this.#isStopped) return config.purgeIntervalMs;
+    // In an idle cluster the applied time lags. The command then moves that, and the next one deletes.
+    const wasIdle = store.apply.appliedTimeMs < firstMs;
+    const untilMs = await historyHorizonMs(store, aheadMs());
+    const isDone = await this.#expireUntil(untilMs);
+    const isBehind = untilMs >= firstMs && nowMs - untilMs > config.purgeIntervalMs;
+    return isDone && (wasIdle || isBehind) ? BUSY_INTERVAL_MS : config.purgeIntervalMs;
+  }
+
+  async #expireUntil(untilMs: number): Promise<boolean> {
+    if (this.#isStopped) return false;
+    const asker = { actor: CLUSTER_ACTOR };
+    return (await this.#leader.admin.propose(expireHistory, { untilMs }, asker)).kind === 'done';
+  }
+}

@@ -1,0 +1,49 @@
+// The level `history`: a run of any other level of whole nodes, with history files so small that a
+// few transactions need many blocks, files and merges.
+
+import type { LevelDefinition } from './feature.ts';
+import type { ReplicaOptions } from './options.ts';
+import type { Prng } from './prng.ts';
+
+/** These have the faults of disks and clocks, the upgrades, and the archive. */
+const WEIGHTS: Readonly<Record<string, number>> = {
+  replica: 4,
+  integrity: 3,
+  cluster: 2,
+  archive: 2,
+};
+
+export function drawHistoryOptions(
+  levels: readonly LevelDefinition[],
+  random: Prng,
+  nodes: number | undefined,
+): ReplicaOptions {
+  const { name, drawOptions } = random.pick(
+    levels.flatMap(({ name, drawOptions }) =>
+      drawOptions === undefined
+        ? []
+        : Array.from({ length: WEIGHTS[name] ?? 1 }, () => ({ name, drawOptions })),
+    ),
+  );
+  const options = drawOptions(random.split('like'), nodes);
+  const mayBeDamaged = name === 'replica' || name === 'integrity';
+  return {
+    ...options,
+    hasNewestVersion: true,
+    ...(name === 'replica' && { yesterdayMs: random.pick([0, 3_000, 3_000]) }),
+    history: {
+      like: name,
+      beginsInTheMorning: random.chance(0.4),
+      damageMeanMs: mayBeDamaged && random.chance(0.5) ? random.pick([1_000, 4_000]) : undefined,
+      config: {
+        blockBytes: random.pick([400, 2_000, 32_768]),
+        runBytes: random.pick([500, 8_000]),
+        fileTransactionsMax: random.pick([16, 100, 100_000]),
+        fileBytesMax: random.pick([8_000, 10_000_000]),
+        mergeCount: random.pick([2, 3, 10]),
+        fileSpanMs: random.pick([500, 3_600_000]),
+        cacheBytesMax: random.pick([0, 100_000]),
+      },
+    },
+  };
+}

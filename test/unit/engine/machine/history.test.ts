@@ -1,0 +1,136 @@
+// Commands treat a transaction in the history as they treat a live one, until the watermark passes it.
+
+import { expect, it } from 'vitest';
+import { takeCensus } from '../../../../src/engine/backup/index.ts';
+import { byKey } from '../../../../src/engine/history/index.ts';
+import { CLUSTER_ACTOR, migrationCursorOf } from '../../../../src/engine/machine/index.ts';
+import {
+  definitionKey,
+  expiryRange,
+  gidOfExpiryKey,
+  historyKey,
+  stateKey,
+  watermarkOf,
+} from '../../../../src/engine/state/index.ts';
+import type { StateImage } from '../../../../src/engine/store/index.ts';
+import { DAY_MS, Replica, result, START_MS, sagaInput } from './fixtures.ts';
+
+const EXPIRY_MS = START_MS + 3 * DAY_MS;
+const LARGE = { payloads: [Buffer.alloc(20_000, 'x')] };
+
+class WithHistory extends Replica {
+  give(name: string, input: unknown) {
+    const request = { name, input: JSON.stringify(input), actor: CLUSTER_ACTOR, reason: '' };
+    return this.operate({ kind: 'directive', ...request });
+  }
+
+  expire(untilMs: number): this {
+    this.give('expireHistory', { untilMs });
+    return this;
+  }
+
+  finish(gid: string, more = {}): void {
+    this.submit(sagaInput(gid, 1, more));
+    this.advance(gid, 'submitted', [result(1, 'success')], { to: 'succeed' });
+  }
+
+  /** An operator stops it, and then its action reports back. */
+  finishWithLateResult(gid: string): void {
+    this.submit(sagaInput(gid, 1));
+    this.operate({ kind: 'forceStop', gid, by: 'operator', reason: 'test' });
+    this.advance(gid, 'submitted', [result(1, 'success')]);
+  }
+
+  migrate(): void {
+    const keys = this.state.keys(expiryRange(Number.POSITIVE_INFINITY));
+    this.give('migrateHistory', { candidates: keys.map((key) => [key, gidOfExpiryKey(key)]) });
+  }
+
+  placeOf(gid: string): string {
+    const has = (key: string, place: string) => (this.state.get(key) ? [place] : []);
+    return [...has(stateKey(gid), 'live'), ...has(historyKey(gid), 'history')].join();
+  }
+}
+
+const pair = () => [new WithHistory(), new WithHistory().expire(0)] as const;
+
+it('a finished transaction is one record, and answers as it did in the live state', () => {
+  const [live, history] = pair();
+  for (const replica of [live, history]) replica.finish('g');
+  expect([live.placeOf('g'), history.placeOf('g')]).toEqual(['live', 'history']);
+  expect(history.state.keys({ gte: '\x01', lt: '\x07' })).toEqual([]);
+  expect(history.get('g')).toEqual(live.get('g'));
+  for (const input of [sagaInput('g', 1), sagaInput('g', 2)])
+    expect(history.submit(input)).toEqual(live.submit(input));
+  expect(history.placeOf('g')).toBe('history');
+});
+
+it('a gid is new again exactly when the watermark has passed it, even in the same entry', () => {
+  const [, replica] = pair();
+  replica.finish('g');
+  replica.nowMs += 30 * DAY_MS;
+  replica.expire(EXPIRY_MS - 1);
+  expect(replica.submit(sagaInput('g', 1))).toMatchObject({ status: 'succeed' });
+  replica.expire(EXPIRY_MS);
+  expect(replica.submit(sagaInput('g', 2))).toMatchObject({ kind: 'success', status: 'submitted' });
+});
+
+it('H2: the watermark neither goes back nor passes cluster time, and waits for an archive', () => {
+  const [, replica] = pair();
+  expect(watermarkOf(replica.expire(EXPIRY_MS).expire(5).state)).toBe(START_MS);
+  replica.nowMs += DAY_MS;
+  replica.give('changeSettings', { basedOn: 0, values: { 'archive.destination': '/a' } });
+  expect(watermarkOf(replica.expire(EXPIRY_MS).state)).toBe(START_MS);
+});
+
+it('H1: a late result makes a live copy, which is not purged before its record has expired', () => {
+  const [live, history] = pair();
+  for (const replica of [live, history]) replica.finishWithLateResult('g');
+  expect([history.placeOf('g'), history.rows('g')]).toEqual(['live,history', 'prepared succeed']);
+  expect(history.get('g')).toEqual(live.get('g'));
+  const indexes = (replica: Replica) => replica.state.keys({ gte: '\x03', lt: '\x07' });
+  expect(indexes(history)).toEqual(indexes(live));
+  history.migrate();
+  history.nowMs += 30 * DAY_MS;
+  history.apply({ kind: 'purge', gids: ['g'] });
+  expect(history.rows('g')).toBe('prepared succeed');
+  history.expire(EXPIRY_MS).apply({ kind: 'purge', gids: ['g'] });
+  expect(history.submit(sagaInput('g', 2))).toMatchObject({ status: 'submitted' });
+});
+
+it('a large transaction stays in the live state', () => {
+  const [, replica] = pair();
+  replica.finish('large', LARGE);
+  expect(replica.placeOf('large')).toBe('live');
+});
+
+it('the migration moves what is small, intact and not expired, and changes nothing else', () => {
+  const replica = new WithHistory();
+  replica.finish('expired');
+  replica.nowMs = EXPIRY_MS;
+  for (const gid of ['damaged', 'small']) replica.finish(gid);
+  replica.finish('large', LARGE);
+  replica.state.delete(definitionKey('damaged'));
+  const before = replica.get('small');
+  replica.expire(0).migrate();
+  const places = ['expired', 'damaged', 'large', 'small'].map((gid) => replica.placeOf(gid));
+  expect(places).toEqual(['live', 'live', 'live', 'history']);
+  expect(replica.get('small')).toEqual(before);
+  expect(gidOfExpiryKey(migrationCursorOf(replica.state)!)).toBe('small');
+  replica.give('migrateHistory', { candidates: [] });
+  expect(migrationCursorOf(replica.state)).toBeNull();
+});
+
+it('a census counts a transaction once, and not after its expiry', async () => {
+  const [, replica] = pair();
+  replica.finish('expired');
+  replica.nowMs = EXPIRY_MS;
+  replica.expire(EXPIRY_MS).finish('kept');
+  replica.finishWithLateResult('changed');
+  async function* pairs() {
+    yield* [...replica.state.values].sort(byKey);
+  }
+  const image = { meta: { timeMs: replica.nowMs }, pairs } as unknown as StateImage;
+  const counts = { transactionCount: 2, lastMinuteCount: 2, problems: [] };
+  expect(await takeCensus(image)).toMatchObject(counts);
+});
