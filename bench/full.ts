@@ -58,13 +58,12 @@ function say(text: string): void {
 async function fill(url: string, route: Route, body: Body, count: number): Promise<void> {
   const wire = new HttpWire(url, FILLING_CLIENTS);
   const send = wire.toServer(route, body);
-  const run = randomUUID().slice(0, 8);
   let sent = 0;
   const progress = setInterval(() => say(`${route}: ${sent} of ${count}`), PROGRESS_MS);
   const client = async (): Promise<void> => {
     while (sent < count) {
       sent += 1;
-      if (!(await send(`${run}-${sent}`))) throw new Error(`${route} was refused`);
+      if (!(await send(randomUUID()))) throw new Error(`${route} was refused`);
     }
   };
   try {
