@@ -27,6 +27,7 @@ const ORDER = [
   'server/listener',
   'server/tls',
   'server/http2',
+  'server/threads',
   'server/participants',
   'server/peer',
   'server/egress',

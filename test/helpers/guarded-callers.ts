@@ -47,11 +47,11 @@ export function policyWith(flags: Flags = {}, dockerHost = false) {
 
 /** The thread for TLS, which trusts the authority of the tests. `prelude` runs in it first. */
 export async function trustingThread(prelude = ''): Promise<URL> {
-  const { TLS_THREAD } = await import('./tls-thread.ts');
+  const { SOCKET_THREAD } = await import('./socket-thread.ts');
   const program = `import { workerData } from 'node:worker_threads';
     workerData.authorities = ${JSON.stringify(pemOf('authority.pem'))};
     ${prelude}
-    await import(${JSON.stringify(TLS_THREAD.href)});`;
+    await import(${JSON.stringify(SOCKET_THREAD.href)});`;
   return new URL(`data:text/javascript,${encodeURIComponent(program)}`);
 }
 

@@ -13,13 +13,13 @@ import type {
   TargetAddresses,
   TargetStatus,
 } from '../../../engine/targets/index.ts';
+import type { Credentials } from '../../threads/socket-thread.ts';
 import { Answering, type Done } from '../answering.ts';
 import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
 import type { EndpointPorts } from '../discovery/endpoints.ts';
 import { TlsConnections } from '../http/tls-connections.ts';
-import type { Credentials } from '../http/tls-thread.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
 import { GrpcCall, type GrpcCallOwner } from './call.ts';
 import { GrpcChannel } from './channel.ts';

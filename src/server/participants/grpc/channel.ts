@@ -5,10 +5,10 @@
 import { isIP } from 'node:net';
 import type { Cancel } from '../../../base/ports.ts';
 import { NOT_SENT } from '../../../engine/targets/index.ts';
+import type { Credentials } from '../../threads/socket-thread.ts';
 import { choose, type Endpoint, PATIENCE_MS } from '../discovery/endpoint.ts';
 import { type EndpointPorts, Endpoints } from '../discovery/endpoints.ts';
 import type { TlsConnections } from '../http/tls-connections.ts';
-import type { Credentials } from '../http/tls-thread.ts';
 import type { Connections } from '../target.ts';
 import { FLOODED, GrpcConnection } from './connection.ts';
 import type { FrameBudget } from './frame-budget.ts';

@@ -1,4 +1,4 @@
-// TLS connections to services, as plaintext streams from worker threads (see tls-thread.ts).
+// TLS connections to services, as plaintext streams from worker threads (see threads/socket-thread.ts).
 // Invariant: `connect` reports once, and a connection fails if its thread does.
 
 import { isIP, type LookupFunction, type Socket } from 'node:net';
@@ -7,7 +7,13 @@ import { type buildConnector, errors } from 'undici';
 import { asError } from '../../../base/errors.ts';
 import type { Cancel } from '../../../base/ports.ts';
 import { NOT_SENT } from '../../../engine/targets/index.ts';
-import type { Address, Credentials, ErrorText, FromThread, ToThread } from './tls-thread.ts';
+import type {
+  Address,
+  Credentials,
+  ErrorText,
+  FromThread,
+  ToThread,
+} from '../../threads/socket-thread.ts';
 import {
   LONG_WRITE_BYTES,
   type ThreadParts,

@@ -5,7 +5,7 @@
 import { Worker } from 'node:worker_threads';
 import { asError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
-import type { FromThread, ThreadData, ToThread } from './tls-thread.ts';
+import type { FromThread, ThreadData, ToThread } from '../../threads/socket-thread.ts';
 
 export interface ThreadParts {
   readonly clock: Clock;
@@ -21,7 +21,7 @@ export const LONG_WRITE_BYTES = 16 * 1024;
 /** The extension of a call's deadline, and its limit, while its TLS thread is busy with others. */
 export const EXTENSION_MS = 100;
 export const EXTENSIONS_MAX = 100;
-const THREAD_FILE = new URL('./tls-thread.js', import.meta.url);
+const THREAD_FILE = new URL('../../threads/socket-thread.js', import.meta.url);
 const TRIAL_THREADS = 3;
 const STALL_MS = 100;
 /** After a stall, what waited for it needs some time to be done. */

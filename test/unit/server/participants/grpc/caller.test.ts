@@ -37,7 +37,7 @@ import {
 import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
 import { realClock, seededRandom } from '../../../../helpers/scheduler-clock.ts';
 import { branchCall, callOnce, until } from '../../../../helpers/scheduler-http.ts';
-import { TLS_THREAD } from '../../../../helpers/tls-thread.ts';
+import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
 import { turnClock } from '../../../../helpers/turn-clock.ts';
 
 const services: GrpcTestService[] = [];
@@ -71,7 +71,7 @@ function caller(
   clock = turnClock,
 ) {
   const made = new GrpcCaller(
-    { tlsThreadFile: TLS_THREAD, clock, random: seededRandom(1), egress, lookup },
+    { tlsThreadFile: SOCKET_THREAD, clock, random: seededRandom(1), egress, lookup },
     { ...DEFAULT_PARTICIPANTS_CONFIG, userAgent: 'assent/test', ...over },
   );
   callers.push(made);

@@ -27,7 +27,7 @@ import {
   type TestService,
   until,
 } from '../../../../helpers/scheduler-http.ts';
-import { TLS_THREAD } from '../../../../helpers/tls-thread.ts';
+import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
 import { turnClock } from '../../../../helpers/turn-clock.ts';
 
 const services: TestService[] = [];
@@ -51,7 +51,7 @@ function caller(
   clock = turnClock,
 ) {
   const made = new HttpCaller(
-    { clock, random: seededRandom(1), egress, lookup, tlsThreadFile: TLS_THREAD },
+    { clock, random: seededRandom(1), egress, lookup, tlsThreadFile: SOCKET_THREAD },
     { ...DEFAULT_PARTICIPANTS_CONFIG, userAgent: 'assent/test', ...over },
   );
   callers.push(made);

@@ -26,7 +26,7 @@ import { ReusePolicy } from '../../../../../src/server/participants/http/reuse-p
 import { TlsConnections } from '../../../../../src/server/participants/http/tls-connections.ts';
 import { realClock } from '../../../../helpers/scheduler-clock.ts';
 import { holdUp, until } from '../../../../helpers/scheduler-http.ts';
-import { TLS_THREAD } from '../../../../helpers/tls-thread.ts';
+import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
 
 const OK = 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok';
 
@@ -534,7 +534,7 @@ it('sends the same to services with TLS', async () => {
     clock: realClock,
     ...patient,
     authorities: pem('authority.pem').toString(),
-    threadFile: TLS_THREAD,
+    threadFile: SOCKET_THREAD,
   });
   onTestFinished(() => tls.close());
   const ports = {

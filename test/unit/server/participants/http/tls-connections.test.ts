@@ -13,9 +13,9 @@ import type {
   FromThread,
   ThreadData,
   ToThread,
-} from '../../../../../src/server/participants/http/tls-thread.ts';
+} from '../../../../../src/server/threads/socket-thread.ts';
 import { realClock } from '../../../../helpers/scheduler-clock.ts';
-import { TLS_THREAD } from '../../../../helpers/tls-thread.ts';
+import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
 
 const fixture = (name: string): string =>
   readFileSync(
@@ -37,7 +37,7 @@ afterEach(async () => {
 function connections(
   authorities?: string,
   connectTimeoutMs = 10_000,
-  threadFile = TLS_THREAD,
+  threadFile = SOCKET_THREAD,
 ): TlsConnections {
   const tls = new TlsConnections({
     clock: realClock,
@@ -228,7 +228,7 @@ it('makes connections while this thread is held up', async () => {
 });
 
 /** The thread alone, with a connection whose number is 1. */
-function threadTo(origin: string, program = TLS_THREAD) {
+function threadTo(origin: string, program = SOCKET_THREAD) {
   const workerData: ThreadData = {
     authorities: fixture('authority.pem'),
     untakenBytesMax: 65_536,
@@ -283,7 +283,7 @@ it('sends no request when the service has ended the connection before it', async
   server.removeAllListeners('secureConnection');
   const connected = once(server, 'secureConnection') as Promise<[Socket]>;
   // The same thread, but it can be held up.
-  const program = `import ${JSON.stringify(TLS_THREAD.href)};
+  const program = `import ${JSON.stringify(SOCKET_THREAD.href)};
     import { parentPort } from 'node:worker_threads';
     parentPort.on('message', ({ until }) => {
       if (until === undefined) return;

@@ -4,11 +4,11 @@ import { readFileSync } from 'node:fs';
 import ts from 'typescript';
 
 const source = readFileSync(
-  new URL('../../src/server/participants/http/tls-thread.ts', import.meta.url),
+  new URL('../../src/server/threads/socket-thread.ts', import.meta.url),
   'utf8',
 );
 const { outputText } = ts.transpileModule(source, {
   compilerOptions: { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2023 },
 });
 
-export const TLS_THREAD = new URL(`data:text/javascript,${encodeURIComponent(outputText)}`);
+export const SOCKET_THREAD = new URL(`data:text/javascript,${encodeURIComponent(outputText)}`);
