@@ -33,6 +33,13 @@ const ADAPTERS = [
   'test/unit/**/*.adapter.test.ts',
 ];
 
+/** They run once more with I/O threads, as most machines have them (test/helpers/chosen-threads.ts). */
+const WITH_THREADS = [
+  'test/unit/server/http/{fast-path.adapter,one-connection,refused-bodies,sockets}.test.ts',
+  'test/unit/server/participants/{noisy-services,raw-answers,second-responses}.test.ts',
+  'test/unit/server/participants/http/{caller,plain-pool}.test.ts',
+];
+
 /** What every kind of test has, so that a slow machine does not fail it. */
 const STEADY = {
   testTimeout: HANGS_AFTER_MS,
@@ -57,6 +64,16 @@ export default defineConfig({
         test: {
           name: 'adapters',
           include: ADAPTERS,
+          setupFiles: ['test/helpers/property-seed.ts'],
+          ...STEADY,
+          ...SHARED_WORKERS,
+        },
+      },
+      {
+        test: {
+          name: 'threads',
+          include: WITH_THREADS,
+          env: { ASSENT_NODE__IO_THREADS: '2' },
           setupFiles: ['test/helpers/property-seed.ts'],
           ...STEADY,
           ...SHARED_WORKERS,

@@ -31,6 +31,8 @@ export interface RunningSystem {
   stop(): Promise<unknown>;
 }
 
+/** As with four cores or more. With fewer, only the CPU of the main thread means anything. */
+const IO_THREADS = { 'node.ioThreads': '2' };
 const FLOOR = join(import.meta.dirname, '../floor.ts');
 
 export interface AssentOptions {
@@ -41,11 +43,14 @@ export interface AssentOptions {
   readonly main?: string;
   /** Settings other than the defaults, in YAML. */
   readonly extraConfig?: string;
+  /** By path, for those whose section the cluster writes itself. */
+  readonly settings?: Readonly<Record<string, string>>;
 }
 
 export async function startAssent(options: AssentOptions = {}): Promise<RunningSystem> {
-  const { nodes = 3, isSpread = false, ...others } = options;
+  const { nodes = 3, isSpread = false, settings, ...others } = options;
   const cluster = await LocalCluster.create({ nodes, ...others });
+  for (const node of cluster.nodes) Object.assign(node.settings, settings);
   try {
     await cluster.startAll();
   } catch (error) {
@@ -150,6 +155,7 @@ export const SYSTEMS: ReadonlyMap<string, System> = new Map([
   ['dtm-redis', { start: () => startDtmOn('redis'), isOptional: true }],
   ['dtm-redis-always', { start: () => startDtmOn('redis-always'), isOptional: true }],
   ['assent-spread', { start: () => startAssent({ isSpread: true }), isOptional: false }],
+  ['assent-workers', { start: () => startAssent({ settings: IO_THREADS }), isOptional: false }],
   ['assent-single', { start: () => startAssent({ nodes: 1 }), isOptional: false }],
   ['floor-single', { start: () => startFloor(1), isOptional: false }],
 ]);

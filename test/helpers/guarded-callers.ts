@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, isIP, type LookupFunction, type Server } from 'node:net';
-import { onTestFinished } from 'vitest';
+import { onTestFinished, vi } from 'vitest';
 import { errorKindOf } from '../../src/engine/machine/index.ts';
 import type { CallOutcome } from '../../src/engine/targets/index.ts';
 import { LiveSettings } from '../../src/server/config/index.ts';
@@ -16,6 +16,7 @@ import {
   ProtocolCaller,
 } from '../../src/server/participants/index.ts';
 import { configWith, RecordingLog } from '../unit/server/fakes.ts';
+import { THREADS_OF_CALLERS } from './chosen-threads.ts';
 import { SeededRandom } from './raft-memory.ts';
 import { REAL_CLOCK } from './real-clock.ts';
 
@@ -40,9 +41,18 @@ export function policyWith(flags: Flags = {}, dockerHost = false) {
   const logger = new RecordingLog();
   const counted: string[] = [];
   const metrics = { egressRefused: (...labels: string[]) => void counted.push(labels.join(' ')) };
-  const egress = new Egress({ settings, lookup, dockerHost, clock: REAL_CLOCK, metrics, logger });
+  const changed = vi.fn();
+  const egress = new Egress({
+    settings,
+    lookup,
+    dockerHost,
+    clock: REAL_CLOCK,
+    metrics,
+    logger,
+    changed,
+  });
   onTestFinished(() => egress.close());
-  return { egress, names, settings, logger, counted };
+  return { egress, names, settings, logger, counted, changed };
 }
 
 /** The thread for TLS, which trusts the authority of the tests. `prelude` runs in it first. */
@@ -76,7 +86,7 @@ export async function guardedCallers(flags: Flags = {}, dockerHost = false) {
     sendDelayMsMax: PATIENCE_MS,
   };
   const tlsThreadFile = await trustingThread();
-  const http = new HttpCaller({ ...ports, tlsThreadFile }, config);
+  const http = new HttpCaller({ ...ports, tlsThreadFile, ioThreads: THREADS_OF_CALLERS }, config);
   const grpc = new GrpcCaller({ ...ports, tlsThreadFile }, config);
   const caller = new ProtocolCaller({ http, grpc, 'json-rpc': new JsonRpcCaller(http, random) });
   onTestFinished(() => caller.close());

@@ -26,6 +26,7 @@ import {
   type Transport,
   type TransportReceiver,
 } from '../../src/raft/index.ts';
+import { NO_OBSERVER } from '../../src/raft/node/status.ts';
 import { ManualClock } from './manual-clock.ts';
 
 export class SeededRandom implements Random {
@@ -375,6 +376,8 @@ export class MemoryCluster {
   readonly clock = new ManualClock();
   readonly network = new MemoryNetwork(this.clock);
   readonly nodes = new Map<NodeId, MemoryNode>();
+  /** When each node's observer was last told that its lease ends. */
+  readonly toldLeases = new Map<NodeId, number>();
   readonly fatals: Error[] = [];
   readonly warnings: string[] = [];
   /** How far the wall clock of a node is ahead. */
@@ -475,6 +478,10 @@ export class MemoryCluster {
         fatal: (error) => this.fatals.push(error),
         logger: { ...SILENT, warn: (_fields, message) => this.warnings.push(message) },
         config: this.#config,
+        observer: {
+          ...NO_OBSERVER,
+          leaseChanged: (untilMs) => this.toldLeases.set(nodeId, untilMs),
+        },
       }),
     };
     this.nodes.set(nodeId, member);

@@ -11,6 +11,7 @@ import {
   JsonRpcCaller,
   type ParticipantsConfig,
 } from '../../src/server/participants/index.ts';
+import { THREADS_OF_CALLERS } from './chosen-threads.ts';
 import { pemOf, served, trustingThread } from './guarded-callers.ts';
 import { OPEN_EGRESS } from './open-egress.ts';
 import { realClock, seededRandom } from './scheduler-clock.ts';
@@ -30,6 +31,7 @@ export async function secureCallers(over: Partial<ParticipantsConfig> = {}, prel
     egress: OPEN_EGRESS,
     lookup,
     tlsThreadFile: await trustingThread(prelude),
+    ioThreads: THREADS_OF_CALLERS,
     answeredTwice: (target: string, gid: string | undefined) => void caught.push({ target, gid }),
   };
   const patient = { connectTimeoutMs: 30_000, sendDelayMsMax: 30_000 };

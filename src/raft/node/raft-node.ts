@@ -76,6 +76,7 @@ export class RaftNode<Command = Uint8Array> {
   readonly #transfers: Transfers;
   readonly #timer: DeadlineTimer;
   readonly #lease: DispatchLease;
+  #toldLeaseUntilMs = 0;
   readonly #selfCheck: SelfCheck;
   #events: RaftEvent[] = [];
   #running = false;
@@ -155,6 +156,7 @@ export class RaftNode<Command = Uint8Array> {
   stop(): Promise<void> {
     if (this.#stopped) return Promise.resolve();
     this.#stopped = true;
+    this.#tellLease(0);
     this.#events = [];
     this.#timer.stop();
     this.#snapshots.stop();
@@ -332,7 +334,14 @@ export class RaftNode<Command = Uint8Array> {
     return this.#flushWanted && !this.#persister.busy && !this.#stopped;
   }
 
+  #tellLease(untilMs: number): void {
+    if (untilMs === this.#toldLeaseUntilMs) return;
+    this.#toldLeaseUntilMs = untilMs;
+    this.#observer.leaseChanged?.(untilMs);
+  }
+
   #executeAll(): void {
+    this.#tellLease(this.#core.leaseUntilMs());
     for (const effect of this.#core.drain()) this.#execute(effect);
   }
 

@@ -51,6 +51,8 @@ export interface RaftObserver {
   applied(entries: number, durationMs: number): void;
   /** How late the deadline timer fired: what stalls of the event loop cost. */
   timerLate(latenessMs: number): void;
+  /** The dispatch lease now ends at this time. It is told before any message that depends on it. */
+  leaseChanged?(untilMs: number): void;
 }
 
 export const NO_OBSERVER: RaftObserver = {

@@ -235,8 +235,10 @@ export function parseSetting(value: unknown, setting: Setting): Parsed<SettingVa
     case 'peers':
       return parsePeers(value);
     case 'choice':
-      return typeof value === 'string' && setting.allowed.includes(value)
-        ? ok(value)
+      // YAML reads a digit as a number.
+      return (typeof value === 'string' || typeof value === 'number') &&
+        setting.allowed.includes(String(value))
+        ? ok(String(value))
         : bad(`must be one of ${setting.allowed.join(', ')}, not ${shown(value)}`);
     case 'text':
       if (typeof value === 'string') return ok(value);

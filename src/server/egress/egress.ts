@@ -2,6 +2,7 @@
 // Invariant: nothing is remembered beyond a change of the policy.
 
 import { isIP, type LookupFunction } from 'node:net';
+import { isDeepStrictEqual } from 'node:util';
 import { addressText } from '../../base/addresses.ts';
 import { itemsOf } from '../../base/parse.ts';
 import type { Cancel, Clock, Logger } from '../../base/ports.ts';
@@ -27,6 +28,8 @@ export interface EgressParts {
   readonly dockerHost: boolean;
   /** The cluster can still go back to 0.7. */
   readonly awaitsUpgrade?: () => boolean;
+  /** What was allowed so far may be refused from now on. */
+  readonly changed?: () => void;
   readonly clock: Clock;
   readonly metrics: Pick<Metrics, 'egressRefused'>;
   readonly logger: Logger;
@@ -209,7 +212,9 @@ export class Egress implements EgressPolicy {
   }
 
   #renew(): void {
+    const before = this.#policy;
     this.#policy = this.#currentPolicy();
+    if (!isDeepStrictEqual(before, this.#policy)) this.#parts.changed?.();
     this.#byText.clear();
     this.#byPlace.clear();
     this.#passed = new WeakMap();

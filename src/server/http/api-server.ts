@@ -17,6 +17,7 @@ import { ERROR_CODES } from '../listener/errors.ts';
 import { Connections } from '../listener/listening.ts';
 import { type PipelineDeps, RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
 import { hasComeBack } from '../participants/index.ts';
+import type { IoThreads } from '../threads/index.ts';
 import type { PortTls } from '../tls/index.ts';
 import { type Answer, errorAnswer, overloadedAnswer, replyAnswer } from './answer.ts';
 import { closeCheaply, endInTurn } from './connection-ends.ts';
@@ -46,6 +47,8 @@ export interface ApiServerDeps extends PipelineDeps {
   readonly routes: readonly Route[];
   /** Undefined: plaintext. */
   readonly tls: PortTls | undefined;
+  /** They serve the port only without TLS, which needs the socket itself. */
+  readonly ioThreads?: IoThreads | undefined;
   readonly operator: OperatorRoutesOptions;
 }
 
@@ -53,6 +56,8 @@ export interface ApiServerDeps extends PipelineDeps {
 const CONNECTIONS_CHECK_MS_MAX = 2_000;
 /** The listen backlog. Further connections are dropped, and clients retry after a second. */
 const BACKLOG = 4_096;
+/** Connections beyond the limit that an I/O thread may hold. */
+const UNHEARD_MAX = 1_024;
 /** Idle connections are closed at once; the last answers have this long to leave. */
 const CLOSE_GRACE_MS = 200;
 const JSON_TYPE = 'application/json; charset=utf-8';
@@ -82,10 +87,12 @@ export class ApiServer {
   readonly #app: FastifyInstance;
   readonly #connections: Connections<Incoming>;
   readonly #https: Https | undefined;
+  readonly #ioThreads: IoThreads | undefined;
   /** By path: the routes that need no router. */
   readonly #direct: ReadonlyMap<string, (exchange: Exchange) => void>;
   /** Apart from the requests, which shall not wait behind clients that have gone. */
   readonly #endTurns = new TurnQueue(systemClock);
+  #isTracking = false;
 
   constructor(limits: ApiServerLimits, deps: ApiServerDeps) {
     this.#limits = limits;
@@ -101,6 +108,7 @@ export class ApiServer {
         .filter(({ method, path }) => method === 'POST' && !path.includes(':'))
         .map((route) => [route.path, this.#handlerOf(route)]),
     );
+    this.#ioThreads = deps.tls === undefined ? deps.ioThreads : undefined;
     this.#app = this.#createApp();
     this.#https =
       deps.tls &&
@@ -120,10 +128,29 @@ export class ApiServer {
   async listen(address: { readonly host: string; readonly port: number }): Promise<AddressInfo> {
     // For this name Fastify would also listen on ::1, without TLS or our limits.
     const host = address.host === 'localhost' ? '127.0.0.1' : address.host;
+    if (this.#ioThreads !== undefined) return this.#listenIn(this.#ioThreads, host, address.port);
     await this.#app.listen({ host, port: address.port, backlog: BACKLOG });
     const bound = this.#app.server.address();
     if (bound === null || typeof bound === 'string') throw new Error('not bound to a port');
     return bound;
+  }
+
+  async #listenIn(threads: IoThreads, host: string, port: number): Promise<AddressInfo> {
+    const { server } = this.#app;
+    const { connectionsMax, sendTimeoutMs } = this.#limits;
+    await this.#app.ready();
+    // Node begins to track connections and their timeouts on this event.
+    if (!this.#isTracking) server.emit('listening');
+    this.#isTracking = true;
+    return threads.listen({
+      host,
+      port,
+      backlog: BACKLOG,
+      // The main thread chooses which ones to evict, but must hear of the new ones first.
+      connectionsMax: connectionsMax + UNHEARD_MAX,
+      sendTimeoutMs,
+      accepted: (socket) => server.emit('connection', socket),
+    });
   }
 
   closeIdleConnections(): void {
@@ -140,7 +167,9 @@ export class ApiServer {
       this.#https?.close();
       this.#app.server.closeAllConnections();
     }, CLOSE_GRACE_MS);
-    await this.#app.close();
+    // Fastify closes only a server that it has bound itself.
+    if (this.#isTracking) this.#app.server.close();
+    await Promise.all([this.#ioThreads?.stopListening(), this.#app.close()]);
     clearTimeout(timer);
   }
 

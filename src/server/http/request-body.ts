@@ -2,7 +2,6 @@
 // parser refuses bodies by content type, and does not bound the bytes of all requests together.
 
 import type { IncomingMessage } from 'node:http';
-import { Socket } from 'node:net';
 import { addPiece } from '../../base/pieces.ts';
 import type { Priority } from '../../base/priority.ts';
 import type { Admission } from '../listener/admission.ts';
@@ -105,7 +104,7 @@ export function readRequestBody(
 export function discardBeforeClosing(request: IncomingMessage, limits: DiscardLimits): void {
   const { socket } = request;
   // A request that was injected has no real connection.
-  if (request.complete || !(socket instanceof Socket) || socket.destroyed) return;
+  if (request.complete || !Reflect.has(socket, 'destroySoon') || socket.destroyed) return;
   const closeAfterAnswer = socket.destroySoon.bind(socket);
   // Node calls this behind a response with "Connection: close", and has no setting for it.
   socket.destroySoon = () => (request.complete ? closeAfterAnswer() : void socket.end());

@@ -108,12 +108,16 @@ function alertsConfig({ alerts, transactions }: Config): AlertsConfig {
  */
 const SEND_DELAY_SHARE = 0.15;
 
+export function sendDelayMsMaxOf({ raft }: Config): number {
+  return Math.ceil(SEND_DELAY_SHARE * raft.electionTimeoutMs);
+}
+
 export function participantsConfig(config: Config, certificates: Certificates): ParticipantsConfig {
-  const { participants, raft } = config;
+  const { participants } = config;
   return {
     ...DEFAULT_PARTICIPANTS_CONFIG,
     connectionsPerTargetMax: participants.connectionsPerTargetMax,
-    sendDelayMsMax: Math.ceil(SEND_DELAY_SHARE * raft.electionTimeoutMs),
+    sendDelayMsMax: sendDelayMsMaxOf(config),
     // One service alone must not take all of them.
     inflightTotalMax: Math.max(
       DEFAULT_PARTICIPANTS_CONFIG.inflightTotalMax,

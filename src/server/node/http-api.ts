@@ -17,12 +17,14 @@ import { ApiServer } from '../http/api-server.ts';
 import { CONSOLE_DIRECTORY, registerConsole } from '../http/console.ts';
 import type { RequestWrapper } from '../listener/request-wrapper.ts';
 import type { Metrics } from '../metrics/index.ts';
+import type { IoThreads } from '../threads/index.ts';
 import { REMOVED_PATHS } from './features.ts';
 
 export interface ApiParts extends V1Parts {
   readonly coordinator: () => Coordinator | undefined;
   readonly metrics: Metrics;
   readonly features: readonly Feature[];
+  readonly ioThreads?: IoThreads | undefined;
   readonly wrapRequest?: RequestWrapper | undefined;
 }
 
@@ -61,6 +63,7 @@ export function createApiServer(config: Config, parts: ApiParts): ApiServer {
     authorizer: parts.authorizer,
     wrapRequest: parts.wrapRequest,
     tls: parts.certificates.http,
+    ioThreads: parts.ioThreads,
     coordinator: parts.coordinator,
     operator: { health, metrics, status },
     health,

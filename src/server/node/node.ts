@@ -25,8 +25,9 @@ import type { NodeLog } from '../logging/logger.ts';
 import { Health } from '../metrics/health.ts';
 import { Metrics } from '../metrics/index.ts';
 import { NameLookups } from '../participants/discovery/names.ts';
+import { availableCores, IoThreads, ioThreadsFor, WriteGate } from '../threads/index.ts';
 import { Certificates } from '../tls/index.ts';
-import { isDocker } from './engine-config.ts';
+import { isDocker, sendDelayMsMaxOf } from './engine-config.ts';
 import { createFeatures, requestWrapperOf } from './features.ts';
 import { createGrpcServer } from './grpc-api.ts';
 import { createApiServer } from './http-api.ts';
@@ -48,6 +49,8 @@ export interface NodeParts {
   readonly removed: () => void;
   readonly replicas: ReplicaFactory;
   readonly version: string;
+  /** Overrides the built script of the I/O threads. */
+  readonly threadFile?: URL;
 }
 
 export class Node {
@@ -61,6 +64,7 @@ export class Node {
   readonly #metrics: Metrics;
   readonly #features: readonly Feature[];
   readonly #authorizer: Authorizer;
+  readonly #ioThreads: IoThreads | undefined;
   readonly #api: ApiServer;
   readonly #grpc: GrpcServer;
   #monitoring: MonitoringServer | undefined;
@@ -87,8 +91,12 @@ export class Node {
     this.settings = settings;
     const { lookup } = new NameLookups();
     const outward = { lookup, settings, dockerHost: isDocker(), clock: systemClock, metrics };
+    const gate = new WriteGate();
+    const ioThreads = ioThreadsOf(parts, gate);
+    this.#ioThreads = ioThreads;
     const egress = new Egress({
       ...outward,
+      changed: () => gate.policyChanged(),
       awaitsUpgrade: () => awaitsUpgrade(this.#replica.engine),
       logger: logger.of('egress'),
     });
@@ -97,6 +105,8 @@ export class Node {
     this.#replica = parts.replicas.create({
       features,
       egress,
+      gate,
+      ioThreads,
       certificates,
       config,
       settings,
@@ -127,6 +137,7 @@ export class Node {
     };
     this.#api = createApiServer(config, {
       ...shared,
+      ioThreads,
       certificates,
       cluster: () => this.#replica.cluster,
       replica: () => this.#replica.engine,
@@ -156,6 +167,7 @@ export class Node {
     this.certificates.start();
     await this.#replica.claim();
     logger.debug({ directory: config.node.dataDir }, 'this node has claimed its data directory');
+    this.#ioThreads?.start();
     await this.#listenForMonitoring();
     const http = { host, port: httpPort, keys: API_KEYS.http };
     const bound = await listening(http, (address) => this.#api.listen(address), logger);
@@ -252,9 +264,20 @@ export class Node {
     logger.debug({}, 'the APIs are closed, and the replica stops');
     await this.#replica.stop(drainTimeoutMs);
     for (const feature of this.#features) await feature.close?.();
+    await this.#ioThreads?.close();
     await this.#monitoring?.close();
     logger.info({}, 'stopped');
   }
+}
+
+function ioThreadsOf(parts: NodeParts, gate: WriteGate): IoThreads | undefined {
+  const { config, threadFile, fatal, logger } = parts;
+  const { ioThreads } = config.node;
+  const count = ioThreads === 'auto' ? ioThreadsFor(availableCores()) : Number(ioThreads);
+  if (count === 0) return undefined;
+  logger.info({ count }, 'worker threads read and write the plaintext HTTP connections');
+  const options = { gate, threadFile, sendDelayMsMax: sendDelayMsMaxOf(config) };
+  return new IoThreads(count, options, (cause) => fatal(cause, {}));
 }
 
 /**

@@ -12,6 +12,7 @@ import type { Egress } from '../egress/index.ts';
 import type { NodeLog } from '../logging/logger.ts';
 import type { Metrics } from '../metrics/index.ts';
 import type { NodeStatusSource } from '../metrics/status-source.ts';
+import type { IoThreads, WriteGate } from '../threads/index.ts';
 import type { Certificates } from '../tls/index.ts';
 
 export interface ReplicaPorts {
@@ -23,6 +24,9 @@ export interface ReplicaPorts {
   /** Durations are observed here as they happen. */
   readonly metrics: Metrics;
   readonly egress: Egress;
+  /** The replica tells it of the dispatch lease. */
+  readonly gate: WriteGate;
+  readonly ioThreads: IoThreads | undefined;
   readonly features: readonly Feature[];
   readonly version: string;
   readonly fatal: Fatal;

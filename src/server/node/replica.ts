@@ -127,7 +127,7 @@ class ProcessReplica implements Replica {
         },
         caller: this.#caller,
         ...(this.#webHook === undefined ? {} : { alerts: this.#webHook }),
-        raftObserver: toldRaft(observer(metrics), logger),
+        raftObserver: toldRaft(observer(this.#ports), logger),
         features: this.#ports.features,
         observers: [transactionLog, stuck, metricsObserver(metrics, isLeader)],
       },
@@ -337,13 +337,15 @@ const SECOND_RESPONSE =
   'a service sent an unsolicited response, so its connections are not reused for an hour; check the result of this transaction with the service';
 
 function participantCaller(
-  { config, egress, features, certificates, metrics, logger }: ReplicaPorts,
+  { config, egress, features, certificates, metrics, logger, gate, ioThreads }: ReplicaPorts,
   clusterId: () => string,
 ): ParticipantCaller {
   const ports = {
     clock: systemClock,
     random: systemRandom,
     egress,
+    gate,
+    ioThreads,
     ...egress.services,
     directories: egress.services.directories.concat(
       features.flatMap(({ directory }) => directory ?? []),
@@ -365,8 +367,9 @@ function participantCaller(
   });
 }
 
-function observer(metrics: Metrics): RaftObserver {
+function observer({ metrics, gate }: ReplicaPorts): RaftObserver {
   return {
+    leaseChanged: (untilMs) => gate.leaseChanged(untilMs),
     persisted: ({ durationMs }) => metrics.logWritten(durationMs),
     gathered: (commands) => metrics.gathered(commands),
     committed: (durationMs) => metrics.committed(durationMs),

@@ -21,7 +21,7 @@ export interface ParticipantsConfig {
   readonly detailBytesMax: number;
   readonly redirectsMax: number;
   readonly connectTimeoutMs: number;
-  /** A TLS request that is delayed longer is not sent, because another node may lead by then. */
+  /** A request that a thread delays longer is not sent, because another node may lead by then. */
   readonly sendDelayMsMax: number;
   /** The idle timeout, unless the service announces a shorter one. 0: no connection reuse. */
   readonly keepAliveMs: number;

@@ -1,108 +1,42 @@
-// A worker thread for TLS with services. A malicious certificate chain can take over a second to
-// verify, which on the main thread would cost the leadership. It imports none of our modules,
-// because tests run it from a data: URL.
+// The program of a worker thread that reads and writes sockets for the main thread. TLS with
+// services always runs in such threads: a malicious certificate chain can take over a second to
+// verify, which on the main thread would cost the leadership. Plaintext does where there are cores
+// to spare (io-threads.ts).
 
-import { connect, type TLSSocket } from 'node:tls';
+import {
+  type AddressInfo,
+  connect,
+  createServer,
+  type LookupFunction,
+  type Server,
+  type Socket,
+} from 'node:net';
+import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { parentPort, workerData } from 'node:worker_threads';
+import { isToItself } from '../../base/ip.ts';
+import { Receiver, Sender } from './channel.ts';
+import {
+  type Beginning,
+  type ErrorText,
+  type FromThread,
+  type Listening,
+  READS,
+  STALL_MS,
+  type ThreadData,
+  type ToThread,
+  UNTAKEN_BYTES_MAX,
+  WRITES,
+} from './messages.ts';
+import { sharedNowMs, WriteGate } from './write-gate.ts';
 
-export interface Address {
-  readonly address: string;
-  readonly family: number;
-}
+type Message<Kind> = ToThread & { readonly kind: Kind };
 
-/** PEM texts. */
-export interface Credentials {
-  readonly ca?: string;
-  readonly cert?: string;
-  readonly key?: string;
-}
-
-/** Each connection has a number. */
-export type ToThread =
-  | {
-      readonly kind: 'open';
-      readonly id: number;
-      readonly target: string;
-      readonly hostname: string;
-      readonly port: number;
-      /** Undefined: the host is an address. */
-      readonly servername: string | undefined;
-      readonly addresses: readonly Address[];
-      /** For HTTP/2, with these certificates. The service may then send at any time. */
-      readonly http2?: Credentials;
-    }
-  | {
-      readonly kind: 'write';
-      readonly id: number;
-      readonly bytes: Uint8Array<ArrayBuffer>;
-      /** Only where a request may begin. */
-      readonly begins?: Beginning;
-    }
-  /** So much of what was read has been taken, so that more may be read. */
-  | { readonly kind: 'taken'; readonly id: number; readonly byteCount: number }
-  | { readonly kind: 'close'; readonly id: number };
-
-/** What was true when the main thread wrote it, and must still be true when it is sent. */
-export interface Beginning {
-  /** In nanoseconds, by the clock that all threads share. */
-  readonly at: bigint;
-  /** What the main thread had received on this connection. */
-  readonly receivedBytes: number;
-}
-
-export type FromThread =
-  /** The handshake has succeeded or failed. `wasSlow`: the thread stood still meanwhile. */
-  | {
-      readonly kind: 'checked';
-      readonly id: number;
-      readonly target: string;
-      readonly wasSlow: boolean;
-    }
-  | { readonly kind: 'opened'; readonly id: number }
-  | {
-      readonly kind: 'read';
-      readonly id: number;
-      readonly bytes: Uint8Array<ArrayBuffer>;
-      /** Requests started when this arrived. It cannot be the response to a later one. */
-      readonly requestsSent: number;
-    }
-  /** The service has got what was written. Only said of long writes. */
-  | { readonly kind: 'written'; readonly id: number }
-  | { readonly kind: 'ended'; readonly id: number; readonly requestsSent: number }
-  | {
-      readonly kind: 'closed';
-      readonly id: number;
-      readonly requestsSent: number;
-      readonly error?: ErrorText;
-    };
-
-export interface ErrorText {
-  readonly message: string;
-  readonly code: string | undefined;
-}
-
-export interface ThreadData {
-  /** PEM text; undefined: those of Node. */
-  readonly authorities: string | undefined;
-  /** Of one connection, read and not taken yet. Beyond it nothing more is read. */
-  readonly untakenBytesMax: number;
-  /** Shorter writes are not confirmed. */
-  readonly longWriteBytes: number;
-  /** A request that would be sent later than this after it was written is not sent. */
-  readonly sendDelayMsMax: number;
-  /** To stand still for longer is a stall. */
-  readonly stallMs: number;
-  /** While there are handshakes: when the thread last ran, in nanoseconds. Otherwise 0. */
-  readonly pulse: BigInt64Array;
-  /** It serves the targets whose handshakes are quick. */
-  readonly isShared: boolean;
-}
-
+const TCP_KEEP_ALIVE_MS = 60_000;
 /** Services whose last session is kept, so that the next handshake is a short one. */
 const SESSIONS_MAX = 1_000;
 
 interface Connection {
-  readonly socket: TLSSocket;
+  readonly socket: Socket;
   readonly isMultiplexed: boolean;
   untakenBytes: number;
   readBytes: number;
@@ -111,17 +45,21 @@ interface Connection {
 
 const connections = new Map<number, Connection>();
 const sessions = new Map<string, Buffer>();
-const { authorities, untakenBytesMax, longWriteBytes, sendDelayMsMax, stallMs, pulse, isShared } =
+const { toThread, fromThread, authorities, sendDelayMsMax, pulse, isShared, ...data } =
   workerData as ThreadData;
-/**
- * The main thread writes a request only while this node may call services
- * (docs/architecture.md §Consensus). A request that is sent much later than it was written could
- * come after those of the next leader.
- */
-const lateNs = BigInt(sendDelayMsMax) * 1_000_000n;
+const gate = data.gate && new WriteGate(data.gate);
+if (parentPort === null) throw new Error('this is the program of a worker thread');
+const sender = new Sender(parentPort, fromThread, READS, setImmediate);
+new Receiver(parentPort, toThread, WRITES, hear);
 
 function tell(message: FromThread): void {
-  parentPort?.postMessage(message, message.kind === 'read' ? [message.bytes.buffer] : []);
+  sender.send(message);
+}
+
+function textOf(cause: unknown): ErrorText {
+  const { message, code }: NodeJS.ErrnoException =
+    cause instanceof Error ? cause : new Error(String(cause));
+  return { message, code };
 }
 
 function heldUp(): Error {
@@ -136,8 +74,8 @@ let stallCount = 0;
 function beat(): void {
   const now = process.hrtime.bigint();
   const before = Atomics.exchange(pulse, 0, handshakes.size === 0 ? 0n : now);
-  if (before !== 0n && Number(now - before) / 1e6 > stallMs) stallCount += 1;
-  if (handshakes.size > 0) pulseTimer ??= setInterval(beat, stallMs / 10);
+  if (before !== 0n && Number(now - before) / 1e6 > STALL_MS) stallCount += 1;
+  if (handshakes.size > 0) pulseTimer ??= setInterval(beat, STALL_MS / 10);
   else {
     clearInterval(pulseTimer);
     pulseTimer = undefined;
@@ -166,27 +104,48 @@ function timeHandshake(id: number, socket: TLSSocket, target: string): void {
   socket.once('close', () => over(false));
 }
 
-function open({
-  id,
-  target,
-  hostname,
-  port,
-  servername,
-  addresses,
-  http2,
-}: ToThread & { kind: 'open' }): void {
+function open(message: Message<'open'>): void {
+  const { id, addresses, isPlain = false, http2 } = message;
+  const lookup: LookupFunction = (_name, options, done) => {
+    const [first] = addresses;
+    // Deferred: without a route, `connect` would throw, and end all this thread's connections.
+    if (options.all === true) process.nextTick(done, null, [...addresses]);
+    else process.nextTick(done, null, first?.address ?? '', first?.family);
+  };
+  const socket = isPlain ? dial(message, lookup) : dialTls(message, lookup);
+  socket.setNoDelay(true);
+  socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
+  serve(id, socket, http2 !== undefined);
+  socket.on('end', () => {
+    // Node would end this side as well, and send a request that is held back with it.
+    if (socket.writableCorked > 0) socket.destroy();
+  });
+}
+
+function dial({ id, hostname, port }: Message<'open'>, lookup: LookupFunction): Socket {
+  const socket = connect({ host: hostname, port, lookup });
+  return socket.on('connect', () => {
+    if (isToItself(socket)) {
+      socket.emit(
+        'error',
+        Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }),
+      );
+      socket.resetAndDestroy();
+    } else tell({ kind: 'opened', id });
+  });
+}
+
+function dialTls(
+  { id, target, hostname, port, servername, http2 }: Message<'open'>,
+  lookup: LookupFunction,
+): Socket {
   const service = `${hostname}:${port}`;
   // A resumed session would outlast certificates that were replaced.
   const session = http2 === undefined ? sessions.get(service) : undefined;
-  const socket = connect({
+  const socket = connectTls({
     host: hostname,
     port,
-    lookup: (_name, options, done) => {
-      const [first] = addresses;
-      // Deferred: without a route, `connect` would throw, and end all this thread's connections.
-      if (options.all === true) process.nextTick(done, null, [...addresses]);
-      else process.nextTick(done, null, first?.address ?? '', first?.family);
-    },
+    lookup,
     ALPNProtocols: [http2 === undefined ? 'http/1.1' : 'h2'],
     ...(servername === undefined ? {} : { servername }),
     ...(session === undefined ? {} : { session }),
@@ -194,7 +153,11 @@ function open({
     ...http2,
   });
   timeHandshake(id, socket, target);
-  const isMultiplexed = http2 !== undefined;
+  if (http2 === undefined) socket.on('session', (next) => remember(service, next));
+  return socket.on('secureConnect', () => tell({ kind: 'opened', id }));
+}
+
+function serve(id: number, socket: Socket, isMultiplexed: boolean): void {
   const connection: Connection = {
     socket,
     isMultiplexed,
@@ -204,54 +167,75 @@ function open({
   };
   connections.set(id, connection);
   let error: ErrorText | undefined;
-  socket.setNoDelay(true);
-  socket.setKeepAlive(true, 60_000);
-  if (!isMultiplexed) socket.on('session', (next) => remember(service, next));
-  socket.on('secureConnect', () => tell({ kind: 'opened', id }));
   socket.on('data', (bytes: Buffer) => {
-    // A copy of its own: the buffer may hold other data as well, and would be copied whole.
-    const { requestsSent } = connection;
-    tell({ kind: 'read', id, bytes: new Uint8Array(bytes), requestsSent });
+    tell({ kind: 'read', id, bytes, requestsSent: connection.requestsSent });
     connection.readBytes += bytes.length;
     connection.untakenBytes += bytes.length;
-    if (connection.untakenBytes >= untakenBytesMax) socket.pause();
+    if (connection.untakenBytes >= UNTAKEN_BYTES_MAX) socket.pause();
   });
-  socket.on('end', () => {
-    tell({ kind: 'ended', id, requestsSent: connection.requestsSent });
-    // Node would end this side as well, and send a request that is held back with it.
-    if (socket.writableCorked > 0) socket.destroy();
-  });
-  socket.on('error', ({ message, code }: NodeJS.ErrnoException) => {
-    error = { message, code };
+  socket.on('end', () => tell({ kind: 'ended', id, requestsSent: connection.requestsSent }));
+  socket.on('error', (cause) => {
+    error = textOf(cause);
   });
   socket.on('close', () => {
     connections.delete(id);
-    const { requestsSent } = connection;
-    tell({ kind: 'closed', id, requestsSent, ...(error === undefined ? {} : { error }) });
+    tell({ kind: 'closed', id, requestsSent: connection.requestsSent, error });
   });
+}
+
+let server: Server | undefined;
+let lastAcceptedId = 0;
+
+function listen({ host, port, backlog, connectionsMax }: Listening): void {
+  const made = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+    lastAcceptedId -= 1;
+    const { remoteAddress, remotePort, localAddress, localPort } = socket;
+    const ends = { remoteAddress, remotePort, localAddress, localPort };
+    tell({ kind: 'accepted', id: lastAcceptedId, ends });
+    serve(lastAcceptedId, socket, false);
+  });
+  made.maxConnections = connectionsMax;
+  made.on('error', (cause) => {
+    // Otherwise one connection could not be accepted.
+    if (!made.listening) tell({ kind: 'notListening', error: textOf(cause) });
+  });
+  made.listen({ host, port, backlog }, () => {
+    tell({ kind: 'listening', address: made.address() as AddressInfo });
+  });
+  server = made;
+}
+
+/**
+ * The main thread writes a request only while this node may call services (docs/architecture.md
+ * §Consensus). That may have ended since, and the other reasons for the call age too.
+ */
+function maySend({ atMs, policyVersion }: Beginning): boolean {
+  return sharedNowMs() - atMs <= sendDelayMsMax && gate?.admits(policyVersion) !== false;
 }
 
 /**
  * Holds a request back until all data that has arrived on its connection is read. Anything beyond
  * what the main thread knew of is unsolicited, and would be mistaken for the response.
  */
-function holdUntilRead(connection: Connection, { at, receivedBytes }: Beginning): void {
+function holdUntilRead(connection: Connection, begins: Beginning): void {
   const { socket } = connection;
   socket.cork();
+  afterReading(() => {
+    if (socket.destroyed) return;
+    if (connection.readBytes > begins.receivedBytes) {
+      socket.destroy(new Error('bytes that nobody asked for'));
+    } else if (!maySend(begins)) {
+      socket.destroy(heldUp());
+    } else {
+      connection.requestsSent += 1;
+      socket.uncork();
+    }
+  });
+}
+
+function afterReading(run: () => void): void {
   // What arrived while this thread was busy is read between the first and the second.
-  setImmediate(() =>
-    setImmediate(() => {
-      if (socket.destroyed) return;
-      if (connection.readBytes > receivedBytes) {
-        socket.destroy(new Error('bytes that nobody asked for'));
-      } else if (process.hrtime.bigint() - at > lateNs) {
-        socket.destroy(heldUp());
-      } else {
-        connection.requestsSent += 1;
-        socket.uncork();
-      }
-    }),
-  );
+  setImmediate(() => setImmediate(run));
 }
 
 function remember(service: string, session: Buffer): void {
@@ -264,41 +248,44 @@ function remember(service: string, session: Buffer): void {
   }
 }
 
-parentPort?.on('message', (message: ToThread) => {
-  if (message.kind === 'open') {
+function write(connection: Connection, { id, bytes, begins, confirms }: Message<'write'>): void {
+  const { socket } = connection;
+  if (begins !== undefined && !connection.isMultiplexed) holdUntilRead(connection, begins);
+  else if (begins !== undefined) {
+    if (!maySend(begins)) {
+      socket.destroy(heldUp());
+      return;
+    }
+    connection.requestsSent += 1;
+  }
+  if (confirms) socket.write(bytes, () => tell({ kind: 'written', id }));
+  else socket.write(bytes);
+}
+
+function hear(message: ToThread): void {
+  if (message.kind === 'listen') listen(message);
+  else if (message.kind === 'catchUp') afterReading(() => tell({ kind: 'caughtUp' }));
+  else if (message.kind === 'stopListening') server?.close(() => tell({ kind: 'notListening' }));
+  else if (message.kind === 'open') {
     try {
       open(message);
     } catch (cause) {
       // A key that does not fit must not end the other connections.
-      const error = {
-        message: cause instanceof Error ? cause.message : String(cause),
-        code: undefined,
-      };
+      const error = { message: textOf(cause).message, code: undefined };
       tell({ kind: 'closed', id: message.id, requestsSent: 0, error });
     }
-    return;
-  }
-  const connection = connections.get(message.id);
-  // It may have closed while the message was on its way.
-  if (connection === undefined) return;
-  const { socket } = connection;
-  if (message.kind === 'close') {
-    socket.destroy();
-  } else if (message.kind === 'write') {
-    const { id, bytes, begins } = message;
-    if (socket.destroyed) return;
-    if (begins !== undefined && !connection.isMultiplexed) holdUntilRead(connection, begins);
-    else if (begins !== undefined) {
-      if (process.hrtime.bigint() - begins.at > lateNs) {
-        socket.destroy(heldUp());
-        return;
-      }
-      connection.requestsSent += 1;
-    }
-    if (bytes.length < longWriteBytes) socket.write(bytes);
-    else socket.write(bytes, () => tell({ kind: 'written', id }));
   } else {
-    connection.untakenBytes -= message.byteCount;
-    if (connection.untakenBytes < untakenBytesMax) socket.resume();
+    const { id } = message;
+    const connection = connections.get(id);
+    // It may have closed while the message was on its way.
+    if (connection === undefined || connection.socket.destroyed) return;
+    const { socket } = connection;
+    if (message.kind === 'write') write(connection, message);
+    else if (message.kind === 'close') socket.destroy();
+    else if (message.kind === 'end') socket.end(() => tell({ kind: 'written', id }));
+    else {
+      connection.untakenBytes -= message.byteCount;
+      if (connection.untakenBytes < UNTAKEN_BYTES_MAX) socket.resume();
+    }
   }
-});
+}

@@ -31,6 +31,7 @@ import type { NodeStatusSource } from '../../../src/server/metrics/status-source
 import { createFeatures } from '../../../src/server/node/features.ts';
 import { createApiServer } from '../../../src/server/node/http-api.ts';
 import { Certificates } from '../../../src/server/tls/index.ts';
+import { threadsOfServer } from '../../helpers/chosen-threads.ts';
 import { REAL_CLOCK } from '../../helpers/real-clock.ts';
 
 type TopicFilter = Parameters<Coordinator['topics']>[0];
@@ -316,6 +317,7 @@ export function testApi(
   const api = createApiServer(config, {
     ...services,
     features,
+    ioThreads: threadsOfServer(),
     cluster: () => undefined,
     authorizer: testAuthorizer(options.flags),
     coordinator: () => (options.open === false ? undefined : coordinator),

@@ -17,6 +17,8 @@ import { EXIT, exitCodeOf } from '../../../src/server/node/exit.ts';
 import { createGrpcServer } from '../../../src/server/node/grpc-api.ts';
 import { Node } from '../../../src/server/node/node.ts';
 import { localReplicas } from '../../../src/server/node/replica.ts';
+import { WriteGate } from '../../../src/server/threads/index.ts';
+import { SOCKET_THREAD } from '../../helpers/socket-thread.ts';
 import {
   certificatesWith,
   configWith,
@@ -73,6 +75,7 @@ function nodeOf(flags: Readonly<Record<string, string>> = {}) {
     throw error;
   };
   const node = new Node({
+    threadFile: SOCKET_THREAD,
     config,
     removed: () => undefined,
     logger,
@@ -83,6 +86,8 @@ function nodeOf(flags: Readonly<Record<string, string>> = {}) {
   const replica = () =>
     localReplicas.create({
       features: [],
+      gate: new WriteGate(),
+      ioThreads: undefined,
       version: '1.2.3',
       egress: testEgress(),
       certificates: certificatesWith({}),

@@ -8,6 +8,7 @@ import type { Config } from '../../../src/server/config/index.ts';
 import { Node } from '../../../src/server/node/node.ts';
 import { localReplicas } from '../../../src/server/node/replica.ts';
 import { freePorts } from '../../helpers/free-ports.ts';
+import { SOCKET_THREAD } from '../../helpers/socket-thread.ts';
 import { type V1, v1At } from '../../helpers/v1.ts';
 import { configWith, RecordingLog } from './fakes.ts';
 
@@ -72,7 +73,15 @@ function realNode(flags: Flags): RealNode {
     removed = () => resolve(node.stop());
   });
   // Whoever uses `fatal` expects the process to end; here the test looks at `fatals` instead.
-  const node = new Node({ config, logger, fatal, removed, replicas: localReplicas, version: 'v0' });
+  const node = new Node({
+    config,
+    logger,
+    fatal,
+    removed,
+    replicas: localReplicas,
+    version: 'v0',
+    threadFile: SOCKET_THREAD,
+  });
   return {
     get id() {
       return node.nodeId;

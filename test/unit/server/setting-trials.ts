@@ -18,6 +18,7 @@ import { createGrpcServer } from '../../../src/server/node/grpc-api.ts';
 import { Node } from '../../../src/server/node/node.ts';
 import { ALERT } from '../../helpers/alert.ts';
 import { freePort } from '../../helpers/free-ports.ts';
+import { SOCKET_THREAD } from '../../helpers/socket-thread.ts';
 import type { Flags } from './composition.ts';
 import {
   applied,
@@ -226,6 +227,7 @@ export function logged(flags: Flags): readonly string[] {
 export async function stopped(flags: Flags) {
   const told = { handOverMs: 0, stopMs: 0 };
   const node = new Node({
+    threadFile: SOCKET_THREAD,
     removed: () => undefined,
     config: configWith({
       'listen.host': '127.0.0.1',

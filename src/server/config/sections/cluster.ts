@@ -1,6 +1,19 @@
 // The settings of a node as a member of its cluster: who it is, consensus, and storage.
 
-import { bytes, count, flag, GIB, KIB, MIB, ms, peerList, port, secret, text } from '../values.ts';
+import {
+  bytes,
+  choice,
+  count,
+  flag,
+  GIB,
+  KIB,
+  MIB,
+  ms,
+  peerList,
+  port,
+  secret,
+  text,
+} from '../values.ts';
 
 export const CLUSTER_SECTIONS = {
   node: {
@@ -13,6 +26,11 @@ export const CLUSTER_SECTIONS = {
     dataDir: text(
       'data',
       'Directory for the data of this node. Prepare it once with `--format`, or leave it empty and set `cluster.join` or `cluster.expect`.',
+    ),
+    ioThreads: choice(
+      ['auto', '0', '1', '2', '3', '4'],
+      'auto',
+      "Worker threads that read and write plaintext HTTP connections, of clients and to services. `auto` means none with fewer than 3 cores, 1 with 3, and 2 with more. A container's CPU limit counts as its cores.",
     ),
   },
   cluster: {

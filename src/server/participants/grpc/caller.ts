@@ -13,7 +13,7 @@ import type {
   TargetAddresses,
   TargetStatus,
 } from '../../../engine/targets/index.ts';
-import type { Credentials } from '../../threads/socket-thread.ts';
+import type { Credentials, WriteGate } from '../../threads/index.ts';
 import { Answering, type Done } from '../answering.ts';
 import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
@@ -37,6 +37,7 @@ export interface GrpcCallerPorts extends EndpointPorts {
   readonly random: Random;
   /** Overrides the built worker script. */
   readonly tlsThreadFile?: URL;
+  readonly gate?: WriteGate;
 }
 
 export class GrpcCaller implements ParticipantCaller {
@@ -71,7 +72,8 @@ export class GrpcCaller implements ParticipantCaller {
       clock,
       connectTimeoutMs: config.connectTimeoutMs,
       sendDelayMsMax: config.sendDelayMsMax,
-      ...(ports.tlsThreadFile === undefined ? {} : { threadFile: ports.tlsThreadFile }),
+      threadFile: ports.tlsThreadFile,
+      gate: ports.gate,
     });
     const channelParts = {
       ...ports,

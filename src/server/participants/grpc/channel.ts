@@ -5,7 +5,7 @@
 import { isIP } from 'node:net';
 import type { Cancel } from '../../../base/ports.ts';
 import { NOT_SENT } from '../../../engine/targets/index.ts';
-import type { Credentials } from '../../threads/socket-thread.ts';
+import type { Credentials } from '../../threads/index.ts';
 import { choose, type Endpoint, PATIENCE_MS } from '../discovery/endpoint.ts';
 import { type EndpointPorts, Endpoints } from '../discovery/endpoints.ts';
 import type { TlsConnections } from '../http/tls-connections.ts';

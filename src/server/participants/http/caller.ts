@@ -11,6 +11,7 @@ import type {
   TargetAddresses,
   TargetStatus,
 } from '../../../engine/targets/index.ts';
+import type { IoThreads, WriteGate } from '../../threads/index.ts';
 import { Answering, type Done } from '../answering.ts';
 import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
@@ -37,6 +38,8 @@ export interface HttpCallerPorts extends EndpointPorts {
   readonly answeredTwice?: (target: string, gid: string | undefined) => void;
   /** Overrides the built worker script. */
   readonly tlsThreadFile?: URL;
+  readonly gate?: WriteGate;
+  readonly ioThreads?: IoThreads | undefined;
 }
 
 export class HttpCaller implements ParticipantCaller {
@@ -65,7 +68,9 @@ export class HttpCaller implements ParticipantCaller {
       clock: ports.clock,
       connectTimeoutMs,
       sendDelayMsMax,
-      ...(ports.tlsThreadFile === undefined ? {} : { threadFile: ports.tlsThreadFile }),
+      threadFile: ports.tlsThreadFile,
+      gate: ports.gate,
+      ioThreads: ports.ioThreads,
     });
     const turns = new FairTurns(ports.clock);
     const connect = (target: string): Routes => {
@@ -91,7 +96,7 @@ export class HttpCaller implements ParticipantCaller {
       trustAnyPage: config.trustAnyPage,
       nowMs: () => this.#clock.monotonicMs(),
       started: (call) => {
-        call.deadline = this.#deadlines.add(call.call.timeoutMs, () => this.#timedOut(call));
+        call.deadline = this.#deadlines.add(call.call.timeoutMs, () => this.#due(call));
       },
       connected: (call) => this.#targets.connected(call.target, call),
       slotFreed: (call, reach) => this.#targets.slotFreed(call.target, call, reach),
@@ -188,6 +193,15 @@ export class HttpCaller implements ParticipantCaller {
     const headers = markedForRedirect(withAuthorization(kept, authorization, isNew), url);
     call.follow({ target, url, headers, keepBody });
     this.#targets.enqueue(target, call);
+  }
+
+  /** If this process was frozen, so were its I/O threads. They read what has arrived first. */
+  #due(call: HttpCall): void {
+    const threads = this.#secure.ioThreadsOf(call.target.name);
+    if (threads === undefined) this.#timedOut(call);
+    threads?.afterReading(() => {
+      if (!call.isSettled) call.deadline = this.#deadlines.add(0, () => this.#timedOut(call));
+    });
   }
 
   /** If this process was held up, many answers wait to be read. Those that came in time count. */

@@ -49,7 +49,7 @@ export interface ConnectionParts {
   readonly clock: Clock;
   readonly turns: FairTurns;
   readonly lookup: LookupFunction;
-  /** Undefined: plaintext. */
+  /** Undefined: the socket is on this thread. */
   readonly tls: TlsConnections | undefined;
   /** For `turns`. */
   readonly target: string;
@@ -104,7 +104,7 @@ export class PlainHttpConnection implements RequestController {
     this.#reader = new ResponseReader(parts.lastHead);
     this.#request = first;
     this.#worker = { target: parts.target, goOn: () => this.#goOn(), isWaiting: false };
-    this.#socket = parts.tls === undefined ? this.#dial() : this.#dialTls(parts.tls);
+    this.#socket = parts.tls === undefined ? this.#dial() : this.#dialInThread(parts.tls);
     this.#socket.on('end', () => this.#ended());
     this.#socket.on('error', (error) => this.#breakOff(error));
     this.#socket.on('close', () => {
@@ -138,7 +138,7 @@ export class PlainHttpConnection implements RequestController {
     return socket;
   }
 
-  #dialTls(tls: TlsConnections): Duplex {
+  #dialInThread(tls: TlsConnections): Duplex {
     const { hostname, port, lookup, target } = this.#parts;
     const stream = tls.connect({ hostname, port: String(port), target }, lookup, (...[error]) => {
       if (error === null) this.#connected();
@@ -232,7 +232,7 @@ export class PlainHttpConnection implements RequestController {
       return;
     }
     const parts = body instanceof Uint8Array ? [body] : body;
-    // The thread for TLS sends or refuses a request as a whole.
+    // A thread sends or refuses a request as a whole.
     if (head.length + bodyBytes > COPIED_BYTES_MAX && this.#parts.tls === undefined) {
       socket.cork();
       socket.write(head, 'latin1');

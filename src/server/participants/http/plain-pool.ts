@@ -26,7 +26,7 @@ const BEFORE_CLOSE_MS = 2000;
 interface PoolPorts extends Pick<ConnectionParts, 'clock' | 'turns' | 'lookup'> {
   /** Shared by all addresses of the target. */
   readonly reuse: ReusePolicy;
-  /** For a target with https. */
+  /** A target with https needs it. */
   readonly tls?: TlsConnections;
 }
 
@@ -62,7 +62,7 @@ export class PlainHttpPool implements HttpConnections {
     this.#heads = new RequestHeads(host);
     this.#parts = {
       ...ports,
-      tls: isSecure ? ports.tls : undefined,
+      tls: isSecure || ports.tls?.ioThreadsOf(origin) !== undefined ? ports.tls : undefined,
       target: origin,
       hostname: hostname.replace(/^\[(.*)\]$/, '$1'),
       port: port === '' ? usualPort : Number(port),

@@ -1,5 +1,5 @@
-// TLS connections to services, as plaintext streams from worker threads (see threads/socket-thread.ts).
-// Invariant: `connect` reports once, and a connection fails if its thread does.
+// Connections to services that worker threads read and write (threads/socket-thread.ts), as
+// plaintext streams. Invariant: `connect` reports once, and a connection fails if its thread does.
 
 import { isIP, type LookupFunction, type Socket } from 'node:net';
 import { Duplex } from 'node:stream';
@@ -7,22 +7,25 @@ import { type buildConnector, errors } from 'undici';
 import { asError } from '../../../base/errors.ts';
 import type { Cancel } from '../../../base/ports.ts';
 import { NOT_SENT } from '../../../engine/targets/index.ts';
-import type {
-  Address,
-  Credentials,
-  ErrorText,
-  FromThread,
-  ToThread,
-} from '../../threads/socket-thread.ts';
 import {
+  type Address,
+  type Beginning,
+  type Credentials,
+  type ErrorText,
+  errorOf,
+  type IoThreads,
   LONG_WRITE_BYTES,
-  type ThreadParts,
-  TlsThreads,
+  type OfConnection,
+  type SocketThread,
+  sharedNowMs,
   UNTAKEN_BYTES_MAX,
-} from './tls-threads.ts';
+} from '../../threads/index.ts';
+import { type ThreadParts, TlsThreads } from './tls-threads.ts';
 
 export interface TlsConnectionsParts extends ThreadParts {
   readonly connectTimeoutMs: number;
+  /** For connections without TLS. Absent: those stay on the main thread. */
+  readonly ioThreads?: IoThreads | undefined;
 }
 
 interface TlsDestination {
@@ -30,7 +33,7 @@ interface TlsDestination {
   readonly port: string;
   /** Default: the host, unless it is an address. */
   readonly servername?: string | null | undefined;
-  /** Whom slow handshakes are attributed to. Default: host and port. */
+  /** Whom slow handshakes are attributed to. Default: host and port. See `ioThreadsOf` too. */
   readonly target?: string;
   /** For HTTP/2, with these certificates. The caller then enforces `connectTimeoutMs`. */
   readonly http2?: Credentials;
@@ -41,7 +44,6 @@ const HTTPS_PORT = 443;
 export class TlsConnections {
   readonly #parts: TlsConnectionsParts;
   readonly #threads: TlsThreads;
-  #lastId = 0;
 
   constructor(parts: TlsConnectionsParts) {
     this.#parts = parts;
@@ -57,17 +59,13 @@ export class TlsConnections {
     const { hostname, http2 } = to;
     const port = to.port === '' ? HTTPS_PORT : Number(to.port);
     const target = to.target ?? `${hostname}:${port}`;
-    this.#lastId += 1;
-    const id = this.#lastId;
     const attempt = new Attempt(callback);
-    const thread = this.#threads.choose(target);
-    const stream = new ThreadStream(
-      id,
-      (message) => thread.tell(message),
-      attempt,
-      http2 !== undefined,
-    );
-    thread.add(id, target, stream);
+    const plain = this.ioThreadsOf(target);
+    const thread = plain?.choose() ?? this.#threads.choose(target);
+    const id = thread.nextId();
+    const stream = new ThreadStream(id, thread, attempt, http2 !== undefined);
+    thread.add(id, stream);
+    if (plain === undefined) this.#threads.watch(thread, id, target, stream);
     const { clock, connectTimeoutMs } = this.#parts;
     const timedOut = (): void => {
       if (attempt.isOver) return;
@@ -80,7 +78,9 @@ export class TlsConnections {
     };
     // After a stall the connection may be up already, so let the thread report first.
     if (http2 === undefined)
-      attempt.cancelTimeout = clock.after(connectTimeoutMs, () => clock.defer(timedOut));
+      attempt.cancelTimeout = clock.after(connectTimeoutMs, () =>
+        plain === undefined ? clock.defer(timedOut) : plain.afterReading(timedOut),
+      );
     addressesOf(hostname, lookup, (error, addresses) => {
       if (error !== null) stream.destroy(error);
       if (stream.destroyed) return;
@@ -94,6 +94,7 @@ export class TlsConnections {
           port,
           servername,
           addresses,
+          isPlain: plain !== undefined,
           ...(http2 && { http2 }),
         });
       } catch (cause) {
@@ -104,9 +105,14 @@ export class TlsConnections {
     return stream;
   }
 
-  /** A connection of the target waits, or has just waited, for the handshake of another target. */
+  /** A connection of the target waits, or has just waited, for those of others. */
   isHeldUp(target: string): boolean {
     return this.#threads.isHeldUp(target);
+  }
+
+  /** Those that serve an http:// origin, without TLS. Undefined: it is none, or there are none. */
+  ioThreadsOf(target: string): IoThreads | undefined {
+    return target.startsWith('http://') ? this.#parts.ioThreads : undefined;
   }
 
   async close(): Promise<void> {
@@ -167,10 +173,10 @@ export class ThreadStream extends Duplex {
   readonly #isMultiplexed: boolean;
   /** How many requests the thread had sent when the connection ended. */
   #requestsSent = Infinity;
-  /** Of HTTP/2: when the first request was made that the next write contains, in nanoseconds. */
-  #requestedAt: bigint | undefined;
+  /** Of HTTP/2: when the first request was made that the next write contains. */
+  #requestedAtMs: number | undefined;
   readonly #id: number;
-  readonly #tell: (message: ToThread) => void;
+  readonly #thread: SocketThread;
   readonly #attempt: Attempt;
   #hasEnded = false;
   #isClosedThere = false;
@@ -182,22 +188,19 @@ export class ThreadStream extends Duplex {
   /** Of a long write that is not confirmed yet. */
   #unconfirmedBytes = 0;
   /**
-   * When something was heard while a long write was not confirmed, in nanoseconds. The service may
-   * answer without reading the whole request, and the next one then waits here.
+   * When something was heard while a long write was not confirmed. The service may answer
+   * without reading the whole request, and the next one then waits here.
    */
-  #answeredEarlyAt: bigint | undefined;
+  #answeredEarlyAtMs: number | undefined;
+  /** Of the write gate, when the next request was allowed. */
+  #policyVersion = 0;
   #written: (() => void) | undefined;
 
-  constructor(
-    id: number,
-    tell: (message: ToThread) => void,
-    attempt: Attempt,
-    isMultiplexed: boolean,
-  ) {
+  constructor(id: number, thread: SocketThread, attempt: Attempt, isMultiplexed: boolean) {
     super({ allowHalfOpen: false, highWaterMark: LONG_WRITE_BYTES });
     this.#id = id;
     this.#isMultiplexed = isMultiplexed;
-    this.#tell = tell;
+    this.#thread = thread;
     this.#attempt = attempt;
     // The connection's owner listens too. Before it has one, the attempt fails.
     this.on('error', (error) => attempt.failed(error));
@@ -209,12 +212,12 @@ export class ThreadStream extends Duplex {
 
   /** HTTP/2: the next write has a request. The result tells whether it was certainly never sent. */
   beginRequest(): () => boolean {
-    this.#requestedAt ??= process.hrtime.bigint();
+    this.#requestedAtMs ??= this.#beginWait();
     const number = this.#requestsWritten + 1;
     return () => this.#requestsSent < number;
   }
 
-  hear(message: FromThread): void {
+  hear(message: OfConnection): void {
     if (this.destroyed) return;
     switch (message.kind) {
       case 'checked':
@@ -236,7 +239,7 @@ export class ThreadStream extends Duplex {
         this.#untakenBytes += message.bytes.length;
         this.#receivedBytes += message.bytes.length;
         this.#isBetweenRequests = true;
-        if (this.#unconfirmedBytes > 0) this.#answeredEarlyAt ??= process.hrtime.bigint();
+        if (this.#unconfirmedBytes > 0) this.#answeredEarlyAtMs ??= this.#beginWait();
         this.push(message.bytes);
         return;
       case 'written':
@@ -260,7 +263,7 @@ export class ThreadStream extends Duplex {
 
   override _read(): void {
     if (this.#untakenBytes < UNTAKEN_BYTES_MAX / 2) return;
-    this.#tell({ kind: 'taken', id: this.#id, byteCount: this.#untakenBytes });
+    this.#thread.tell({ kind: 'taken', id: this.#id, byteCount: this.#untakenBytes });
     this.#untakenBytes = 0;
   }
 
@@ -269,21 +272,19 @@ export class ThreadStream extends Duplex {
       done(new errors.SocketError('bytes that nobody asked for'));
       return;
     }
-    // Copy it, because the writer may send the same buffer on another connection.
-    const write = { kind: 'write', id: this.#id, bytes: new Uint8Array(bytes) } as const;
-    if (this.#isMultiplexed ? this.#requestedAt !== undefined : this.#isBetweenRequests) {
+    let begins: Beginning | undefined;
+    if (this.#isMultiplexed ? this.#requestedAtMs !== undefined : this.#isBetweenRequests) {
       // The thread drops a request that has waited too long: another node may lead by then.
-      const at = this.#requestedAt ?? this.#answeredEarlyAt ?? process.hrtime.bigint();
-      this.#requestedAt = undefined;
-      this.#answeredEarlyAt = undefined;
-      const begins = { at, receivedBytes: this.#receivedBytes };
-      this.#tell({ ...write, begins });
+      const atMs = this.#requestedAtMs ?? this.#answeredEarlyAtMs ?? this.#beginWait();
+      this.#requestedAtMs = undefined;
+      this.#answeredEarlyAtMs = undefined;
+      begins = { atMs, receivedBytes: this.#receivedBytes, policyVersion: this.#policyVersion };
       this.#requestsWritten += 1;
-    } else {
-      this.#tell(write);
     }
+    const confirms = bytes.length >= LONG_WRITE_BYTES;
+    this.#thread.tell({ kind: 'write', id: this.#id, bytes, begins, confirms });
     this.#isBetweenRequests = false;
-    if (bytes.length < LONG_WRITE_BYTES) done();
+    if (!confirms) done();
     else {
       this.#written = done;
       this.#unconfirmedBytes = bytes.length;
@@ -296,7 +297,7 @@ export class ThreadStream extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    if (!this.#isClosedThere) this.#tell({ kind: 'close', id: this.#id });
+    if (!this.#isClosedThere) this.#thread.tell({ kind: 'close', id: this.#id });
     done(error);
   }
 
@@ -308,9 +309,15 @@ export class ThreadStream extends Duplex {
     return this;
   }
 
+  /** The next request counts as allowed at this moment, which is returned. */
+  #beginWait(): number {
+    this.#policyVersion = this.#thread.policyVersion;
+    return sharedNowMs();
+  }
+
   /** Behind a long write: what arrives now cannot be its response. */
   #isRequestQueued(): boolean {
-    return this.#answeredEarlyAt !== undefined && this.writableLength > this.#unconfirmedBytes;
+    return this.#answeredEarlyAtMs !== undefined && this.writableLength > this.#unconfirmedBytes;
   }
 
   /** A connection that had worked ended before its last request was sent: no service fault. */
@@ -322,16 +329,16 @@ export class ThreadStream extends Duplex {
     return this.#isOvertaken(requestsSent) ? unsent(why) : new errors.SocketError(why);
   }
 
-  #errorOf({ message, code }: ErrorText, requestsSent: number): Error {
+  #errorOf(error: ErrorText, requestsSent: number): Error {
+    const { message, code } = error;
     // Of HTTP/2, other requests may be in progress.
     if (code === 'HELD_UP' && !(this.#isMultiplexed && this.#requestsWritten > 0))
       return unsent(message);
-    if (this.#attempt.isOver) return this.#endError(message, requestsSent);
-    return Object.assign(new Error(message), code === undefined ? {} : { code });
+    return this.#attempt.isOver ? this.#endError(message, requestsSent) : errorOf(error);
   }
 
   #confirm(): void {
-    if (!this.#isRequestQueued()) this.#answeredEarlyAt = undefined;
+    if (!this.#isRequestQueued()) this.#answeredEarlyAtMs = undefined;
     const written = this.#written;
     this.#written = undefined;
     this.#unconfirmedBytes = 0;

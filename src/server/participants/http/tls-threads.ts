@@ -2,37 +2,26 @@
 // connection cannot move, so the target's last handshake decides: fast ones share a thread, and so
 // do slow ones. Unknown targets get their own thread while one is free.
 
-import { Worker } from 'node:worker_threads';
-import { asError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
-import type { FromThread, ThreadData, ToThread } from '../../threads/socket-thread.ts';
+import {
+  type FromThread,
+  SocketThread,
+  STALL_MS,
+  type ThreadEnd,
+  type ThreadOptions,
+} from '../../threads/index.ts';
 
-export interface ThreadParts {
+export interface ThreadParts extends ThreadOptions {
   readonly clock: Clock;
-  readonly sendDelayMsMax: number;
-  /** PEM text; undefined: those of Node. */
-  readonly authorities?: string;
-  /** The script of the worker threads. */
-  readonly threadFile?: URL;
 }
 
-export const UNTAKEN_BYTES_MAX = 64 * 1024;
-export const LONG_WRITE_BYTES = 16 * 1024;
 /** The extension of a call's deadline, and its limit, while its TLS thread is busy with others. */
 export const EXTENSION_MS = 100;
 export const EXTENSIONS_MAX = 100;
-const THREAD_FILE = new URL('../../threads/socket-thread.js', import.meta.url);
 const TRIAL_THREADS = 3;
-const STALL_MS = 100;
 /** After a stall, what waited for it needs some time to be done. */
 const AFTER_STALL_MS = 1_000;
 const VERDICTS_MAX = 4_096;
-
-interface Stream {
-  hear(message: FromThread): void;
-  destroy(error: Error): unknown;
-  once(event: 'close', closed: () => void): unknown;
-}
 
 type Verdict = 'quick' | 'slow';
 
@@ -55,7 +44,20 @@ export class TlsThreads {
     this.#trials = Array.from({ length: TRIAL_THREADS }, () => new TlsThread(parts, false, judged));
   }
 
-  choose(target: string): TlsThread {
+  choose(target: string): SocketThread {
+    return this.#choose(target).thread;
+  }
+
+  /** Follows a connection in the thread that was chosen for it. */
+  watch(chosen: SocketThread, id: number, target: string, stream: ThreadEnd): void {
+    this.#all.find(({ thread }) => thread === chosen)?.watch(id, target, stream);
+  }
+
+  get #all(): readonly TlsThread[] {
+    return [this.#shared, this.#slow, ...this.#trials];
+  }
+
+  #choose(target: string): TlsThread {
     const verdict = this.#verdicts.get(target);
     if (verdict !== undefined) return verdict === 'quick' ? this.#shared : this.#slow;
     return this.#trials.reduce((best, one) =>
@@ -69,18 +71,18 @@ export class TlsThreads {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#shared, this.#slow, ...this.#trials].map((thread) => thread.close()));
+    await Promise.all(this.#all.map(({ thread }) => thread.close()));
   }
 }
 
 interface Served {
   readonly target: string;
-  readonly stream: Stream;
   /** Its handshake overlapped with one of another target, so a stall may be that one's fault. */
   hadCompany: boolean;
 }
 
 class TlsThread {
+  readonly thread: SocketThread;
   readonly #parts: ThreadParts;
   readonly #isShared: boolean;
   readonly #judged: (target: string, verdict: Verdict | undefined) => void;
@@ -88,9 +90,7 @@ class TlsThread {
   /** By target: the number of its connections, and those that do not stand yet. */
   readonly #counts = new Map<string, number>();
   readonly #opening = new Map<string, Set<Served>>();
-  readonly #pulse = new BigInt64Array(new SharedArrayBuffer(8));
   #lastStall: { readonly target: string; readonly atMs: number } | undefined;
-  #worker: Worker | undefined;
 
   constructor(
     parts: ThreadParts,
@@ -100,10 +100,13 @@ class TlsThread {
     this.#parts = parts;
     this.#isShared = isShared;
     this.#judged = judged;
+    const hear = (message: FromThread): void => this.#hear(message);
+    // Its connections break, and the next one starts it again.
+    this.thread = new SocketThread(parts, { name: 'TLS', isShared, hear, died: () => undefined });
   }
 
-  add(id: number, target: string, stream: Stream): void {
-    const served = { target, stream, hadCompany: this.#hasOtherOpening(target) };
+  watch(id: number, target: string, stream: ThreadEnd): void {
+    const served = { target, hadCompany: this.#hasOtherOpening(target) };
     if (served.hadCompany && !this.#opening.has(target)) {
       for (const others of this.#opening.values())
         for (const other of others) other.hadCompany = true;
@@ -129,6 +132,7 @@ class TlsThread {
 
   isHeldUp(target: string): boolean {
     if (!this.#counts.has(target)) return false;
+    if (this.thread.isBehind) return true;
     if (this.#isStalled() && (this.#hasOtherOpening(target) || !this.#opening.has(target)))
       return true;
     const stall = this.#lastStall;
@@ -136,20 +140,8 @@ class TlsThread {
     return this.#parts.clock.monotonicMs() - stall.atMs < AFTER_STALL_MS;
   }
 
-  tell(message: ToThread): void {
-    if (message.kind === 'open') this.#worker ??= this.#start();
-    this.#worker?.postMessage(message, message.kind === 'write' ? [message.bytes.buffer] : []);
-  }
-
-  async close(): Promise<void> {
-    this.#breakAll(new Error('closed'));
-    const worker = this.#worker;
-    this.#worker = undefined;
-    await worker?.terminate();
-  }
-
   #isStalled(): boolean {
-    const beat = Atomics.load(this.#pulse, 0);
+    const beat = Atomics.load(this.thread.pulse, 0);
     return beat !== 0n && Number(process.hrtime.bigint() - beat) / 1e6 > STALL_MS;
   }
 
@@ -164,7 +156,7 @@ class TlsThread {
   }
 
   #hear(message: FromThread): void {
-    const served = this.#served.get(message.id);
+    const served = 'id' in message ? this.#served.get(message.id) : undefined;
     if (message.kind === 'opened' && served !== undefined) this.#opened(served);
     if (message.kind === 'checked') {
       const { target, wasSlow } = message;
@@ -173,38 +165,5 @@ class TlsThread {
       if (wasSlow) this.#judged(target, isToBlame ? 'slow' : undefined);
       else this.#judged(target, 'quick');
     }
-    served?.stream.hear(message);
-  }
-
-  #start(): Worker {
-    const { threadFile = THREAD_FILE, authorities, sendDelayMsMax } = this.#parts;
-    const workerData: ThreadData = {
-      authorities,
-      untakenBytesMax: UNTAKEN_BYTES_MAX,
-      longWriteBytes: LONG_WRITE_BYTES,
-      sendDelayMsMax,
-      stallMs: STALL_MS,
-      pulse: this.#pulse,
-      isShared: this.#isShared,
-    };
-    const worker = new Worker(threadFile, { workerData, name: 'tls' });
-    worker.on('message', (message: FromThread) => this.#hear(message));
-    worker.unref();
-    let cause = new Error('the thread for TLS has ended');
-    worker.on('error', (error: unknown) => {
-      cause = asError(error);
-    });
-    worker.on('exit', () => {
-      if (this.#worker !== worker) return;
-      // The next connection starts another one.
-      this.#worker = undefined;
-      Atomics.store(this.#pulse, 0, 0n);
-      this.#breakAll(cause);
-    });
-    return worker;
-  }
-
-  #breakAll(error: Error): void {
-    for (const { stream } of this.#served.values()) stream.destroy(error);
   }
 }

@@ -254,6 +254,23 @@ describe('a Raft node', () => {
     expect(leader.node.leaseValid()).toBe(false);
   });
 
+  it('tells its observer of the lease, and of its end before another node is asked to lead', async () => {
+    const cluster = new MemoryCluster(IDS);
+    const leader = await cluster.elect();
+    await cluster.propose('a');
+    await cluster.clock.advance(2_000);
+    const holders = () =>
+      IDS.filter((id) => (cluster.toldLeases.get(id) ?? 0) > cluster.clock.monotonicMs());
+    expect(holders()).toEqual([leader.nodeId]);
+    void leader.node.transferLeadership(undefined);
+    expect(holders()).toEqual([]);
+    await cluster.clock.advance(2_000);
+    const next = cluster.leader();
+    expect(holders()).toEqual([next?.nodeId]);
+    void next?.node.stop();
+    expect(holders()).toEqual([]);
+  });
+
   it('tells of its role and of commits as they happen', async () => {
     const cluster = new MemoryCluster(IDS);
     const roles: string[] = [];

@@ -208,3 +208,11 @@ describe('the ports of the cluster', () => {
     expect(hasComeBack({ 'user-agent': 'go' }, target)).toBe(false);
   });
 });
+
+it('tells of a change of the policy, and not of other settings', () => {
+  const { settings, changed } = policyWith({ 'egress.deny': '10.0.0.0/8' });
+  settings.adopt({ 'logging.level': 'debug' });
+  expect(changed).not.toHaveBeenCalled();
+  settings.adopt({ 'egress.deny': '11.0.0.0/8' });
+  expect(changed).toHaveBeenCalledOnce();
+});

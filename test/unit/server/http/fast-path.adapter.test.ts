@@ -135,26 +135,23 @@ const CASES: readonly Case[] = [
   ],
 ];
 
-it.each(CASES)(
-  'answers and counts %s as Node does',
-  async (...[, status, request, flags, prepare]) => {
-    const trial = async (first: string) => {
-      const test = await served(flags);
-      const { ask } = await test.open(first);
-      prepare?.(test);
-      const response = await ask(request);
-      const counts = async () =>
-        (await test.metrics.text()).match(/^assent_api_(?:\w+_total|inflight_\w+)\b.*$/gm);
-      await expect.poll(counts).toContain('assent_api_inflight_bytes 0');
-      const seen = { response, operations: test.coordinator.requests, counts: await counts() };
-      return { seen, parsedCount: test.parsed.length };
-    };
-    const [fast, ordinary] = [await trial(PING), await trial(ODD_PING)];
-    expect([fast.parsedCount, ordinary.parsedCount]).toEqual([1, 2]);
-    expect(fast.seen).toEqual(ordinary.seen);
-    expect(fast.seen.response.slice(9, 12)).toBe(String(status));
-  },
-);
+it.for(CASES)('answers and counts %s as Node does', async ([, status, request, flags, prepare]) => {
+  const trial = async (first: string) => {
+    const test = await served(flags);
+    const { ask } = await test.open(first);
+    prepare?.(test);
+    const response = await ask(request);
+    const counts = async () =>
+      (await test.metrics.text()).match(/^assent_api_(?:\w+_total|inflight_\w+)\b.*$/gm);
+    await expect.poll(counts).toContain('assent_api_inflight_bytes 0');
+    const seen = { response, operations: test.coordinator.requests, counts: await counts() };
+    return { seen, parsedCount: test.parsed.length };
+  };
+  const [fast, ordinary] = [await trial(PING), await trial(ODD_PING)];
+  expect([fast.parsedCount, ordinary.parsedCount]).toEqual([1, 2]);
+  expect(fast.seen).toEqual(ordinary.seen);
+  expect(fast.seen.response.slice(9, 12)).toBe(String(status));
+});
 
 it('answers as Node does, whichever lines a head has', async () => {
   const test = await served();

@@ -16,6 +16,7 @@ import {
   HttpCaller,
   type ParticipantsConfig,
 } from '../../../../../src/server/participants/index.ts';
+import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
 import { freePort } from '../../../../helpers/free-ports.ts';
 import { OPEN_EGRESS } from '../../../../helpers/open-egress.ts';
 import { seededRandom } from '../../../../helpers/scheduler-clock.ts';
@@ -51,7 +52,14 @@ function caller(
   clock = turnClock,
 ) {
   const made = new HttpCaller(
-    { clock, random: seededRandom(1), egress, lookup, tlsThreadFile: SOCKET_THREAD },
+    {
+      clock,
+      random: seededRandom(1),
+      egress,
+      lookup,
+      tlsThreadFile: SOCKET_THREAD,
+      ioThreads: THREADS_OF_CALLERS,
+    },
     { ...DEFAULT_PARTICIPANTS_CONFIG, userAgent: 'assent/test', ...over },
   );
   callers.push(made);

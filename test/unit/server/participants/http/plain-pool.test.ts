@@ -24,6 +24,7 @@ import type { RequestController } from '../../../../../src/server/participants/h
 import { PlainHttpPool } from '../../../../../src/server/participants/http/plain-pool.ts';
 import { ReusePolicy } from '../../../../../src/server/participants/http/reuse-policy.ts';
 import { TlsConnections } from '../../../../../src/server/participants/http/tls-connections.ts';
+import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
 import { realClock } from '../../../../helpers/scheduler-clock.ts';
 import { holdUp, until } from '../../../../helpers/scheduler-http.ts';
 import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
@@ -73,9 +74,16 @@ async function service(answer: (socket: Socket, text: string) => void): Promise<
 
 const answering = (text: string) => service((socket) => void socket.write(text, 'latin1'));
 
-function pool(origin: string, over: Partial<ParticipantsConfig> = {}, clock = realClock) {
-  const ports = { clock, turns: new FairTurns(realClock), lookup, reuse: trusting() };
-  const made = new PlainHttpPool(origin, ports, { ...DEFAULT_PARTICIPANTS_CONFIG, ...over });
+function pool(
+  origin: string,
+  over: Partial<ParticipantsConfig> = {},
+  clock = realClock,
+  find = lookup,
+) {
+  const config = { ...DEFAULT_PARTICIPANTS_CONFIG, ...over };
+  const tls = new TlsConnections({ ...config, clock, ioThreads: THREADS_OF_CALLERS });
+  const ports = { clock, turns: new FairTurns(realClock), lookup: find, reuse: trusting(), tls };
+  const made = new PlainHttpPool(origin, ports, config);
   pools.push(made);
   return made;
 }
@@ -320,7 +328,16 @@ describe('a call is told once', () => {
     expect(call.error).toMatchObject({ code: 'ECONNREFUSED' });
   });
 
-  it('that no connection came about in time', async () => {
+  it('that no address was found in time', async () => {
+    const call = await called(
+      pool('http://localhost:1', { connectTimeoutMs: 20 }, realClock, () => undefined),
+    );
+    expect(call.events).toEqual(['error']);
+    expect(call.error).toMatchObject({ code: 'UND_ERR_CONNECT_TIMEOUT' });
+  });
+
+  // A thread is asked once more, and by then it has connected.
+  it.skipIf(THREADS_OF_CALLERS)('that no connection came about in time', async () => {
     const s = await answering(OK);
     const after = (_delayMs: number, run: () => void) => {
       queueMicrotask(run);
@@ -365,7 +382,7 @@ describe('a call is told once', () => {
     const s = await service((socket) => void socket.resetAndDestroy());
     const call = await called(pool(s.origin));
     expect(call.events).toEqual(['start', 'error']);
-    expect(call.error).toMatchObject({ code: 'ECONNRESET' });
+    expect(call.error?.message).toContain('ECONNRESET');
   });
 
   it('that the answer is none', async () => {
@@ -606,7 +623,8 @@ it('reads every valid response as undici does', async () => {
     };
     send(0);
   });
-  const own = pool(s.origin);
+  // The service ends each connection, and a request must not race with that.
+  const own = pool(s.origin, { keepAliveMs: 0 });
   const reference = new Pool(s.origin, { pipelining: 1 });
   const undici: HttpConnections = {
     dispatch: (call) => void reference.dispatch({ path: call.path, method: call.method }, call),

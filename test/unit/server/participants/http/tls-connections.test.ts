@@ -9,13 +9,10 @@ import { Worker } from 'node:worker_threads';
 import { type Dispatcher, errors, Pool } from 'undici';
 import { afterEach, expect, it } from 'vitest';
 import { TlsConnections } from '../../../../../src/server/participants/http/tls-connections.ts';
-import type {
-  FromThread,
-  ThreadData,
-  ToThread,
-} from '../../../../../src/server/threads/socket-thread.ts';
+import { SocketThread, sharedNowMs } from '../../../../../src/server/threads/index.ts';
+import type { OfConnection, ToThread } from '../../../../../src/server/threads/messages.ts';
 import { realClock } from '../../../../helpers/scheduler-clock.ts';
-import { SOCKET_THREAD } from '../../../../helpers/socket-thread.ts';
+import { SOCKET_THREAD, threadModule } from '../../../../helpers/socket-thread.ts';
 
 const fixture = (name: string): string =>
   readFileSync(
@@ -229,37 +226,36 @@ it('makes connections while this thread is held up', async () => {
 
 /** The thread alone, with a connection whose number is 1. */
 function threadTo(origin: string, program = SOCKET_THREAD) {
-  const workerData: ThreadData = {
+  const options = {
     authorities: fixture('authority.pem'),
-    untakenBytesMax: 65_536,
-    longWriteBytes: 16_384,
     sendDelayMsMax: SEND_DELAY_MS_MAX,
-    stallMs: 100,
-    pulse: new BigInt64Array(new SharedArrayBuffer(8)),
-    isShared: false,
+    threadFile: program,
   };
-  const thread = new Worker(program, { workerData });
-  ends.push(() => thread.terminate());
-  const messages: FromThread[] = [];
-  thread.on('message', (message: FromThread) => messages.push(message));
-  const heard = async (kind: FromThread['kind']): Promise<FromThread> => {
+  const messages: OfConnection[] = [];
+  const ignore = (): void => undefined;
+  const thread = new SocketThread(options, {
+    name: 'TLS',
+    isShared: false,
+    hear: ignore,
+    died: ignore,
+  });
+  thread.add(1, { hear: (message) => messages.push(message), destroy: ignore, once: ignore });
+  ends.push(() => thread.close());
+  const heard = async (kind: OfConnection['kind']): Promise<OfConnection> => {
     await expect.poll(() => messages.map((message) => message.kind)).toContain(kind);
     return messages.find((message) => message.kind === kind)!;
   };
-  const tell = (message: ToThread): void => thread.postMessage(message);
+  const tell = (message: ToThread): void => thread.tell(message);
   const addresses = [{ address: '127.0.0.1', family: 4 }];
   const at = { hostname: 'localhost', port: Number(new URL(origin).port), addresses };
   tell({ kind: 'open', id: 1, target: origin, servername: 'localhost', ...at });
-  return { thread, heard, tell };
+  return { heard, tell };
 }
 
 it.each([
-  [
-    'that was held up for long',
-    { lateNs: BigInt(SEND_DELAY_MS_MAX + 1) * 1_000_000n, unaskedBytes: 0 },
-  ],
-  ['behind bytes that nobody asked for', { lateNs: 0n, unaskedBytes: 3 }],
-])('sends no request %s', async (_what, { lateNs, unaskedBytes }) => {
+  ['that was held up for long', { lateMs: SEND_DELAY_MS_MAX + 1, unaskedBytes: 0 }],
+  ['behind bytes that nobody asked for', { lateMs: 0, unaskedBytes: 3 }],
+])('sends no request %s', async (_what, { lateMs, unaskedBytes }) => {
   const { server, origin } = await service();
   let received = '';
   server.removeAllListeners('secureConnection');
@@ -272,8 +268,8 @@ it.each([
   });
   const { heard, tell } = threadTo(origin);
   await heard(unaskedBytes > 0 ? 'read' : 'opened');
-  const begins = { at: process.hrtime.bigint() - lateNs, receivedBytes: 0 };
-  tell({ kind: 'write', id: 1, bytes: new Uint8Array([65]), begins });
+  const begins = { atMs: sharedNowMs() - lateMs, receivedBytes: 0, policyVersion: 0 };
+  tell({ kind: 'write', id: 1, bytes: new Uint8Array([65]), begins, confirms: false });
   expect(await heard('closed')).toHaveProperty('error');
   expect(received).toBe('');
 });
@@ -285,13 +281,13 @@ it('sends no request when the service has ended the connection before it', async
   // The same thread, but it can be held up.
   const program = `import ${JSON.stringify(SOCKET_THREAD.href)};
     import { parentPort } from 'node:worker_threads';
-    parentPort.on('message', ({ until }) => {
-      if (until === undefined) return;
-      parentPort.postMessage({ kind: 'held' });
-      Atomics.wait(until, 0, 0);
+    parentPort.on('message', (message) => {
+      if (message?.until === undefined) return;
+      Atomics.store(message.until, 1, 1);
+      Atomics.wait(message.until, 0, 0);
     });`;
   const holdable = new URL(`data:text/javascript,${encodeURIComponent(program)}`);
-  const { thread, heard, tell } = threadTo(origin, holdable);
+  const { heard, tell } = threadTo(origin, holdable);
   const [[socket]] = await Promise.all([connected, heard('opened')]);
   let received = '';
   socket.on('error', () => undefined);
@@ -299,13 +295,12 @@ it('sends no request when the service has ended the connection before it', async
     received += bytes.toString('latin1');
   });
   const closed = new Promise((resolve) => socket.once('close', resolve));
-  const until = new Int32Array(new SharedArrayBuffer(4));
-  const held = once(thread, 'message');
-  thread.postMessage({ until });
-  await held;
-  const begins = { at: process.hrtime.bigint(), receivedBytes: 0 };
+  const until = new Int32Array(new SharedArrayBuffer(8));
+  tell({ until } as unknown as ToThread);
+  await expect.poll(() => Atomics.load(until, 1)).toBe(1);
+  const begins = { atMs: sharedNowMs(), receivedBytes: 0, policyVersion: 0 };
   await new Promise<void>((resolve) => socket.end(resolve));
-  tell({ kind: 'write', id: 1, bytes: new Uint8Array([65]), begins });
+  tell({ kind: 'write', id: 1, bytes: new Uint8Array([65]), begins, confirms: false });
   Atomics.store(until, 0, 1);
   Atomics.notify(until, 0);
   await closed;
@@ -383,10 +378,12 @@ it('takes nothing for the answer to a request that waits behind a long one', asy
 
 /** Connections whose thread does what the test says: `answer` is a function (write, tell) in JavaScript. */
 function scripted(answer: string): TlsConnections {
-  const program = `import { parentPort } from 'node:worker_threads';
+  const program = `import { parentPort, workerData } from 'node:worker_threads';
+    import { Receiver } from '${threadModule('channel.ts').href}';
+    import { WRITES } from '${threadModule('messages.ts').href}';
     const bytes = (text) => new Uint8Array(Buffer.from(text, 'latin1'));
     const answer = ${answer};
-    parentPort.on('message', (message) => {
+    new Receiver(parentPort, workerData.toThread, WRITES, (message) => {
       const tell = (more) => parentPort.postMessage({ id: message.id, ...more });
       if (message.kind === 'open') tell({ kind: 'opened' });
       if (message.kind === 'write') answer(message, tell);
@@ -414,7 +411,7 @@ it('hears the answer to a long request before its end is confirmed, sends the ne
     if (id === 2) return tell({ id: 1, kind: 'written' });
     if (begins !== undefined) {
       globalThis.count = (globalThis.count ?? 0) + 1;
-      globalThis.said = String(begins.at);
+      globalThis.said = String(begins.atMs);
     }
     if (length < 16_384) return;
     const head = 'HTTP/1.1 200 OK\\r\\nContent-Length: ' + globalThis.said.length + '\\r\\n\\r\\n';
@@ -430,13 +427,13 @@ it('hears the answer to a long request before its end is confirmed, sends the ne
       }),
   });
   ends.push(() => pool.destroy());
-  const waitsSince = async () => BigInt(await (await post(pool, Buffer.alloc(20_000))).body.text());
-  const startedAt = process.hrtime.bigint();
+  const waitsSince = async () => Number(await (await post(pool, Buffer.alloc(20_000))).body.text());
+  const startedAt = sharedNowMs();
   const first = await waitsSince();
   expect(first).toBeGreaterThan(startedAt);
   const second = waitsSince();
   await expect.poll(() => streams[0]?.writableLength).toBeGreaterThanOrEqual(40_000);
-  const queuedAt = process.hrtime.bigint();
+  const queuedAt = sharedNowMs();
   (await connectedTo('443', tls)).write('confirm');
   expect(await second).toBeGreaterThan(first);
   expect(await second).toBeLessThan(queuedAt);

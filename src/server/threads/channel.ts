@@ -1,0 +1,138 @@
+// Messages between two threads. The frequent ones travel in a ring, and wake the other thread only
+// if it has run out of work. The others are posted, as are those for which the ring has no room.
+//
+// Invariant: messages arrive once and in order, whichever way they take. For that, each record says
+// how many messages were posted before it.
+
+import { performance } from 'node:perf_hooks';
+import type { MessagePort, Worker } from 'node:worker_threads';
+import { Ring } from './ring.ts';
+
+/** How the frequent messages become records. `numbers[0]` belongs to the channel. */
+export interface Codec<Message> {
+  /** Sets the numbers and returns the bytes. Undefined: this one is posted. */
+  pack(message: Message, numbers: Float64Array): Uint8Array | undefined;
+  unpack(numbers: Float64Array, bytes: Buffer): Message;
+}
+
+type Port = MessagePort | Worker;
+
+/** Delivery then yields to the event loop, so that a burst delays no heartbeat. */
+const TURN_MS_MAX = 5;
+
+export class Sender<Message extends object> {
+  readonly #port: Port;
+  readonly #ring: Ring;
+  readonly #codec: Codec<Message>;
+  readonly #later: (wake: () => void) => unknown;
+  #postedCount = 0;
+  #willWake = false;
+
+  /** `later` runs its argument when this thread has sent all that it has for now. */
+  constructor(
+    port: Port,
+    memory: SharedArrayBuffer,
+    codec: Codec<Message>,
+    later: (wake: () => void) => unknown,
+  ) {
+    this.#port = port;
+    this.#ring = new Ring(memory);
+    this.#codec = codec;
+    this.#later = later;
+  }
+
+  /** Its bytes are copied. */
+  send(message: Message): void {
+    const { numbers } = this.#ring;
+    numbers[0] = this.#postedCount;
+    const bytes = this.#codec.pack(message, numbers);
+    if (bytes === undefined || !this.#ring.put(bytes)) {
+      this.#post(message);
+    } else if (!this.#willWake) {
+      this.#willWake = true;
+      this.#later(this.#wake);
+    }
+  }
+
+  #post(message: Message): void {
+    if ('bytes' in message && message.bytes instanceof Uint8Array) {
+      // Their buffer may hold other data as well, and would be cloned whole.
+      const bytes = new Uint8Array(message.bytes);
+      this.#port.postMessage({ ...message, bytes }, [bytes.buffer]);
+    } else this.#port.postMessage(message, []);
+    this.#postedCount += 1;
+  }
+
+  readonly #wake = (): void => {
+    this.#willWake = false;
+    if (!this.#ring.setAwake(true)) this.#port.postMessage(null, []);
+  };
+}
+
+export class Receiver<Message extends object> {
+  /** Messages have arrived for which the last turn had no time. */
+  isBehind = false;
+  readonly #ring: Ring;
+  readonly #codec: Codec<Message>;
+  readonly #hear: (message: Message) => void;
+  readonly #posted: Message[] = [];
+  #heardPostedCount = 0;
+  #isPolling = false;
+
+  constructor(
+    port: Port,
+    memory: SharedArrayBuffer,
+    codec: Codec<Message>,
+    hear: (message: Message) => void,
+  ) {
+    this.#ring = new Ring(memory);
+    this.#codec = codec;
+    this.#hear = hear;
+    port.on('message', (message: Message | null) => {
+      if (message !== null) this.#posted.push(message);
+      if (this.#isPolling) return;
+      this.#keepPolling();
+      this.#deliver();
+    });
+  }
+
+  #keepPolling(): void {
+    this.#isPolling = true;
+    this.#ring.setAwake(true);
+    setImmediate(this.#poll);
+  }
+
+  readonly #poll = (): void => {
+    if (this.#deliver()) {
+      setImmediate(this.#poll);
+      return;
+    }
+    this.#isPolling = false;
+    this.#ring.setAwake(false);
+    // Its sender may have found this thread still awake.
+    if (this.#hasRecord(this.#ring.end)) this.#keepPolling();
+  };
+
+  /** False: there was nothing. */
+  #deliver(): boolean {
+    const { end, numbers } = this.#ring;
+    const untilMs = performance.now() + TURN_MS_MAX;
+    this.isBehind = false;
+    for (let count = 0; ; count += 1) {
+      if (this.#hasRecord(end)) this.#hear(this.#codec.unpack(numbers, this.#ring.take()));
+      else {
+        const message = this.#posted.shift();
+        if (message === undefined) return count > 0;
+        this.#heardPostedCount += 1;
+        this.#hear(message);
+      }
+      this.isBehind = performance.now() >= untilMs;
+      if (this.isBehind) return true;
+    }
+  }
+
+  /** Whether the next message is a record. */
+  #hasRecord(end: number): boolean {
+    return this.#ring.peek(end) && (this.#ring.numbers[0] ?? 0) <= this.#heardPostedCount;
+  }
+}

@@ -1,0 +1,16 @@
+export { availableCores, ioThreadsFor } from './cores.ts';
+export { IoThreads } from './io-threads.ts';
+export {
+  type Address,
+  type Beginning,
+  type Credentials,
+  type ErrorText,
+  errorOf,
+  type FromThread,
+  LONG_WRITE_BYTES,
+  type OfConnection,
+  STALL_MS,
+  UNTAKEN_BYTES_MAX,
+} from './messages.ts';
+export { SocketThread, type ThreadEnd, type ThreadOptions } from './thread.ts';
+export { sharedNowMs, WriteGate } from './write-gate.ts';

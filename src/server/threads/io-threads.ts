@@ -1,0 +1,118 @@
+// The threads that take the system calls of plaintext HTTP off the main thread. They only move
+// bytes: parsing, limits and every decision stay where they are without them.
+//
+// Invariant: the end of one is fatal. With it goes the port, and a node that leads without a port
+// would look healthy to its peers.
+
+import type { AddressInfo, Socket } from 'node:net';
+import { AcceptedSocket } from './accepted-socket.ts';
+import { errorOf, type FromThread, type Listening } from './messages.ts';
+import { SocketThread, type ThreadOptions } from './thread.ts';
+
+export interface ThreadListening extends Listening {
+  readonly sendTimeoutMs: number;
+  readonly accepted: (socket: Socket) => void;
+}
+
+interface Listener extends ThreadListening {
+  /** Of the request to listen or to stop. */
+  settle: (outcome: AddressInfo | Error | undefined) => void;
+  isStopping: boolean;
+}
+
+export class IoThreads {
+  readonly #ofClients: SocketThread;
+  readonly #ofServices: readonly SocketThread[];
+  readonly #all: readonly SocketThread[];
+  #dialCount = 0;
+  #listener: Listener | undefined;
+
+  /** The first of `count` serves the clients, and the others the services. One alone does both. */
+  constructor(count: number, options: ThreadOptions, fatal: (cause: Error) => void) {
+    const died = (cause: Error): void => {
+      fatal(cause);
+      this.#listener?.settle(cause);
+    };
+    const hear = (message: FromThread): void => this.#hear(message);
+    const make = (): SocketThread =>
+      new SocketThread(options, { name: 'I/O', isShared: false, hear, died });
+    this.#ofClients = make();
+    const others = Array.from({ length: count - 1 }, make);
+    this.#ofServices = others.length > 0 ? others : [this.#ofClients];
+    this.#all = [this.#ofClients, ...others];
+  }
+
+  /** Calls `run` when the main thread has heard all that has arrived from services by now. */
+  afterReading(run: () => void): void {
+    let leftCount = this.#ofServices.length;
+    for (const thread of this.#ofServices) {
+      thread.afterReading(() => {
+        leftCount -= 1;
+        if (leftCount === 0) run();
+      });
+    }
+  }
+
+  /** Otherwise each starts when it is needed, and a new leader's first calls would wait for it. */
+  start(): void {
+    for (const thread of this.#all) thread.start();
+  }
+
+  /** For a new connection to a service. */
+  choose(): SocketThread {
+    this.#dialCount += 1;
+    return this.#ofServices[this.#dialCount % this.#ofServices.length] ?? this.#ofClients;
+  }
+
+  /** On one port at a time. */
+  async listen(listening: ThreadListening): Promise<AddressInfo> {
+    const { host, port, backlog, connectionsMax } = listening;
+    const thread = this.#ofClients;
+    thread.start();
+    thread.hold(true);
+    const outcome = await new Promise<Parameters<Listener['settle']>[0]>((settle) => {
+      this.#listener = { ...listening, settle, isStopping: false };
+      thread.tell({ kind: 'listen', host, port, backlog, connectionsMax });
+    });
+    if (outcome !== undefined && !(outcome instanceof Error)) return outcome;
+    this.#forgetListener();
+    throw outcome ?? new Error('not bound to a port');
+  }
+
+  /** Resolves when all connections that were accepted are closed. */
+  async stopListening(): Promise<void> {
+    const listener = this.#listener;
+    if (listener === undefined || listener.isStopping) return;
+    listener.isStopping = true;
+    await new Promise((settle) => {
+      listener.settle = settle;
+      this.#ofClients.tell({ kind: 'stopListening' });
+    });
+    this.#forgetListener();
+  }
+
+  async close(): Promise<void> {
+    this.#forgetListener();
+    await Promise.all(this.#all.map((thread) => thread.close()));
+  }
+
+  #forgetListener(): void {
+    this.#listener = undefined;
+    this.#ofClients.hold(false);
+  }
+
+  #hear(message: FromThread): void {
+    const listener = this.#listener;
+    if (listener === undefined) return;
+    if (message.kind === 'listening') listener.settle(message.address);
+    if (message.kind === 'notListening') listener.settle(message.error && errorOf(message.error));
+    if (message.kind !== 'accepted') return;
+    const { id, ends } = message;
+    const socket = new AcceptedSocket(this.#ofClients, id, ends, listener.sendTimeoutMs);
+    this.#ofClients.add(id, socket);
+    // Nobody listens to its errors until it is handed on.
+    socket.on('error', () => undefined);
+    if (listener.isStopping) socket.destroy();
+    else listener.accepted(socket as unknown as Socket);
+  }
+}

@@ -1,0 +1,178 @@
+// What the main thread and a socket thread tell each other. Each connection has a number: positive
+// if it is dialled, negative if it is accepted.
+
+import type { AddressInfo } from 'node:net';
+import type { Codec } from './channel.ts';
+
+export interface Address {
+  readonly address: string;
+  readonly family: number;
+}
+
+/** PEM texts. */
+export interface Credentials {
+  readonly ca?: string;
+  readonly cert?: string;
+  readonly key?: string;
+}
+
+export interface Listening {
+  readonly host: string;
+  readonly port: number;
+  readonly backlog: number;
+  /** Further ones are closed at once. */
+  readonly connectionsMax: number;
+}
+
+/** Undefined: it was reset before it was accepted. */
+export interface Ends {
+  readonly remoteAddress: string | undefined;
+  readonly remotePort: number | undefined;
+  readonly localAddress: string | undefined;
+  readonly localPort: number | undefined;
+}
+
+export type ToThread =
+  | {
+      readonly kind: 'open';
+      readonly id: number;
+      readonly target: string;
+      readonly hostname: string;
+      readonly port: number;
+      /** Undefined: the host is an address. */
+      readonly servername: string | undefined;
+      readonly addresses: readonly Address[];
+      /** Without TLS. */
+      readonly isPlain?: boolean;
+      /** For HTTP/2, with these certificates. The service may then send at any time. */
+      readonly http2?: Credentials;
+    }
+  | {
+      readonly kind: 'write';
+      readonly id: number;
+      readonly bytes: Uint8Array;
+      /** Only where a request to a service may begin. */
+      readonly begins: Beginning | undefined;
+      /** It is answered by `written`. */
+      readonly confirms: boolean;
+    }
+  /** So much of what was read has been taken, so that more may be read. */
+  | { readonly kind: 'taken'; readonly id: number; readonly byteCount: number }
+  /** Ends the sending side. It is answered by `written`. */
+  | { readonly kind: 'end'; readonly id: number }
+  | { readonly kind: 'close'; readonly id: number }
+  /** It is answered by `caughtUp`, after all that has arrived on any connection by now. */
+  | { readonly kind: 'catchUp' }
+  | ({ readonly kind: 'listen' } & Listening)
+  | { readonly kind: 'stopListening' };
+
+/** What was true when the main thread wrote it, and must still be true when it is sent. */
+export interface Beginning {
+  /** By `sharedNowMs`. */
+  readonly atMs: number;
+  /** What the main thread had received on this connection. */
+  readonly receivedBytes: number;
+  /** Of the write gate. */
+  readonly policyVersion: number;
+}
+
+export type OfConnection =
+  /** The handshake has succeeded or failed. `wasSlow`: the thread stood still meanwhile. */
+  | {
+      readonly kind: 'checked';
+      readonly id: number;
+      readonly target: string;
+      readonly wasSlow: boolean;
+    }
+  | { readonly kind: 'opened'; readonly id: number }
+  | {
+      readonly kind: 'read';
+      readonly id: number;
+      readonly bytes: Uint8Array;
+      /** Requests started when this arrived. It cannot be the response to a later one. */
+      readonly requestsSent: number;
+    }
+  /** The system has taken all that was written. */
+  | { readonly kind: 'written'; readonly id: number }
+  | { readonly kind: 'ended'; readonly id: number; readonly requestsSent: number }
+  | {
+      readonly kind: 'closed';
+      readonly id: number;
+      readonly requestsSent: number;
+      readonly error?: ErrorText | undefined;
+    };
+
+type OfListener =
+  | { readonly kind: 'listening'; readonly address: AddressInfo }
+  | { readonly kind: 'accepted'; readonly id: number; readonly ends: Ends }
+  /** With an error, it never has. Without, it has stopped and all its connections are closed. */
+  | { readonly kind: 'notListening'; readonly error?: ErrorText };
+
+export type FromThread = OfConnection | OfListener | { readonly kind: 'caughtUp' };
+
+export interface ErrorText {
+  readonly message: string;
+  readonly code: string | undefined;
+}
+
+export function errorOf({ message, code }: ErrorText): Error {
+  return Object.assign(new Error(message), code === undefined ? {} : { code });
+}
+
+export interface ThreadData {
+  /** The rings of the two directions. */
+  readonly toThread: SharedArrayBuffer;
+  readonly fromThread: SharedArrayBuffer;
+  /** Of the write gate. Undefined: there is none. */
+  readonly gate: SharedArrayBuffer | undefined;
+  /** PEM text; undefined: those of Node. */
+  readonly authorities: string | undefined;
+  /** A request that would be sent later than this after it was written is not sent. */
+  readonly sendDelayMsMax: number;
+  /** While there are handshakes: when the thread last ran, in nanoseconds. Otherwise 0. */
+  readonly pulse: BigInt64Array;
+  /** It serves the targets whose handshakes are quick. */
+  readonly isShared: boolean;
+}
+
+/** Of one connection, read and not taken yet. Beyond it nothing more is read. */
+export const UNTAKEN_BYTES_MAX = 64 * 1024;
+/** A writer that is this far ahead waits for a confirmation. */
+export const LONG_WRITE_BYTES = 16 * 1024;
+/** To stand still for longer is a stall. */
+export const STALL_MS = 100;
+
+export const WRITES: Codec<ToThread> = {
+  pack(message, numbers) {
+    if (message.kind !== 'write' || message.confirms) return undefined;
+    const { id, begins } = message;
+    numbers[1] = id;
+    numbers[2] = begins?.atMs ?? 0;
+    numbers[3] = begins?.receivedBytes ?? -1;
+    numbers[4] = begins?.policyVersion ?? 0;
+    return message.bytes;
+  },
+  unpack(numbers, bytes) {
+    const receivedBytes = numbers[3] ?? -1;
+    const begins =
+      receivedBytes < 0
+        ? undefined
+        : { atMs: numbers[2] ?? 0, receivedBytes, policyVersion: numbers[4] ?? 0 };
+    return { kind: 'write', id: numbers[1] ?? 0, bytes, begins, confirms: false };
+  },
+};
+
+export const READS: Codec<FromThread> = {
+  pack(message, numbers) {
+    if (message.kind !== 'read') return undefined;
+    numbers[1] = message.id;
+    numbers[2] = message.requestsSent;
+    return message.bytes;
+  },
+  unpack: (numbers, bytes) => ({
+    kind: 'read',
+    id: numbers[1] ?? 0,
+    bytes,
+    requestsSent: numbers[2] ?? 0,
+  }),
+};

@@ -1,0 +1,99 @@
+// A queue of short records in shared memory, from one thread to one other. A record is a few
+// numbers and some bytes. It costs a tenth of a posted message.
+
+/** Of a record's bytes. */
+export const RECORD_BYTES_MAX = 16 * 1024;
+export const RECORD_NUMBERS = 5;
+
+/** A power of two, so that the counters may overflow. */
+const DATA_BYTES = 256 * 1024;
+/** The length, then the numbers. */
+const HEAD_BYTES = 8 * (1 + RECORD_NUMBERS);
+/** In place of a length: the next record is at the start. */
+const WRAPS = -1;
+
+/** The shared cells, each in a cache line of its own. */
+const WRITTEN = 0;
+const TAKEN = 16;
+const AWAKE = 32;
+const CELLS_BYTES = 192;
+
+export function ringMemory(): SharedArrayBuffer {
+  return new SharedArrayBuffer(CELLS_BYTES + DATA_BYTES);
+}
+
+/** One end: a thread either puts or takes. */
+export class Ring {
+  /** Those of the record to put, or of the one that `peek` has found. */
+  readonly numbers = new Float64Array(RECORD_NUMBERS);
+  readonly #cells: Int32Array;
+  readonly #words: Float64Array;
+  readonly #bytes: Buffer;
+  /** The bytes that this end has passed. */
+  #count = 0;
+
+  constructor(memory: SharedArrayBuffer) {
+    this.#cells = new Int32Array(memory, 0, CELLS_BYTES / 4);
+    this.#words = new Float64Array(memory, CELLS_BYTES);
+    this.#bytes = Buffer.from(memory, CELLS_BYTES);
+  }
+
+  /** Where the records end that were put so far. */
+  get end(): number {
+    return Atomics.load(this.#cells, WRITTEN);
+  }
+
+  /** False: it is too long, or there is no room. */
+  put(bytes: Uint8Array): boolean {
+    if (bytes.length > RECORD_BYTES_MAX) return false;
+    const size = sizeOf(bytes.length);
+    let at = this.#count & (DATA_BYTES - 1);
+    const skipped = at + size > DATA_BYTES ? DATA_BYTES - at : 0;
+    const used = (this.#count - Atomics.load(this.#cells, TAKEN)) | 0;
+    if (used + skipped + size > DATA_BYTES) return false;
+    if (skipped > 0) {
+      this.#words[at / 8] = WRAPS;
+      at = 0;
+    }
+    const word = at / 8;
+    this.#words[word] = bytes.length;
+    for (let i = 0; i < RECORD_NUMBERS; i += 1) this.#words[word + 1 + i] = this.numbers[i] ?? 0;
+    this.#bytes.set(bytes, at + HEAD_BYTES);
+    this.#count = (this.#count + skipped + size) | 0;
+    Atomics.store(this.#cells, WRITTEN, this.#count);
+    return true;
+  }
+
+  /** Reads the numbers of the next record. False: there is none before `end`. */
+  peek(end: number): boolean {
+    if (this.#count === end) return false;
+    let at = this.#count & (DATA_BYTES - 1);
+    if (this.#words[at / 8] === WRAPS) {
+      this.#count = (this.#count + DATA_BYTES - at) | 0;
+      at = 0;
+    }
+    const word = at / 8;
+    for (let i = 0; i < RECORD_NUMBERS; i += 1) this.numbers[i] = this.#words[word + 1 + i] ?? 0;
+    return true;
+  }
+
+  /** Removes the record that `peek` has found, and returns a copy of its bytes. */
+  take(): Buffer {
+    const at = this.#count & (DATA_BYTES - 1);
+    const length = this.#words[at / 8] ?? 0;
+    const bytes = Buffer.allocUnsafe(length);
+    this.#bytes.copy(bytes, 0, at + HEAD_BYTES, at + HEAD_BYTES + length);
+    this.#count = (this.#count + sizeOf(length)) | 0;
+    Atomics.store(this.#cells, TAKEN, this.#count);
+    return bytes;
+  }
+
+  /** Whether the taking thread will look again without being told. Returns what was true before. */
+  setAwake(isAwake: boolean): boolean {
+    return Atomics.exchange(this.#cells, AWAKE, isAwake ? 1 : 0) === 1;
+  }
+}
+
+function sizeOf(length: number): number {
+  return HEAD_BYTES + ((length + 7) & ~7);
+}
