@@ -112,15 +112,14 @@ export async function writeBackupOf(path: string, sagas: StoredSagas): Promise<v
   mkdirSync(scratch);
   const version = sagas.isLive ? INTEGRITY_VERSION : CLUSTER_VERSION_MAX;
   const configuration = { ...configurationOf([1]), version };
-  const source = {
+  const header = {
     clusterId: 'stored-sagas',
     nodeId: 1,
     meta: { index: 1, term: 1, timeMs: Date.now(), configuration },
-    pairs: () => (sagas.isLive ? livePairs(sagas) : historyPairs(scratch, sagas)),
-    close: () => Promise.resolve(),
   };
+  const pairs = () => (sagas.isLive ? livePairs(sagas) : historyPairs(scratch, sagas));
   try {
-    await pipeline(encodeBackup(source), createWriteStream(path));
+    await pipeline(encodeBackup({ ...header, pairs }), createWriteStream(path));
   } finally {
     rmSync(scratch, { recursive: true });
   }

@@ -108,7 +108,11 @@ export const OVERVIEW_ENDPOINTS = {
         transactions: z.array(
           z.object({
             gid: z.string(),
-            status: transactionStatus.nullable().describe('Null means that it was deleted.'),
+            status: transactionStatus
+              .nullable()
+              .describe(
+                'Null means that it was deleted. The expiry of the history sends no events.',
+              ),
           }),
         ),
         collections: z.array(z.string()).describe('Such as topics, members, settings or audit.'),

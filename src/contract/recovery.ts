@@ -43,7 +43,9 @@ export const RECOVERY_ENDPOINTS = {
         .enum(['upgrade', 'quarantine'])
         .nullable()
         .describe('Nothing is written until this has ended.'),
-      backup: destinationStatus.extend({ schedule: z.string(), keep: z.int() }).nullable(),
+      backup: destinationStatus
+        .extend({ schedule: z.string(), keep: z.int(), incremental: z.boolean() })
+        .nullable(),
       archive: destinationStatus.nullable(),
     }),
   },

@@ -12,9 +12,12 @@
 
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
+import { messageOf } from '../../base/errors.ts';
 import { CLUSTER_VERSION_MAX, clusterVersionOf } from '../../raft/index.ts';
+import { isPieceKey, pieceKeyAt } from '../history/index.ts';
 import type { FileHandle, Files } from '../log/index.ts';
 import { RECORD_BYTES_MAX, type StatePair } from '../store/index.ts';
+import { expiryOfPart } from './part-names.ts';
 import { BackupError, type Source } from './types.ts';
 
 const MAGIC = 'ASSENTBK';
@@ -31,14 +34,28 @@ const FRAME_BYTES_MAX = RECORD_BYTES_MAX + FRAME_BYTES;
 const HEADER_NUMBER_MAX = 2 ** 47;
 
 type ReadableFile = Pick<FileHandle, 'path' | 'readAt' | 'size' | 'close'>;
-type Header = Pick<Source, 'clusterId' | 'nodeId' | 'meta'>;
+
+export interface Header extends Pick<Source, 'clusterId' | 'nodeId' | 'meta'> {
+  /** Of an incremental backup (incremental.ts). */
+  readonly increment?: { readonly watermarkMs: number; readonly parts: readonly string[] };
+  /** Its own name, if this is a part of such backups. */
+  readonly part?: string;
+}
+
+/** Without the parts that it names. */
+export interface BackupFile extends Header, Source {}
+
+/** Those of the files in the backup itself come before. */
+const FIRST_PART_POSITION = 2 ** 31;
 
 function hashOf(before: Uint8Array, lengthAndContent: Uint8Array): Buffer {
   return createHash('sha256').update(before).update(lengthAndContent).digest();
 }
 
 /** The state is read only as fast as the pieces are taken. */
-export async function* encodeBackup(source: Source): AsyncGenerator<Uint8Array, void> {
+export async function* encodeBackup(
+  source: Header & Pick<Source, 'pairs'>,
+): AsyncGenerator<Uint8Array, void> {
   let hash: Buffer = START;
   const frame = (parts: readonly Uint8Array[]): Buffer => {
     const bytes = Buffer.concat([Buffer.alloc(LENGTH_BYTES), ...parts, Buffer.alloc(HASH_BYTES)]);
@@ -47,7 +64,8 @@ export async function* encodeBackup(source: Source): AsyncGenerator<Uint8Array, 
     bytes.set(hash, bytes.length - HASH_BYTES);
     return bytes;
   };
-  const header: Header = { clusterId: source.clusterId, nodeId: source.nodeId, meta: source.meta };
+  const { clusterId, nodeId, meta, increment, part } = source;
+  const header = { clusterId, nodeId, meta, increment, part };
   yield Buffer.concat([START, frame([Buffer.from(JSON.stringify(header))])]);
   let parts: Uint8Array[] = [];
   let partsBytes = 0;
@@ -75,11 +93,49 @@ interface Frame {
 
 /** Checks the header; `pairs` checks the rest. Both throw {BACKUP_DAMAGED, UNKNOWN_FORMAT}. */
 export async function openBackup(files: Files, path: string): Promise<Source> {
-  return readBackup(await files.open(path, 'read'));
+  const backup = await readBackup(await files.open(path, 'read'));
+  if (backup.part !== undefined) {
+    await backup.close();
+    throw new BackupError(
+      'BACKUP_DAMAGED',
+      `${path} is only a part; name the .backup file beside it`,
+    );
+  }
+  const folder = path.slice(0, path.lastIndexOf('/') + 1);
+  return {
+    ...backup,
+    async *pairs() {
+      yield* backup.pairs();
+      for (const [at, name] of (backup.increment?.parts ?? []).entries())
+        yield* piecesOfPart(files, folder, name, FIRST_PART_POSITION + at);
+    },
+  };
 }
 
-/** The same for a file that is open. It is closed with the source, or at an error. */
-export async function readBackup(file: ReadableFile): Promise<Source> {
+async function* piecesOfPart(
+  files: Files,
+  folder: string,
+  name: string,
+  position: number,
+): AsyncGenerator<StatePair, void> {
+  const file = await files.open(folder + name, 'read').catch((error: unknown) => {
+    const message = `the backup is incremental, and needs ${name} beside it: ${messageOf(error)}`;
+    throw new BackupError('BACKUP_DAMAGED', message);
+  });
+  const part = await readBackup(file);
+  try {
+    if (part.part !== name) throw damaged(file, 'is another file than its name says');
+    for await (const [key, piece] of part.pairs()) {
+      if (!isPieceKey(key)) throw damaged(file, 'holds something other than a history file');
+      yield [pieceKeyAt(key, position), piece];
+    }
+  } finally {
+    await part.close();
+  }
+}
+
+/** One file that is open. It is closed with the source, or at an error. Throws like `openBackup`. */
+export async function readBackup(file: ReadableFile): Promise<BackupFile> {
   const { path } = file;
   try {
     const start = await readExactly(file, 0, START.length);
@@ -93,7 +149,7 @@ export async function readBackup(file: ReadableFile): Promise<Source> {
       );
     }
     const first = await frameAfter(file, { hash: START, endOffset: START.length });
-    const { clusterId, nodeId, meta } = headerOf(file, first);
+    const { clusterId, nodeId, meta, increment, part } = headerOf(file, first);
     const version = clusterVersionOf(meta.configuration);
     if (version > CLUSTER_VERSION_MAX) {
       throw new BackupError(
@@ -105,6 +161,8 @@ export async function readBackup(file: ReadableFile): Promise<Source> {
       clusterId,
       nodeId,
       meta,
+      ...(increment && { increment }),
+      ...(part !== undefined && { part }),
       pairs: () => pairsAfter(file, first),
       close: () => file.close(),
     };
@@ -150,6 +208,15 @@ function headerOf(file: ReadableFile, { content }: Frame): Header {
     'an integer from 1',
     (version = 1) => isInRange(version) && version !== 0,
   );
+  if (fieldOf(header, 'increment') !== undefined) {
+    check('increment.watermarkMs', `an integer from 0 to ${HEADER_NUMBER_MAX}`, isInRange);
+    check(
+      'increment.parts',
+      'a list of the names of parts',
+      (names) =>
+        Array.isArray(names) && names.every((name) => expiryOfPart(String(name)) !== undefined),
+    );
+  }
   return header as Header;
 }
 

@@ -1,4 +1,4 @@
-export { openBackup, readBackup } from './backup-file.ts';
+export { type BackupFile, openBackup, readBackup } from './backup-file.ts';
 export { type Census, takeCensus } from './census.ts';
 export {
   bootstrapCluster,
@@ -8,6 +8,7 @@ export {
   UNCERTAIN_NAME,
 } from './directory.ts';
 export { type Imported, importCluster } from './import.ts';
+export { expiryOfPart } from './part-names.ts';
 export { type Backup, Recovery } from './recovery.ts';
 export { openStoredState, openSurvivor, type Survivor } from './survivor.ts';
 export { BackupError, type DataPorts, type Source } from './types.ts';

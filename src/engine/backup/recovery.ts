@@ -35,11 +35,14 @@ import {
 } from '../transaction/index.ts';
 import { encodeBackup } from './backup-file.ts';
 import { type Forecast, forecastOf } from './forecast.ts';
+import { encodeIncremental, type IncrementalBackup } from './incremental.ts';
 
 export interface Backup {
   readonly index: number;
   readonly pieces: AsyncIterable<Uint8Array>;
-  /** Must be called once, also if no piece was taken. */
+  /** Instead of `pieces`. */
+  incremental(): IncrementalBackup;
+  /** Must be called, also if no piece was taken. */
   close(): Promise<void>;
 }
 
@@ -236,13 +239,20 @@ export class Recovery {
       await image?.close();
       return undefined;
     }
+    let closed: Promise<void> | undefined;
     const close = (): Promise<void> => {
-      this.#isBackingUp = false;
-      return image.close();
+      if (closed === undefined) this.#isBackingUp = false;
+      closed ??= image.close();
+      return closed;
     };
     const { clusterId, nodeId } = identity;
-    const source = { clusterId, nodeId, meta: image.meta, pairs: () => image.pairs(), close };
-    return { index: image.meta.index, pieces: encodeBackup(source), close };
+    const header = { clusterId, nodeId, meta: image.meta };
+    return {
+      index: image.meta.index,
+      pieces: encodeBackup({ ...header, pairs: () => image.pairs() }),
+      incremental: () => encodeIncremental(header, image.divided()),
+      close,
+    };
   }
 }
 

@@ -7,6 +7,7 @@
 //           length of the hint u8 · hint: the start of its first key, 9 bytes
 
 import { Buffer } from 'node:buffer';
+import { createHash } from 'node:crypto';
 import type { Key } from '../state/index.ts';
 import { HistoryDamage } from './errors.ts';
 
@@ -79,6 +80,11 @@ export class FileIndex implements FileFacts {
 
   get bytes(): number {
     return this.#bytes.length;
+  }
+
+  /** Stands for the whole file, because the index has the checksums of all blocks. */
+  hash(): string {
+    return createHash('sha256').update(this.#bytes).digest('hex');
   }
 
   /** For `blockCount`, where the index itself begins. */

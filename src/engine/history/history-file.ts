@@ -81,7 +81,8 @@ export class HistoryFile {
   async read(from: number, to: number): Promise<{ bytes: Uint8Array; blocks: readonly Buffer[] }> {
     const offset = this.index.offsetOf(from);
     try {
-      const bytes = await this.#handle.readAt(offset, this.index.offsetOf(to) - offset);
+      const length = this.index.offsetOf(to) - offset;
+      const bytes = await this.#using((handle) => handle.readAt(offset, length));
       return { bytes, blocks: this.#verified(bytes, from, to) };
     } catch (error) {
       throw readFailure(this.path, error);
@@ -102,9 +103,20 @@ export class HistoryFile {
   /** From the disk, where it may have changed since the file was opened. @throws {HistoryDamage} */
   async readIndexBlock(): Promise<Buffer> {
     try {
-      return await readIndexBlock(this.#handle, this.entry);
+      return await this.#using((handle) => readIndexBlock(handle, this.entry));
     } catch (error) {
       throw readFailure(this.path, error);
+    }
+  }
+
+  /** An aborted snapshot may still read. A closed descriptor may belong to another file by then. */
+  async #using<T>(read: (handle: FileHandle) => Promise<T>): Promise<T> {
+    if (this.#userCount === 0) throw new Error('it is closed');
+    this.acquire();
+    try {
+      return await read(this.#handle);
+    } finally {
+      await this.release();
     }
   }
 

@@ -35,6 +35,8 @@ export interface HistoryMetrics {
 /** The files of one moment. Must be closed. */
 export interface HistoryView {
   readonly files: readonly HistoryFile[];
+  /** The flushed one. */
+  readonly watermarkMs: number;
   close(): Promise<void>;
 }
 
@@ -134,7 +136,7 @@ export class History {
 
   view(files = this.#files): HistoryView {
     for (const file of files) file.acquire();
-    return { files, close: () => releaseAll(files) };
+    return { files, watermarkMs: this.#flushedWatermarkMs, close: () => releaseAll(files) };
   }
 
   // ------------------------------------------------------------------------ the steps of a flush

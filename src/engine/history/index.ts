@@ -12,6 +12,7 @@ export {
   type PageBounds,
 } from './history.ts';
 export type { HistoryFiles } from './history-file.ts';
-export { HistoryReceiver, indexBlocksOf, isPieceKey, piecesOf } from './pieces.ts';
+export { settledFiles } from './merge.ts';
+export { HistoryReceiver, indexBlocksOf, isPieceKey, pieceKeyAt, piecesOf } from './pieces.ts';
 export { byKey, indexPairsOf, type Pair } from './records.ts';
 export { Upkeep } from './upkeep.ts';

@@ -28,14 +28,27 @@ export function chooseMerge<File extends Mergeable>(
   nowMs: number,
   config: HistoryConfig,
 ): readonly File[] {
-  const newest = files.reduce((max, { entry }) => Math.max(max, entry.number), 0);
-  const idleBelow = newest - IDLE_MERGES * config.mergeCount;
+  const idleBelow = idleNumbersEnd(files, config);
   for (const group of groupsOf(files, nowMs, config)) {
     const isIdle = group.every(({ entry }) => entry.number < idleBelow);
     const chosen = isIdle ? fitting(group, config) : ofOneSize(group, config);
     if (chosen.length > 1) return chosen;
   }
   return [];
+}
+
+/** Those that will hardly be merged again. */
+export function settledFiles<File extends Mergeable>(
+  files: readonly File[],
+  config: HistoryConfig,
+): readonly File[] {
+  const idleBelow = idleNumbersEnd(files, config);
+  return files.filter((file) => shareOf(file, config) >= 0.5 || file.entry.number < idleBelow);
+}
+
+function idleNumbersEnd(files: readonly Mergeable[], { mergeCount }: HistoryConfig): number {
+  const newest = files.reduce((max, { entry }) => Math.max(max, entry.number), 0);
+  return newest - IDLE_MERGES * mergeCount;
 }
 
 /** The files that can still grow, in groups that expire at about the same time. */

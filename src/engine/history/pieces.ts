@@ -19,7 +19,7 @@ const KEY_BYTES = 9;
 const LOOSE_RUNS_MAX = 64;
 
 export function isPieceKey(key: Key): boolean {
-  return key.charCodeAt(0) === PIECE;
+  return key.charCodeAt(0) === PIECE && key.length === KEY_BYTES;
 }
 
 /** Each piece is verified, so that corruption does not spread. @throws {HistoryDamage} */
@@ -43,6 +43,11 @@ export function indexBlocksOf(piece: Uint8Array): readonly Pairs[] {
   return splitBlocks(piece)
     .filter((block) => kindOfBlock(block) === 'pairs')
     .map((block) => new Pairs(block));
+}
+
+/** The key of the same piece, if its file has this position. */
+export function pieceKeyAt(key: Key, position: number): Key {
+  return pieceKey(position, Buffer.from(key, 'latin1').readUInt32BE(5));
 }
 
 function pieceKey(position: number, offset: number): Key {
@@ -72,7 +77,7 @@ export class HistoryReceiver {
 
   /** @throws {HistoryDamage}, and what writing throws */
   async add(key: Key, value: Uint8Array): Promise<void> {
-    if (isPieceKey(key)) return this.#addPiece(Buffer.from(key, 'latin1'), value);
+    if (!isHistoryKey(key)) return this.#addPiece(Buffer.from(key, 'latin1'), value);
     this.#loose.push([key, value]);
     this.#looseBytes += value.length;
     if (this.#looseBytes >= LOOSE_RUNS_MAX * this.#folder.config.runBytes) await this.#writeLoose();

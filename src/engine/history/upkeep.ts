@@ -126,9 +126,7 @@ export class Upkeep {
     for (let file = this.#unscrubbed.at(-1); file && bytesLeft > 0 && !this.#isStopped; ) {
       // A merge has read all of a file that it has replaced.
       if (history.files.includes(file) && this.#block <= file.index.blockCount) {
-        bytesLeft -= await this.#scrubRun(file.acquire(), bytesLeft).finally(
-          file.release.bind(file),
-        );
+        bytesLeft -= await this.#scrubRun(file, bytesLeft);
         continue;
       }
       this.#unscrubbed.pop();

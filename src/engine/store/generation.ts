@@ -1,7 +1,7 @@
 // One open generation: a LevelDB directory with its history files, overlay, flusher, scrub and readers.
 
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { Configuration, SnapshotSource } from '../../raft/index.ts';
+import type { Configuration } from '../../raft/index.ts';
 import { EMPTY_MANIFEST, type History, type HistoryMetrics, Upkeep } from '../history/index.ts';
 import type { Key, StateReader } from '../state/index.ts';
 import { ApplyState, type ApplyTarget } from './apply-state.ts';
@@ -18,7 +18,7 @@ import { RecordFilter } from './record-filter.ts';
 import { Scrub, type ScrubMetrics } from './scrub.ts';
 import { SealedReader } from './sealed-reader.ts';
 import type { ShadowSums } from './shadow-sums.ts';
-import { SnapshotSender, type StateImage } from './snapshot-sender.ts';
+import { SnapshotSender } from './snapshot-sender.ts';
 import { StateDigest } from './state-digest.ts';
 import { StateLayers } from './state-layers.ts';
 import { LayeredReader } from './state-reader.ts';
@@ -159,7 +159,7 @@ export class Generation {
   }
 
   /** @throws {SNAPSHOT_EMPTY, STORE_CLOSED} */
-  async snapshot(): Promise<SnapshotSource & StateImage> {
+  async snapshot(): Promise<SnapshotSender> {
     // Flush first, for a recent snapshot. If that must wait, the last flushed state will do: the
     // log is compacted only up to a flush mark, so it continues every flushed state.
     if (!this.#spaceLow()) await this.#flusher.flush();

@@ -2,7 +2,7 @@
 // flushing continue. All is verified on reading, so that corruption does not spread to other nodes.
 
 import type { SnapshotMeta, SnapshotSource } from '../../raft/index.ts';
-import { type HistoryView, piecesOf } from '../history/index.ts';
+import { type HistoryView, piecesOf, settledFiles } from '../history/index.ts';
 import type { Key } from '../state/index.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
@@ -25,6 +25,17 @@ export interface StateImage {
   /** In the order of their keys, each checked. The pieces of history files come last. May be called more than once. */
   pairs(): AsyncIterable<StatePair>;
 }
+
+/** A state without the history files that no longer change, and each of those by itself. */
+export interface DividedImage extends Pick<StateImage, 'pairs'> {
+  readonly watermarkMs: number;
+  readonly settled: readonly (Pick<StateImage, 'pairs'> & {
+    readonly lastExpiryMs: number;
+    readonly hash: string;
+  })[];
+}
+
+type Files = HistoryView['files'];
 
 export class SnapshotSender implements SnapshotSource, StateImage {
   readonly #header: SnapshotHeader;
@@ -64,7 +75,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
   chunks(): AsyncGenerator<Uint8Array, void> {
     return snapshotChunks(
       this.#header,
-      this.#read({
+      this.#read(this.#history.files, {
         live: (pair) => pair,
         piece: ([name, value]): KvPair => [toBytes(name), seal(toBytes(name), value)],
       }),
@@ -74,7 +85,26 @@ export class SnapshotSender implements SnapshotSource, StateImage {
 
   /** Also checks LevelDB's files, since a corrupt block can hide keys. Throws like `chunks`. */
   pairs(): AsyncIterable<StatePair> {
+    return this.#pairsWith(this.#history.files);
+  }
+
+  divided(): DividedImage {
+    const { files, watermarkMs } = this.#history;
+    const settled = settledFiles(files, this.#config.history);
+    return {
+      watermarkMs,
+      pairs: () => this.#pairsWith(files.filter((file) => !settled.includes(file))),
+      settled: settled.map((file) => ({
+        lastExpiryMs: file.index.lastExpiryMs,
+        hash: file.index.hash(),
+        pairs: () => this.#pieces([file]),
+      })),
+    };
+  }
+
+  #pairsWith(files: Files): AsyncIterable<StatePair> {
     return this.#read<StatePair>(
+      files,
       { live: ([key], value) => [toKey(key), value], piece: (pair) => pair },
       checkFiles(this.#kv),
     );
@@ -89,6 +119,7 @@ export class SnapshotSender implements SnapshotSource, StateImage {
   }
 
   async *#read<T>(
+    files: Files,
     shape: { live(pair: KvPair, value: Uint8Array): T; piece(pair: StatePair): T },
     checks?: AsyncIterator<void>,
   ): AsyncGenerator<T, void> {
@@ -106,13 +137,24 @@ export class SnapshotSender implements SnapshotSource, StateImage {
         if (last !== undefined) from = `${toKey(last[0])}\x00`;
         else if (isChecked) break;
       }
-      for await (const piece of piecesOf(this.#history.files, this.#config.history.runBytes))
-        yield shape.piece(piece);
     } catch (error) {
-      // LevelDB refuses to read an image that was closed meanwhile. The state is not damaged.
-      if (this.#closed) throw new StoreError('STORE_CLOSED', 'the snapshot was aborted');
-      throw this.#reader.failure(error, KEYS_FROM);
+      throw this.#failure(error);
     }
+    for await (const piece of this.#pieces(files)) yield shape.piece(piece);
+  }
+
+  async *#pieces(files: Files): AsyncGenerator<StatePair, void> {
+    try {
+      yield* piecesOf(files, this.#config.history.runBytes);
+    } catch (error) {
+      throw this.#failure(error);
+    }
+  }
+
+  #failure(error: unknown): StoreError {
+    // LevelDB refuses to read an image that was closed meanwhile. The state is not damaged.
+    if (this.#closed) return new StoreError('STORE_CLOSED', 'the snapshot was aborted');
+    return this.#reader.failure(error, KEYS_FROM);
   }
 }
 

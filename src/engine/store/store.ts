@@ -12,7 +12,7 @@
 
 import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
-import type { Configuration, SnapshotMeta, SnapshotSource } from '../../raft/index.ts';
+import type { Configuration, SnapshotMeta } from '../../raft/index.ts';
 import { EMPTY_MANIFEST, History, type HistoryFiles, HistoryFolder } from '../history/index.ts';
 import type { Key, StateReader } from '../state/index.ts';
 import type { ApplyTarget } from './apply-state.ts';
@@ -25,7 +25,7 @@ import type { LostRecord } from './lost-records.ts';
 import type { Directories, FlushMark, KvOpener, OrderedKv } from './ports.ts';
 import { ShadowSums } from './shadow-sums.ts';
 import { receiveSnapshot } from './snapshot-receiver.ts';
-import type { StateImage } from './snapshot-sender.ts';
+import type { SnapshotSender } from './snapshot-sender.ts';
 
 export interface StorePorts {
   readonly opener: KvOpener;
@@ -155,7 +155,7 @@ export class Store {
   }
 
   /** A consistent image at the last flushed index, after a flush if one is possible. */
-  snapshot(): Promise<SnapshotSource & StateImage> {
+  snapshot(): Promise<SnapshotSender> {
     return this.#current.snapshot();
   }
 

@@ -35,6 +35,8 @@ export interface ExportDeps {
 
 export class ExportContext {
   readonly deps: ExportDeps;
+  /** The parts of the last incremental backup. Each is read back once in a run. */
+  readonly verifiedParts = new Set<string>();
   #destination: Destination | undefined;
   readonly #timeSlice: TimeSlice;
 

@@ -1,18 +1,47 @@
 // Reads a scheduled backup from its destination as a restore would, before it counts and older ones
 // are deleted.
 
-import { BackupError, readBackup, takeCensus } from '../../engine/backup/index.ts';
+import { BackupError, type BackupFile, readBackup, takeCensus } from '../../engine/backup/index.ts';
 import type { ExportContext } from './context.ts';
 import { DestinationError, type StoredFile } from './destination.ts';
 
 /** Less than a store may answer at once. */
 const PIECE_BYTES = 2 * 1_024 * 1_024;
 
-/** A damaged file is removed. @throws unless it can be restored */
-export async function readBack(context: ExportContext, { name, bytes }: StoredFile): Promise<void> {
+/** Of a backup or a part. A damaged file is removed. @throws unless it can be restored */
+export async function readBack(context: ExportContext, file: StoredFile): Promise<void> {
   const { destination } = context;
   const { logger } = context.deps;
-  const path = destination.place + name;
+  const path = destination.place + file.name;
+  try {
+    // The state itself lacks these records, so another backup would be no better.
+    for (const reason of (await takeCensus(await open(context, file))).problems) {
+      logger.error({ file: path, reason }, 'the backup has incomplete transactions');
+    }
+  } catch (error) {
+    if (error instanceof BackupError) await destination.remove(file.name);
+    if (!mayNotRead(error)) throw error;
+    logger.warn({ file: path }, 'the backup was not read back, because the key may not read it');
+  }
+}
+
+/** Zero for one that is not incremental or cannot be read: then no part is deleted. */
+export async function watermarkOfBackup(context: ExportContext, file: StoredFile): Promise<number> {
+  try {
+    return (await open(context, file)).increment?.watermarkMs ?? 0;
+  } catch (error) {
+    if (error instanceof BackupError || mayNotRead(error)) return 0;
+    throw error;
+  }
+}
+
+/** A key that may only write is a protection that operators choose. */
+function mayNotRead(error: unknown): boolean {
+  return error instanceof DestinationError && error.status === 403;
+}
+
+function open(context: ExportContext, { name, bytes }: StoredFile): Promise<BackupFile> {
+  const { destination } = context;
   let window: { readonly offset: number; readonly bytes: Uint8Array } = {
     offset: 0,
     bytes: Buffer.of(),
@@ -34,21 +63,11 @@ export async function readBack(context: ExportContext, { name, bytes }: StoredFi
     await context.yieldIfOver();
     return Buffer.concat(pieces);
   };
-  try {
-    const file = {
-      path,
-      readAt,
-      size: () => Promise.resolve(bytes),
-      close: () => Promise.resolve(),
-    };
-    // The state itself lacks these records, so another backup would be no better.
-    for (const reason of (await takeCensus(await readBackup(file))).problems) {
-      logger.error({ file: path, reason }, 'the backup has incomplete transactions');
-    }
-  } catch (error) {
-    if (error instanceof BackupError) await destination.remove(name);
-    // A key that may only write is a protection that operators choose.
-    if (!(error instanceof DestinationError && error.status === 403)) throw error;
-    logger.warn({ file: path }, 'the backup was not read back, because the key may not read it');
-  }
+  const path = destination.place + name;
+  return readBackup({
+    path,
+    readAt,
+    size: () => Promise.resolve(bytes),
+    close: () => Promise.resolve(),
+  });
 }

@@ -1,6 +1,6 @@
 // The settings of the archive, of scheduled backups, and of the store to which both can go.
 
-import { count, DAY_MS, live, ms, secret, text } from '../values.ts';
+import { count, DAY_MS, flag, live, ms, secret, text } from '../values.ts';
 
 export const ARCHIVE_SECTIONS = {
   archive: {
@@ -31,6 +31,12 @@ export const ARCHIVE_SECTIONS = {
       text('6h', 'An interval such as `6h`, or a cron expression in UTC such as `30 2 * * *`.'),
     ),
     keep: live(count(28, 1, 10_000, 'How many scheduled backups are kept.')),
+    incremental: live(
+      flag(
+        false,
+        'Whether scheduled backups [share the history files](operations/backup.md#incremental-backups) that have not changed.',
+      ),
+    ),
   },
   s3: {
     endpoint: secret(

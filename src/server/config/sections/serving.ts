@@ -128,7 +128,14 @@ export const SERVING_SECTIONS = {
       ),
     ),
     purgeIntervalMs: ms(10_000, 100, DAY_MS, 'Interval at which expired transactions are deleted.'),
-    purgeBatchMax: live(count(500, 1, 10_000, 'How many are deleted in one batch.')),
+    purgeBatchMax: live(
+      count(
+        500,
+        1,
+        10_000,
+        'How many are deleted from the live state, or migrated to history files, in one batch.',
+      ),
+    ),
   },
   compat: {
     trustAnyPage: flag(

@@ -26,13 +26,18 @@ import { InvariantViolated } from '../../violation.ts';
 const KEEP = 2;
 const configWith = (destination: string): ExportConfig => ({
   archive: { destination, intervalMs: 300, keptHeaders: '' },
-  backup: { destination, schedule: '3s', keep: KEEP },
+  backup: { destination, schedule: '3s', keep: KEEP, incremental: true },
   retention: { purgeBatchMax: 3 },
 });
 const [OFF, ON] = [configWith(''), configWith('/exports')];
 
 export class Exports implements Scenario {
-  readonly stats = { 'export.deleted': 0, 'export.backups': 0, 'export.failed': 0 };
+  readonly stats = {
+    'export.deleted': 0,
+    'export.backups': 0,
+    'export.parts': 0,
+    'export.failed': 0,
+  };
   readonly #world: ScenarioWorld;
   readonly #random: Prng;
   readonly #failProbability: number;
@@ -87,7 +92,7 @@ export class Exports implements Scenario {
 
   missing(): string | undefined {
     this.#switchOn();
-    return this.#files.backup.size === 0 ? 'no scheduled backup was written' : undefined;
+    return this.#backups().length === 0 ? 'no scheduled backup was written' : undefined;
   }
 
   #switchOn(): void {
@@ -124,7 +129,9 @@ export class Exports implements Scenario {
         await request();
         const file = Buffer.concat(pieces);
         files.set(name, file);
-        if (use === 'backup') this.stats['export.backups'] += 1;
+        this.#requireParts();
+        if (use === 'backup')
+          this.stats[name.endsWith('.part') ? 'export.parts' : 'export.backups'] += 1;
         else
           for (const line of file.toString().split('\n').filter(Boolean))
             this.#archived.add((JSON.parse(line) as { gid: string }).gid);
@@ -142,13 +149,26 @@ export class Exports implements Scenario {
       },
       remove: async (name) => {
         await request();
-        const newerCount = [...files.keys()].filter((other) => other > name).length;
-        if (use === 'archive' || newerCount < KEEP)
+        const newerCount = this.#backups().filter(([other]) => other > name).length;
+        if (use === 'archive' || (name.endsWith('.backup') && newerCount < KEEP))
           this.#fail(`${name} is removed, and only ${newerCount} files are newer`);
         files.delete(name);
+        this.#requireParts();
       },
       tidy: request,
     };
+  }
+
+  #backups(): readonly (readonly [string, Buffer])[] {
+    return [...this.#files.backup].filter(([name]) => name.endsWith('.backup'));
+  }
+
+  #requireParts(): void {
+    for (const [name, bytes] of this.#backups()) {
+      const parts = bytes.toString('latin1').match(/history-\d+-\w+\.part/g) ?? [];
+      const absent = parts.find((part) => !this.#files.backup.has(part));
+      if (absent !== undefined) this.#fail(`${name} lacks ${absent}`);
+    }
   }
 
   #fail(message: string): void {

@@ -1,7 +1,7 @@
 // The proofs that the settings of the archive, of backups and of S3 reach their places.
 
 import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
@@ -30,6 +30,7 @@ async function writesFiles(): Promise<void> {
     'backup.destination': folder,
     'backup.schedule': '7 3 29 2 *',
     'backup.keep': 1,
+    'backup.incremental': true,
   };
   await v1('POST /v1/settings', { values });
   await until(
@@ -38,6 +39,7 @@ async function writesFiles(): Promise<void> {
   expect(archivedIn(folder)[0]?.headers).toEqual({ Tenant: 'a', Key: '[redacted]' });
   const { backup } = await v1('GET /v1/backup/status');
   expect(filesIn(folder, '.backup')).toEqual([backup?.last?.file]);
+  expect(readFileSync(backup!.last!.file, 'latin1')).toContain('"increment":');
   expect(new Date(backup!.dueMs!).toISOString()).toContain('-02-29T03:07:00');
 }
 
@@ -87,6 +89,7 @@ export const PROOFS = {
   'backup.destination': FILES,
   'backup.schedule': FILES,
   'backup.keep': FILES,
+  'backup.incremental': FILES,
   's3.endpoint': REQUESTS,
   's3.region': REQUESTS,
   's3.accessKeyId': REQUESTS,
