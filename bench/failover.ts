@@ -1,21 +1,29 @@
 // Failover: how long commits stop for a client of another node when the leader is killed (SIGKILL),
-// paused (SIGSTOP) or stopped gracefully (SIGTERM), under load, with default timeouts.
+// paused (SIGSTOP) or stopped gracefully (SIGTERM), under load, with default timeouts. And the
+// throughput of a leader that has never led, soon after it takes over (bench/lib/takeover.ts).
 //
 //   npm run bench:failover -- --kills 20 --pauses 10 --stops 10 --clients 16
+//   npm run bench:failover -- --kills 0 --pauses 0 --stops 0 --takeovers 3 --kind tcc-wait --cold
 //   npm run bench:failover -- --main ../old/dist/server/main.js       another version
 
 import { parseArgs } from 'node:util';
 import type { LocalNode } from '../test/helpers/local-cluster.ts';
 import { LocalCluster } from '../test/helpers/local-cluster.ts';
+import { USUAL_KIND } from './lib/comparison.ts';
 import { conditions, conditionsLine } from './lib/conditions.ts';
 import { runLoad } from './lib/load.ts';
 import { longestStandstill, WARMUP_MS, WATCH_MS } from './lib/standstill.ts';
+import { measureTakeover } from './lib/takeover.ts';
 
 const { values } = parseArgs({
   options: {
     kills: { type: 'string', default: '20' },
     pauses: { type: 'string', default: '10' },
     stops: { type: 'string', default: '10' },
+    takeovers: { type: 'string', default: '5' },
+    kind: { type: 'string', default: USUAL_KIND },
+    warmup: { type: 'string', default: '45' },
+    cold: { type: 'boolean', default: false },
     clients: { type: 'string', default: '16' },
     main: { type: 'string' },
   },
@@ -58,41 +66,67 @@ async function series(
 }
 
 const { main } = values;
-const cluster = await LocalCluster.create({ nodes: 3, ...(main !== undefined && { main }) });
-try {
-  await cluster.startAll();
-  console.log(`${conditionsLine(conditions())}\n`);
-  console.log('| disturbance of the leader | rounds | best ms | median ms | worst ms |');
-  console.log('|---|---|---|---|---|');
-  report(
-    'SIGKILL',
-    await series(
-      cluster,
-      Number(values.kills),
-      (leader) => cluster.signal(leader.id, 'SIGKILL'),
-      (leader) => cluster.start(leader.id),
-    ),
-  );
-  report(
-    'SIGSTOP',
-    await series(
-      cluster,
-      Number(values.pauses),
-      (leader) => cluster.signal(leader.id, 'SIGSTOP'),
-      async (leader) => {
-        cluster.signal(leader.id, 'SIGCONT');
-      },
-    ),
-  );
-  report(
-    'graceful stop',
-    await series(
-      cluster,
-      Number(values.stops),
-      (leader) => cluster.stop(leader.id),
-      (leader) => cluster.start(leader.id),
-    ),
-  );
-} finally {
-  await cluster.destroy();
+const OPTIONS = {
+  nodes: 3,
+  ...(main !== undefined && { main }),
+  ...(values.cold && { extraConfig: 'raft: { warmFollowers: false }' }),
+};
+
+async function measureStandstills(): Promise<void> {
+  const cluster = await LocalCluster.create(OPTIONS);
+  try {
+    await cluster.startAll();
+    console.log('| disturbance of the leader | rounds | best ms | median ms | worst ms |');
+    console.log('|---|---|---|---|---|');
+    report(
+      'SIGKILL',
+      await series(
+        cluster,
+        Number(values.kills),
+        (leader) => cluster.signal(leader.id, 'SIGKILL'),
+        (leader) => cluster.start(leader.id),
+      ),
+    );
+    report(
+      'SIGSTOP',
+      await series(
+        cluster,
+        Number(values.pauses),
+        (leader) => cluster.signal(leader.id, 'SIGSTOP'),
+        async (leader) => {
+          cluster.signal(leader.id, 'SIGCONT');
+        },
+      ),
+    );
+    report(
+      'graceful stop',
+      await series(
+        cluster,
+        Number(values.stops),
+        (leader) => cluster.stop(leader.id),
+        (leader) => cluster.start(leader.id),
+      ),
+    );
+  } finally {
+    await cluster.destroy();
+  }
 }
+
+async function measureTakeovers(): Promise<void> {
+  const warmupMs = 1000 * Number(values.warmup);
+  console.log(
+    '\n| round | per s before | per s in the seconds after SIGKILL | third second ÷ before |',
+  );
+  console.log('|---|---|---|---|');
+  for (let round = 1; round <= Number(values.takeovers); round += 1) {
+    const { before, after } = await measureTakeover(OPTIONS, { kind: values.kind, warmupMs });
+    const share = ((after[2] ?? 0) / before).toFixed(2);
+    console.log(`| ${round} | ${before} | ${after.join(' · ')} | ${share} |`);
+  }
+}
+
+console.log(`${conditionsLine(conditions())}\n`);
+if ([values.kills, values.pauses, values.stops].some((rounds) => Number(rounds) > 0)) {
+  await measureStandstills();
+}
+if (Number(values.takeovers) > 0) await measureTakeovers();

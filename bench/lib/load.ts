@@ -19,6 +19,8 @@ export interface LoadOptions extends Timing {
   readonly grpcParticipant?: string;
   readonly kind: string;
   readonly pace: Pace;
+  /** Told of each transaction that has succeeded. */
+  readonly succeeded?: () => void;
 }
 
 /** What one channel of a real client serves; one for all would be one socket for all. */
@@ -71,10 +73,12 @@ async function succeeds({ sends }: Target, gid: string): Promise<boolean> {
 
 export async function runLoad(options: LoadOptions): Promise<Measured> {
   const targets = targetsOf(options);
-  const measured = await runAtPace(options.pace, options, (client) => {
+  const measured = await runAtPace(options.pace, options, async (client) => {
     const target = targets[client % targets.length];
     if (target === undefined) throw new Error('no server to send to');
-    return succeeds(target, randomUUID());
+    const isOk = await succeeds(target, randomUUID());
+    if (isOk) options.succeeded?.();
+    return isOk;
   });
   await Promise.all(targets.flatMap(({ wires }) => wires.map((wire) => wire.close())));
   return measured;

@@ -3,11 +3,15 @@ export { isStateLost, StoreError, StoreInvariantError } from './errors.ts';
 export { LevelKvOpener } from './level-kv.ts';
 export { lockFile } from './level-lock.ts';
 export type { LostRecord } from './lost-records.ts';
+export { createSortedMap, type SortedMap } from './overlay.ts';
 export type {
   CopyingKvOpener,
   Directories,
   FlushMark,
   KvOpener,
+  KvOperation,
+  KvPair,
+  KvRange,
   KvSnapshot,
   OrderedKv,
 } from './ports.ts';

@@ -51,6 +51,8 @@ export interface NodeParts {
   readonly version: string;
   /** Overrides the built script of the I/O threads. */
   readonly threadFile?: URL;
+  /** It shares the process with a real node (warm-up/rehearsal.ts). */
+  readonly isStandIn?: boolean;
 }
 
 export class Node {
@@ -79,7 +81,7 @@ export class Node {
       this.#isRemoved = true;
       parts.removed();
     };
-    const metrics = new Metrics(version);
+    const metrics = new Metrics(version, { ofProcess: parts.isStandIn !== true });
     this.#metrics = metrics;
     const certificates = new Certificates(config, {
       clock: systemClock,
@@ -90,7 +92,8 @@ export class Node {
     const settings = new LiveSettings(config);
     this.settings = settings;
     const { lookup } = new NameLookups();
-    const outward = { lookup, settings, dockerHost: isDocker(), clock: systemClock, metrics };
+    const dockerHost = isDocker() && parts.isStandIn !== true;
+    const outward = { lookup, settings, dockerHost, clock: systemClock, metrics };
     const gate = new WriteGate();
     const ioThreads = ioThreadsOf(parts, gate);
     this.#ioThreads = ioThreads;
@@ -151,6 +154,10 @@ export class Node {
 
   get nodeId(): number {
     return this.#replica.status.nodeId;
+  }
+
+  get engine(): LocalReplica | undefined {
+    return this.#replica.engine;
   }
 
   get isReady(): boolean {

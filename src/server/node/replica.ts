@@ -45,7 +45,7 @@ import { metricsObserver } from '../metrics/observer.ts';
 import { GrpcCaller } from '../participants/grpc/caller.ts';
 import { HttpCaller } from '../participants/http/caller.ts';
 import { JsonRpcCaller } from '../participants/http/json-rpc-caller.ts';
-import { ProtocolCaller } from '../participants/index.ts';
+import { type ParticipantsConfig, ProtocolCaller } from '../participants/index.ts';
 import {
   DEFAULT_PEER_LIMITS,
   type DialDeps,
@@ -108,9 +108,10 @@ class ProcessReplica implements Replica {
     if (this.#joining !== undefined) await this.#join(this.#joining);
     this.status.phase('auditingLog');
     await markIfCopied(config.node.dataDir, await identityOf(new NodeFiles(), config.node.dataDir));
-    const isLeader = (): boolean => this.#replica?.raft.leadership().isLeader === true;
-    const stuck = new StuckTransactions(systemClock, logger.of('txn'));
-    const transactionLog = new TransactionLog(systemClock, logger.of('txn'), logger.levels);
+    const { transactionLog, observers, raftObserver } = observersOf(
+      this.#ports,
+      () => this.#replica,
+    );
     const replica = await LocalReplica.open(
       {
         files: withFlushDelay(new NodeFiles(), config.log.injectedFlushDelayMs),
@@ -127,9 +128,9 @@ class ProcessReplica implements Replica {
         },
         caller: this.#caller,
         ...(this.#webHook === undefined ? {} : { alerts: this.#webHook }),
-        raftObserver: toldRaft(observer(this.#ports), logger),
+        raftObserver,
         features: this.#ports.features,
-        observers: [transactionLog, stuck, metricsObserver(metrics, isLeader)],
+        observers,
       },
       settings,
     );
@@ -336,9 +337,10 @@ function checkPeersSetting(
 const SECOND_RESPONSE =
   'a service sent an unsolicited response, so its connections are not reused for an hour; check the result of this transaction with the service';
 
-function participantCaller(
+export function participantCaller(
   { config, egress, features, certificates, metrics, logger, gate, ioThreads }: ReplicaPorts,
   clusterId: () => string,
+  overrides: Partial<ParticipantsConfig> = {},
 ): ParticipantCaller {
   const ports = {
     clock: systemClock,
@@ -356,7 +358,7 @@ function participantCaller(
       logger.error({ target, gid }, SECOND_RESPONSE);
     },
   };
-  const settings = { ...participantsConfig(config, certificates), clusterId };
+  const settings = { ...participantsConfig(config, certificates), ...overrides, clusterId };
   const http = new HttpCaller(ports, settings);
   const grpc = new GrpcCaller(ports, settings);
   certificates.participants?.onReplaced(({ pem }) => grpc.replaceTls(pem));
@@ -365,6 +367,18 @@ function participantCaller(
     grpc,
     'json-rpc': new JsonRpcCaller(http, systemRandom),
   });
+}
+
+export function observersOf(ports: ReplicaPorts, replica: () => LocalReplica | undefined) {
+  const { logger, metrics } = ports;
+  const isLeader = (): boolean => replica()?.raft.leadership().isLeader === true;
+  const stuck = new StuckTransactions(systemClock, logger.of('txn'));
+  const transactionLog = new TransactionLog(systemClock, logger.of('txn'), logger.levels);
+  return {
+    transactionLog,
+    observers: [transactionLog, stuck, metricsObserver(metrics, isLeader)],
+    raftObserver: toldRaft(observer(ports), logger),
+  };
 }
 
 function observer({ metrics, gate }: ReplicaPorts): RaftObserver {

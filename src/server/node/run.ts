@@ -5,6 +5,7 @@ import { setFlagsFromString } from 'node:v8';
 import { asError } from '../../base/errors.ts';
 import { exitProcess } from '../../base/hung-calls.ts';
 import type { Fatal, Logger } from '../../base/ports.ts';
+import { systemClock } from '../../base/system.ts';
 import { exposureWarnings, type LoadedConfig } from '../config/index.ts';
 import { keepSessionsForTheirStreams } from '../listener/http2-sessions.ts';
 import { openFilesWarning, processLimits } from '../listener/open-files.ts';
@@ -13,6 +14,8 @@ import { VERSION } from './command-line.ts';
 import { EXIT, exitCodeOf } from './exit.ts';
 import { Node } from './node.ts';
 import { localReplicas } from './replica.ts';
+import { Rehearsal } from './warm-up/rehearsal.ts';
+import { WarmUp } from './warm-up/warm-up.ts';
 
 /**
  * How far the heap may grow above what lives in it before it is collected. V8 bases its own choice
@@ -62,7 +65,9 @@ export async function runNode(loaded: LoadedConfig): Promise<Node> {
   const fatal = createFatal(logger);
   process.on('uncaughtException', (error) => fatal(error, {}));
   process.on('unhandledRejection', (reason) => fatal(asError(reason), {}));
+  let warmUp: WarmUp | undefined;
   const stop = (then: () => void): void => {
+    warmUp?.stop();
     node.stop().then(then, (error: unknown) => {
       fatal(asError(error), {});
     });
@@ -93,5 +98,10 @@ export async function runNode(loaded: LoadedConfig): Promise<Node> {
     node.certificates.reload();
   });
   await node.start();
+  const { engine } = node;
+  if (engine !== undefined) {
+    const newRehearsal = (): Rehearsal => new Rehearsal();
+    warmUp = new WarmUp({ clock: systemClock, logger, engine, newRehearsal }, config);
+  }
   return node;
 }

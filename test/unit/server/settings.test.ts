@@ -17,6 +17,7 @@ import { nameServer } from '../../helpers/name-server.ts';
 import { ACCESS_PROOFS } from './access/setting-proofs.ts';
 import { type Composition, compose, differences } from './composition.ts';
 import { certificatesWith, configWith, saga, testApi, testEgress, transaction } from './fakes.ts';
+import { followerWith } from './node/follower.ts';
 import { PEER_PROOFS } from './peer/setting-proofs.ts';
 import { type RealCluster, type RealNode, startCluster, until } from './real-nodes.ts';
 import {
@@ -199,6 +200,13 @@ const PROOFS: Proofs = {
   },
   'raft.windowBytesMax': number(8_000_001, 'replica.raft.windowBytesMax'),
   'raft.spareDelayMsMax': number(21, 'replica.raft.spareDelayMsMax'),
+  'raft.warmFollowers': {
+    shows: async (path) => {
+      const followers = [followerWith(), followerWith({ [path]: 'false' })];
+      for (const { clock } of followers) await clock.advance(5_000);
+      expect(followers.map(({ rehearsals }) => rehearsals.length)).toEqual([1, 0]);
+    },
+  },
   'raft.pendingReadsMax': number(9_001, 'replica.raft.pendingReadsMax'),
   'raft.trailingEntries': number(50_001, 'replica.trailingEntries'),
   'raft.trailingBytesMax': number(900_000_001, 'replica.log.trailingBytesMax'),

@@ -124,6 +124,10 @@ export const CLUSTER_SECTIONS = {
       100,
       "Followers outside the commit quorum get their entries in batches, up to this much later, which saves CPU and fsyncs. A commit can take this much longer when the fastest follower or the leader's disk stalls. 0 sends every entry to all at once.",
     ),
+    warmFollowers: flag(
+      true,
+      'When the cluster comes under load, a follower runs 1,500 made-up transactions in memory, so that its code is compiled before it has to lead. This takes about 3 s of CPU time, and opens six ports on 127.0.0.1 for half a minute.',
+    ),
     pendingReadsMax: count(
       10_000,
       16,
