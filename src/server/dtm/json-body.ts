@@ -34,7 +34,20 @@ export function parseJson(text: string, limits: JsonLimits, subject = 'the body'
   }
 }
 
-/** Names must be lower case. */
+/** Of an object whose known keys are all in lower case. */
+class ExactFields {
+  readonly #object: Readonly<Record<string, unknown>>;
+
+  constructor(object: Readonly<Record<string, unknown>>) {
+    this.#object = object;
+  }
+
+  get(name: string): unknown {
+    return this.#object[name] ?? undefined;
+  }
+}
+
+/** Names must be lower case, and none that every object has. */
 export class BodyReader<Name extends string> {
   readonly #names: ReadonlyMap<string, Name>;
   readonly #limits: JsonLimits;
@@ -46,20 +59,18 @@ export class BodyReader<Name extends string> {
 
   read(text: string): Fields<Name> {
     const parsed = parseJson(text, this.#limits);
-    const fields = new Map<Name, unknown>();
-    if (parsed === null) return fields;
+    if (parsed === null) return new Map<Name, unknown>();
     if (typeof parsed !== 'object' || Array.isArray(parsed)) {
       throw wrongType('the body', 'a JSON object', parsed);
     }
     const object = parsed as Readonly<Record<string, unknown>>;
-    for (const key of Object.keys(object)) {
-      const name = this.#names.get(key) ?? this.#names.get(key.toLowerCase());
-      if (name === undefined) continue;
-      // Two spellings of one name: JSON.parse keeps both, in an order that hides which came last.
-      if (fields.has(name)) return this.#readInOrder(object, text);
-      fields.set(name, object[key] ?? undefined);
+    for (const key in object) {
+      // JSON.parse keeps two spellings of one name, in an order that hides which came last.
+      if (!this.#names.has(key) && this.#names.has(key.toLowerCase())) {
+        return this.#readInOrder(object, text);
+      }
     }
-    return fields;
+    return new ExactFields(object);
   }
 
   #readInOrder(object: Readonly<Record<string, unknown>>, text: string): Fields<Name> {

@@ -74,8 +74,6 @@ const PROTOCOLS: ReadonlySet<string> = new Set(['http', 'grpc', 'json-rpc'] sati
 const TYPE_LENGTH_MAX = 64;
 const TEN_YEARS_S = 315_360_000;
 const RETRIES_MAX = 1_000_000;
-/** Sagas name the same few URLs again and again; those that passed are remembered. */
-const KNOWN_URLS_MAX = 1_024;
 const TOPIC = 'topic://';
 /** Each is read whole when its message is created, and may have a thousand long URLs. */
 const TOPICS_MAX = 20;
@@ -94,7 +92,6 @@ type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 export class TransactionInputs {
   readonly #limits: InputLimits;
-  readonly #knownUrls = new Set<string>();
 
   constructor(limits: InputLimits) {
     this.#limits = limits;
@@ -155,8 +152,8 @@ export class TransactionInputs {
     const checked = steps.map(({ action, compensate }, at) => {
       const isTopic = type === 'msg' && action.startsWith(TOPIC) && action !== TOPIC;
       if (isTopic) topics.add(action);
-      else this.#checkUrl(action, protocol, `steps[${at}].action`);
-      this.#checkUrl(compensate, protocol, `steps[${at}].compensate`);
+      else checkBranchUrl(action, protocol, `steps[${at}].action`);
+      checkBranchUrl(compensate, protocol, `steps[${at}].compensate`);
       return { action, compensate };
     });
     if (topics.size <= TOPICS_MAX) return checked;
@@ -181,15 +178,6 @@ export class TransactionInputs {
     }
     // dtm never looks at payloads beyond the steps.
     return all.slice(0, steps.length);
-  }
-
-  #checkUrl(url: string, protocol: Protocol, field: string): void {
-    const remembered = protocol === 'http';
-    if (remembered && this.#knownUrls.has(url)) return;
-    checkBranchUrl(url, protocol, field);
-    if (!remembered) return;
-    if (this.#knownUrls.size >= KNOWN_URLS_MAX) this.#knownUrls.clear();
-    this.#knownUrls.add(url);
   }
 
   #checkSize(input: TransactionInput): void {

@@ -74,6 +74,9 @@ export function checkPrintable(text: string, field: string): void {
 }
 
 const CONTROL = /[\p{Cc}\p{Cs}]/u;
+/** Transactions name the same few URLs again and again. Those of HTTP pass with every protocol. */
+const knownHttpUrls = new Set<string>();
+const KNOWN_URLS_MAX = 1_024;
 
 /**
  * `protocol`: of the transaction; undefined where it is not known, so that either form will do.
@@ -82,13 +85,17 @@ const CONTROL = /[\p{Cc}\p{Cs}]/u;
  */
 export function checkBranchUrl(url: string, protocol: Protocol | undefined, field: string): void {
   // An empty URL succeeds without a call (docs/protocol.md §11.3).
-  if (url === '') return;
+  if (url === '' || knownHttpUrls.has(url)) return;
   const refuse = (what: string): never => {
     throw new InvalidRequestError(`${field} ${what}, got ${printable(url)}`);
   };
   if (url.length > URL_LENGTH_MAX) refuse(`must be at most ${URL_LENGTH_MAX} characters`);
   if (CONTROL.test(url)) refuse('must not contain control characters');
-  if (isHttpUrl(url) && URL.canParse(url)) return;
+  if (isHttpUrl(url) && URL.canParse(url)) {
+    if (knownHttpUrls.size >= KNOWN_URLS_MAX) knownHttpUrls.clear();
+    knownHttpUrls.add(url);
+    return;
+  }
   if (protocol === 'http')
     refuse('must be empty or an http:// or https:// URL (a gRPC service needs "protocol": "grpc")');
   // As it will be dialled: what the caller could not read would be retried forever.

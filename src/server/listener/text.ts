@@ -1,5 +1,7 @@
 // Text from clients, made safe to store.
 
+/// <reference lib="es2024.string" />
+
 import { isUtf8 } from 'node:buffer';
 import { InvalidRequestError } from './errors.ts';
 
@@ -14,10 +16,7 @@ export function bodyText(body: Buffer | undefined): string {
   return text;
 }
 
-// A surrogate without its partner has no UTF-8 form: nodes could store it differently.
-const LONE_SURROGATE = /\p{Cs}/u;
-
+/** A surrogate without its partner has no UTF-8 form: nodes could store it differently. */
 export function wellFormed(text: string): string {
-  // What has no bytes becomes U+FFFD on the way to them.
-  return LONE_SURROGATE.test(text) ? Buffer.from(text).toString() : text;
+  return text.toWellFormed();
 }

@@ -2,26 +2,16 @@
 // and our own code use. The thread holds little in either direction, so a client that does not
 // read shows in `writableLength`, as on a socket.
 
-import { Duplex } from 'node:stream';
-import {
-  type Ends,
-  errorOf,
-  LONG_WRITE_BYTES,
-  type OfConnection,
-  UNTAKEN_BYTES_MAX,
-} from './messages.ts';
+import { type Ends, errorOf, LONG_WRITE_BYTES, type OfConnection } from './messages.ts';
 import type { SocketThread } from './thread.ts';
+import { ThreadDuplex } from './thread-duplex.ts';
 
-export class AcceptedSocket extends Duplex {
+export class AcceptedSocket extends ThreadDuplex {
   readonly remoteAddress: string | undefined;
   readonly remotePort: number | undefined;
   readonly localAddress: string | undefined;
   readonly localPort: number | undefined;
-  bytesRead = 0;
-  readonly #thread: SocketThread;
-  readonly #id: number;
   readonly #endTimeoutMs: number;
-  #untakenBytes = 0;
   #unconfirmedBytes = 0;
   #confirmed: (() => void) | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
@@ -29,23 +19,19 @@ export class AcceptedSocket extends Duplex {
 
   /** `endTimeoutMs`: how long the last bytes may wait for the client to read. */
   constructor(thread: SocketThread, id: number, ends: Ends, endTimeoutMs: number) {
-    super({ allowHalfOpen: true, highWaterMark: LONG_WRITE_BYTES });
+    super(thread, id, true);
     this.remoteAddress = ends.remoteAddress;
     this.remotePort = ends.remotePort;
     this.localAddress = ends.localAddress;
     this.localPort = ends.localPort;
-    this.#thread = thread;
-    this.#id = id;
     this.#endTimeoutMs = endTimeoutMs;
   }
 
   hear(message: OfConnection): void {
     if (this.destroyed) return;
     if (message.kind === 'read') {
-      this.bytesRead += message.bytes.length;
-      this.#untakenBytes += message.bytes.length;
       this.#idleTimer?.refresh();
-      this.push(message.bytes);
+      this.receive(message.bytes);
     } else if (message.kind === 'written') {
       const confirmed = this.#confirmed;
       this.#confirmed = undefined;
@@ -71,29 +57,19 @@ export class AcceptedSocket extends Duplex {
     else this.once('finish', () => this.destroy());
   }
 
-  override _read(): void {
-    if (this.#untakenBytes < UNTAKEN_BYTES_MAX / 2) return;
-    this.#thread.tell({ kind: 'taken', id: this.#id, byteCount: this.#untakenBytes });
-    this.#untakenBytes = 0;
-  }
-
   override _write(bytes: Uint8Array, _encoding: string, done: () => void): void {
     this.#idleTimer?.refresh();
     this.#unconfirmedBytes += bytes.length;
     const confirms = this.#unconfirmedBytes >= LONG_WRITE_BYTES;
-    this.#thread.tell({ kind: 'write', id: this.#id, bytes, begins: undefined, confirms });
+    this.thread.tell({ kind: 'write', id: this.id, bytes, begins: undefined, confirms });
     if (confirms) {
       this.#unconfirmedBytes = 0;
       this.#confirmed = done;
     } else done();
   }
 
-  override _writev(parts: { chunk: Uint8Array }[], done: () => void): void {
-    this._write(Buffer.concat(parts.map(({ chunk }) => chunk)), 'buffer', done);
-  }
-
   override _final(done: () => void): void {
-    this.#thread.tell({ kind: 'end', id: this.#id });
+    this.thread.tell({ kind: 'end', id: this.id });
     this.#endTimer = setTimeout(() => this.destroy(), this.#endTimeoutMs).unref();
     this.#confirmed = () => {
       clearTimeout(this.#endTimer);
@@ -105,7 +81,6 @@ export class AcceptedSocket extends Duplex {
     clearTimeout(this.#idleTimer);
     clearTimeout(this.#endTimer);
     this.#idleTimer = undefined;
-    this.#thread.tell({ kind: 'close', id: this.#id });
-    done(error);
+    super._destroy(error, done);
   }
 }

@@ -10,7 +10,7 @@ export {
   LONG_WRITE_BYTES,
   type OfConnection,
   STALL_MS,
-  UNTAKEN_BYTES_MAX,
 } from './messages.ts';
 export { SocketThread, type ThreadEnd, type ThreadOptions } from './thread.ts';
+export { ThreadDuplex } from './thread-duplex.ts';
 export { sharedNowMs, WriteGate } from './write-gate.ts';

@@ -13,7 +13,7 @@ import type { FairTurns, Worker } from '../fair-turns.ts';
 import { isConnectionHeader } from './call-headers.ts';
 import type { HttpBody } from './form.ts';
 import { type LastHead, ResponseReader } from './plain-response.ts';
-import type { TlsConnections } from './tls-connections.ts';
+import { ThreadStream, type TlsConnections } from './tls-connections.ts';
 
 /** Aborts the current request. Valid from `onRequestStart` until the request ends. */
 export interface RequestController {
@@ -138,7 +138,7 @@ export class PlainHttpConnection implements RequestController {
     return socket;
   }
 
-  #dialInThread(tls: TlsConnections): Duplex {
+  #dialInThread(tls: TlsConnections): ThreadStream {
     const { hostname, port, lookup, target } = this.#parts;
     const stream = tls.connect({ hostname, port: String(port), target }, lookup, (...[error]) => {
       if (error === null) this.#connected();
@@ -246,7 +246,8 @@ export class PlainHttpConnection implements RequestController {
       bytes.set(part, at);
       at += part.length;
     }
-    socket.write(bytes);
+    if (socket instanceof ThreadStream) socket.send(bytes);
+    else socket.write(bytes);
   }
 
   /** False: nothing more is to be read for now. */

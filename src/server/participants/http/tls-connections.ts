@@ -2,7 +2,6 @@
 // plaintext streams. Invariant: `connect` reports once, and a connection fails if its thread does.
 
 import { isIP, type LookupFunction, type Socket } from 'node:net';
-import { Duplex } from 'node:stream';
 import { type buildConnector, errors } from 'undici';
 import { asError } from '../../../base/errors.ts';
 import type { Cancel } from '../../../base/ports.ts';
@@ -18,7 +17,7 @@ import {
   type OfConnection,
   type SocketThread,
   sharedNowMs,
-  UNTAKEN_BYTES_MAX,
+  ThreadDuplex,
 } from '../../threads/index.ts';
 import { type ThreadParts, TlsThreads } from './tls-threads.ts';
 
@@ -169,19 +168,14 @@ class Attempt {
 }
 
 /** Emits `unasked` with bytes that came before the request that was written. */
-export class ThreadStream extends Duplex {
+export class ThreadStream extends ThreadDuplex {
   readonly #isMultiplexed: boolean;
   /** How many requests the thread had sent when the connection ended. */
   #requestsSent = Infinity;
   /** Of HTTP/2: when the first request was made that the next write contains. */
   #requestedAtMs: number | undefined;
-  readonly #id: number;
-  readonly #thread: SocketThread;
   readonly #attempt: Attempt;
   #hasEnded = false;
-  #isClosedThere = false;
-  #untakenBytes = 0;
-  #receivedBytes = 0;
   /** Nothing was written since data last arrived, so the next write may start a request. */
   #isBetweenRequests = true;
   #requestsWritten = 0;
@@ -197,17 +191,11 @@ export class ThreadStream extends Duplex {
   #written: (() => void) | undefined;
 
   constructor(id: number, thread: SocketThread, attempt: Attempt, isMultiplexed: boolean) {
-    super({ allowHalfOpen: false, highWaterMark: LONG_WRITE_BYTES });
-    this.#id = id;
+    super(thread, id, false);
     this.#isMultiplexed = isMultiplexed;
-    this.#thread = thread;
     this.#attempt = attempt;
     // The connection's owner listens too. Before it has one, the attempt fails.
     this.on('error', (error) => attempt.failed(error));
-  }
-
-  get bytesRead(): number {
-    return this.#receivedBytes;
   }
 
   /** HTTP/2: the next write has a request. The result tells whether it was certainly never sent. */
@@ -236,11 +224,9 @@ export class ThreadStream extends Duplex {
           this.emit('unasked', Buffer.from(buffer, byteOffset, length));
           return;
         }
-        this.#untakenBytes += message.bytes.length;
-        this.#receivedBytes += message.bytes.length;
         this.#isBetweenRequests = true;
         if (this.#unconfirmedBytes > 0) this.#answeredEarlyAtMs ??= this.#beginWait();
-        this.push(message.bytes);
+        this.receive(message.bytes);
         return;
       case 'written':
         this.#confirm();
@@ -251,7 +237,6 @@ export class ThreadStream extends Duplex {
         else this.push(null);
         return;
       case 'closed':
-        this.#isClosedThere = true;
         if (message.error?.code === 'HELD_UP') this.#requestsSent = message.requestsSent;
         this.#confirm();
         // What arrived before a proper end is still to be read.
@@ -261,10 +246,11 @@ export class ThreadStream extends Duplex {
     }
   }
 
-  override _read(): void {
-    if (this.#untakenBytes < UNTAKEN_BYTES_MAX / 2) return;
-    this.#thread.tell({ kind: 'taken', id: this.#id, byteCount: this.#untakenBytes });
-    this.#untakenBytes = 0;
+  /** Like `write`, without its tick where nothing has to wait. */
+  send(bytes: Uint8Array): void {
+    const isFree = this.writable && this.writableLength === 0 && this.readableLength === 0;
+    if (isFree && bytes.length < LONG_WRITE_BYTES) this.#send(bytes, false);
+    else this.write(bytes);
   }
 
   override _write(bytes: Uint8Array, _encoding: string, done: (error?: Error) => void): void {
@@ -272,33 +258,26 @@ export class ThreadStream extends Duplex {
       done(new errors.SocketError('bytes that nobody asked for'));
       return;
     }
+    const confirms = bytes.length >= LONG_WRITE_BYTES;
+    this.#send(bytes, confirms);
+    if (confirms) {
+      this.#written = done;
+      this.#unconfirmedBytes = bytes.length;
+    } else done();
+  }
+
+  #send(bytes: Uint8Array, confirms: boolean): void {
     let begins: Beginning | undefined;
     if (this.#isMultiplexed ? this.#requestedAtMs !== undefined : this.#isBetweenRequests) {
       // The thread drops a request that has waited too long: another node may lead by then.
       const atMs = this.#requestedAtMs ?? this.#answeredEarlyAtMs ?? this.#beginWait();
       this.#requestedAtMs = undefined;
       this.#answeredEarlyAtMs = undefined;
-      begins = { atMs, receivedBytes: this.#receivedBytes, policyVersion: this.#policyVersion };
+      begins = { atMs, receivedBytes: this.bytesRead, policyVersion: this.#policyVersion };
       this.#requestsWritten += 1;
     }
-    const confirms = bytes.length >= LONG_WRITE_BYTES;
-    this.#thread.tell({ kind: 'write', id: this.#id, bytes, begins, confirms });
+    this.thread.tell({ kind: 'write', id: this.id, bytes, begins, confirms });
     this.#isBetweenRequests = false;
-    if (!confirms) done();
-    else {
-      this.#written = done;
-      this.#unconfirmedBytes = bytes.length;
-    }
-  }
-
-  /** All that HTTP/2 writes at once is sent or refused together. */
-  override _writev(parts: { chunk: Uint8Array }[], done: (error?: Error) => void): void {
-    this._write(Buffer.concat(parts.map(({ chunk }) => chunk)), 'buffer', done);
-  }
-
-  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    if (!this.#isClosedThere) this.#thread.tell({ kind: 'close', id: this.#id });
-    done(error);
   }
 
   ref(): this {
@@ -311,7 +290,7 @@ export class ThreadStream extends Duplex {
 
   /** The next request counts as allowed at this moment, which is returned. */
   #beginWait(): number {
-    this.#policyVersion = this.#thread.policyVersion;
+    this.#policyVersion = this.thread.policyVersion;
     return sharedNowMs();
   }
 

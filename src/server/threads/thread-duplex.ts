@@ -1,0 +1,45 @@
+// The main thread's end of a connection in a socket thread, as a stream. The thread reads only as
+// far ahead as the stream's reader allows.
+
+import { Duplex } from 'node:stream';
+import { LONG_WRITE_BYTES, UNTAKEN_BYTES_MAX } from './messages.ts';
+import type { SocketThread } from './thread.ts';
+
+export class ThreadDuplex extends Duplex {
+  bytesRead = 0;
+  protected readonly thread: SocketThread;
+  protected readonly id: number;
+  #untakenBytes = 0;
+
+  constructor(thread: SocketThread, id: number, allowHalfOpen: boolean) {
+    super({ allowHalfOpen, highWaterMark: LONG_WRITE_BYTES });
+    this.thread = thread;
+    this.id = id;
+  }
+
+  protected receive(bytes: Uint8Array): void {
+    this.bytesRead += bytes.length;
+    this.#untakenBytes += bytes.length;
+    if (this.readableFlowing === true && this.readableLength === 0 && Buffer.isBuffer(bytes)) {
+      // `push` would do the same, and then spend a tick on asking for more.
+      this.emit('data', bytes);
+      this._read();
+    } else this.push(bytes);
+  }
+
+  override _read(): void {
+    if (this.#untakenBytes < UNTAKEN_BYTES_MAX / 2) return;
+    this.thread.tell({ kind: 'taken', id: this.id, byteCount: this.#untakenBytes });
+    this.#untakenBytes = 0;
+  }
+
+  /** What is written at once is sent or refused together. */
+  override _writev(parts: { chunk: Uint8Array }[], done: (error?: Error | null) => void): void {
+    this._write(Buffer.concat(parts.map(({ chunk }) => chunk)), 'binary', done);
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.thread.tell({ kind: 'close', id: this.id });
+    done(error);
+  }
+}
