@@ -43,6 +43,8 @@ const BY_CODE: ReadonlyMap<unknown, ExitCode> = new Map<unknown, ExitCode>([
   ['STATE_NO_SPACE', EXIT.temporary],
   ['KV_NO_RESOURCES', EXIT.temporary],
   ['REBUILD', EXIT.temporary],
+  // It held no state.
+  ['THREAD_ENDED', EXIT.temporary],
   // The next start takes what is missing from the other nodes.
   ['LOG_DAMAGED', EXIT.temporary],
 ]);

@@ -284,7 +284,10 @@ function ioThreadsOf(parts: NodeParts, gate: WriteGate): IoThreads | undefined {
   if (count === 0) return undefined;
   logger.info({ count }, 'worker threads read and write the plaintext HTTP connections');
   const options = { gate, threadFile, sendDelayMsMax: sendDelayMsMaxOf(config) };
-  return new IoThreads(count, options, (cause) => fatal(cause, {}));
+  return new IoThreads(count, options, (cause) => {
+    const error = new Error('an I/O thread has ended', { cause });
+    fatal(Object.assign(error, { code: 'THREAD_ENDED' }), {});
+  });
 }
 
 /**
