@@ -63,6 +63,15 @@ it('the data of 0.8.0 migrates after the upgrade is finalized, and survives kill
   await expect.poll(() => metric(node, 'history_migration_pending')).toBe(0);
   await expect.poll(() => metric(node, 'history_transactions')).toBe(finished.length);
   await expectUnchanged();
+  // The compaction leaves nothing of them in LevelDB. Only finished ones have this header.
+  const state = join(node.directory, 'data', 'state-0');
+  const tables = () =>
+    readdirSync(state)
+      .filter((name) => name.endsWith('.ldb'))
+      .map((name) => readFileSync(join(state, name), 'latin1'))
+      .join();
+  await expect.poll(() => readdirSync(state)).toContain('COMPACTED');
+  expect([tables().includes('prepared-1-0'), tables().includes('x-test')]).toEqual([true, false]);
 });
 
 it('a node whose history file is damaged heals from a peer, and never takes a gid for new', {

@@ -3,6 +3,7 @@
 import {
   EXPIRY_BYTES,
   expiryOfValue,
+  groupBytesOf,
   HISTORY_ORDERS,
   type HistoryOrder,
   type Key,
@@ -17,10 +18,12 @@ export type Pair = readonly [Key, Uint8Array];
 
 /** The pairs in `range` that the records will have in a file, in no order. */
 export function indexPairsOf(records: Iterable<Pair>, { gte, lt }: KeyRange): readonly Pair[] {
-  const orders = HISTORY_ORDERS.filter(({ prefix }) => prefix >= gte.slice(0, 1) && prefix < lt);
+  const firstGroup = gte.slice(0, groupBytesOf(gte));
   const pairs: Pair[] = [];
   for (const [recordKey, record] of records) {
-    for (const { keyOf, hasRecords } of orders) {
+    for (const { groupOf, keyOf, hasRecords } of HISTORY_ORDERS) {
+      const group = groupOf(record);
+      if (group < firstGroup || group >= lt) continue;
       const key = keyOf(recordKey.slice(1), record);
       if (key >= gte && key < lt)
         pairs.push([key, hasRecords ? record : record.subarray(0, EXPIRY_BYTES)]);

@@ -16,6 +16,7 @@ export {
 export { discardTransaction, objectionToDiscard } from './admin/discard.ts';
 export {
   expireHistory,
+  HISTORY_MIGRATION,
   migrateHistory,
   migrationCursorOf,
   raiseWatermark,

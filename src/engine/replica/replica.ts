@@ -60,6 +60,7 @@ import { LeaderExecution } from './leader-execution.ts';
 import { LeaderTasks, type LoggingPart } from './leader-tasks.ts';
 import type { LostRecordCheck } from './lost-record-check.ts';
 import { REBUILD_MARK, restartWith } from './marks.ts';
+import { MigrationWatch } from './migration-watch.ts';
 import { openStorage } from './open-storage.ts';
 import type { ReplicaConfig, ReplicaPorts } from './ports.ts';
 import { Quarantine } from './quarantine.ts';
@@ -85,6 +86,7 @@ export class LocalReplica {
   readonly members: Members;
   readonly quarantine: Quarantine;
   readonly startCheck: StartCheck;
+  readonly migration: MigrationWatch;
   readonly #ports: ReplicaPorts;
   readonly #config: ReplicaConfig;
   readonly #execution: LeaderExecution;
@@ -175,6 +177,7 @@ export class LocalReplica {
     this.scheduler = this.#makeScheduler(source, forward);
     const released = (): void => this.#tasks.startWaiting();
     this.quarantine = new Quarantine({ store, released, logger, fatal });
+    this.migration = new MigrationWatch(store, logger);
     this.monitor = this.#makeMonitor();
     this.members = this.#makeMembers();
     this.coordinator = this.#makeCoordinator(forward);
@@ -186,6 +189,7 @@ export class LocalReplica {
     this.quarantine.look();
     this.raft.onInstalled(() => this.quarantine.look());
     keepRoom(this, this.#config.store, (index) => this.raft.compact(index), this.#ports.logger);
+    this.migration.start(this.admin);
     this.raft.start();
     this.startCheck.start();
     this.comparison.start();

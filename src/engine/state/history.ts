@@ -153,27 +153,29 @@ export function encodeWatermark(untilMs: number): Uint8Array {
 /** The three indexes in the order of their keys. `name`: the bytes of the gid. */
 export const HISTORY_ORDERS: readonly HistoryOrder[] = [
   {
-    prefix: BY_EXPIRY,
+    groupOf: () => BY_EXPIRY,
     hasRecords: true,
     keyOf: (name, record) => keyByExpiry(expiryOfValue(record), name),
   },
-  { prefix: BY_GID, hasRecords: false, keyOf: keyByGid },
+  { groupOf: () => BY_GID, hasRecords: false, keyOf: keyByGid },
   {
-    prefix: BY_LISTING,
+    groupOf: listingGroup,
     hasRecords: false,
     keyOf: (name, record) =>
-      BY_LISTING +
-      String.fromCharCode(record[STATUS_AT] ?? 0, record[TYPE_AT] ?? 0) +
-      newestFirst(readNumber(record, CREATED_AT, TIME_BYTES)) +
-      name,
+      listingGroup(record) + newestFirst(readNumber(record, CREATED_AT, TIME_BYTES)) + name,
   },
 ];
 
 export interface HistoryOrder {
-  readonly prefix: string;
+  /** The first `groupBytesOf` bytes of its key, which are cheaper to make. */
+  readonly groupOf: (record: Uint8Array) => string;
   /** Otherwise the values are the first `EXPIRY_BYTES` of the records. */
   readonly hasRecords: boolean;
   readonly keyOf: (name: string, record: Uint8Array) => Key;
+}
+
+function listingGroup(record: Uint8Array): string {
+  return String.fromCharCode(0xfd, record[STATUS_AT] ?? 0, record[TYPE_AT] ?? 0);
 }
 
 export const EXPIRY_BYTES = TIME_BYTES;

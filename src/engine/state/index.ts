@@ -91,6 +91,7 @@ export {
   timeOfExpiryKey,
   topicKey,
   topicProblem,
+  transactionsRange,
 } from './keyspace.ts';
 export {
   gidPlaces,

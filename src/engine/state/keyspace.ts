@@ -148,6 +148,11 @@ export function recordRange(): KeyRange {
   return { gte: DEFINITION, lt: LISTING };
 }
 
+/** Those, and their indexes. */
+export function transactionsRange(): KeyRange {
+  return { gte: DEFINITION, lt: SESSION };
+}
+
 export function isRecordKey(key: Key): boolean {
   return key >= DEFINITION && key < LISTING;
 }

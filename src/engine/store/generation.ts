@@ -3,7 +3,7 @@
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Configuration } from '../../raft/index.ts';
 import { EMPTY_MANIFEST, type History, type HistoryMetrics, Upkeep } from '../history/index.ts';
-import type { Key, StateReader } from '../state/index.ts';
+import type { Key, KeyRange, StateReader } from '../state/index.ts';
 import { ApplyState, type ApplyTarget } from './apply-state.ts';
 import type { StoreConfig } from './config.ts';
 import { StoreError } from './errors.ts';
@@ -75,6 +75,8 @@ export class Generation {
   readonly #scrub: Scrub;
   readonly #history: History;
   readonly #upkeep: Upkeep;
+  #compaction: Promise<void> | undefined;
+  #isClosing = false;
 
   constructor(start: GenerationStart, ports: GenerationPorts, config: StoreConfig) {
     this.number = start.number;
@@ -158,6 +160,15 @@ export class Generation {
     return this.#flusher.flush();
   }
 
+  compactOnce({ gte, lt }: KeyRange): Promise<void> {
+    const mayGoOn = async (): Promise<boolean> =>
+      !this.#spaceLow() && (await this.#flusher.flush()) && !this.#isClosing;
+    this.#compaction ??= this.#lease.use(async (kv) =>
+      kv.compactOnce?.(gte.charCodeAt(0), lt.charCodeAt(0), mayGoOn),
+    );
+    return this.#compaction;
+  }
+
   /** @throws {SNAPSHOT_EMPTY, STORE_CLOSED} */
   async snapshot(): Promise<SnapshotSender> {
     // Flush first, for a recent snapshot. If that must wait, the last flushed state will do: the
@@ -185,6 +196,7 @@ export class Generation {
 
   /** Ends background work, waits for readers and outgoing snapshots, closes LevelDB. */
   async close(): Promise<void> {
+    this.#isClosing = true;
     this.#scrub.stop();
     this.#records.stop();
     const upkeepStopped = this.#upkeep.stop();

@@ -12,6 +12,7 @@ import type { Logger } from '../../base/ports.ts';
 import type { StoreConfig } from './config.ts';
 import { copyLevel, ifAbsent, linkCheckpoint, TABLE_NAME } from './level-copy.ts';
 import {
+  compactOnce,
   hasCrashedSoon,
   markClosed,
   markOpen,
@@ -234,6 +235,10 @@ class LevelKv implements OrderedKv {
       sliceOperations += 1;
     }
     await translated(batch.write({ sync }));
+  }
+
+  compactOnce(from: number, to: number, mayGoOn: () => Promise<boolean>): Promise<void> {
+    return translated(compactOnce(this.#db, { directory: this.#directory, from, to }, mayGoOn));
   }
 
   checkFile(after: string | undefined): Promise<KvFileCheck> {

@@ -1,4 +1,4 @@
-// Workarounds for bugs of LevelDB 1.20, applied when a directory is opened.
+// Full compactions, and workarounds for bugs of LevelDB 1.20 that are applied when it is opened.
 //
 // A version without the snapshot fence (0.8 and earlier) may have left an old version of a key
 // above the new one. A full compaction merges them by sequence number. A marker file names the
@@ -21,6 +21,7 @@ interface NativeMethods {
 const MARKER_NAME = 'FENCED';
 /** Exists while the directory is open, and so also after a crash. */
 const OPEN_NAME = 'OPEN';
+const COMPACTED_NAME = 'COMPACTED';
 const SOON_MS = 5 * 60_000;
 /** More than LevelDB has open at once while it recovers. */
 const SPARE_DESCRIPTORS = 16;
@@ -76,6 +77,27 @@ export async function repair(db: Db): Promise<void> {
   await native.compactRange(Uint8Array.of(0), Uint8Array.of(0xff));
   // A compaction that has failed says so only to the next write.
   await db.del(Uint8Array.of(0), { sync: true });
+}
+
+/** See `OrderedKv`. In steps, because closing waits for the one in progress. */
+export async function compactOnce(
+  db: Db,
+  {
+    directory,
+    from,
+    to,
+  }: { readonly directory: string; readonly from: number; readonly to: number },
+  mayGoOn: () => Promise<boolean>,
+): Promise<void> {
+  if ((await readdir(directory)).includes(COMPACTED_NAME)) return;
+  for (let kind = from; kind < to; kind += 1) {
+    if (!(await mayGoOn())) return;
+    await (db as unknown as NativeMethods).compactRange(
+      Uint8Array.of(kind),
+      Uint8Array.of(kind + 1),
+    );
+  }
+  await writeFile(join(directory, COMPACTED_NAME), '');
 }
 
 /** Keys that span two tables, from lines like ` 7:2113['a' @ 1 : 1 .. 'z' @ 9 : 1]`. */

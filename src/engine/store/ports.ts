@@ -40,6 +40,11 @@ export interface OrderedKv {
    * Rejects with `KV_CORRUPT`. Absent where there are no files.
    */
   checkFile?(after: string | undefined): Promise<KvFileCheck>;
+  /**
+   * Frees the space of deleted keys whose first byte is in the range, unless this was done in the
+   * directory before. `mayGoOn` is awaited before each step. Absent where there are no files.
+   */
+  compactOnce?(from: number, to: number, mayGoOn: () => Promise<boolean>): Promise<void>;
   close(): Promise<void>;
 }
 

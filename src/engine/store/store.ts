@@ -14,7 +14,7 @@ import { asError } from '../../base/errors.ts';
 import type { Clock, Fatal, Logger } from '../../base/ports.ts';
 import type { Configuration, SnapshotMeta } from '../../raft/index.ts';
 import { EMPTY_MANIFEST, History, type HistoryFiles, HistoryFolder } from '../history/index.ts';
-import type { Key, StateReader } from '../state/index.ts';
+import type { Key, KeyRange, StateReader } from '../state/index.ts';
 import type { ApplyTarget } from './apply-state.ts';
 import { auditState, type Sound, type Stale } from './audit.ts';
 import type { StoreConfig } from './config.ts';
@@ -147,6 +147,11 @@ export class Store {
   /** The history files that are in use. */
   historyPaths(): readonly string[] {
     return this.#current.historyPaths;
+  }
+
+  /** Frees the space of what was deleted in whole kinds of keys, once for each generation. */
+  compactOnce(range: KeyRange): Promise<void> {
+    return this.#current.compactOnce(range);
   }
 
   /** See `Flusher.flush`. */

@@ -2,7 +2,6 @@
 
 import type { Clock } from '../../base/ports.ts';
 import type { AlertStats } from '../../engine/alerts/index.ts';
-import { migrationCursorOf } from '../../engine/machine/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
 import type { ParticipantCaller, TargetStats, TargetStatus } from '../../engine/targets/index.ts';
 import { type RaftStatus, toleranceOf } from '../../raft/index.ts';
@@ -98,14 +97,14 @@ export class ReplicaStatus implements NodeStatusSource {
 
   store(): StoreStatus | undefined {
     if (this.#opened === undefined) return undefined;
-    const { store, comparison, quarantine, wasStateDamaged } = this.#opened.replica;
+    const { store, comparison, quarantine, migration, wasStateDamaged } = this.#opened.replica;
     const metrics = store.metrics();
     return {
       appliedIndex: store.appliedIndex,
       flushedIndex: store.flushedIndex,
       overlayBytes: metrics.overlayBytes,
       history: metrics.history,
-      isMigrating: migrationCursorOf(store.apply) !== null,
+      isMigrating: migration.isPending,
       generation: store.generation,
       isQuarantined: quarantine.isActive,
       flushesTotal: metrics.flush.flushCount,

@@ -14,10 +14,10 @@ import { hasArchive } from './settings.ts';
 import { type AdminOutcome, HISTORY_VERSION } from './types.ts';
 
 /** The last key of the expiry index that was looked at. Null: all were. */
-const MIGRATION = new Catalog<{ readonly after: string | null }>('history', 1);
+export const HISTORY_MIGRATION = new Catalog<{ readonly after: string | null }>('history', 1);
 
 export function migrationCursorOf(state: ReadableState): string | null {
-  return (MIGRATION.get(state, 'migration') ?? { after: '' }).after;
+  return (HISTORY_MIGRATION.get(state, 'migration') ?? { after: '' }).after;
 }
 
 /** The proposer has checked the records against the jumps of time (replica/history-horizon.ts). */
@@ -61,7 +61,7 @@ export const migrateHistory = adminCommand({
       after = key;
       if (table.hasReadEnough) break;
     }
-    MIGRATION.put(state, 'migration', { after });
+    HISTORY_MIGRATION.put(state, 'migration', { after });
     return { kind: 'done', answer: null };
   },
 });
