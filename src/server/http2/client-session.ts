@@ -58,6 +58,7 @@ export class ClientSession extends Http2Session {
 
   /** Breaks off the streams that are open. */
   close(): void {
+    if (this.isClosed) return;
     this.sayGoodbye(ERROR.NO_ERROR);
     this.finish('closed');
   }
@@ -79,6 +80,8 @@ export class ClientSession extends Http2Session {
   }
 
   protected goodbyeHeard(lastId: number): void {
+    // Without this, a server on node:http2 stops reading and never closes its side.
+    if (!this.#isEnding) this.sayGoodbye(ERROR.NO_ERROR);
     this.#end();
     for (const stream of [...this.streams.values()]) {
       if (stream.id <= lastId) continue;

@@ -4,7 +4,7 @@
 
 import type { Duplex } from 'node:stream';
 import type { Field, Headers } from './fields.ts';
-import { ConnectionError, ERROR, FRAME, SETTING } from './frames.ts';
+import { ConnectionError, ERROR, FRAME, LOW_31_BITS, SETTING } from './frames.ts';
 import { Http2Session, type SessionParts } from './session.ts';
 import { Http2Stream } from './stream.ts';
 
@@ -22,11 +22,12 @@ const WASTED_PER_MS = 33 / 1_000;
 export class ServerSession extends Http2Session {
   readonly #parts: ServerSessionParts;
   #opened: { readonly stream: Http2Stream; readonly headers: Headers }[] = [];
-  /** Of the first GOAWAY. A later one must not name more. */
+  /** What a GOAWAY has named as the last stream. A later one must not name more. */
   #lastServedId: number | undefined;
   #wastedCount = 0;
   #wastedAtMs = 0;
-  #pingAnswered: (() => void) | undefined;
+  /** What waits for the answers to pings, in their order. */
+  readonly #pings: (() => void)[] = [];
 
   constructor(socket: Duplex, parts: ServerSessionParts) {
     super(socket, true, parts);
@@ -41,8 +42,15 @@ export class ServerSession extends Http2Session {
     this.#finishIfDone();
   }
 
+  /** Asks for no new streams, and closes a round trip later: so it refuses none (RFC 9113 §6.8). */
+  closeGently(): void {
+    if (this.isClosed || this.#lastServedId !== undefined) return;
+    this.host.writer.numbers(FRAME.goaway, 0, LOW_31_BITS, ERROR.NO_ERROR);
+    this.ping(() => this.close());
+  }
+
   ping(answered: () => void): void {
-    this.#pingAnswered = answered;
+    this.#pings.push(answered);
     this.host.writer.numbers(FRAME.ping, 0, 0, 0);
   }
 
@@ -84,9 +92,7 @@ export class ServerSession extends Http2Session {
   }
 
   protected override pingAnswered(): void {
-    const answered = this.#pingAnswered;
-    this.#pingAnswered = undefined;
-    answered?.();
+    this.#pings.shift()?.();
   }
 
   protected override streamWasted(): void {

@@ -59,10 +59,11 @@ export class Http2Stream implements Sender {
     this.#host = host;
   }
 
-  /** Until it has a reader, a stream is paused. It must not be closed. */
+  /** Until it has a reader, a stream is paused. */
   read(reader: StreamReader): void {
     this.#reader = reader;
-    this.resume();
+    if (this.isClosed) reader.closed();
+    else this.resume();
   }
 
   pause(): void {
