@@ -109,7 +109,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
     try {
       this.#exchange = connection.send(headers, message, (answer) => this.#answered(answer));
     } catch (error) {
-      // Node refuses some headers, and a transaction must not end the process.
+      // The headers may be too long, and a transaction must not end the process.
       const text = messageOf(error);
       this.#end('nothing', this.#unknown('cannot be sent', text));
     }
@@ -212,7 +212,7 @@ export class GrpcCall implements QueuedCall, ChannelCall {
         if (this.#refusalCount <= REFUSALS_MAX) {
           this.#findConnection();
         } else {
-          // After a malformed frame, Node refuses calls without reporting the connection's end.
+          // Another connection may reach another instance.
           this.#connection?.retire();
           this.#end('answered', this.#unknown('was refused unread again and again'));
         }

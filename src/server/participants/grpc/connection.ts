@@ -3,25 +3,20 @@
 // more are not written. Only of a message that is longer than the service's window, the rest goes
 // out as the service reads.
 
-import {
-  type ClientHttp2Session,
-  connect,
-  type OutgoingHttpHeaders,
-  type Settings,
-} from 'node:http2';
-import { connect as connectPlain, type Socket } from 'node:net';
-import type { Cancel, Clock } from '../../../base/ports.ts';
+import { connect, type Socket } from 'node:net';
+import type { Clock } from '../../../base/ports.ts';
+import { ClientSession, type Headers } from '../../http2/index.ts';
 import { ThreadStream } from '../http/tls-connections.ts';
-import { type GrpcAnswer, GrpcExchange } from './exchange.ts';
+import { type ExchangeOwner, type GrpcAnswer, GrpcExchange } from './exchange.ts';
 import type { Budgeted, FrameBudget } from './frame-budget.ts';
+import { REPEATED_HEADERS } from './request.ts';
 
 /** Per connection. A server may allow only 100 (RFC 9113 §6.5.2), and may announce that late. */
 export const STREAMS_MAX = 100;
 
-/** HTTP/2 has no numbers for more calls on one connection (RFC 9113 §5.1.1). */
-const STREAM_ID_MAX = 2 ** 31 - 1_000;
-/** A service that no longer reads does not hear the end of its calls. */
-const CLOSE_GRACE_MS = 1_000;
+/** Of a response's headers, and again of its trailers. */
+const HEADERS_MAX = 128;
+const HEADER_BYTES_MAX = 64 * 1024;
 /** The byte allowance for a response's headers, and again for its end and data in transit. */
 const HEADER_BYTES = 32 * 1024;
 const END_BYTES = 64 * 1024;
@@ -44,52 +39,49 @@ export interface GrpcConnectionParts {
   readonly ended: (connection: GrpcConnection, why: string) => void;
 }
 
-export class GrpcConnection implements Budgeted {
+export class GrpcConnection implements Budgeted, ExchangeOwner {
   readonly #parts: GrpcConnectionParts;
-  readonly #session: ClientHttp2Session;
+  readonly #session: ClientSession;
   readonly #socket: Socket | ThreadStream;
+  readonly #scheme: Headers;
+  readonly #origin: Headers;
   #explainedBytes = 0;
   hasFlooded = false;
   /** The service has spoken. */
   isConnected = false;
-  /** It may change this at any time, also to 0. */
-  #streamsMax = 0;
-  #streamCount = 0;
-  /** Calls that await a response. */
-  #callCount = 0;
   #hasEnded = false;
-  #cancelGrace: Cancel | undefined;
-  #error = '';
+  #isFreeDue = false;
   /** Of the service, to any call. */
   answerCount = 0;
   readonly beganAtMs: number;
 
   constructor(parts: GrpcConnectionParts) {
     this.#parts = parts;
-    this.beganAtMs = parts.clock.monotonicMs();
-    const { host, port, dialTls, budget } = parts;
-    this.#socket = dialTls?.() ?? connectPlain({ host, port, noDelay: true });
+    const { clock, host, port, dialTls, budget } = parts;
+    this.beganAtMs = clock.monotonicMs();
+    this.#socket = dialTls?.() ?? connect({ host, port, noDelay: true });
+    const scheme = dialTls === undefined ? 'http' : 'https';
+    this.#scheme = { ':scheme': scheme };
+    this.#origin = { ':scheme': scheme, ':authority': parts.authority };
     budget.watch(this);
-    this.#session = connect(dialTls === undefined ? 'http://service' : 'https://service', {
-      createConnection: () => this.#socket,
-      settings: { enablePush: false },
-      // What may be in progress is limited for all services together.
-      maxSessionMemory: Number.MAX_SAFE_INTEGER,
+    this.#session = new ClientSession(this.#socket, {
+      clock,
+      headersMax: HEADERS_MAX,
+      headerBytesMax: HEADER_BYTES_MAX,
+      repeatedHeaders: REPEATED_HEADERS,
+      settled: () => {
+        this.isConnected = true;
+        if (this.isFree) parts.free(this);
+      },
+      ending: () => this.retire(),
+      streamClosed: () => this.#streamClosed(),
+      closed: (why) => this.#end(why),
     });
-    this.#session.on('remoteSettings', ({ maxConcurrentStreams = STREAMS_MAX }: Settings) => {
-      this.isConnected = true;
-      this.#streamsMax = Math.min(STREAMS_MAX, maxConcurrentStreams);
-      if (this.isFree) parts.free(this);
-    });
-    this.#session.on('error', ({ message }: Error) => {
-      this.#error = message;
-    });
-    this.#session.on('goaway', () => this.retire());
-    this.#session.on('close', () => this.#end());
-    this.#socket.on('close', () => {
-      this.#cancelGrace?.();
-      budget.forget(this);
-    });
+    this.#socket.on('close', () => budget.forget(this));
+  }
+
+  get answerBytesMax(): number {
+    return this.#parts.answerBytesMax;
   }
 
   get unexplainedBytes(): number {
@@ -98,83 +90,70 @@ export class GrpcConnection implements Budgeted {
 
   flooded(): void {
     this.hasFlooded = true;
-    this.#error = FLOODED;
     // Also if it has ended before: a service may say goodbye and go on sending.
     this.#hasEnded = true;
     this.#parts.ended(this, FLOODED);
-    this.#socket.destroy(new Error(FLOODED));
+    this.#session.destroy(FLOODED);
   }
 
   /** It takes no further call. */
   get hasEnded(): boolean {
     // The session knows of its end before it tells.
-    return this.#hasEnded || this.#session.closed || this.#session.destroyed;
+    return this.#hasEnded || this.#session.hasEnded;
   }
 
   get isFree(): boolean {
-    return this.#streamCount < this.#streamsMax && !this.hasEnded;
+    const { streamCount, streamsMax } = this.#session;
+    return streamCount < Math.min(streamsMax, STREAMS_MAX) && !this.hasEnded;
   }
 
-  /** @throws what Node says of headers that it does not send. */
-  send(
-    headers: OutgoingHttpHeaders,
-    message: Uint8Array,
-    ended: (answer: GrpcAnswer) => void,
-  ): GrpcExchange {
-    const stream = this.#session.request(
-      headers[':authority'] === undefined
-        ? { ...headers, ':authority': this.#parts.authority }
-        : headers,
-    );
-    const isUnsent = this.#socket instanceof ThreadStream ? this.#socket.beginRequest() : undefined;
-    this.#streamCount += 1;
-    this.#callCount += 1;
-    if ((stream.id ?? 0) >= STREAM_ID_MAX) this.retire();
-    stream.once('response', () => {
-      this.answerCount += 1;
-      this.#explainedBytes += HEADER_BYTES;
-    });
-    stream.on('data', this.#explain);
-    stream.once('close', () => {
-      this.#streamCount -= 1;
-      this.#explainedBytes += END_BYTES;
-      if (this.isFree) this.#parts.free(this);
-      else this.#closeWhenIdle();
-    });
+  /** @throws if the headers are too long. */
+  send(headers: Headers, message: Uint8Array, ended: (answer: GrpcAnswer) => void): GrpcExchange {
+    const origin = headers[':authority'] === undefined ? this.#origin : this.#scheme;
     const heard = (answer: GrpcAnswer): void =>
       ended(answer.kind === 'brokenOff' && isUnsent?.() === true ? { kind: 'unsent' } : answer);
-    return new GrpcExchange(stream, message, this.#parts.answerBytesMax, heard, () => {
-      this.#callCount -= 1;
-      this.#closeWhenIdle();
-    });
+    const exchange = new GrpcExchange(this.#session, [origin, headers], message, this, heard);
+    const isUnsent = this.#socket instanceof ThreadStream ? this.#socket.beginRequest() : undefined;
+    return exchange;
   }
 
   /** It takes no further call, and is closed when those that run have ended. */
   retire(why = 'closed'): void {
-    this.#error = why;
-    this.#end();
+    this.#end(why);
     this.#closeWhenIdle();
   }
 
-  readonly #explain = (chunk: Buffer): void => {
-    this.#explainedBytes += chunk.length;
-  };
-
-  #closeWhenIdle(): void {
-    if (!this.#hasEnded || this.#callCount > 0 || this.#socket.destroyed) return;
-    // Not from inside an event of a stream, which Node 20 does not always survive.
-    if (this.#streamCount === 0) this.#parts.clock.defer(() => this.#session.destroy());
-    if (this.isConnected) {
-      this.#cancelGrace ??= this.#parts.clock.after(CLOSE_GRACE_MS, () => this.#socket.destroy());
-    } else {
-      // It would go on trying to connect.
-      this.#socket.destroy();
-    }
+  headArrived(): void {
+    this.answerCount += 1;
+    this.#explainedBytes += HEADER_BYTES;
   }
 
-  #end(): void {
+  contentArrived(bytes: number): void {
+    this.#explainedBytes += bytes;
+  }
+
+  #streamClosed(): void {
+    this.#explainedBytes += END_BYTES;
+    this.#closeWhenIdle();
+    if (this.#isFreeDue) return;
+    this.#isFreeDue = true;
+    // The call that ends goes first: it may retire this connection.
+    process.nextTick(() => {
+      this.#isFreeDue = false;
+      if (this.isFree) this.#parts.free(this);
+    });
+  }
+
+  #closeWhenIdle(): void {
+    if (!this.#hasEnded || this.#session.streamCount > 0) return;
+    if (this.isConnected) this.#session.close();
+    // It would go on trying to connect.
+    else this.#session.destroy();
+  }
+
+  #end(why: string): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
-    this.#parts.ended(this, this.#error);
+    this.#parts.ended(this, why);
   }
 }

@@ -1,5 +1,5 @@
-// Flood protection against a gRPC service that sends many frames outside any call. Node parses
-// empty HTTP/2 frames without events, blocking the event loop. The only sign is the bytes read.
+// Flood protection against a gRPC service that sends many frames outside any call. They are
+// measured by the bytes read, whatever their kind.
 
 import type { Cancel, Clock } from '../../../base/ports.ts';
 

@@ -1,13 +1,13 @@
 // Parses `host:port/package.Service/Method` (docs/protocol.md §3.4). The target is always a name or
 // an address, never a scheme like `unix:` or `xds:`, which would let clients reach local sockets.
 
-import type { OutgoingHttpHeaders } from 'node:http2';
 import type { BranchCall } from '../../../engine/targets/index.ts';
 import {
   isMetadataText,
   parseEtcdUrl,
   withoutDnsScheme,
 } from '../../../engine/transaction/index.ts';
+import type { Headers } from '../../http2/index.ts';
 import { srvServiceOf } from '../discovery/dns.ts';
 import { CLUSTER_ID_KEY } from '../http/call-headers.ts';
 import { outsideContainer, ParseCache } from '../http/call-url.ts';
@@ -96,6 +96,11 @@ const OURS: ReadonlySet<string> = new Set([
   'dtm-op',
   'dtm-dtm',
 ]);
+/** Those that HPACK may abbreviate: not the gid, and no branch header, which may be a secret. */
+export const REPEATED_HEADERS: ReadonlySet<string> = new Set([
+  ...[':method', ':scheme', ':authority', ':path', 'te', 'content-type', 'user-agent'],
+  ...['grpc-timeout', 'dtm-trans_type', 'dtm-branch_id', 'dtm-op', 'dtm-dtm', CLUSTER_ID_KEY],
+]);
 const LONE_SURROGATE = /\p{Cs}/gu;
 
 /** The text as it is, if it can be sent. Otherwise in the form of RFC 8187. */
@@ -114,7 +119,7 @@ export function metadataText(value: string): string {
 export interface GrpcRequest {
   readonly method: string;
   readonly message: Uint8Array;
-  readonly headers: OutgoingHttpHeaders;
+  readonly headers: Headers;
   readonly timeoutMs: number;
 }
 
@@ -132,7 +137,7 @@ export class CallMetadata {
   }
 
   /** All headers of the call. A string says why there are none. */
-  of(call: BranchCall, { authority, method }: GrpcUrl): OutgoingHttpHeaders | string {
+  of(call: BranchCall, { authority, method }: GrpcUrl): Headers | string {
     let more = this.#prepared.get(call.headers);
     if (more === undefined) {
       more = branchHeaders(call.headers);
@@ -146,7 +151,7 @@ export class CallMetadata {
     if (odd !== undefined) {
       return `${JSON.stringify(odd)} cannot be sent as gRPC metadata`;
     }
-    const headers: OutgoingHttpHeaders = {
+    const headers: Record<string, string | undefined> = {
       ':method': 'POST',
       ':authority': authority,
       ':path': method,
