@@ -1,24 +1,17 @@
-// Starts bursts of gRPC calls fairly across connections (P8). Node reads up to 2 MB from each
-// connection before it runs timers, and the library spends 0.1 ms on a call of a few bytes. Twenty
-// connections with 1,000 calls each would take seconds, and cost the node its leadership.
+// Starts bursts of gRPC calls fairly across connections (P8). Node reads from each connection before
+// it runs timers, and a call of a few bytes can take 0.1 ms. Twenty connections with 500 calls each
+// would take a second, and cost the node its leadership.
 // Invariants: no event loop iteration begins calls for much longer than TURN_MS_MAX. A connection
 // with few calls does not wait for all those of another one.
 
-import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';
 
 const TURN_MS_MAX = 5;
 
-/**
- * What Node reads from once HTTP/2 has taken over a socket, whose own `pause()` does nothing from
- * then on. A test fails if a new version of Node has no such handle.
- */
-interface Handle {
-  readStart(): unknown;
-  readStop(): unknown;
+export interface Connection {
+  pause(): void;
+  resume(): void;
 }
-
-export type Connection = Pick<Socket, 'once'>;
 
 export class CallTurns {
   readonly #clock: Clock;
@@ -38,10 +31,11 @@ export class CallTurns {
 
   watch(connection: Connection): void {
     this.#read.add(connection);
-    connection.once('close', () => {
-      this.#read.delete(connection);
-      this.#unread.delete(connection);
-    });
+  }
+
+  forget(connection: Connection): void {
+    this.#read.delete(connection);
+    this.#unread.delete(connection);
   }
 
   /** Runs `begin` now or in a later event loop iteration, in order per connection. */
@@ -93,7 +87,7 @@ export class CallTurns {
   #stopReading(): void {
     this.#nextCount = 1;
     for (const connection of this.#read) {
-      handleOf(connection)?.readStop();
+      connection.pause();
       this.#unread.add(connection);
     }
     this.#read.clear();
@@ -109,12 +103,7 @@ export class CallTurns {
       left -= 1;
       this.#unread.delete(connection);
       this.#read.add(connection);
-      handleOf(connection)?.readStart();
+      connection.resume();
     }
   }
-}
-
-function handleOf(connection: Connection): Handle | undefined {
-  const { _handle: handle } = connection as unknown as { readonly _handle?: Handle | null };
-  return handle ?? undefined;
 }

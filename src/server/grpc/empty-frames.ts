@@ -1,8 +1,7 @@
 // Flood protection: closes connections that send many frames outside any call (P8).
 //
-// Node parses ignorable 9-byte HTTP/2 frames without events, ten million a second, and blocks the
-// event loop. The only sign is the number of bytes read. Each connection, each address and the port
-// have a budget. An address that exceeded one gets only one new connection per check for a while,
+// Whatever their kind, they show in the number of bytes read. Each connection, each address and the
+// port have a budget. An address that exceeded one gets only one new connection per check for a while,
 // because each can send at full speed until the next check.
 
 import { clientOf, FairShare } from '../listener/fair-share.ts';

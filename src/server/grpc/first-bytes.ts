@@ -1,5 +1,5 @@
-// Detects plain HTTP/1 on the gRPC port by its first bytes, and responds with the right port. The
-// library would send bytes that no HTTP client can read.
+// Detects plain HTTP/1 on the gRPC port by its first bytes, and responds with the right port.
+// HTTP/2 would send bytes that no HTTP client can read.
 
 import type { Socket } from 'node:net';
 

@@ -1,51 +1,39 @@
 // gRPC's part of the request pipeline.
 
-import type { ServerHttp2Stream } from 'node:http2';
-import type { Socket } from 'node:net';
-import type { Metadata } from '@grpc/grpc-js';
 import type { Logger } from '../../base/ports.ts';
+import type { Headers, Http2Stream } from '../http2/index.ts';
 import type { Arrival } from '../listener/access-control.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
 import type { PermittedRequest, Protocol } from '../listener/pipeline.ts';
 import type { Reply } from '../listener/reply.ts';
-import { wellFormed } from '../listener/text.ts';
 import type { Method } from './method.ts';
+import { sendStatus } from './status.ts';
+import type { TransferHost } from './transfer.ts';
 
-/** A call is authorized by its headers, before the library reads a message. */
+/** A call is authorized by its headers, before its message is read. */
 export interface CallHead extends Arrival {
-  readonly stream: ServerHttp2Stream;
+  readonly headers: Headers;
+  readonly stream: Http2Stream;
+  readonly connection: TransferHost;
 }
 
 export interface GrpcRequest extends PermittedRequest {
   readonly method: Method;
   readonly message: never;
-  readonly metadata: Metadata;
+  readonly headers: Headers;
 }
 
-/** `cutShort`: the client may still send bytes that nobody reads. */
-export function grpcProtocol(
-  logger: Logger,
-  cutShort: (socket: Socket) => void,
-): Protocol<CallHead, GrpcRequest, Reply<object>> {
+export function grpcProtocol(logger: Logger): Protocol<CallHead, GrpcRequest, Reply<object>> {
   return {
     arrivalOf: (head) => head,
-    // A closed stream is skipped later (`onCallArrived`), and its refusal still counts.
+    // A closed stream is skipped later, and its refusal still counts.
     isAbandoned: () => false,
-    refuse({ socket, stream }, { code, message, retryAfterMs }) {
-      cutShort(socket);
-      if (stream.destroyed || stream.closed) return;
-      const headers = {
-        ':status': 200,
-        'content-type': 'application/grpc+proto',
-        'grpc-status': ERROR_CODES[code].grpc,
-        'grpc-message': encodeURI(wellFormed(message)),
-        'assent-code': code,
-        ...(retryAfterMs === undefined ? {} : { 'retry-after-ms': Math.ceil(retryAfterMs) }),
-      };
-      stream.respond(headers, { endStream: true });
+    refuse({ connection, stream }, { code, message, retryAfterMs }) {
+      connection.cutShort();
+      sendStatus(stream, { code: ERROR_CODES[code].grpc, message, errorCode: code, retryAfterMs });
     },
     isStandalone: () => false,
-    header: ({ metadata }, name) => metadata.get(name).join(),
+    header: ({ headers }, name) => headers[name] ?? '',
     handle: ({ method, message }, engine) => method.handle(engine, message),
     report: (wrapped, { method }, reply) => wrapped.answeredByGrpc(method.name, reply),
     logFailure: ({ method }, err) =>

@@ -1,7 +1,8 @@
 // Maps a reply to a gRPC status. ABORTED and FAILED_PRECONDITION are reserved for transaction
 // outcomes, never for cluster errors (P7; docs/protocol.md §3.3).
 
-import { Metadata, type ServerErrorResponse, status as Status } from '@grpc/grpc-js';
+import { status as Status } from '@grpc/grpc-js';
+import type { Http2Stream } from '../http2/index.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
 import {
   type ErrorReply,
@@ -32,21 +33,42 @@ const CATALOGUED: ReadonlyMap<number, Status> = new Map(
   ].map((code) => [code, code]),
 );
 
-/** Undefined: a success. */
-export function errorResponse(
-  reply: Reply<unknown>,
+/** How a call ends without a message. */
+export interface CallStatus {
+  readonly code: number;
+  readonly message: string;
+  /** Of the catalogue. */
+  readonly errorCode?: string | undefined;
+  readonly retryAfterMs?: number | undefined;
+}
+
+export function errorStatus(
+  reply: Exclude<Reply<unknown>, { readonly kind: 'success' }>,
   invalid: InvalidStatus,
-): (ServerErrorResponse & { readonly code: Status }) | undefined {
+): CallStatus & { readonly code: Status } {
   switch (reply.kind) {
-    case 'success':
-      return undefined;
     case 'failure':
-      return response(Status.ABORTED, withDetail(reply), new Metadata());
+      return { code: Status.ABORTED, message: withDetail(reply) };
     case 'ongoing':
-      return response(Status.FAILED_PRECONDITION, reply.message, new Metadata());
-    case 'error':
-      return response(errorStatus(reply, invalid), reply.message, errorMetadata(reply));
+      return { code: Status.FAILED_PRECONDITION, message: reply.message };
+    case 'error': {
+      const { message, code: errorCode, retryAfterMs } = reply;
+      return { code: codeOf(reply, invalid), message, errorCode, retryAfterMs };
+    }
   }
+}
+
+/** As a response that has only trailers. It does nothing if the call has ended. */
+export function sendStatus(stream: Http2Stream, status: CallStatus): void {
+  const { code, message, errorCode, retryAfterMs } = status;
+  stream.end(undefined, {
+    ':status': '200',
+    'content-type': 'application/grpc+proto',
+    'grpc-status': String(code),
+    'grpc-message': encodeURI(shortened(wellFormed(message))),
+    'assent-code': errorCode,
+    'retry-after-ms': retryAfterMs === undefined ? undefined : String(Math.ceil(retryAfterMs)),
+  });
 }
 
 /** A status has one text: behind dtm's words stands the reason, where they tell none or mislead. */
@@ -57,24 +79,12 @@ function withDetail({ message, detail }: FailureReply): string {
   return `${message} (${detail.replaceAll('ONGOING', 'ongoing')})`;
 }
 
-function errorStatus({ code }: ErrorReply, invalid: InvalidStatus): Status {
+function codeOf({ code }: ErrorReply, invalid: InvalidStatus): Status {
   // A branch that was waited for gave no result. dtm hands the branch's own code on; here
   // UNAVAILABLE and DEADLINE_EXCEEDED are about the cluster, and make clients try another node.
   if (code === undefined) return Status.UNKNOWN;
   if (code === 'INVALID_REQUEST') return invalid;
   return CATALOGUED.get(ERROR_CODES[code].grpc) ?? Status.UNKNOWN;
-}
-
-function errorMetadata({ code, retryAfterMs }: ErrorReply): Metadata {
-  const metadata = new Metadata();
-  if (code !== undefined) metadata.set('assent-code', code);
-  if (retryAfterMs !== undefined) metadata.set('retry-after-ms', String(Math.ceil(retryAfterMs)));
-  return metadata;
-}
-
-function response(code: Status, message: string, metadata: Metadata) {
-  const details = shortened(wellFormed(message));
-  return Object.assign(new Error(details), { code, details, metadata });
 }
 
 function shortened(text: string): string {

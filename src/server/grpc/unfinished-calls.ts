@@ -3,7 +3,7 @@
 
 import type { Clock } from '../../base/ports.ts';
 
-/** Each takes some 20 KiB, and costs a client a few bytes. Beyond this, one is disconnected. */
+/** Each takes up to 20 KiB, and costs a client a few bytes. Beyond this, one is disconnected. */
 const UNFINISHED_MAX = 4_096;
 const STILL_MS = 1_000;
 
@@ -55,7 +55,7 @@ export class UnfinishedCalls {
     // Its calls are told of later, one by one.
     this.#connections.delete(worst.connection);
     this.#total -= worst.count;
-    // Not from inside an event of a stream, which Node 20 does not always survive.
+    // Not while one of its calls begins.
     this.#clock.defer(() => worst.connection.destroy());
   }
 }

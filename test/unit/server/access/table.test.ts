@@ -8,11 +8,12 @@ import { describe, expect, it, vi } from 'vitest';
 import { may, PERMISSIONS } from '../../../../src/engine/machine/index.ts';
 import { CONSOLE_PAGES, RULES, ruleOf } from '../../../../src/server/access/index.ts';
 import { type JsonRpcOptions, procedures } from '../../../../src/server/dtm/http/json-rpc.ts';
+import { DtmService } from '../../../../src/server/grpc/dtm-service.ts';
 import { testApi } from '../fakes.ts';
 import { startCluster } from '../real-nodes.ts';
 import { ADMIN_TOKEN, authorizerWith, bearer, STRICT } from './authorizers.ts';
 
-/** Watches what a whole node registers with the two libraries. */
+/** Watches what a whole node registers with the two libraries, and the gRPC methods that it serves itself. */
 async function served(): Promise<readonly string[]> {
   const rules = [...procedures({} as JsonRpcOptions).keys()].map((name) =>
     ruleOf('JSON-RPC', name),
@@ -23,13 +24,17 @@ async function served(): Promise<readonly string[]> {
     });
   };
   const registered = vi.spyOn(Server.prototype, 'register');
+  const own = vi.spyOn(DtmService.prototype, 'paths', 'get');
   subscribe('fastify.initialization', watch);
   try {
     await (await startCluster([1], { 'api.grpcReflection': 'true' })).close();
     rules.push(...registered.mock.calls.map(([path]) => ruleOf('gRPC', path)));
+    const ownPaths = own.mock.results.flatMap(({ value }) => value as readonly string[]);
+    rules.push(...ownPaths.map((path) => ruleOf('gRPC', path)));
   } finally {
     unsubscribe('fastify.initialization', watch);
     registered.mockRestore();
+    own.mockRestore();
   }
   return [...new Set(rules.map(({ name }) => name))];
 }

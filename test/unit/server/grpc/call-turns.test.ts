@@ -1,8 +1,4 @@
-import { once } from 'node:events';
-import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
-import { setImmediate as nextTurn } from 'node:timers/promises';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { CallTurns, type Connection } from '../../../../src/server/grpc/call-turns.ts';
 import { ManualClock } from '../../../helpers/manual-clock.ts';
 
@@ -16,10 +12,8 @@ function setUp(names: string) {
   const connections = new Map<string, Connection>();
   for (const name of names) {
     read.add(name);
-    const connection = {
-      _handle: { readStart: () => read.add(name), readStop: () => read.delete(name) },
-      once: (_event: 'close', end: () => void) => ends.set(name, end),
-    } as unknown as Connection;
+    const connection = { resume: () => read.add(name), pause: () => read.delete(name) };
+    ends.set(name, () => turns.forget(connection));
     connections.set(name, connection);
     turns.watch(connection);
   }
@@ -113,50 +107,5 @@ describe('gRPC calls that arrive at once', () => {
     ends.get('b')?.();
     await clock.advance(100);
     expect(read()).toBe('a');
-  });
-});
-
-describe('a connection that HTTP/2 has taken over', () => {
-  const closed: (() => void)[] = [];
-  afterEach(() => {
-    for (const close of closed.splice(0)) close();
-  });
-
-  it('brings no call while it is not read', async () => {
-    const clock = new ManualClock();
-    const turns = new CallTurns(clock);
-    const sockets: Socket[] = [];
-    const paths: unknown[] = [];
-    const http2 = createHttp2Server().on('stream', (stream, headers) => {
-      paths.push(headers[':path']);
-      const [socket] = sockets;
-      if (socket === undefined) throw new Error('a call without a connection');
-      turns.take(socket, () => {
-        clock.stall(5);
-        stream.respond({ ':status': 200 }, { endStream: true });
-      });
-    });
-    const server = createServer((socket) => {
-      sockets.push(socket);
-      turns.watch(socket);
-      http2.emit('connection', socket);
-    }).listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const client = connectHttp2(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-    closed.push(
-      () => client.destroy(),
-      () => server.close(),
-    );
-    const ask = (path: string) => once(client.request({ ':path': path }).resume(), 'end');
-    const first = ask('/1');
-    const second = ask('/2');
-    await first;
-    const third = ask('/3');
-    // A request takes one or two turns of the event loop to arrive.
-    for (let i = 0; i < 100; i += 1) await nextTurn();
-    expect(paths).toEqual(['/1', '/2']);
-    await clock.advance(100);
-    await Promise.all([second, third]);
-    expect(paths).toEqual(['/1', '/2', '/3']);
   });
 });

@@ -88,10 +88,14 @@ const closed = (stream: ClientHttp2Stream): Promise<number> =>
   new Promise((resolve) => stream.once('close', () => resolve(stream.rstCode)));
 
 function newGid(port: number): Promise<Error | undefined> {
+  return callWithoutFields(port, '/dtmgimp.Dtm/NewGid');
+}
+
+function callWithoutFields(port: number, path: string): Promise<Error | undefined> {
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
   return new Promise((resolve) => {
     client.makeUnaryRequest(
-      '/dtmgimp.Dtm/NewGid',
+      path,
       () => Buffer.alloc(0),
       (bytes: Buffer) => bytes,
       {},
@@ -278,7 +282,7 @@ describe('what the gRPC library would do with it', () => {
       return limited(headers);
     };
     try {
-      expect(await newGid(port)).toBeUndefined();
+      expect(await callWithoutFields(port, '/grpc.health.v1.Health/Check')).toBeUndefined();
     } finally {
       Metadata.fromHttp2Headers = limited;
     }

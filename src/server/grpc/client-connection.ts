@@ -1,0 +1,138 @@
+// One client's connection to the gRPC port: its HTTP/2 session, its age and its keepalive, and what
+// it reports to the guards that all connections share.
+
+import type { Socket } from 'node:net';
+import type { Cancel, Clock, Random } from '../../base/ports.ts';
+import { type Headers, type Http2Stream, ServerSession } from '../http2/index.ts';
+import type { Admission } from '../listener/admission.ts';
+import type { Connections } from '../listener/listening.ts';
+import type { CallTurns } from './call-turns.ts';
+import type { EmptyFrames } from './empty-frames.ts';
+import type { CallHead } from './protocol.ts';
+import type { TransferHost, TransferLimits } from './transfer.ts';
+import type { UnfinishedCalls } from './unfinished-calls.ts';
+
+export interface ClientConnectionLimits extends TransferLimits {
+  /** 0: no limit. */
+  readonly grpcConnectionAgeMs: number;
+  readonly headerBytesMax: number;
+}
+
+export interface PortParts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly limits: ClientConnectionLimits;
+  readonly admission: Admission;
+  readonly connections: Connections<Http2Stream>;
+  readonly emptyFrames: EmptyFrames;
+  readonly callTurns: CallTurns;
+  readonly unfinished: UnfinishedCalls;
+  /** In the call's turn. Its stream is open. */
+  readonly arrived: (head: CallHead) => void;
+}
+
+const STREAMS_MAX = 500;
+const HEADERS_MAX = 64;
+const KEEPALIVE_MS = 60_000;
+const KEEPALIVE_TIMEOUT_MS = 20_000;
+const AGE_GRACE_MS = 60_000;
+/** Either way, so that clients that came together do not leave together. */
+const AGE_JITTER = 0.1;
+const REPEATED_HEADERS: ReadonlySet<string> = new Set([
+  ...[':status', 'content-type', 'grpc-accept-encoding', 'grpc-encoding'],
+  ...['grpc-status', 'assent-code'],
+]);
+
+export class ClientConnection implements TransferHost {
+  readonly limits: ClientConnectionLimits;
+  readonly admission: Admission;
+  readonly #socket: Socket;
+  readonly #parts: PortParts;
+  readonly #session: ServerSession;
+  #cancelKeepalive: Cancel | undefined;
+  readonly #timers: Cancel[] = [];
+
+  /** `wire`: the socket below TLS. */
+  constructor(socket: Socket, wire: Socket, parts: PortParts) {
+    const { clock, limits, connections, callTurns } = parts;
+    this.limits = limits;
+    this.admission = parts.admission;
+    this.#socket = socket;
+    this.#parts = parts;
+    const session = new ServerSession(socket, {
+      clock,
+      streamsMax: STREAMS_MAX,
+      headersMax: HEADERS_MAX,
+      headerBytesMax: limits.headerBytesMax,
+      repeatedHeaders: REPEATED_HEADERS,
+      opened: (stream, headers) => this.#opened(stream, headers),
+      streamClosed: (stream) => connections.requestEnded(socket, stream),
+      closed: () => {
+        callTurns.forget(session);
+        this.#cancelKeepalive?.();
+        for (const cancel of this.#timers) cancel();
+      },
+    });
+    this.#session = session;
+    parts.emptyFrames.watch(socket, wire);
+    callTurns.watch(session);
+    this.#pingLater();
+    if (limits.grpcConnectionAgeMs === 0) return;
+    const ageMs = limits.grpcConnectionAgeMs * (1 + AGE_JITTER * (2 * parts.random.next() - 1));
+    const aged = (): void => {
+      // grpc-go does not send a long message again that was refused.
+      session.closeGently();
+      this.#destroyAfter(AGE_GRACE_MS);
+    };
+    this.#timers.push(clock.after(ageMs, aged));
+  }
+
+  /** Sends GOAWAY: started calls complete, and later ones are retried on a new connection. */
+  close(): void {
+    this.#session.close();
+  }
+
+  /** The same, but calls are broken off after `graceMs`. */
+  sendAway(graceMs: number): void {
+    this.#session.close();
+    this.#destroyAfter(graceMs);
+  }
+
+  messageBegan(): () => void {
+    return this.#parts.unfinished.began(this.#session);
+  }
+
+  contentArrived(bytes: number): void {
+    this.#parts.emptyFrames.contentArrived(this.#socket, bytes);
+  }
+
+  cutShort(): void {
+    this.#parts.emptyFrames.callCutShort(this.#socket);
+  }
+
+  #opened(stream: Http2Stream, headers: Headers): void {
+    const { emptyFrames, connections, callTurns, arrived } = this.#parts;
+    const socket = this.#socket;
+    emptyFrames.callBegan(socket);
+    if (stream.isClosed) return;
+    connections.requestBegan(socket, stream);
+    callTurns.take(this.#session, () => {
+      if (!stream.isClosed) arrived({ socket, headers, stream, connection: this });
+    });
+  }
+
+  #destroyAfter(delayMs: number): void {
+    const session = this.#session;
+    if (!session.isClosed)
+      this.#timers.push(this.#parts.clock.after(delayMs, () => session.destroy()));
+  }
+
+  #pingLater(): void {
+    const { clock } = this.#parts;
+    this.#cancelKeepalive?.();
+    this.#cancelKeepalive = clock.after(KEEPALIVE_MS, () => {
+      this.#cancelKeepalive = clock.after(KEEPALIVE_TIMEOUT_MS, () => this.#session.destroy());
+      this.#session.ping(() => this.#pingLater());
+    });
+  }
+}

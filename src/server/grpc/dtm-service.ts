@@ -1,0 +1,177 @@
+// Serves the methods of dtm's service: decodes a call's message, admits and executes it, and answers.
+
+import assert from 'node:assert';
+import { status as Status } from '@grpc/grpc-js';
+import type { MethodDefinition } from '@grpc/proto-loader';
+import type { Priority } from '../../base/priority.ts';
+import { systemClock } from '../../base/system.ts';
+import type { Headers } from '../http2/index.ts';
+import type { Permit } from '../listener/access-control.ts';
+import { ERROR_CODES } from '../listener/errors.ts';
+import { type PipelineDeps, type RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
+import { errorReply, invalidReply, RETRY_LATER, type Reply } from '../listener/reply.ts';
+import { isCallOfNode } from '../participants/http/call-headers.ts';
+import { type FieldLimits, hasTooManyFields } from './message-scan.ts';
+import type { Method, StandaloneMethod } from './method.ts';
+import type { CallHead, GrpcRequest } from './protocol.ts';
+import type { LoadedService } from './protos.ts';
+import { errorStatus } from './status.ts';
+import { UnaryCall, type UnaryMethod } from './unary-call.ts';
+
+export interface DtmServiceLimits {
+  readonly bodyBytesMax: number;
+  readonly jsonValuesMax: number;
+}
+
+export interface DtmServiceDeps extends Pick<PipelineDeps, 'logger' | 'metrics'> {
+  readonly service: LoadedService;
+  readonly methods: readonly Method[];
+  readonly newGid: StandaloneMethod;
+}
+
+type Pipeline = RequestPipeline<CallHead, GrpcRequest, Reply<object>>;
+
+interface Route extends UnaryMethod {
+  readonly method: Method | StandaloneMethod;
+  /** Its name in metrics. */
+  readonly api: string;
+  readonly codec: MethodDefinition<object, object>;
+  readonly fieldLimits: FieldLimits;
+}
+
+/** A call whose message has arrived. */
+interface Served {
+  readonly route: Route;
+  readonly call: UnaryCall;
+  readonly startedMs: number;
+}
+
+const NO_BYTES = Buffer.alloc(0);
+/** Those that take a DtmRequest, whose field 3 is a message in turn (proto/dtmgimp.proto). */
+const TRANSACTION_METHODS: ReadonlySet<string> = new Set([
+  'Submit',
+  'Prepare',
+  'Abort',
+  'PrepareWorkflow',
+]);
+const OPTIONS_FIELDS: ReadonlySet<number> = new Set([3]);
+const NO_FIELDS: ReadonlySet<number> = new Set();
+const OWN_CALL = errorReply('OWN_CALL', ERROR_CODES.OWN_CALL.meaning);
+const TOO_MANY_CALLS = errorReply(
+  'OVERLOADED',
+  'this node serves too many calls at the moment',
+  RETRY_LATER,
+);
+const UNDECODABLE = { code: Status.INTERNAL, message: 'Error deserializing request' };
+
+export class DtmService {
+  readonly #deps: DtmServiceDeps;
+  readonly #pipeline: Pipeline;
+  /** By path. */
+  readonly #routes: ReadonlyMap<string | undefined, Route>;
+
+  constructor(limits: DtmServiceLimits, deps: DtmServiceDeps, pipeline: Pipeline) {
+    this.#deps = deps;
+    this.#pipeline = pipeline;
+    const routeOf = (method: Method | StandaloneMethod, priority?: Priority): Route => {
+      const codec = deps.service.definition[method.name];
+      assert(codec !== undefined, `dtm's service has no method ${method.name}`);
+      const messages = TRANSACTION_METHODS.has(method.name) ? OPTIONS_FIELDS : NO_FIELDS;
+      return {
+        method,
+        api: method.name.toLowerCase(),
+        path: codec.path,
+        priority,
+        codec,
+        messageBytesMax: limits.bodyBytesMax,
+        fieldLimits: { fieldsMax: limits.jsonValuesMax, messages },
+      };
+    };
+    const routes = [routeOf(deps.newGid), ...deps.methods.map((one) => routeOf(one, one.priority))];
+    this.#routes = new Map(routes.map((route) => [route.path, route]));
+  }
+
+  get paths(): readonly string[] {
+    return [...this.#routes.values()].map(({ path }) => path);
+  }
+
+  /** False: it is no call of these methods. */
+  serve(head: CallHead, permit: Permit): boolean {
+    const { headers, connection } = head;
+    const route = this.#routes.get(headers[':path']);
+    if (route === undefined || headers['content-type']?.startsWith('application/grpc') !== true) {
+      return false;
+    }
+    new UnaryCall(head, connection, route, (call, bytes) =>
+      this.#received({ route, call, startedMs: systemClock.monotonicMs() }, bytes, headers, permit),
+    ).begin();
+    return true;
+  }
+
+  #received(served: Served, bytes: Buffer, headers: Headers, permit: Permit): void {
+    const { method, codec, fieldLimits } = served.route;
+    const isTooLarge = hasTooManyFields(bytes, fieldLimits);
+    let message: never;
+    try {
+      // Only the method of this call knows its type.
+      message = codec.requestDeserialize(isTooLarge ? NO_BYTES : bytes) as never;
+    } catch {
+      served.call.fail(UNDECODABLE);
+      return;
+    }
+    if ('priority' in method) {
+      const problem = isTooLarge
+        ? `the message has more than ${fieldLimits.fieldsMax} fields`
+        : undefined;
+      this.#admit(served, { method, message, headers, permit }, bytes.length, problem);
+    } else this.#succeed(served, method.handle(permit.actor));
+  }
+
+  #admit(served: Served, request: GrpcRequest, length: number, problem: string | undefined): void {
+    const { admission } = this.#pipeline;
+    const { priority } = request.method;
+    // A service that forwards its metadata cannot forward this: its library overwrites it.
+    if (isCallOfNode({ 'user-agent': request.headers['user-agent'] })) {
+      this.#answer(served, request, OWN_CALL);
+      return;
+    }
+    if (!admission.enter(priority)) {
+      this.#answer(served, request, TOO_MANY_CALLS);
+      return;
+    }
+    const hasRoom = admission.takeBytes(length, priority);
+    const finish = (reply: Reply<object>): void => {
+      this.#pipeline.leave(hasRoom ? length : 0);
+      this.#answer(served, request, reply);
+    };
+    if (!hasRoom) finish(TOO_MANY_BYTES);
+    else if (problem !== undefined) finish(invalidReply(problem));
+    else this.#pipeline.enqueue(request, finish);
+  }
+
+  #answer(served: Served, { method, message }: GrpcRequest, reply: Reply<object>): void {
+    if (reply.kind === 'success') {
+      this.#succeed(served, reply.value);
+      return;
+    }
+    const status = errorStatus(reply, method.invalid(message));
+    served.call.fail(status);
+    this.#count(served, status.code, status.errorCode);
+  }
+
+  #succeed(served: Served, value: object): void {
+    served.call.succeed(served.route.codec.responseSerialize(value));
+    this.#count(served, Status.OK, undefined);
+  }
+
+  #count({ route, startedMs }: Served, status: Status, code: string | undefined): void {
+    const { logger, metrics } = this.#deps;
+    const durationMs = systemClock.monotonicMs() - startedMs;
+    if (logger.isDebugging?.()) {
+      const fields = { op: route.method.name, status, code, durationMs: Math.round(durationMs) };
+      logger.debug(fields, 'a gRPC response was sent');
+    }
+    const ok = status === Status.OK;
+    metrics.callAnswered({ api: route.api, status: Status[status], ok, durationMs, code });
+  }
+}

@@ -1,0 +1,113 @@
+// Bounds the time and bytes of a call's messages in transit (P8): a request until its half-close (or
+// each streamed message), and a response until its stream ends.
+// Invariant: what is taken from the admission here is given back, at the latest when the stream
+// closes.
+//
+// A stream beyond a bound is reset (`ENHANCE_YOUR_CALM`, `CANCEL`), as a response would not stop its
+// sender.
+
+import type { Priority } from '../../base/priority.ts';
+import { ERROR, type Http2Stream } from '../http2/index.ts';
+import type { Admission } from '../listener/admission.ts';
+
+export interface TransferLimits {
+  /** From the call's headers to its half-close. Client-streaming calls may take longer. */
+  readonly receiveTimeoutMs: number;
+  /** From a response to the moment at which its client has taken it. */
+  readonly sendTimeoutMs: number;
+}
+
+/** What the calls of one connection share. */
+export interface TransferHost {
+  readonly limits: TransferLimits;
+  readonly admission: Admission;
+  /** Returns what is to be called when the message has arrived, or never will. */
+  messageBegan(): () => void;
+  contentArrived(bytes: number): void;
+  /** The client may still send bytes that nobody reads. */
+  cutShort(): void;
+}
+
+/** Shorter responses are bounded by the number of streams. */
+const LONG_ANSWER_BYTES = 16 * 1024;
+/** Anyone may call the health service, and could otherwise use up the budget of all others. */
+const UNPRIORITIZED_BYTES_MAX = 8 * 1024;
+
+export class Transfer {
+  readonly #stream: Http2Stream;
+  readonly #host: TransferHost;
+  readonly #priority: Priority;
+  readonly #bytesMax: number;
+  readonly #finished: () => void;
+  #requestBytes = 0;
+  #answerBytes = 0;
+  readonly #receiveTimer: NodeJS.Timeout | undefined;
+  #sendTimer: NodeJS.Timeout | undefined;
+
+  /** `priority`: of dtm's methods that use the engine. */
+  constructor(
+    stream: Http2Stream,
+    host: TransferHost,
+    priority: Priority | undefined,
+    isStreaming: boolean,
+  ) {
+    this.#stream = stream;
+    this.#host = host;
+    this.#priority = priority ?? 'admission';
+    this.#bytesMax = priority === undefined && !isStreaming ? UNPRIORITIZED_BYTES_MAX : Infinity;
+    this.#finished = host.messageBegan();
+    this.#receiveTimer =
+      isStreaming || stream.hasArrived
+        ? undefined
+        : setTimeout(() => stream.reset(ERROR.CANCEL), host.limits.receiveTimeoutMs);
+  }
+
+  /** False: there is no room, and the stream has been reset. */
+  received(bytes: number): boolean {
+    const host = this.#host;
+    const held = this.#requestBytes;
+    host.contentArrived(bytes);
+    if (held + bytes > this.#bytesMax || !host.admission.takeBytes(bytes, this.#priority, held)) {
+      this.#stream.reset(ERROR.ENHANCE_YOUR_CALM);
+      return false;
+    }
+    this.#requestBytes += bytes;
+    return true;
+  }
+
+  messageTaken(): void {
+    this.#host.admission.giveBytes(this.#requestBytes);
+    this.#requestBytes = 0;
+  }
+
+  /** The client has sent everything. */
+  arrived(): void {
+    clearTimeout(this.#receiveTimer);
+    this.#finished();
+    this.messageTaken();
+  }
+
+  /** After a message of so many bytes was written to the stream. */
+  answered(bytes: number): void {
+    const stream = this.#stream;
+    if (!stream.hasData) return;
+    if (bytes >= LONG_ANSWER_BYTES) {
+      if (!this.#host.admission.takeBytes(bytes, this.#priority)) {
+        stream.reset(ERROR.ENHANCE_YOUR_CALM);
+        return;
+      }
+      this.#answerBytes += bytes;
+    }
+    this.#sendTimer ??= setTimeout(() => {
+      this.#sendTimer = undefined;
+      if (stream.hasData) stream.reset(ERROR.CANCEL);
+    }, this.#host.limits.sendTimeoutMs);
+  }
+
+  closed(): void {
+    this.arrived();
+    clearTimeout(this.#sendTimer);
+    this.#host.admission.giveBytes(this.#answerBytes);
+    if (!this.#stream.hasArrived) this.#host.cutShort();
+  }
+}
