@@ -7,7 +7,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'historyFileNotSynced',
     level: 'history',
     what: 'a history file is named by a manifest before its content is durable',
-    knownSeed: 1,
+    knownSeed: 2,
     edits: [
       {
         file: 'engine/history/file-writer.ts',
@@ -20,7 +20,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'historyNameNotSynced',
     level: 'history',
     what: 'a history file is named by a manifest before its name is durable',
-    knownSeed: 1,
+    knownSeed: 4,
     edits: [
       {
         file: 'engine/history/history.ts',
@@ -85,7 +85,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'ignoreBlockChecksums',
     level: 'history',
     what: 'a damaged block of a history file is believed',
-    knownSeed: 1,
+    knownSeed: 35,
     edits: [
       {
         file: 'engine/history/block.ts',
@@ -111,7 +111,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'watermarkIgnoresTimeJumps',
     level: 'history',
     what: 'a jump of the clocks counts for the retention of the history',
-    knownSeed: 1,
+    knownSeed: 77,
     edits: [
       {
         file: 'engine/replica/history-horizon.ts',
@@ -124,7 +124,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'watermarkPassesArchive',
     level: 'history',
     what: 'retention deletes history that the archive has not written',
-    knownSeed: 1,
+    knownSeed: 2,
     edits: [
       {
         file: 'engine/replica/history-task.ts',
