@@ -68,6 +68,10 @@ export class AcceptedSocket extends ThreadDuplex {
     } else done();
   }
 
+  override _writev(parts: { chunk: Uint8Array }[], done: () => void): void {
+    this._write(Buffer.concat(parts.map(({ chunk }) => chunk)), 'buffer', done);
+  }
+
   override _final(done: () => void): void {
     this.thread.tell({ kind: 'end', id: this.id });
     this.#endTimer = setTimeout(() => this.destroy(), this.#endTimeoutMs).unref();

@@ -33,11 +33,6 @@ export class ThreadDuplex extends Duplex {
     this.#untakenBytes = 0;
   }
 
-  /** What is written at once is sent or refused together. */
-  override _writev(parts: { chunk: Uint8Array }[], done: (error?: Error | null) => void): void {
-    this._write(Buffer.concat(parts.map(({ chunk }) => chunk)), 'binary', done);
-  }
-
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     this.thread.tell({ kind: 'close', id: this.id });
     done(error);

@@ -232,8 +232,8 @@ export class PlainHttpConnection implements RequestController {
       return;
     }
     const parts = body instanceof Uint8Array ? [body] : body;
-    // A thread sends or refuses a request as a whole.
-    if (head.length + bodyBytes > COPIED_BYTES_MAX && this.#parts.tls === undefined) {
+    // Corked, because a thread sends or refuses one write as a whole.
+    if (head.length + bodyBytes > COPIED_BYTES_MAX) {
       socket.cork();
       socket.write(head, 'latin1');
       for (const part of parts) socket.write(part);

@@ -19,6 +19,7 @@ import {
   sharedNowMs,
   ThreadDuplex,
 } from '../../threads/index.ts';
+import { lengthOf } from './form.ts';
 import { type ThreadParts, TlsThreads } from './tls-threads.ts';
 
 export interface TlsConnectionsParts extends ThreadParts {
@@ -39,6 +40,8 @@ interface TlsDestination {
 }
 
 const HTTPS_PORT = 443;
+/** A longer write goes to the thread in pieces, so a service that does not read holds no copy of it. */
+const PIECE_BYTES = 256 * 1024;
 
 export class TlsConnections {
   readonly #parts: TlsConnectionsParts;
@@ -181,6 +184,8 @@ export class ThreadStream extends ThreadDuplex {
   #requestsWritten = 0;
   /** Of a long write that is not confirmed yet. */
   #unconfirmedBytes = 0;
+  /** What the thread does not have yet of that write. */
+  #unsent: Uint8Array[] = [];
   /**
    * When something was heard while a long write was not confirmed. The service may answer
    * without reading the whole request, and the next one then waits here.
@@ -229,7 +234,17 @@ export class ThreadStream extends ThreadDuplex {
         this.receive(message.bytes);
         return;
       case 'written':
-        this.#confirm();
+        if (this.#unsent.length === 0) this.#confirm();
+        else {
+          const bytes = this.#nextPiece();
+          this.thread.tell({
+            kind: 'write',
+            id: this.id,
+            bytes,
+            begins: undefined,
+            confirms: true,
+          });
+        }
         return;
       case 'ended':
         this.#hasEnded = true;
@@ -253,17 +268,39 @@ export class ThreadStream extends ThreadDuplex {
     else this.write(bytes);
   }
 
-  override _write(bytes: Uint8Array, _encoding: string, done: (error?: Error) => void): void {
+  override _write(chunk: Uint8Array, _encoding: string, done: (error?: Error) => void): void {
+    this._writev([{ chunk }], done);
+  }
+
+  /** What is written at once is sent or refused together. */
+  override _writev(parts: readonly { chunk: Uint8Array }[], done: (error?: Error) => void): void {
     if (!this.#isMultiplexed && this.#isBetweenRequests && this.readableLength > 0) {
       done(new errors.SocketError('bytes that nobody asked for'));
       return;
     }
-    const confirms = bytes.length >= LONG_WRITE_BYTES;
-    this.#send(bytes, confirms);
+    this.#unsent = parts.map(({ chunk }) => chunk);
+    const length = lengthOf(this.#unsent);
+    const confirms = length >= LONG_WRITE_BYTES;
+    this.#send(this.#nextPiece(), confirms);
     if (confirms) {
       this.#written = done;
-      this.#unconfirmedBytes = bytes.length;
+      this.#unconfirmedBytes = length;
     } else done();
+  }
+
+  #nextPiece(): Uint8Array {
+    const parts = this.#unsent;
+    const taken: Uint8Array[] = [];
+    for (let room = PIECE_BYTES, part = parts.shift(); part !== undefined; part = parts.shift()) {
+      taken.push(part.subarray(0, room));
+      if (part.length > room) {
+        parts.unshift(part.subarray(room));
+        break;
+      }
+      room -= part.length;
+    }
+    const [only] = taken;
+    return taken.length === 1 && only !== undefined ? only : Buffer.concat(taken);
   }
 
   #send(bytes: Uint8Array, confirms: boolean): void {

@@ -1,7 +1,8 @@
 // What only I/O threads can get wrong. The tests of HTTP run with them too (vitest.config.ts).
 
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
+import { connect, createServer, type Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { setEnvironmentData } from 'node:worker_threads';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -11,7 +12,7 @@ import {
   HttpCaller,
 } from '../../../../src/server/participants/index.ts';
 import { type IoThreads, WriteGate } from '../../../../src/server/threads/index.ts';
-import { trustingThread } from '../../../helpers/guarded-callers.ts';
+import { served, trustingThread } from '../../../helpers/guarded-callers.ts';
 import { ioThreads } from '../../../helpers/io-threads.ts';
 import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
 import { realClock, seededRandom } from '../../../helpers/scheduler-clock.ts';
@@ -47,11 +48,11 @@ async function caller(gate: WriteGate, prelude: string, fatal?: (cause: Error) =
     },
   );
   onTestFinished(() => http.close());
-  return (url: string, mayWrite = () => true) =>
+  return (url: string, mayWrite = () => true, payload = Buffer.from('{}')) =>
     new Promise<CallOutcome>((resolve) => {
       const ids = { gid: 'g', type: 'saga', branchId: '01', op: 'action' } as const;
       const how = { url, protocol: 'http', headers: {}, timeoutMs: 30_000 } as const;
-      http.call({ ...ids, ...how, payload: Buffer.from('{}') }, mayWrite, resolve);
+      http.call({ ...ids, ...how, payload }, mayWrite, resolve);
     });
 }
 
@@ -99,6 +100,27 @@ it.each(
     expect(paths).toEqual(['/before', '/after']);
   },
 );
+
+it('P8: makes no copy of a long body that waits for its service, and sends all of it', async () => {
+  const sockets: Socket[] = [];
+  const { url } = await served(createServer((socket) => sockets.push(socket)));
+  const payload = randomBytes(32 * 1024 * 1024);
+  const call = await caller(openGate(), '');
+  const before = process.memoryUsage().arrayBuffers;
+  const outcome = call(url, () => true, payload);
+  await expect.poll(() => sockets[0]?.readableLength).toBeGreaterThan(0);
+  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(payload.length / 2);
+  const pieces: Buffer[] = [];
+  let leftBytes = payload.length;
+  sockets[0]?.on('data', (bytes: Buffer) => {
+    const body = pieces.length === 0 ? bytes.subarray(bytes.indexOf('\r\n\r\n') + 4) : bytes;
+    pieces.push(body);
+    leftBytes -= body.length;
+    if (leftBytes === 0) sockets[0]?.write(response(200));
+  });
+  expect((await outcome).kind).toBe('success');
+  expect(Buffer.concat(pieces).equals(payload)).toBe(true);
+});
 
 it('admits nothing after a suspension that only the wall clock has seen', () => {
   const gate = new WriteGate();
