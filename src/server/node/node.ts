@@ -174,7 +174,7 @@ export class Node {
     this.certificates.start();
     await this.#replica.claim();
     logger.debug({ directory: config.node.dataDir }, 'this node has claimed its data directory');
-    this.#ioThreads?.start();
+    this.#startThreads();
     await this.#listenForMonitoring();
     const http = { host, port: httpPort, keys: API_KEYS.http };
     const bound = await listening(http, (address) => this.#api.listen(address), logger);
@@ -189,6 +189,16 @@ export class Node {
     if (this.#replica.engine !== undefined) this.#opened(this.#replica.engine);
     logger.info({}, 'the replica is open');
     for (const feature of this.#features) await feature.opened?.();
+  }
+
+  #startThreads(): void {
+    if (this.#ioThreads === undefined) return;
+    this.#ioThreads.start();
+    const { count } = this.#ioThreads;
+    this.#parts.logger.info(
+      { count },
+      'worker threads read and write the plaintext HTTP connections',
+    );
   }
 
   #makeFeatures(egress: Egress): readonly Feature[] {
@@ -278,11 +288,10 @@ export class Node {
 }
 
 function ioThreadsOf(parts: NodeParts, gate: WriteGate): IoThreads | undefined {
-  const { config, threadFile, fatal, logger } = parts;
+  const { config, threadFile, fatal } = parts;
   const { ioThreads } = config.node;
   const count = ioThreads === 'auto' ? ioThreadsFor(availableCores()) : Number(ioThreads);
   if (count === 0) return undefined;
-  logger.info({ count }, 'worker threads read and write the plaintext HTTP connections');
   const options = { gate, threadFile, sendDelayMsMax: sendDelayMsMaxOf(config) };
   return new IoThreads(count, options, (cause) => {
     const error = new Error('an I/O thread has ended', { cause });

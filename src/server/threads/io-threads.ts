@@ -42,6 +42,10 @@ export class IoThreads {
     this.#all = [this.#ofClients, ...others];
   }
 
+  get count(): number {
+    return this.#all.length;
+  }
+
   /** Calls `run` when the main thread has heard all that has arrived from services by now. */
   afterReading(run: () => void): void {
     let leftCount = this.#ofServices.length;
