@@ -19,7 +19,7 @@ import { unknownOutcome } from '../call-error.ts';
 import type { ParticipantsConfig } from '../config.ts';
 import { Deadlines } from '../deadlines.ts';
 import type { EndpointPorts } from '../discovery/endpoints.ts';
-import { TlsConnections } from '../http/tls-connections.ts';
+import { ThreadConnections } from '../http/thread-connections.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
 import { GrpcCall, type GrpcCallOwner } from './call.ts';
 import { GrpcChannel } from './channel.ts';
@@ -53,7 +53,7 @@ export class GrpcCaller implements ParticipantCaller {
   readonly #inflight = new SlotMap<number, GrpcCall>();
   #lastDispatch = 0;
   readonly #deadlines: Deadlines;
-  readonly #secure: TlsConnections;
+  readonly #secure: ThreadConnections;
   #tls: Credentials | undefined;
   #closed = false;
   #cancelIdleCheck: Cancel | undefined;
@@ -68,7 +68,7 @@ export class GrpcCaller implements ParticipantCaller {
     this.#urls = new GrpcUrlCache(config.parsedUrlsMax, config.dockerHost);
     this.#metadata = new CallMetadata(config.userAgent, config.clusterId);
     this.#tls = tlsOf(config.grpcTls);
-    this.#secure = new TlsConnections({
+    this.#secure = new ThreadConnections({
       clock,
       connectTimeoutMs: config.connectTimeoutMs,
       sendDelayMsMax: config.sendDelayMsMax,

@@ -8,7 +8,7 @@ import { NOT_SENT } from '../../../engine/targets/index.ts';
 import type { Credentials } from '../../threads/index.ts';
 import { choose, type Endpoint, PATIENCE_MS } from '../discovery/endpoint.ts';
 import { type EndpointPorts, Endpoints } from '../discovery/endpoints.ts';
-import type { TlsConnections } from '../http/tls-connections.ts';
+import type { ThreadConnections } from '../http/thread-connections.ts';
 import type { Connections } from '../target.ts';
 import { FLOODED, GrpcConnection } from './connection.ts';
 import type { FrameBudget } from './frame-budget.ts';
@@ -28,7 +28,7 @@ export interface ChannelCall {
 export interface GrpcChannelParts extends EndpointPorts {
   /** The same object until the certificates are replaced. Undefined: plaintext. */
   readonly tls: () => Credentials | undefined;
-  readonly secure: TlsConnections;
+  readonly secure: ThreadConnections;
   readonly budget: FrameBudget;
   readonly answerBytesMax: number;
   readonly connectTimeoutMs: number;

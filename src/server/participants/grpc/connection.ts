@@ -6,7 +6,7 @@
 import { connect, type Socket } from 'node:net';
 import type { Clock } from '../../../base/ports.ts';
 import { ClientSession, type Headers } from '../../http2/index.ts';
-import { ThreadStream } from '../http/tls-connections.ts';
+import { ThreadStream } from '../http/thread-connections.ts';
 import { type ExchangeOwner, type GrpcAnswer, GrpcExchange } from './exchange.ts';
 import type { Budgeted, FrameBudget } from './frame-budget.ts';
 import { REPEATED_HEADERS } from './request.ts';

@@ -29,7 +29,7 @@ import { branchForm, type HttpForm } from './form.ts';
 import { PlainHttpPool } from './plain-pool.ts';
 import { ReusePolicy } from './reuse-policy.ts';
 import { HttpSpread } from './spread.ts';
-import { TlsConnections } from './tls-connections.ts';
+import { ThreadConnections } from './thread-connections.ts';
 import { EXTENSION_MS, EXTENSIONS_MAX } from './tls-threads.ts';
 
 export interface HttpCallerPorts extends EndpointPorts {
@@ -52,7 +52,7 @@ export class HttpCaller implements ParticipantCaller {
   readonly #headers: CallHeaders;
   readonly #targets: TargetTable<Routes, HttpCall>;
   readonly #owner: HttpCallOwner;
-  readonly #secure: TlsConnections;
+  readonly #threads: ThreadConnections;
   #closed = false;
 
   constructor(ports: HttpCallerPorts, config: ParticipantsConfig) {
@@ -64,7 +64,7 @@ export class HttpCaller implements ParticipantCaller {
     this.#urls = new CallUrlCache(config.parsedUrlsMax, config.dockerHost);
     this.#headers = new CallHeaders(config.userAgent, config.clusterId);
     const { connectTimeoutMs, sendDelayMsMax } = config;
-    this.#secure = new TlsConnections({
+    this.#threads = new ThreadConnections({
       clock: ports.clock,
       connectTimeoutMs,
       sendDelayMsMax,
@@ -75,7 +75,7 @@ export class HttpCaller implements ParticipantCaller {
     const turns = new FairTurns(ports.clock);
     const connect = (target: string): Routes => {
       const reuse = new ReusePolicy(config.watchMs, (gid) => ports.answeredTwice?.(target, gid));
-      const shared = { clock: ports.clock, turns, reuse, tls: this.#secure };
+      const shared = { clock: ports.clock, turns, reuse, threads: this.#threads };
       const pool = (origin: string, lookup: LookupFunction) =>
         new PlainHttpPool(origin, { ...shared, lookup }, config);
       return new HttpSpread(target, { ports, config, deadlines: this.#deadlines, pool });
@@ -125,7 +125,7 @@ export class HttpCaller implements ParticipantCaller {
   async close(): Promise<void> {
     this.#closed = true;
     await this.#targets.close();
-    await this.#secure.close();
+    await this.#threads.close();
     this.#deadlines.close();
   }
 
@@ -197,7 +197,7 @@ export class HttpCaller implements ParticipantCaller {
 
   /** If this process was frozen, so were its I/O threads. They read what has arrived first. */
   #due(call: HttpCall): void {
-    const threads = this.#secure.ioThreadsOf(call.target.name);
+    const threads = this.#threads.ioThreadsOf(call.target.name);
     if (threads === undefined) this.#timedOut(call);
     threads?.afterReading(() => {
       if (!call.isSettled) call.deadline = this.#deadlines.add(0, () => this.#timedOut(call));
@@ -206,7 +206,7 @@ export class HttpCaller implements ParticipantCaller {
 
   /** If this process was held up, many answers wait to be read. Those that came in time count. */
   #timedOut(call: HttpCall, extensionCount = 0): void {
-    const isHeldUp = this.#secure.isHeldUp(call.target.name);
+    const isHeldUp = this.#threads.isHeldUp(call.target.name);
     if (call.hasUnread) call.deadline = this.#deadlines.add(0, () => this.#timedOut(call));
     else if (isHeldUp && extensionCount < EXTENSIONS_MAX) {
       call.deadline = this.#deadlines.add(EXTENSION_MS, () =>

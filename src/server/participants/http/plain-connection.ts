@@ -13,7 +13,7 @@ import type { FairTurns, Worker } from '../fair-turns.ts';
 import { isConnectionHeader } from './call-headers.ts';
 import type { HttpBody } from './form.ts';
 import { type LastHead, ResponseReader } from './plain-response.ts';
-import { ThreadStream, type TlsConnections } from './tls-connections.ts';
+import { type ThreadConnections, ThreadStream } from './thread-connections.ts';
 
 /** Aborts the current request. Valid from `onRequestStart` until the request ends. */
 export interface RequestController {
@@ -50,7 +50,7 @@ export interface ConnectionParts {
   readonly turns: FairTurns;
   readonly lookup: LookupFunction;
   /** Undefined: the socket is on this thread. */
-  readonly tls: TlsConnections | undefined;
+  readonly threads: ThreadConnections | undefined;
   /** For `turns`. */
   readonly target: string;
   readonly hostname: string;
@@ -104,7 +104,7 @@ export class PlainHttpConnection implements RequestController {
     this.#reader = new ResponseReader(parts.lastHead);
     this.#request = first;
     this.#worker = { target: parts.target, goOn: () => this.#goOn(), isWaiting: false };
-    this.#socket = parts.tls === undefined ? this.#dial() : this.#dialInThread(parts.tls);
+    this.#socket = parts.threads === undefined ? this.#dial() : this.#dialInThread(parts.threads);
     this.#socket.on('end', () => this.#ended());
     this.#socket.on('error', (error) => this.#breakOff(error));
     this.#socket.on('close', () => {
@@ -138,11 +138,15 @@ export class PlainHttpConnection implements RequestController {
     return socket;
   }
 
-  #dialInThread(tls: TlsConnections): ThreadStream {
+  #dialInThread(threads: ThreadConnections): ThreadStream {
     const { hostname, port, lookup, target } = this.#parts;
-    const stream = tls.connect({ hostname, port: String(port), target }, lookup, (...[error]) => {
-      if (error === null) this.#connected();
-    });
+    const stream = threads.connect(
+      { hostname, port: String(port), target },
+      lookup,
+      (...[error]) => {
+        if (error === null) this.#connected();
+      },
+    );
     stream.on('data', (bytes: Buffer) => {
       if (!this.#read(bytes.length, bytes)) stream.pause();
     });

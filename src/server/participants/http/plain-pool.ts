@@ -18,7 +18,7 @@ import {
   type WrittenRequest,
 } from './plain-connection.ts';
 import type { ReusePolicy } from './reuse-policy.ts';
-import type { TlsConnections } from './tls-connections.ts';
+import type { ThreadConnections } from './thread-connections.ts';
 
 /** Closed this long before the service's keep-alive timeout, so that no request races with it. */
 const BEFORE_CLOSE_MS = 2000;
@@ -27,7 +27,7 @@ interface PoolPorts extends Pick<ConnectionParts, 'clock' | 'turns' | 'lookup'> 
   /** Shared by all addresses of the target. */
   readonly reuse: ReusePolicy;
   /** A target with https needs it. */
-  readonly tls?: TlsConnections;
+  readonly threads?: ThreadConnections;
 }
 
 export class PlainHttpPool implements HttpConnections {
@@ -54,7 +54,7 @@ export class PlainHttpPool implements HttpConnections {
   constructor(origin: string, ports: PoolPorts, config: ParticipantsConfig) {
     const { host, hostname, port, protocol } = new URL(origin);
     const isSecure = protocol === 'https:';
-    if (isSecure && ports.tls === undefined) throw new Error(`${origin} needs TLS`);
+    if (isSecure && ports.threads === undefined) throw new Error(`${origin} needs TLS`);
     const usualPort = isSecure ? 443 : 80;
     this.#reuse = ports.reuse;
     this.#clock = ports.clock;
@@ -62,7 +62,8 @@ export class PlainHttpPool implements HttpConnections {
     this.#heads = new RequestHeads(host);
     this.#parts = {
       ...ports,
-      tls: isSecure || ports.tls?.ioThreadsOf(origin) !== undefined ? ports.tls : undefined,
+      threads:
+        isSecure || ports.threads?.ioThreadsOf(origin) !== undefined ? ports.threads : undefined,
       target: origin,
       hostname: hostname.replace(/^\[(.*)\]$/, '$1'),
       port: port === '' ? usualPort : Number(port),

@@ -13,7 +13,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { GrpcChannel } from '../../../../src/server/participants/grpc/channel.ts';
 import type { GrpcAnswer } from '../../../../src/server/participants/grpc/exchange.ts';
 import { FrameBudget } from '../../../../src/server/participants/grpc/frame-budget.ts';
-import { TlsConnections } from '../../../../src/server/participants/http/tls-connections.ts';
+import { ThreadConnections } from '../../../../src/server/participants/http/thread-connections.ts';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
   GrpcCaller,
@@ -270,7 +270,7 @@ describe('the connections of a gRPC target', () => {
       egress: OPEN_EGRESS,
       addressRefreshMs: 5_000,
       tls: () => undefined,
-      secure: new TlsConnections({ clock, connectTimeoutMs: 3_000, sendDelayMsMax: 150 }),
+      secure: new ThreadConnections({ clock, connectTimeoutMs: 3_000, sendDelayMsMax: 150 }),
       budget: new FrameBudget(clock),
       answerBytesMax: 1_000,
       connectTimeoutMs: 3_000,

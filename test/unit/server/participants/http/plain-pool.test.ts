@@ -23,7 +23,7 @@ import type {
 import type { RequestController } from '../../../../../src/server/participants/http/plain-connection.ts';
 import { PlainHttpPool } from '../../../../../src/server/participants/http/plain-pool.ts';
 import { ReusePolicy } from '../../../../../src/server/participants/http/reuse-policy.ts';
-import { TlsConnections } from '../../../../../src/server/participants/http/tls-connections.ts';
+import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
 import { THREADS_OF_CALLERS } from '../../../../helpers/chosen-threads.ts';
 import { realClock } from '../../../../helpers/scheduler-clock.ts';
 import { holdUp, until } from '../../../../helpers/scheduler-http.ts';
@@ -81,8 +81,14 @@ function pool(
   find = lookup,
 ) {
   const config = { ...DEFAULT_PARTICIPANTS_CONFIG, ...over };
-  const tls = new TlsConnections({ ...config, clock, ioThreads: THREADS_OF_CALLERS });
-  const ports = { clock, turns: new FairTurns(realClock), lookup: find, reuse: trusting(), tls };
+  const threads = new ThreadConnections({ ...config, clock, ioThreads: THREADS_OF_CALLERS });
+  const ports = {
+    clock,
+    turns: new FairTurns(realClock),
+    lookup: find,
+    reuse: trusting(),
+    threads,
+  };
   const made = new PlainHttpPool(origin, ports, config);
   pools.push(made);
   return made;
@@ -547,19 +553,19 @@ it('sends the same to services with TLS', async () => {
   // By name: an address is none in TLS.
   const origin = `https://localhost:${(server.address() as AddressInfo).port}`;
   const patient = { connectTimeoutMs: 30_000, sendDelayMsMax: 30_000 };
-  const tls = new TlsConnections({
+  const threads = new ThreadConnections({
     clock: realClock,
     ...patient,
     authorities: pem('authority.pem').toString(),
     threadFile: SOCKET_THREAD,
   });
-  onTestFinished(() => tls.close());
+  onTestFinished(() => threads.close());
   const ports = {
     clock: realClock,
     turns: new FairTurns(realClock),
     lookup,
     reuse: trusting(),
-    tls,
+    threads,
   };
   const secure = new PlainHttpPool(origin, ports, DEFAULT_PARTICIPANTS_CONFIG);
   pools.push(secure);

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { type Dispatcher, errors, Pool } from 'undici';
 import { afterEach, expect, it } from 'vitest';
-import { TlsConnections } from '../../../../../src/server/participants/http/tls-connections.ts';
+import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
 import { SocketThread, sharedNowMs } from '../../../../../src/server/threads/index.ts';
 import type { OfConnection, ToThread } from '../../../../../src/server/threads/messages.ts';
 import { realClock } from '../../../../helpers/scheduler-clock.ts';
@@ -35,8 +35,8 @@ function connections(
   authorities?: string,
   connectTimeoutMs = 10_000,
   threadFile = SOCKET_THREAD,
-): TlsConnections {
-  const tls = new TlsConnections({
+): ThreadConnections {
+  const tls = new ThreadConnections({
     clock: realClock,
     connectTimeoutMs,
     sendDelayMsMax: SEND_DELAY_MS_MAX,
@@ -70,7 +70,7 @@ function poolTo(origin: string, tls = connections(fixture('authority.pem'))): Po
   return pool;
 }
 
-function connectedTo(port: string, tls: TlsConnections): Promise<Socket> {
+function connectedTo(port: string, tls: ThreadConnections): Promise<Socket> {
   return new Promise((resolve, reject) => {
     tls.connect({ hostname: 'localhost', port, protocol: 'https:' }, lookup, (error, socket) => {
       if (error === null) resolve(socket);
@@ -377,7 +377,7 @@ it('takes nothing for the answer to a request that waits behind a long one', asy
 });
 
 /** Connections whose thread does what the test says: `answer` is a function (write, tell) in JavaScript. */
-function scripted(answer: string): TlsConnections {
+function scripted(answer: string): ThreadConnections {
   const program = `import { parentPort, workerData } from 'node:worker_threads';
     import { Receiver } from '${threadModule('channel.ts').href}';
     import { WRITES } from '${threadModule('messages.ts').href}';

@@ -22,7 +22,7 @@ import {
 import { lengthOf } from './form.ts';
 import { type ThreadParts, TlsThreads } from './tls-threads.ts';
 
-export interface TlsConnectionsParts extends ThreadParts {
+export interface ThreadConnectionsParts extends ThreadParts {
   readonly connectTimeoutMs: number;
   /** For connections without TLS. Absent: those stay on the main thread. */
   readonly ioThreads?: IoThreads | undefined;
@@ -43,11 +43,11 @@ const HTTPS_PORT = 443;
 /** A longer write goes to the thread in pieces, so a service that does not read holds no copy of it. */
 const PIECE_BYTES = 256 * 1024;
 
-export class TlsConnections {
-  readonly #parts: TlsConnectionsParts;
+export class ThreadConnections {
+  readonly #parts: ThreadConnectionsParts;
   readonly #threads: TlsThreads;
 
-  constructor(parts: TlsConnectionsParts) {
+  constructor(parts: ThreadConnectionsParts) {
     this.#parts = parts;
     this.#threads = new TlsThreads(parts);
   }
