@@ -4,11 +4,15 @@
 /** Names are in lower case. It has no prototype. */
 export type Headers = Readonly<Record<string, string | undefined>>;
 
+/** `ignored`: it has characters that no field may have. `malformed` ends its stream. */
+type Kind = 'pseudo' | 'regular' | 'ignored' | 'malformed';
+
 export interface Field {
   readonly name: string;
   readonly value: string;
-  /** `ignored`: it has characters that no field may have. `malformed` ends its stream. */
-  readonly kind: 'pseudo' | 'regular' | 'ignored' | 'malformed';
+  /** By its name alone. */
+  readonly nameKind: Kind;
+  readonly kind: Kind;
 }
 
 export type Section = 'request' | 'response' | 'trailers';
@@ -44,16 +48,22 @@ const PSEUDO: Readonly<Record<Section, readonly string[]>> = {
 };
 const STATUS = /^[1-9]\d\d$/;
 
-export function fieldOf(name: string, value: string): Field {
-  return { name, value, kind: kindOf(name, value) };
+/** `nameKind`: if it is known. One byte can refer to a name of kilobytes. */
+export function fieldOf(name: string, value: string, nameKind = kindOfName(name)): Field {
+  return { name, value, nameKind, kind: kindOf(name, value, nameKind) };
 }
 
-function kindOf(name: string, value: string): Field['kind'] {
-  if (name.startsWith(':')) return value !== '' && VALUE.test(value) ? 'pseudo' : 'malformed';
+function kindOfName(name: string): Kind {
+  if (name.startsWith(':')) return 'pseudo';
   if (!NAME.test(name)) return /[A-Z]/.test(name) ? 'malformed' : 'ignored';
-  if (OF_CONNECTION.has(name)) return 'malformed';
+  return OF_CONNECTION.has(name) ? 'malformed' : 'regular';
+}
+
+function kindOf(name: string, value: string, nameKind: Kind): Kind {
+  if (nameKind === 'pseudo') return value !== '' && VALUE.test(value) ? nameKind : 'malformed';
+  if (nameKind !== 'regular') return nameKind;
   if (name === 'te' && value.toLowerCase() !== 'trailers') return 'malformed';
-  return VALUE.test(value) ? 'regular' : 'ignored';
+  return VALUE.test(value) ? nameKind : 'ignored';
 }
 
 /** Undefined: malformed. */

@@ -61,7 +61,7 @@ export class HpackDecoder {
     const isKept = first >= 0x40;
     const index = this.#integer(block, isKept ? 0x3f : 0x0f);
     const named = index === 0 ? undefined : this.#entry(index);
-    const field = fieldOf(named?.name ?? this.#text(block), this.#text(block));
+    const field = fieldOf(named?.name ?? this.#text(block), this.#text(block), named?.nameKind);
     if (isKept) {
       this.#table.push(field);
       this.#tableBytes += sizeOf(field.name, field.value);
