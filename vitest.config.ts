@@ -27,7 +27,6 @@ const ADAPTERS = [
   'test/unit/server/dtm/{alert-payload,field-limits}.test.ts',
   'test/unit/server/http/{bodies,connection-ends,console,large-answers,long-bodies}.test.ts',
   'test/unit/server/http/{one-connection,refused-bodies,sockets}.test.ts',
-  'test/unit/server/listener/http2-sessions.test.ts',
   'test/unit/server/logging/logger.test.ts',
   'test/unit/server/node/{dev,node,replica}.test.ts',
   'test/unit/**/*.adapter.test.ts',

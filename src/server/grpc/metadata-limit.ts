@@ -2,7 +2,7 @@
 // splits all of it on arrival, so 37 kB on one connection could take 4 GB. Assent needs only the
 // protocol's own keys.
 
-import type { IncomingHttpHeaders } from 'node:http2';
+import type { IncomingHttpHeaders } from 'node:http';
 
 /** What gRPC recommends to servers. */
 const METADATA_LENGTH_MAX = 8 * 1024;

@@ -7,7 +7,6 @@ import { exitProcess } from '../../base/hung-calls.ts';
 import type { Fatal, Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system.ts';
 import { exposureWarnings, type LoadedConfig } from '../config/index.ts';
-import { keepSessionsForTheirStreams } from '../listener/http2-sessions.ts';
 import { openFilesWarning, processLimits } from '../listener/open-files.ts';
 import { nodeLog } from '../logging/logger.ts';
 import { VERSION } from './command-line.ts';
@@ -50,7 +49,6 @@ function createFatal(logger: Logger): Fatal {
 /** The node handles signals from the moment of this call. */
 export async function runNode(loaded: LoadedConfig): Promise<Node> {
   tuneV8();
-  keepSessionsForTheirStreams();
   const { config } = loaded;
   let nodeId = (): number => config.node.id;
   const logger = nodeLog(config, () => nodeId());

@@ -5,12 +5,8 @@ import { connect, type IncomingHttpHeaders } from 'node:http2';
 import { gzipSync } from 'node:zlib';
 import { status as Status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { keepSessionsForTheirStreams } from '../../../src/server/listener/http2-sessions.ts';
 import { list } from '../lib/shapes.ts';
 import { dial, grpcSubmitOf, sagaOf, Victim } from './lib/victim.ts';
-
-// The process of a node does this, and here the nodes run in that of the test.
-keepSessionsForTheirStreams();
 
 const MIB = 1_024 * 1_024;
 const SUBMIT = 'POST /api/dtmsvr/submit HTTP/1.1\r\nHost: localhost\r\n';
