@@ -76,6 +76,7 @@ export function checkPrintable(text: string, field: string): void {
 const CONTROL = /[\p{Cc}\p{Cs}]/u;
 /** Transactions name the same few URLs again and again. Those of HTTP pass with every protocol. */
 const knownHttpUrls = new Set<string>();
+const knownGrpcUrls = new Set<string>();
 const KNOWN_URLS_MAX = 1_024;
 
 /**
@@ -86,14 +87,14 @@ const KNOWN_URLS_MAX = 1_024;
 export function checkBranchUrl(url: string, protocol: Protocol | undefined, field: string): void {
   // An empty URL succeeds without a call (docs/protocol.md §11.3).
   if (url === '' || knownHttpUrls.has(url)) return;
+  if (protocol !== 'http' && knownGrpcUrls.has(url)) return;
   const refuse = (what: string): never => {
     throw new InvalidRequestError(`${field} ${what}, got ${printable(url)}`);
   };
   if (url.length > URL_LENGTH_MAX) refuse(`must be at most ${URL_LENGTH_MAX} characters`);
   if (CONTROL.test(url)) refuse('must not contain control characters');
   if (isHttpUrl(url) && URL.canParse(url)) {
-    if (knownHttpUrls.size >= KNOWN_URLS_MAX) knownHttpUrls.clear();
-    knownHttpUrls.add(url);
+    remember(knownHttpUrls, url);
     return;
   }
   if (protocol === 'http')
@@ -107,6 +108,12 @@ export function checkBranchUrl(url: string, protocol: Protocol | undefined, fiel
     }
     refuse('must be empty, an http:// or https:// URL, or host:port/package.Service/Method');
   }
+  remember(knownGrpcUrls, url);
+}
+
+function remember(known: Set<string>, url: string): void {
+  if (known.size >= KNOWN_URLS_MAX) known.clear();
+  known.add(url);
 }
 
 const TOKEN = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
