@@ -36,6 +36,24 @@ describe('operation sessions', () => {
     expect(again.changes).toEqual([]);
   });
 
+  test('operations of two nodes with the same numbers in one entry each keep their result', () => {
+    const replica = new Replica();
+    replica.apply({ kind: 'openSession', nodeId: 2, bootId: 1 });
+    const stop = (nodeId: number, seq: number): Command => ({
+      kind: 'operation',
+      opId: { nodeId, bootId: 1, seq },
+      lowestOpenSeq: 1,
+      request: { kind: 'forceStop', gid: `g${nodeId}${seq}`, by: '', reason: '' },
+    });
+    const stops = [stop(1, 1), stop(2, 1), stop(2, 2), stop(1, 2)];
+    const prepares = ['g11', 'g21', 'g22', 'g12'].map((gid, at) => prepare(gid, 3 + at, 1));
+    // If a repeat ran again, it would now find its transaction.
+    const { operations } = replica.apply(...stops, ...prepares, ...stops);
+    const first = operations.slice(0, stops.length);
+    expect(operations.slice(-stops.length)).toEqual(first);
+    expect(replica.apply(...stops)).toMatchObject({ operations: first, changes: [] });
+  });
+
   test('an operation that has overtaken an earlier one does not run again after it', () => {
     const replica = new Replica();
     const request = { kind: 'forceStop', gid: 'b', by: '', reason: '' } as const;

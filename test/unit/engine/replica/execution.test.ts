@@ -135,6 +135,35 @@ describe('a leader', () => {
     expect(leader.resultOf(3)).toMatchObject({ kind: 'failure' });
   });
 
+  it('makes the same entries, however far it is behind with applying them', async () => {
+    const entriesWith = async (lag: number): Promise<readonly CommandsEntry[]> => {
+      const leader = await Node.open();
+      const log = new Log(leader);
+      const entries = [log.append(SESSION)];
+      for (let at = 0; at < 12; at += 1) {
+        const earlier = [1, 2, 3, 4].map((back) => log.submit(`g${at - back}`));
+        entries.push(log.append(log.submit(`g${at}`), log.stop(`g${at - 2}`), ...earlier));
+        if (at >= lag) await leader.apply(...entries.slice(at - lag, at - lag + 1));
+      }
+      return entries;
+    };
+    const neverApplied = await entriesWith(12);
+    for (const lag of [0, 1, 2, 3, 5]) expect(await entriesWith(lag)).toEqual(neverApplied);
+  });
+
+  it('sees its earlier change again when a later one of the same key is taken back', async () => {
+    const statusChanged = (_state: unknown, before: unknown): void => {
+      if (before !== undefined) throw new Error('a defect');
+    };
+    const statusListener = () => ({ statusChanged, forget: () => undefined });
+    const leader = await Node.open({ features: [{ statusListener }] });
+    const log = new Log(leader);
+    await leader.apply(log.append(SESSION, log.submit('g'), log.stop('g'), log.submit('g')));
+    expect(leader.resultOf(2)).toMatchObject({ kind: 'error' });
+    expect(leader.resultOf(3)).toMatchObject({ kind: 'success', status: 'submitted' });
+    expect(leader.applied[0]?.changes).toHaveLength(1);
+  });
+
   it('executes nothing before the first entry of its own term is applied', async () => {
     const leader = await Node.open();
     expect(leader.execution.isReady()).toBe(false);
