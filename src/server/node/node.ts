@@ -91,18 +91,10 @@ export class Node {
     this.certificates = certificates;
     const settings = new LiveSettings(config);
     this.settings = settings;
-    const { lookup } = new NameLookups();
-    const dockerHost = isDocker() && parts.isStandIn !== true;
-    const outward = { lookup, settings, dockerHost, clock: systemClock, metrics };
     const gate = new WriteGate();
     const ioThreads = ioThreadsOf(parts, gate);
     this.#ioThreads = ioThreads;
-    const egress = new Egress({
-      ...outward,
-      changed: () => gate.policyChanged(),
-      awaitsUpgrade: () => awaitsUpgrade(this.#replica.engine),
-      logger: logger.of('egress'),
-    });
+    const egress = this.#makeEgress(gate);
     const features = this.#makeFeatures(egress);
     this.#features = features;
     this.#replica = parts.replicas.create({
@@ -199,6 +191,19 @@ export class Node {
       { count },
       'worker threads read and write the plaintext HTTP connections',
     );
+  }
+
+  #makeEgress(gate: WriteGate): Egress {
+    return new Egress({
+      lookup: new NameLookups().lookup,
+      settings: this.settings,
+      dockerHost: isDocker() && this.#parts.isStandIn !== true,
+      clock: systemClock,
+      metrics: this.#metrics,
+      changed: () => gate.policyChanged(),
+      awaitsUpgrade: () => awaitsUpgrade(this.#replica.engine),
+      logger: this.#parts.logger.of('egress'),
+    });
   }
 
   #makeFeatures(egress: Egress): readonly Feature[] {

@@ -17,13 +17,15 @@ it('echoes every message in order, in bursts that overflow the ring and one by o
   const workerData = { there: ringMemory(), back: ringMemory() };
   const file = new URL(`data:text/javascript,${encodeURIComponent(program)}`);
   const worker = new Worker(file, { workerData });
-  onTestFinished(async () => void (await worker.terminate()));
+  onTestFinished(async () => {
+    await worker.terminate();
+  });
   const sender = new Sender(worker, workerData.there, WRITES, (wake) => process.nextTick(wake));
   const textOf = (message: ToThread): string =>
     message.kind === 'write'
       ? `${message.id} ${JSON.stringify(message.begins)} ${message.confirms} ${Buffer.from(message.bytes).toString()}`
       : JSON.stringify(message);
-  let heard = (_message: ToThread): void => undefined;
+  let heard: (message: ToThread) => void = () => undefined;
   new Receiver(worker, workerData.back, WRITES, (message) => heard(message));
   const random = seededRandom(1);
   const below = (end: number): number => Math.floor(random.next() * end);
