@@ -16,7 +16,7 @@ async function connected(grpcConnectionAgeMs: number) {
   const peer = new RawPeer();
   const { clock } = peer;
   const limits = { ...configWith({}).api, grpcConnectionAgeMs };
-  const socket = peer.socket as Socket;
+  const socket = peer.socket as unknown as Socket;
   new ClientConnection(socket, socket, {
     clock,
     random: { next: () => 0 },

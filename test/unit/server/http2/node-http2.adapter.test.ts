@@ -78,8 +78,9 @@ describe.each(SETTINGS)('with %s', (_what, settings) => {
     onTestFinished(() => session.destroy());
     const echoed = async ({ text, body }: (typeof EXCHANGES)[number]): Promise<boolean> => {
       const stream = session.request({ ':method': 'POST', 'x-text': text }).end(body);
-      const [[trailers], answer] = await Promise.all([once(stream, 'trailers'), buffer(stream)]);
-      return (trailers as IncomingHttpHeaders)['x-text'] === text && answer.equals(body);
+      const ended = once(stream, 'trailers') as Promise<[IncomingHttpHeaders]>;
+      const [[trailers], answer] = await Promise.all([ended, buffer(stream)]);
+      return trailers['x-text'] === text && answer.equals(body);
     };
     expect(await Promise.all(EXCHANGES.map(echoed))).not.toContain(false);
     session.settings(settings);
