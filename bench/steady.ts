@@ -18,6 +18,7 @@ import {
   cpuMicros,
   peakResidentMiB,
   pidOf,
+  resetPeakResident,
   startListener,
   stopProcess,
 } from '../test/helpers/processes.ts';
@@ -125,6 +126,7 @@ async function fill(subject: Subject, count: number, firstExpiryMs: number): Pro
   rmSync(backup);
   await addMember(subject);
   await addMember(subject);
+  recordPeakMemory(subject, 'peak memory of a node until then, MiB');
 }
 
 /** By the disk, so with the journal and other programs. A process is charged whole folios instead. */
@@ -149,10 +151,16 @@ async function measureRound(subject: Subject): Promise<number> {
   return perSecond;
 }
 
+/** Since it was last recorded. */
+function recordPeakMemory(subject: Subject, row: string): void {
+  const pids = subject.cluster.nodes.map(({ child }) => pidOf(child));
+  record(subject, row, Math.max(...pids.map(peakResidentMiB)));
+  for (const pid of pids) resetPeakResident(pid);
+}
+
 async function recordSizes(subject: Subject): Promise<void> {
   const { cluster } = subject;
-  const peaks = cluster.nodes.map(({ child }) => peakResidentMiB(pidOf(child)));
-  record(subject, 'peak memory of the largest node, MiB', Math.max(...peaks));
+  recordPeakMemory(subject, 'peak memory of a node under load, MiB');
   const metrics = await (await fetch(`${(await cluster.leader()).url}/metrics`)).text();
   for (const name of ['transactions', 'files']) {
     const value = new RegExp(`^assent_history_${name} (.+)$`, 'm').exec(metrics)?.[1];

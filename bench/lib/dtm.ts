@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { findBinary, ServerProcess, temporaryFolder } from '../../test/databases/server-process.ts';
 import { freePort } from '../../test/helpers/free-ports.ts';
@@ -12,6 +12,9 @@ const MODULE = join(import.meta.dirname, '../dtm');
 const BINARY = join(import.meta.dirname, '../../node_modules/.cache/assent-bench/dtm');
 /** The first build also downloads dtm's dependencies. */
 const BUILD_TIMEOUT_MS = 600_000;
+
+/** A dtm program to measure instead. */
+const GIVEN_BINARY = process.env['ASSENT_BENCH_DTM'];
 
 export type DtmStore = 'bolt' | 'redis' | 'redis-always';
 
@@ -64,7 +67,7 @@ async function startRedis(
 }
 
 export async function startDtm(store: DtmStore): Promise<RunningDtm> {
-  const binary = await buildDtm();
+  const binary = GIVEN_BINARY ?? (await buildDtm());
   const redis =
     store === 'bolt' ? undefined : await startRedis(store === 'redis' ? 'everysec' : 'always');
   try {
@@ -95,7 +98,7 @@ export async function startDtm(store: DtmStore): Promise<RunningDtm> {
     return {
       url,
       grpcAddress: `127.0.0.1:${grpcPort}`,
-      version: pinnedVersion(),
+      version: GIVEN_BINARY === undefined ? pinnedVersion() : basename(GIVEN_BINARY),
       server,
       store: redis?.server,
     };
