@@ -81,6 +81,8 @@ class Lane {
   }
 
   read(bytes: Buffer): void {
+    // After a CONNECT, Node frees the parser and destroys the socket, which still emits what it holds.
+    if (this.socket.destroyed) return;
     if (this.#isTaken) {
       this.#isHeld = true;
       this.socket.pause().unshift(bytes);

@@ -2,7 +2,7 @@
 // have seen.
 
 import { once } from 'node:events';
-import { connect } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import type { OperationOutcome } from '../../../../src/engine/operations/index.ts';
@@ -246,4 +246,25 @@ it('frees the slot of a client that leaves before its response', async () => {
   await expect.poll(() => metrics.text()).toMatch(/^assent_api_connections 0$/m);
   release();
   expect(await api.drain(30_000)).toBe(0);
+});
+
+it('parses nothing behind a CONNECT, with which Node gives its parser away', async () => {
+  const { api, open, gids, hold } = await served();
+  const accepted = once(api.app.server, 'connection') as Promise<[Socket]>;
+  const { socket, send } = await open(PING);
+  const [own] = await accepted;
+  const release = hold();
+  await send(submit('a'));
+  await expect.poll(gids).toEqual(['a']);
+  // Both wait as reads of their own.
+  let heldBytes = 0;
+  for (const piece of ['CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\n', submit('b')]) {
+    socket.write(piece);
+    heldBytes += piece.length;
+    await expect.poll(() => own.readableLength).toBe(heldBytes);
+  }
+  release();
+  await once(socket, 'close');
+  await (await open(PING)).ask(submit('c'));
+  expect(gids()).toEqual(['a', 'c']);
 });
