@@ -185,16 +185,25 @@ function serve(id: number, socket: Socket, isMultiplexed: boolean): void {
 
 let server: Server | undefined;
 let lastAcceptedId = 0;
+/**
+ * Those that the main thread has not closed. A client may have reset them long ago, but what they
+ * brought may still wait to be heard, and must not pile up (P8).
+ */
+const acceptedIds = new Set<number>();
 
 function listen({ host, port, backlog, connectionsMax }: Listening): void {
   const made = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+    if (acceptedIds.size >= connectionsMax) {
+      socket.destroy();
+      return;
+    }
     lastAcceptedId -= 1;
+    acceptedIds.add(lastAcceptedId);
     const { remoteAddress, remotePort, localAddress, localPort } = socket;
     const ends = { remoteAddress, remotePort, localAddress, localPort };
     tell({ kind: 'accepted', id: lastAcceptedId, ends });
     serve(lastAcceptedId, socket, false);
   });
-  made.maxConnections = connectionsMax;
   made.on('error', (cause) => {
     // Otherwise one connection could not be accepted.
     if (!made.listening) tell({ kind: 'notListening', error: textOf(cause) });
@@ -276,6 +285,7 @@ function hear(message: ToThread): void {
     }
   } else {
     const { id } = message;
+    if (message.kind === 'close') acceptedIds.delete(id);
     const connection = connections.get(id);
     // It may have closed while the message was on its way.
     if (connection === undefined || connection.socket.destroyed) return;

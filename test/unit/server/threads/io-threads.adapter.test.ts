@@ -11,12 +11,18 @@ import {
   DEFAULT_PARTICIPANTS_CONFIG,
   HttpCaller,
 } from '../../../../src/server/participants/index.ts';
-import { type IoThreads, WriteGate } from '../../../../src/server/threads/index.ts';
+import {
+  type FromThread,
+  type IoThreads,
+  SocketThread,
+  WriteGate,
+} from '../../../../src/server/threads/index.ts';
 import { served, trustingThread } from '../../../helpers/guarded-callers.ts';
 import { ioThreads } from '../../../helpers/io-threads.ts';
 import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
 import { realClock, seededRandom } from '../../../helpers/scheduler-clock.ts';
 import { rawService, response, SCHEMES } from '../../../helpers/secure-callers.ts';
+import { SOCKET_THREAD } from '../../../helpers/socket-thread.ts';
 
 /** In a thread: while `isHeld` is set, it stands still before it sends a request. */
 const HOLDABLE = `import { Socket } from 'node:net';
@@ -230,4 +236,30 @@ it('P8: holds little for a side that does not read, and loses nothing of it', as
     );
     expect(receivedBytes).toBe(count * piece.length);
   }
+});
+
+it('P8: counts a connection that was reset until the main thread has dealt with it', async () => {
+  const heard: FromThread[] = [];
+  const thread = new SocketThread(
+    { sendDelayMsMax: 0, threadFile: SOCKET_THREAD },
+    { name: 'I/O', isShared: false, hear: (one) => heard.push(one), died: () => undefined },
+  );
+  onTestFinished(() => thread.close());
+  thread.start();
+  thread.tell({ kind: 'listen', host: '127.0.0.1', port: 0, backlog: 16, connectionsMax: 1 });
+  await expect.poll(() => heard.length).toBe(1);
+  const { address } = heard.pop() as FromThread & { kind: 'listening' };
+  const isAccepted = async (): Promise<boolean> => {
+    const client = connect(address.port, '127.0.0.1').on('error', () => undefined);
+    await expect.poll(() => client.closed || (!client.connecting && heard.length > 0)).toBe(true);
+    if (client.closed) return false;
+    client.resetAndDestroy();
+    await expect.poll(() => heard.at(-1)?.kind).toBe('closed');
+    heard.length = 0;
+    return true;
+  };
+  expect([await isAccepted(), await isAccepted()]).toEqual([true, false]);
+  thread.tell({ kind: 'close', id: -1 });
+  await new Promise<void>((resolve) => thread.afterReading(resolve));
+  expect(await isAccepted()).toBe(true);
 });
