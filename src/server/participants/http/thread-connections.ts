@@ -42,6 +42,8 @@ interface TlsDestination {
 const HTTPS_PORT = 443;
 /** A longer write goes to the thread in pieces, so a service that does not read holds no copy of it. */
 const PIECE_BYTES = 256 * 1024;
+/** Of HTTP/2, where a service can ask for short frames without reading them. */
+const UNCHECKED_BYTES_MAX = 64 * 1024;
 
 export class ThreadConnections {
   readonly #parts: ThreadConnectionsParts;
@@ -186,6 +188,8 @@ export class ThreadStream extends ThreadDuplex {
   #unconfirmedBytes = 0;
   /** What the thread does not have yet of that write. */
   #unsent: Uint8Array[] = [];
+  /** Of HTTP/2: written since a confirmation was last asked for. */
+  #uncheckedBytes = 0;
   /**
    * When something was heard while a long write was not confirmed. The service may answer
    * without reading the whole request, and the next one then waits here.
@@ -203,8 +207,16 @@ export class ThreadStream extends ThreadDuplex {
     this.on('error', (error) => attempt.failed(error));
   }
 
-  /** HTTP/2: the next write has a request. The result tells whether it was certainly never sent. */
+  /**
+   * HTTP/2: the write that is due in this tick has a request. The result tells whether it was
+   * certainly never sent.
+   */
   beginRequest(): () => boolean {
+    if (this.writableLength > 0) {
+      // Otherwise a write that waits could leave first, and be checked in place of the request.
+      this.cork();
+      process.nextTick(() => this.uncork());
+    }
     this.#requestedAtMs ??= this.#beginWait();
     const number = this.#requestsWritten + 1;
     return () => this.#requestsSent < number;
@@ -230,7 +242,8 @@ export class ThreadStream extends ThreadDuplex {
           return;
         }
         this.#isBetweenRequests = true;
-        if (this.#unconfirmedBytes > 0) this.#answeredEarlyAtMs ??= this.#beginWait();
+        if (!this.#isMultiplexed && this.#unconfirmedBytes > 0)
+          this.#answeredEarlyAtMs ??= this.#beginWait();
         this.receive(message.bytes);
         return;
       case 'written':
@@ -280,11 +293,13 @@ export class ThreadStream extends ThreadDuplex {
     }
     this.#unsent = parts.map(({ chunk }) => chunk);
     const length = lengthOf(this.#unsent);
-    const confirms = length >= LONG_WRITE_BYTES;
+    if (this.#isMultiplexed) this.#uncheckedBytes += length;
+    const confirms = length >= LONG_WRITE_BYTES || this.#uncheckedBytes >= UNCHECKED_BYTES_MAX;
     this.#send(this.#nextPiece(), confirms);
     if (confirms) {
       this.#written = done;
       this.#unconfirmedBytes = length;
+      this.#uncheckedBytes = 0;
     } else done();
   }
 

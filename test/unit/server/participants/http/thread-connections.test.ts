@@ -7,7 +7,7 @@ import type { AddressInfo, LookupFunction, Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { type Dispatcher, errors, Pool } from 'undici';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, vi } from 'vitest';
 import { ThreadConnections } from '../../../../../src/server/participants/http/thread-connections.ts';
 import { SocketThread, sharedNowMs } from '../../../../../src/server/threads/index.ts';
 import type { OfConnection, ToThread } from '../../../../../src/server/threads/messages.ts';
@@ -452,4 +452,50 @@ it('writes no request behind bytes that nobody asked for and nobody has read', a
   stream.write('2');
   const heard = once(stream, 'readable').then(() => String(stream.read()));
   expect(String(await Promise.race([error, heard]))).toContain('nobody asked for');
+});
+
+/** A connection for HTTP/2 whose thread is played by the test. */
+function multiplexed() {
+  const tell = vi.spyOn(SocketThread.prototype, 'tell').mockReturnValue();
+  ends.push(() => tell.mockRestore());
+  const to = { hostname: 'localhost', port: '443', http2: {} };
+  const stream = connections().connect(to, lookup, () => undefined);
+  const writes = () => tell.mock.calls.flatMap(([one]) => (one.kind === 'write' ? [one] : []));
+  return { stream, writes };
+}
+
+it('has a request of HTTP/2 checked, also if earlier frames are confirmed before it is written', async () => {
+  const { stream, writes } = multiplexed();
+  stream.write(Buffer.alloc(20_000));
+  stream.write('earlier');
+  // As a session does.
+  process.nextTick(() => stream.write('request'));
+  stream.beginRequest();
+  stream.hear({ kind: 'written', id: 1 });
+  await new Promise(setImmediate);
+  const checked = writes().find(({ begins }) => begins !== undefined);
+  expect(String(checked?.bytes)).toContain('request');
+});
+
+it('keeps the policy that allowed a waiting request of HTTP/2, whatever arrives meanwhile', async () => {
+  const { stream, writes } = multiplexed();
+  const version = vi.spyOn(SocketThread.prototype, 'policyVersion', 'get').mockReturnValue(1);
+  ends.push(() => version.mockRestore());
+  stream.write(Buffer.alloc(20_000));
+  stream.beginRequest();
+  stream.write('request');
+  version.mockReturnValue(2);
+  stream.hear({ kind: 'read', id: 1, bytes: Buffer.from('frame'), requestsSent: 0 });
+  stream.hear({ kind: 'written', id: 1 });
+  await new Promise(setImmediate);
+  expect(writes().map(({ begins }) => begins?.policyVersion)).toEqual([undefined, 1]);
+});
+
+it('P8: shows a backlog of short frames that a service of HTTP/2 does not read', () => {
+  const { stream, writes } = multiplexed();
+  for (let count = 0; count < 1_000; count += 1) stream.write(Buffer.alloc(1_000));
+  expect(writes().length).toBeLessThan(100);
+  expect(stream.writableLength).toBeGreaterThan(900_000);
+  stream.hear({ kind: 'written', id: 1 });
+  expect(writes().at(-1)?.bytes.length).toBeGreaterThan(100_000);
 });
