@@ -4,11 +4,14 @@ import { expect, it } from 'vitest';
 import { takeCensus } from '../../../../src/engine/backup/index.ts';
 import { byKey } from '../../../../src/engine/history/index.ts';
 import { CLUSTER_ACTOR, migrationCursorOf } from '../../../../src/engine/machine/index.ts';
+import { type Change, encodeEffects } from '../../../../src/engine/replica/effects.ts';
+import { changesOf } from '../../../../src/engine/replica/index.ts';
 import {
   definitionKey,
   expiryRange,
   gidOfExpiryKey,
   historyKey,
+  recordedTraceOf,
   stateKey,
   watermarkOf,
 } from '../../../../src/engine/state/index.ts';
@@ -133,4 +136,30 @@ it('a census counts a transaction once, and not after its expiry', async () => {
   const image = { meta: { timeMs: replica.nowMs }, pairs } as unknown as StateImage;
   const counts = { transactionCount: 2, lastMinuteCount: 2, problems: [] };
   expect(await takeCensus(image)).toMatchObject(counts);
+});
+
+it('the trace of a transaction is still found when it has ended', () => {
+  const [, replica] = pair();
+  const context = { traceId: 'a'.repeat(32), spanId: 'b'.repeat(16), flags: 1, state: '' };
+  replica.finish('traced', {
+    trace: { context, anchor: { parentId: undefined, startMs: 1, term: 0 } },
+  });
+  replica.finish('other');
+  expect(replica.placeOf('traced')).toBe('history');
+  expect(recordedTraceOf(replica.state, 'traced')?.context).toEqual(context);
+  expect(recordedTraceOf(replica.state, 'other')).toBeUndefined();
+});
+
+it('the event stream shows the end of a transaction, and not its deletion', () => {
+  const [, replica] = pair();
+  replica.submit(sagaInput('g', 1));
+  const changes: Change[] = [];
+  replica.state.put = (key, value) => void changes.push({ kind: 'put', key, value, isNew: false });
+  replica.state.delete = (key) => void changes.push({ kind: 'delete', key });
+  const applied = replica.advance('g', 'submitted', [result(1, 'success')], { to: 'succeed' });
+  const commands = [encodeEffects(changes, applied)];
+  const { transactions } = changesOf([
+    { kind: 'commands', index: 1, term: 1, timeMs: 1, commands },
+  ]);
+  expect(transactions).toEqual([{ gid: 'g', status: 'succeed' }]);
 });
