@@ -89,7 +89,9 @@ export class SnapshotSender implements SnapshotSource, StateImage {
   }
 
   divided(): DividedImage {
-    const { files, watermarkMs } = this.#history;
+    const { watermarkMs } = this.#history;
+    // A file may have expired while it was merged. As a part, it would be deleted too early.
+    const files = this.#history.files.filter(({ index }) => index.lastExpiryMs > watermarkMs);
     const settled = settledFiles(files, this.#config.history);
     return {
       watermarkMs,

@@ -14,8 +14,12 @@ export async function readBack(context: ExportContext, file: StoredFile): Promis
   const { logger } = context.deps;
   const path = destination.place + file.name;
   try {
+    const backup = await open(context, file);
+    const { problems } = await takeCensus(backup);
+    // A part lacks the watermark, so its counts may differ by what had expired at its merge.
+    if (backup.part !== undefined) return;
     // The state itself lacks these records, so another backup would be no better.
-    for (const reason of (await takeCensus(await open(context, file))).problems) {
+    for (const reason of problems) {
       logger.error({ file: path, reason }, 'the backup has incomplete transactions');
     }
   } catch (error) {

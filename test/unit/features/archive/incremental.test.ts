@@ -1,0 +1,153 @@
+// Scheduled backups that share parts: each one that is kept has all its parts, intact.
+
+import { buffer } from 'node:stream/consumers';
+import { expect, it } from 'vitest';
+import { encodeIncremental } from '../../../../src/engine/backup/incremental.ts';
+import { openBackup, takeCensus } from '../../../../src/engine/backup/index.ts';
+import { encodeWatermark, WATERMARK_KEY } from '../../../../src/engine/state/index.ts';
+import type { Store } from '../../../../src/engine/store/index.ts';
+import { backUpIfDue } from '../../../../src/features/archive/backups.ts';
+import type { ExportContext } from '../../../../src/features/archive/context.ts';
+import type { StoredFile } from '../../../../src/features/archive/destination.ts';
+import { MemoryFiles } from '../../../helpers/memory-files.ts';
+import { recordOf, TINY } from '../../engine/history/fixtures.ts';
+import { DAY_MS } from '../../engine/machine/fixtures.ts';
+import { SMALL_CONFIG, StoreFixture, settle } from '../../engine/store/harness.ts';
+
+const PLACE = '/backups/';
+
+/** A store, and a destination in memory that keeps two backups. */
+class Scheduled {
+  readonly node = new StoreFixture(1, { ...SMALL_CONFIG, history: TINY });
+  readonly files = new MemoryFiles();
+  readonly errors: string[] = [];
+  readonly verifiedParts = new Set<string>();
+  readonly #recorded = { last: null as object | null, begun: null, problem: null };
+  #store!: Store;
+  #nowMs = 0;
+
+  async open(): Promise<this> {
+    this.#store = await this.node.open();
+    return this;
+  }
+
+  /** One file. Its records expire one in each millisecond. */
+  async add(count: number, firstExpiryMs: number): Promise<void> {
+    for (let at = firstExpiryMs; at < firstExpiryMs + count; at += 1)
+      this.#store.apply.put(...recordOf(`g${at}`, at));
+    await this.#flush();
+  }
+
+  async expire(untilMs: number): Promise<void> {
+    this.#store.apply.put(WATERMARK_KEY, encodeWatermark(untilMs));
+    await this.#flush();
+  }
+
+  async #flush(): Promise<void> {
+    const index = this.#store.appliedIndex + 1;
+    this.#store.apply.commitBatch({ index, term: 1, timeMs: index });
+    await this.#store.flush();
+    await settle();
+  }
+
+  paths(ending: string): readonly string[] {
+    return this.files.paths().filter((path) => path.endsWith(ending));
+  }
+
+  /** The transactions that each backup restores. */
+  async counts(): Promise<readonly number[]> {
+    const count = async (path: string) =>
+      (await takeCensus(await openBackup(this.files, path))).transactionCount;
+    return Promise.all(this.paths('.backup').toSorted().map(count));
+  }
+
+  backUp(): Promise<number> {
+    this.#nowMs += DAY_MS;
+    const { files, verifiedParts } = this;
+    const stored = (name: string) => ({ name, bytes: files.content(PLACE + name).length });
+    const context = {
+      deps: {
+        replica: { raft: { logTimeNowMs: () => this.#nowMs } },
+        config: { backup: { schedule: '6h', keep: 2, incremental: true } },
+        signal: new AbortController().signal,
+        logger: { error: (_: object, message: string) => this.errors.push(message) },
+        backup: async () => ({ kind: 'value', value: await this.#begin() }),
+      },
+      destination: {
+        place: PLACE,
+        list: async () => (await files.list('/backups')).map(stored),
+        read: async (name: string, offset: number, length: number) =>
+          files.content(PLACE + name).subarray(offset, offset + length),
+        remove: (name: string) => files.remove(PLACE + name),
+      },
+      recorded: this.#recorded,
+      verifiedParts,
+      yieldIfOver: async () => undefined,
+      write: async (name: string, content: AsyncIterable<Uint8Array>) => {
+        await (await files.open(PLACE + name, 'create')).writeAt(0, await buffer(content));
+        return stored(name);
+      },
+      succeeded: async ({ name }: StoredFile, timeMs: number) => {
+        this.#recorded.last = { file: PLACE + name, timeMs };
+      },
+    };
+    return backUpIfDue(context as unknown as ExportContext, false);
+  }
+
+  async #begin() {
+    const image = await this.#store.snapshot();
+    const header = { clusterId: 'c', nodeId: 1, meta: image.meta };
+    return {
+      incremental: () => encodeIncremental(header, image.divided()),
+      close: () => image.close(),
+    };
+  }
+}
+
+it('a part is deleted with the last backup that needs it', async () => {
+  const scheduled = await new Scheduled().open();
+  await scheduled.add(30, 1_000);
+  await scheduled.add(25, 2_000);
+  await scheduled.backUp();
+  await scheduled.expire(1_029);
+  await scheduled.backUp();
+  expect(await scheduled.counts()).toEqual([55, 25]);
+  await scheduled.expire(2_023);
+  await scheduled.backUp();
+  expect(await scheduled.counts()).toEqual([25, 1]);
+  expect(scheduled.paths('.part')).toHaveLength(1);
+});
+
+it('a new leader finds a damaged part, and writes it again', async () => {
+  const scheduled = await new Scheduled().open();
+  await scheduled.add(30, 1_000);
+  await scheduled.backUp();
+  scheduled.files.flipBit(scheduled.paths('.part')[0]!, 900, 1);
+  scheduled.verifiedParts.clear();
+  await expect(scheduled.backUp()).rejects.toThrow('is damaged');
+  await scheduled.backUp();
+  expect(await scheduled.counts()).toEqual([30, 30]);
+});
+
+it('no backup names a part whose records have expired during its merge', async () => {
+  const scheduled = await new Scheduled().open();
+  const { files } = scheduled.node;
+  let goOn = (): void => undefined;
+  files.slowReads = new Promise((resolve) => (goOn = resolve));
+  for (const firstExpiryMs of [1_000, 1_010, 1_020]) await scheduled.add(10, firstExpiryMs);
+  await scheduled.expire(2_000);
+  goOn();
+  await settle();
+  await scheduled.backUp();
+  expect(await scheduled.counts()).toEqual([0]);
+});
+
+it('a part in which some records have expired is not reported as incomplete', async () => {
+  const scheduled = await new Scheduled().open();
+  await scheduled.add(12, 1_000);
+  await scheduled.expire(1_004);
+  for (const firstExpiryMs of [1_020, 1_040]) await scheduled.add(12, firstExpiryMs);
+  await scheduled.backUp();
+  expect(scheduled.paths('.part')).toHaveLength(1);
+  expect([await scheduled.counts(), scheduled.errors]).toEqual([[31], []]);
+});
