@@ -13,8 +13,13 @@ import { stampOf } from './destination.ts';
 import { type Expired, readExpired, readExpiredHistory } from './expired.ts';
 import { archiveDueMs } from './status.ts';
 
-const FILE_TRANSACTIONS_MAX = 50_000;
-const FILE_LENGTH_MAX = 128 * 1_024 * 1_024;
+/** Of a file: its transactions, and its text. */
+interface Size {
+  count: number;
+  length: number;
+}
+
+const FILE_MAX: Readonly<Size> = { count: 50_000, length: 128 * 1_024 * 1_024 };
 /**
  * So much text is compressed at a time, by another thread. A gzip file may consist of any number of
  * such members.
@@ -23,13 +28,12 @@ const MEMBER_LENGTH = 512 * 1_024;
 const PURGE_LENGTH_MAX = 1_000;
 
 /** What has been found while a file was written. */
-interface Found {
+interface Found extends Size {
+  readonly max: Readonly<Size>;
   /** Of the live state. */
   readonly archived: Archived[];
   /** The expiry of the last record from the history. */
   historyUntilMs?: number;
-  count: number;
-  length: number;
   damage?: Error;
 }
 
@@ -37,7 +41,11 @@ interface Found {
  * Resolves to the time until the next check. `isDoubted`: the destination is new to this leader, or
  * has failed.
  */
-export async function archiveIfDue(context: ExportContext, isDoubted: boolean): Promise<number> {
+export async function archiveIfDue(
+  context: ExportContext,
+  isDoubted: boolean,
+  max = FILE_MAX,
+): Promise<number> {
   const { replica, config } = context.deps;
   const nowMs = replica.raft.logTimeNowMs();
   const dueMs = await archiveDueMs(replica, config);
@@ -48,7 +56,7 @@ export async function archiveIfDue(context: ExportContext, isDoubted: boolean): 
   }
   const stamp = stampOf(nowMs);
   const name = `${stamp.slice(0, 10)}/${stamp}-${context.deps.io.randomName()}.ndjson.gz`;
-  const found: Found = { archived: [], count: 0, length: 0 };
+  const found: Found = { max, archived: [], count: 0, length: 0 };
   await context.succeeded(await context.write(name, content(context, found)), nowMs);
   // First, because a live copy is deleted only after its record.
   const { historyUntilMs: untilMs } = found;
@@ -115,6 +123,6 @@ async function* fromLiveState({ deps }: ExportContext, found: Found): Source {
   }
 }
 
-function isFull({ count, length }: Found): boolean {
-  return count >= FILE_TRANSACTIONS_MAX || length >= FILE_LENGTH_MAX;
+function isFull({ count, length, max }: Found): boolean {
+  return count >= max.count || length >= max.length;
 }

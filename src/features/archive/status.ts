@@ -4,6 +4,7 @@
 import type { AnswerOf } from '../../contract/index.ts';
 import { PLATFORM_VERSION } from '../../engine/machine/index.ts';
 import { firstExpiredMs, type LocalReplica } from '../../engine/replica/index.ts';
+import { historyExpiryRange } from '../../engine/state/index.ts';
 import { clusterVersionOf } from '../../raft/index.ts';
 import { readSchedule } from '../../server/config/archive.ts';
 import type { Config } from '../../server/config/index.ts';
@@ -22,7 +23,7 @@ export function holdOf({ store, quarantine }: LocalReplica): Status['hold'] {
   return quarantine.isActive ? 'quarantine' : null;
 }
 
-/** Null: no transaction has expired. */
+/** Null: no transaction can be deleted yet. */
 export async function archiveDueMs(
   replica: LocalReplica,
   { archive }: ExportConfig,
@@ -30,8 +31,13 @@ export async function archiveDueMs(
   const { store, raft } = replica;
   const liveMs = await firstExpiryMs(store.reader, await replica.expiryHorizonMs());
   const now = { timeMs: raft.logTimeNowMs(), aheadMs: raft.timeAheadMs() };
-  const expiries = [liveMs, await firstExpiredMs(store, now)].filter((one) => one !== null);
-  return expiries.length === 0 ? null : Math.min(...expiries) + archive.intervalMs;
+  const historyMs = await firstExpiredMs(store, now);
+  if (historyMs !== null) return Math.min(historyMs, liveMs ?? historyMs) + archive.intervalMs;
+  if (liveMs === null) return null;
+  // A jump of time may hold up the history. A live copy behind it could be archived but not
+  // deleted, so files of it would follow each other without a pause.
+  const held = await store.reader.range({ ...historyExpiryRange(liveMs), limit: 1 });
+  return held.length > 0 ? null : liveMs + archive.intervalMs;
 }
 
 export function backupDueMs({ backup }: ExportConfig, lastMs: number): number {

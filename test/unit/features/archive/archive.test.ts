@@ -4,6 +4,7 @@ import { buffer } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 import { byKey, indexPairsOf, type Pair } from '../../../../src/engine/history/index.ts';
 import { type AdminCommand, CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
+import { recordTimeJump } from '../../../../src/engine/machine/time-jumps.ts';
 import { getUnexpired } from '../../../../src/engine/state/history.ts';
 import {
   isHistoryKey,
@@ -51,7 +52,7 @@ class Archiving extends Replica {
     return indexPairsOf(records, range).toSorted(byKey).slice(0, range.limit);
   }
 
-  archive(): Promise<number> {
+  archive(fileMax?: Parameters<typeof archiveIfDue>[2]): Promise<number> {
     this.nowMs += 30 * DAY_MS;
     const reader: StateReader = {
       get: async (key) => this.state.get(key),
@@ -83,7 +84,7 @@ class Archiving extends Replica {
         return given.archived?.length;
       },
     };
-    return archiveIfDue(context as unknown as ExportContext, false);
+    return archiveIfDue(context as unknown as ExportContext, false, fileMax);
   }
 }
 
@@ -127,4 +128,33 @@ it('the history is archived before its watermark rises, a changed transaction in
   expect(JSON.stringify(replica.lines[1])).toContain('"succeed"');
   expect(watermarkOf(replica.state)).toBe(expiryMs);
   expect(replica.state.get(stateKey('changed'))).toBeUndefined();
+});
+
+it('a live copy is not archived again and again while a jump of time holds up the history', async () => {
+  const replica = new Archiving();
+  replica.give('expireHistory', { untilMs: 0 });
+  replica.submit(sagaInput('held', 1), { ...DEFAULTS, retentionMs: 90 * DAY_MS });
+  replica.advance('held', 'submitted', [result(1, 'success')], { to: 'succeed' });
+  replica.nowMs += 365 * DAY_MS;
+  recordTimeJump(replica.state, { toMs: replica.nowMs, byMs: 365 * DAY_MS });
+  replica.submit(sagaInput('changed', 1));
+  replica.operate({ kind: 'forceStop', gid: 'changed', by: 'operator', reason: 'test' });
+  replica.advance('changed', 'submitted', [result(1, 'success')]);
+  expect(await replica.archive()).toBeGreaterThan(0);
+  replica.nowMs += 60 * DAY_MS;
+  await replica.archive();
+  expect(replica.lines.map(({ gid }) => gid)).toEqual(['held', 'changed']);
+  expect(replica.state.get(stateKey('changed'))).toBeUndefined();
+});
+
+it('a full file ends between two milliseconds, because the watermark cannot divide one', async () => {
+  const replica = new Archiving();
+  replica.give('expireHistory', { untilMs: 0 });
+  for (const gid of ['a', 'b', 'c']) replica.finish(gid);
+  const expiryMs = replica.nowMs + 3 * DAY_MS;
+  replica.nowMs += 1;
+  replica.finish('next');
+  await replica.archive({ count: 2, length: 1_000_000 });
+  expect(replica.lines.map(({ gid }) => gid)).toEqual(['a', 'b', 'c']);
+  expect(watermarkOf(replica.state)).toBe(expiryMs);
 });
