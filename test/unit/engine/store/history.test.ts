@@ -219,3 +219,28 @@ it('a range is cut at its bytes', async () => {
   });
   expect(page).toHaveLength(2);
 });
+
+it('every file is closed once it is merged, dropped or the store closes', async () => {
+  const { node, store, log } = await filled(1, 0);
+  const open = node.files.open.bind(node.files);
+  let openCount = 0;
+  node.files.open = async (...given) => {
+    const handle = await open(...given);
+    openCount += 1;
+    const close = (): Promise<void> => {
+      openCount -= 1;
+      return handle.close();
+    };
+    return { ...handle, close };
+  };
+  for (let at = 0; at < 30; at += 1) {
+    log.applyNext(store);
+    await store.flush();
+    await log.check(store);
+    await (await store.snapshot()).close();
+  }
+  await settle();
+  expect(openCount).toBe(node.files.paths().length);
+  await store.close();
+  expect(openCount).toBe(0);
+});
