@@ -175,7 +175,7 @@ metadata:
   labels:
     app.kubernetes.io/name: assent
     app.kubernetes.io/instance: "assent"
-    app.kubernetes.io/version: "0.10.1"
+    app.kubernetes.io/version: "0.11.0"
 spec:
   # Remove a member from the cluster before you scale its pod away.
   replicas: 3
@@ -232,7 +232,7 @@ spec:
               app.kubernetes.io/name: assent
       containers:
         - name: assent
-          image: "assent:0.10.1"
+          image: "assent:0.11.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
