@@ -80,6 +80,9 @@ async function backUp(
     const { parts, pieces } = config.backup.incremental
       ? backup.incremental()
       : { parts: [], pieces: backup.pieces };
+    // One after another, so that damage at the destination does not spoil all later backups.
+    const [longestAgo = ''] = context.verifiedParts;
+    context.verifiedParts.delete(longestAgo);
     for (const part of parts) {
       const stored = present.find((file) => file.name === part.name);
       if (stored !== undefined && context.verifiedParts.has(part.name)) continue;

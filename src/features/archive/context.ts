@@ -35,7 +35,7 @@ export interface ExportDeps {
 
 export class ExportContext {
   readonly deps: ExportDeps;
-  /** The parts of the last incremental backup. Each is read back once in a run. */
+  /** The parts of the last incremental backup. In the order in which they were read back. */
   readonly verifiedParts = new Set<string>();
   #destination: Destination | undefined;
   readonly #timeSlice: TimeSlice;

@@ -151,3 +151,15 @@ it('a part in which some records have expired is not reported as incomplete', as
   expect(scheduled.paths('.part')).toHaveLength(1);
   expect([await scheduled.counts(), scheduled.errors]).toEqual([[31], []]);
 });
+
+it('a part that is damaged later is found in its turn, and written again', async () => {
+  const scheduled = await new Scheduled().open();
+  await scheduled.add(30, 1_000);
+  await scheduled.add(25, 2_000);
+  await scheduled.backUp();
+  scheduled.files.flipBit(scheduled.paths('.part')[1]!, 900, 1);
+  await scheduled.backUp();
+  await expect(scheduled.backUp()).rejects.toThrow('is damaged');
+  await scheduled.backUp();
+  expect(await scheduled.counts()).toEqual([55, 55]);
+});
