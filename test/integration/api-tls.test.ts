@@ -5,12 +5,13 @@ import { chmodSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { type AddressInfo, connect as connectPlain } from 'node:net';
 import { type ConnectionOptions, connect } from 'node:tls';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DtmClient } from '../../src/client/index.ts';
 import { serveHttps } from '../../src/server/http/https.ts';
 import { Connections } from '../../src/server/listener/listening.ts';
 import { Metrics } from '../../src/server/metrics/index.ts';
 import { Certificates } from '../../src/server/tls/index.ts';
+import { Keyring } from '../../src/server/tls/keyring.ts';
 import { ManualClock } from '../helpers/manual-clock.ts';
 import { certificatesWith, configWith, RecordingLog } from '../unit/server/fakes.ts';
 import { startCluster } from '../unit/server/real-nodes.ts';
@@ -251,6 +252,24 @@ it('the connections of a client whose certificate expires end, each in its own t
   expect(await busy.heard).toMatch(/^HTTP\/1.1 200.*connection: close/s);
   await clock.advance(60_000);
   expect(await endless.heard).toBe('');
+});
+
+it('a retired connection ends after a request that the fast path would take', async () => {
+  const watch = vi.spyOn(Keyring.prototype, 'watch');
+  onTestFinished(() => watch.mockRestore());
+  const { httpPort } = await started();
+  const socket = connect(httpPort, host, { ...own.client, ca: own.api.ca });
+  onTestFinished(() => void socket.destroy());
+  const ask = async (): Promise<string> => {
+    socket.write(
+      'POST /api/dtmsvr/submit HTTP/1.1\r\nhost: localhost\r\ncontent-length: 2\r\n\r\n{}',
+    );
+    return String(await once(socket, 'data'));
+  };
+  expect(await ask()).toContain('keep-alive');
+  expect(await ask()).toContain('keep-alive');
+  for (const [, , , retire] of watch.mock.calls) retire(false);
+  expect(await ask()).toContain('connection: close');
 });
 
 describe('a start is refused', () => {

@@ -2,13 +2,15 @@
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { connect, createServer, type Socket } from 'node:net';
+import { createSecureServer } from 'node:http2';
+import { connect, createServer, type LookupFunction, type Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { setEnvironmentData } from 'node:worker_threads';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { CallOutcome } from '../../../../src/engine/targets/index.ts';
 import {
   DEFAULT_PARTICIPANTS_CONFIG,
+  GrpcCaller,
   HttpCaller,
 } from '../../../../src/server/participants/index.ts';
 import {
@@ -21,7 +23,8 @@ import { served, trustingThread } from '../../../helpers/guarded-callers.ts';
 import { ioThreads } from '../../../helpers/io-threads.ts';
 import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
 import { realClock, seededRandom } from '../../../helpers/scheduler-clock.ts';
-import { rawService, response, SCHEMES } from '../../../helpers/secure-callers.ts';
+import { branchCall, callOnce } from '../../../helpers/scheduler-http.ts';
+import { IDENTITY, rawService, response, SCHEMES } from '../../../helpers/secure-callers.ts';
 import { SOCKET_THREAD } from '../../../helpers/socket-thread.ts';
 
 /** In a thread: while `isHeld` is set, it stands still before it sends a request. */
@@ -33,25 +36,26 @@ const HOLDABLE = `import { Socket } from 'node:net';
     cork.call(this);
   };`;
 
+const lookup: LookupFunction = (_name, _options, done) =>
+  setImmediate(done, null, [{ address: '127.0.0.1', family: 4 }]);
+const PORTS = { clock: realClock, random: seededRandom(1), egress: OPEN_EGRESS, lookup };
+const PATIENT = {
+  ...DEFAULT_PARTICIPANTS_CONFIG,
+  connectTimeoutMs: 30_000,
+  sendDelayMsMax: 30_000,
+  watchMs: 0,
+};
+
 async function caller(gate: WriteGate, prelude: string, fatal?: (cause: Error) => void) {
   const threadFile = await trustingThread(prelude);
   const http = new HttpCaller(
     {
-      clock: realClock,
-      random: seededRandom(1),
-      egress: OPEN_EGRESS,
-      lookup: (_name, _options, done) =>
-        setImmediate(done, null, [{ address: '127.0.0.1', family: 4 }]),
+      ...PORTS,
       gate,
       tlsThreadFile: threadFile,
       ioThreads: ioThreads(1, { gate, threadFile }, fatal),
     },
-    {
-      ...DEFAULT_PARTICIPANTS_CONFIG,
-      connectTimeoutMs: 30_000,
-      sendDelayMsMax: 30_000,
-      watchMs: 0,
-    },
+    PATIENT,
   );
   onTestFinished(() => http.close());
   return (url: string, mayWrite = () => true, payload = Buffer.from('{}')) =>
@@ -106,6 +110,30 @@ it.each(
     expect(paths).toEqual(['/before', '/after']);
   },
 );
+
+it('sends no gRPC call by TLS unless the thread finds the lease', async () => {
+  const paths: unknown[] = [];
+  const service = createSecureServer(IDENTITY).on('stream', (stream, headers) => {
+    paths.push(headers[':path']);
+    stream.on('error', () => undefined);
+    stream.respond({ 'grpc-status': '10' }, { endStream: true });
+  });
+  const { port } = new URL((await served(service)).url);
+  const gate = new WriteGate();
+  const grpcTls = { authorities: undefined, certificates: undefined, privateKey: undefined };
+  const grpc = new GrpcCaller(
+    { ...PORTS, gate, tlsThreadFile: await trustingThread() },
+    { ...PATIENT, grpcTls },
+  );
+  onTestFinished(() => grpc.close());
+  const kindOf = async (path: string) => {
+    const call = branchCall(`localhost:${port}${path}`, { protocol: 'grpc', timeoutMs: 30_000 });
+    return (await callOnce(grpc, call)).kind;
+  };
+  expect(await kindOf('/a.B/Late')).toBe('notSent');
+  gate.leaseChanged(Infinity);
+  expect([await kindOf('/a.B/After'), paths]).toEqual(['failure', ['/a.B/After']]);
+});
 
 it('P8: makes no copy of a long body that waits for its service, and sends all of it', async () => {
   const sockets: Socket[] = [];
