@@ -96,6 +96,7 @@ export class WarmUp {
     const rehearsal = newRehearsal();
     const startedMs = clock.monotonicMs();
     let count = 0;
+    logger.info({}, 'a warm-up begins, on ports of its own at 127.0.0.1 (raft.warmFollowers)');
     try {
       await rehearsal.open();
       while (count < TRANSACTIONS && this.#isWanted) {

@@ -61,6 +61,6 @@ describe('the warm-up of a follower', () => {
     cluster.failure = new Error('no socket');
     await clock.advance(LONG_MS);
     expect(rehearsals).toEqual([{ kinds: [], isOpen: false }]);
-    expect(logger.records.map(({ level }) => level)).toEqual(['warn']);
+    expect(logger.records.map(({ level }) => level)).toEqual(['info', 'warn']);
   });
 });
