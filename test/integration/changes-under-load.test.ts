@@ -72,7 +72,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     skip(lacksRelease);
     await until('node 3 knows that the upgrade is finalized', 60_000, async () => {
       const response = await fetch(`http://127.0.0.1:${cluster.basePort + 20}/v1/members`);
-      return (await response.text()).includes('"clusterVersion":5') ? true : undefined;
+      return (await response.text()).includes('"clusterVersion":6') ? true : undefined;
     });
     await cluster.run('cluster/stop.sh 3');
     const folder = join(cluster.data, 'node-3');

@@ -10,6 +10,7 @@ import { bootstrapCluster, openBackup } from '../../src/engine/backup/index.ts';
 import { NodeFiles } from '../../src/engine/log/index.ts';
 import { definitionKey } from '../../src/engine/state/index.ts';
 import { LevelKvOpener } from '../../src/engine/store/index.ts';
+import { seal, toBytes } from '../../src/engine/store/layout.ts';
 import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
 import { replicaConfig } from '../../src/server/node/engine-config.ts';
 import { assent, assertFits, definitionOf, exampleOf } from '../helpers/command.ts';
@@ -27,7 +28,7 @@ function temporaryFolder(): string {
   return folder;
 }
 
-/** As a recovery would leave it that is in doubt about t-2, and has lost a record of a-3. */
+/** As a recovery would leave it that is in doubt about t-2, and has only one record of a-5. */
 async function restored(cluster: RealCluster, file: string): Promise<RealNode> {
   const [port] = await freePorts(1);
   const directory = `${file}.data`;
@@ -52,8 +53,12 @@ async function restored(cluster: RealCluster, file: string): Promise<RealNode> {
   });
   await backup.close();
   const state = readdirSync(directory).find((name) => name.startsWith('state-'))!;
-  const level = new Level(join(directory, state));
-  await level.del(definitionKey('a-3'));
+  const level = new Level<Uint8Array, Uint8Array>(join(directory, state), {
+    keyEncoding: 'view',
+    valueEncoding: 'view',
+  });
+  const key = toBytes(definitionKey('a-5'));
+  await level.put(key, seal(key, Uint8Array.of(1)));
   await level.close();
   return cluster.startAnother({ 'node.dataDir': directory, 'listen.peerPort': String(port) });
 }
@@ -276,7 +281,7 @@ it.each(['people', 'scripts'])(
       `txn add-branch t-2 01 --confirm ${bank.url('yes')} --cancel ${bank.url('no')} --reason lost --yes`,
       /Branch 01 is added/,
     );
-    await step('txn discard a-3 --reason settled --yes', /a-3/);
+    await step('txn discard a-5 --reason settled --yes', /a-5/);
     await step('txn release t-1 --yes', /goes on as prepared/);
     await step('quarantine submit t-1 --yes', /t-1 is submitted/);
     await step('quarantine abort t-2 --yes', /t-2 is aborting/);

@@ -12,7 +12,6 @@
 
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import { messageOf } from '../../base/errors.ts';
 import { CLUSTER_VERSION_MAX, clusterVersionOf } from '../../raft/index.ts';
 import { isPieceKey, pieceKeyAt } from '../history/index.ts';
 import type { FileHandle, Files } from '../log/index.ts';
@@ -92,7 +91,10 @@ interface Frame {
 }
 
 /** Checks the header; `pairs` checks the rest. Both throw {BACKUP_DAMAGED, UNKNOWN_FORMAT}. */
-export async function openBackup(files: Files, path: string): Promise<Source> {
+export async function openBackup(
+  files: Files,
+  path: string,
+): Promise<Source & { readonly problems: readonly string[] }> {
   const backup = await readBackup(await files.open(path, 'read'));
   if (backup.part !== undefined) {
     await backup.close();
@@ -102,11 +104,22 @@ export async function openBackup(files: Files, path: string): Promise<Source> {
     );
   }
   const folder = path.slice(0, path.lastIndexOf('/') + 1);
+  const named = backup.increment?.parts ?? [];
+  const present = new Set(
+    named.length === 0 ? [] : await files.list(folder.slice(0, -1) || `${folder}.`),
+  );
   return {
     ...backup,
+    // Not an error: after a disaster, the unfinished transactions must be restorable without it.
+    problems: named
+      .filter((name) => !present.has(name))
+      .map(
+        (name) =>
+          `The backup is incremental, and needs ${name} beside it. Without it, its finished transactions are lost, and run again if a client repeats them.`,
+      ),
     async *pairs() {
       yield* backup.pairs();
-      for (const [at, name] of (backup.increment?.parts ?? []).entries())
+      for (const [at, name] of named.filter((one) => present.has(one)).entries())
         yield* piecesOfPart(files, folder, name, FIRST_PART_POSITION + at);
     },
   };
@@ -118,10 +131,7 @@ async function* piecesOfPart(
   name: string,
   position: number,
 ): AsyncGenerator<StatePair, void> {
-  const file = await files.open(folder + name, 'read').catch((error: unknown) => {
-    const message = `the backup is incremental, and needs ${name} beside it: ${messageOf(error)}`;
-    throw new BackupError('BACKUP_DAMAGED', message);
-  });
+  const file = await files.open(folder + name, 'read');
   const part = await readBackup(file);
   try {
     if (part.part !== name) throw damaged(file, 'is another file than its name says');

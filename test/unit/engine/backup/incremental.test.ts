@@ -58,18 +58,25 @@ it('the second backup writes only the new file, and restores all', async () => {
 });
 
 it.each([
-  ['missing', 'the backup is incremental, and needs history-'],
   ['another part', 'is another file than its name says'],
   ['damaged', 'is damaged between'],
 ])('a part that is %s is an error that names it', async (fault, message) => {
   const { disk, first, second } = await twoBackups();
   const path = first[0]!;
-  if (fault === 'missing') disk.files.lose(path);
   if (fault === 'another part') await disk.files.rename(second[0]!, path);
   if (fault === 'damaged') disk.files.flipBit(path, 900, 1);
   const census = takeCensus(await openBackup(disk.files, '/backups/second'));
   await expect(census).rejects.toThrow(message);
   await expect(census).rejects.toThrow(path.slice('/backups/'.length));
+});
+
+it('a missing part is a problem that names it, and the rest can be restored', async () => {
+  const { disk, first } = await twoBackups();
+  expect((await openBackup(disk.files, '/backups/second')).problems).toEqual([]);
+  disk.files.lose(first[0]!);
+  const backup = await openBackup(disk.files, '/backups/second');
+  expect(backup.problems).toEqual([expect.stringContaining(first[0]!.slice('/backups/'.length))]);
+  expect(await takeCensus(backup)).toMatchObject({ transactionCount: 63 });
 });
 
 it('a part is not taken for a backup', async () => {

@@ -56,8 +56,11 @@ class Scheduled {
 
   /** The transactions that each backup restores. */
   async counts(): Promise<readonly number[]> {
-    const count = async (path: string) =>
-      (await takeCensus(await openBackup(this.files, path))).transactionCount;
+    const count = async (path: string) => {
+      const backup = await openBackup(this.files, path);
+      expect(backup.problems).toEqual([]);
+      return (await takeCensus(backup)).transactionCount;
+    };
     return Promise.all(this.paths('.backup').toSorted().map(count));
   }
 
