@@ -11,7 +11,7 @@
 //   T4. A large transaction is stored in parts (transaction-parts.ts), and stays so. Every other
 //       one is stored in two records.
 //   T5. Such a one moves into the history when it ends. If it changes afterwards, it gets its two
-//       records again, and keeps them (state/history.ts H1).
+//       records again, and keeps them (state/history.ts HR1).
 
 import { SlotMap } from '../../base/slot-map.ts';
 import type { Patterns } from '../patterns/index.ts';
@@ -263,7 +263,7 @@ export class TransactionTable {
     return stored;
   }
 
-  /** H3. */
+  /** HR3. */
   #mayEnterHistory(transaction: Transaction): boolean {
     if ((expiresMs(transaction) ?? 0) <= this.#timeMs) return false;
     this.#hasHistory ||= watermarkOf(this.#state) !== undefined;

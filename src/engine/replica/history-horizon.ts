@@ -1,6 +1,6 @@
 // How far the watermark may be raised. No command can check that for millions of records, so it is
 // worked out here, from the applied state alone: its time and its jumps belong together, and what has
-// expired by then is final (state/history.ts H3).
+// expired by then is final (state/history.ts HR3).
 
 import { type Now, retentionTimeMs, timeJumpsOf } from '../machine/index.ts';
 import { decodeHistoryRecord, historyExpiryRange } from '../state/index.ts';

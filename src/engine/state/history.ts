@@ -1,12 +1,12 @@
 // The history: finished transactions, each as one immutable record outside the live state.
 //
 // Invariants
-//   H1. A record is written once. A later change, such as a late result, makes a live copy, which
-//       shadows it. That copy is not deleted before the record has expired.
-//   H2. A record whose expiry is at or below the watermark does not exist, wherever its bytes still
-//       lie. The watermark never goes back, and is never ahead of cluster time.
-//   H3. A record enters with an expiry after the time of its entry. So what has expired by an
-//       applied time is final, and can be examined outside of a command.
+//   HR1. A record is written once. A later change, such as a late result, makes a live copy, which
+//        shadows it. That copy is not deleted before the record has expired.
+//   HR2. A record whose expiry is at or below the watermark does not exist, wherever its bytes still
+//        lie. The watermark never goes back, and is never ahead of cluster time.
+//   HR3. A record enters with an expiry after the time of its entry. So what has expired by an
+//        applied time is final, and can be examined outside of a command.
 //
 //   0x11                                  the watermark. Absent: the cluster keeps no history yet
 //   0xfa gid                              a record; for `put` and `get`
@@ -123,7 +123,7 @@ export function expiryOfValue(bytes: Uint8Array, at = 0): number {
   return readNumber(bytes, at, TIME_BYTES);
 }
 
-/** For commands. A store hides what has expired, but a leader's watermark may be ahead of it (H2). */
+/** For commands. A store hides what has expired, but a leader's watermark may be ahead of it (HR2). */
 export function getUnexpired(state: Reader, key: Key): Uint8Array | undefined {
   const bytes = state.get(key);
   if (bytes === undefined || !isHistoryKey(key)) return bytes;

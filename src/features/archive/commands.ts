@@ -8,7 +8,7 @@
 //       transactions. So it does not matter with which settings a leader was started.
 //   F2. A live transaction is deleted only if its state is still the one that was archived. Every change
 //       writes the state, and a gid that is used again has another time of creation. The history
-//       needs no such check: what has expired there is final (state/history.ts H3).
+//       needs no such check: what has expired there is final (state/history.ts HR3).
 
 import {
   type AdminContext,
