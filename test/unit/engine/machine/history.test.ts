@@ -78,7 +78,7 @@ it('a gid is new again exactly when the watermark has passed it, even in the sam
   expect(replica.submit(sagaInput('g', 2))).toMatchObject({ kind: 'success', status: 'submitted' });
 });
 
-it('HR2: the watermark neither goes back nor passes cluster time, and waits for an archive', () => {
+it('state/history.ts HR2: the watermark neither goes back nor passes cluster time, and waits for an archive', () => {
   const [, replica] = pair();
   expect(watermarkOf(replica.expire(EXPIRY_MS).expire(5).state)).toBe(START_MS);
   replica.nowMs += DAY_MS;
@@ -86,7 +86,7 @@ it('HR2: the watermark neither goes back nor passes cluster time, and waits for 
   expect(watermarkOf(replica.expire(EXPIRY_MS).state)).toBe(START_MS);
 });
 
-it('HR1: a late result makes a live copy, which is not purged before its record has expired', () => {
+it('state/history.ts HR1: a late result makes a live copy, which is not purged before its record has expired', () => {
   const [live, history] = pair();
   for (const replica of [live, history]) replica.finishWithLateResult('g');
   expect([history.placeOf('g'), history.rows('g')]).toEqual(['live,history', 'prepared succeed']);
