@@ -1,8 +1,8 @@
 // What an operator gets wrong when starting a node: one line that says what to change.
 
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -99,6 +99,22 @@ function nodeOf(flags: Readonly<Record<string, string>> = {}) {
       fatal,
     });
   return { config, logger, node, replica };
+}
+
+/** Connections to different services can share a port, and one in TIME_WAIT would hold it for a minute. */
+async function connectFromUnsharedPort(servicePort: number): Promise<Socket> {
+  for (;;) {
+    const client = connect(servicePort, '127.0.0.1');
+    await once(client, 'connect');
+    const hex = client.localPort!.toString(16).toUpperCase().padStart(4, '0');
+    const sockets = ['tcp', 'tcp6']
+      .map((name) => `/proc/net/${name}`)
+      .filter((path) => existsSync(path))
+      .map((path) => readFileSync(path, 'utf8'));
+    if (sockets.join('\n').match(new RegExp(`^ *\\d+: \\w+:${hex} `, 'gm'))?.length === 1)
+      return client;
+    client.resetAndDestroy();
+  }
 }
 
 describe('mistakes of operators', () => {
@@ -209,8 +225,7 @@ describe('mistakes of operators', () => {
     const service = createServer();
     await new Promise<void>((resolve) => service.listen(0, '127.0.0.1', resolve));
     service.on('connection', (socket) => socket.on('error', () => undefined));
-    const client = connect((service.address() as AddressInfo).port, '127.0.0.1');
-    await once(client, 'connect');
+    const client = await connectFromUnsharedPort((service.address() as AddressInfo).port);
     const port = client.localPort ?? 0;
     const server = make();
     let tries = 0;
