@@ -165,7 +165,9 @@ export class Exports implements Scenario {
 
   #requireParts(): void {
     for (const [name, bytes] of this.#backups()) {
-      const parts = bytes.toString('latin1').match(/history-\d+-\w+\.part/g) ?? [];
+      // From the header alone: the state may name a part that was begun and never written.
+      const header = bytes.toString('latin1', 14, 14 + bytes.readUInt32BE(10));
+      const { parts } = (JSON.parse(header) as { increment: { parts: string[] } }).increment;
       const absent = parts.find((part) => !this.#files.backup.has(part));
       if (absent !== undefined) this.#fail(`${name} lacks ${absent}`);
     }
