@@ -2,6 +2,7 @@
 
 import type { Branch } from './branch.ts';
 import { BranchCaller } from './branch-caller.ts';
+import { SYSTEM_CLOCK } from './clock.ts';
 import type { Context, Started, StartOptions } from './context.ts';
 import type { CallOptions, Coordinator, Subscription } from './coordinator/coordinator.ts';
 import { FAILOVER_DEFAULTS, type FailoverOptions } from './coordinator/failover.ts';
@@ -90,7 +91,8 @@ export class DtmClient {
     this.#channels = new GrpcChannels(options.credentials);
     const caller = new BranchCaller(this.#channels, options.branchTimeoutMs ?? BRANCH_TIMEOUT_MS);
     const coordinator = this.#ownCoordinator();
-    this.#context = { coordinator, caller, onHiddenError: options.onHiddenError ?? warn };
+    const onHiddenError = options.onHiddenError ?? warn;
+    this.#context = { coordinator, caller, clock: SYSTEM_CLOCK, onHiddenError };
   }
 
   saga(options: SagaOptions = {}): Saga {

@@ -2,6 +2,7 @@
 
 import type { BranchCaller } from './branch-caller.ts';
 import { Calls } from './calls.ts';
+import type { Clock } from './clock.ts';
 import type { CallOptions, Coordinator } from './coordinator/coordinator.ts';
 import { messageOf } from './errors.ts';
 import { newGid } from './gid.ts';
@@ -15,6 +16,7 @@ const REASON_CHARS_MAX = 1_023;
 export interface Context {
   readonly coordinator: Coordinator;
   readonly caller: BranchCaller;
+  readonly clock: Clock;
   /** Receives an error that another one masks, such as a failed abort after a failure. */
   readonly onHiddenError: (error: unknown, doing: string) => void;
 }

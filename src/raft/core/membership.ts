@@ -20,8 +20,9 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *   6  release 0.11: history files
  *   7  release 0.12: declared members, paused webhooks, and the encoding of scheduled backups
  *   8  release 0.13: transactions imported from dtm, and further URL forms of services
+ *   9  release 0.14: durable workflows, labels, and options for each step
  */
-export const CLUSTER_VERSION_MAX = 8;
+export const CLUSTER_VERSION_MAX = 9;
 
 export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
   return version;

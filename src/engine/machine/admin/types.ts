@@ -12,6 +12,8 @@ export const HISTORY_VERSION = 6;
 export const MANAGEMENT_VERSION = 7;
 /** From this cluster version on, what 0.13 has added may be stored and replicated. */
 export const IMPORT_VERSION = 8;
+/** From this cluster version on, what 0.14 has added may be stored and replicated. */
+export const AUTHORING_VERSION = 9;
 
 export type Role = 'viewer' | 'service' | 'operator' | 'admin';
 
