@@ -7,8 +7,11 @@ import { grpcBranchError, httpBranchError, httpStepError } from './branch-outcom
 import { isHttpUrl, splitGrpcUrl } from './branch-url.ts';
 import { AttemptError } from './coordinator/failover.ts';
 import type { GrpcChannels } from './coordinator/grpc-channels.ts';
-import { sendHttp } from './coordinator/http-request.ts';
+import { sendHttp, type Transport } from './coordinator/http-request.ts';
 import { BranchError, CancelledError, messageOf } from './errors.ts';
+import type { Ports } from './ports.ts';
+
+export const NO_GRPC = 'gRPC is not available in a test cluster';
 
 export interface BranchCall {
   readonly url: string;
@@ -68,8 +71,10 @@ export function branchUrl(call: BranchCall): string {
 export class BranchCaller {
   readonly #channels: GrpcChannels;
   readonly #timeoutMs: number;
+  readonly #ports: Ports;
 
-  constructor(channels: GrpcChannels, timeoutMs: number) {
+  constructor(channels: GrpcChannels, timeoutMs: number, ports: Ports) {
+    this.#ports = ports;
     this.#channels = channels;
     this.#timeoutMs = timeoutMs;
   }
@@ -81,12 +86,15 @@ export class BranchCaller {
     const controller = new AbortController();
     const stop = () => controller.abort(call.signal?.reason);
     const late = new Error(`no response within ${this.#timeoutMs} ms`);
-    const timer = setTimeout(() => controller.abort(late), this.#timeoutMs);
+    const { clock, transport } = this.#ports;
+    const cancel = clock.after(this.#timeoutMs, () => controller.abort(late));
     call.signal?.addEventListener('abort', stop, { once: true });
     if (call.signal?.aborted === true) stop();
     try {
       const limited = { ...call, signal: controller.signal };
-      return isHttpUrl(call.url) ? await callHttp(limited) : await this.#callGrpc(limited);
+      return isHttpUrl(call.url)
+        ? await callHttp(limited, transport)
+        : await this.#callGrpc(limited);
     } catch (error) {
       if (call.signal?.aborted === true) {
         throw new CancelledError(`the call of ${call.url} was given up`, 'unknown', error);
@@ -94,12 +102,13 @@ export class BranchCaller {
       if (error instanceof AttemptError) throw new BranchError(messageOf(error), error);
       throw error;
     } finally {
-      clearTimeout(timer);
+      cancel();
       call.signal?.removeEventListener('abort', stop);
     }
   }
 
   async #callGrpc(call: BranchCall): Promise<BranchReply> {
+    if (!this.#ports.hasGrpc) throw new BranchError(`${call.url}: ${NO_GRPC}`);
     const metadata = Object.fromEntries(
       parameters(call).map(([key, value]) => [`dtm-${key}`, value]),
     );
@@ -115,9 +124,12 @@ export class BranchCaller {
   }
 }
 
-async function callHttp(call: BranchCall): Promise<BranchReply> {
+async function callHttp(call: BranchCall, transport: Transport): Promise<BranchReply> {
   const { method = 'POST', payload, headers, signal, reading } = call;
-  const answer = await sendHttp({ method, url: branchUrl(call), body: payload, headers, signal });
+  const answer = await sendHttp(
+    { method, url: branchUrl(call), body: payload, headers, signal },
+    transport,
+  );
   const errorOf = reading === 'status' ? httpStepError : httpBranchError;
   const error = errorOf(answer, call.url);
   if (error !== undefined) throw error;

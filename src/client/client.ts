@@ -1,8 +1,7 @@
 // The client: its configuration, and the entry point of every pattern.
 
 import type { Branch } from './branch.ts';
-import { BranchCaller } from './branch-caller.ts';
-import { SYSTEM_CLOCK } from './clock.ts';
+import { BranchCaller, NO_GRPC } from './branch-caller.ts';
 import type { Context, Started, StartOptions } from './context.ts';
 import type { CallOptions, Coordinator, Subscription } from './coordinator/coordinator.ts';
 import { FAILOVER_DEFAULTS, type FailoverOptions } from './coordinator/failover.ts';
@@ -18,6 +17,7 @@ import {
 import { UsageError } from './errors.ts';
 import { checkClientOptions, type FieldsOf } from './given.ts';
 import { Msg, type MsgOptions } from './msg.ts';
+import { type Ports, SYSTEM_PORTS } from './ports.ts';
 import { Saga, type SagaOptions } from './saga.ts';
 import { runTcc, Tcc } from './tcc.ts';
 import type {
@@ -81,18 +81,25 @@ function warn(error: unknown, doing: string): void {
 
 export class DtmClient {
   readonly #options: ClientOptions;
+  readonly #ports: Ports;
   readonly #channels: GrpcChannels;
   readonly #context: Context;
   readonly #foreign = new Map<string, Context>();
 
-  constructor(options: ClientOptions) {
+  /** `ports` is for `assent/testing`. */
+  constructor(options: ClientOptions, ports: Ports = SYSTEM_PORTS) {
     checkClientOptions(options, CLIENT_OPTIONS);
     this.#options = options;
+    this.#ports = ports;
     this.#channels = new GrpcChannels(options.credentials);
-    const caller = new BranchCaller(this.#channels, options.branchTimeoutMs ?? BRANCH_TIMEOUT_MS);
+    const caller = new BranchCaller(
+      this.#channels,
+      options.branchTimeoutMs ?? BRANCH_TIMEOUT_MS,
+      ports,
+    );
     const coordinator = this.#ownCoordinator();
     const onHiddenError = options.onHiddenError ?? warn;
-    this.#context = { coordinator, caller, clock: SYSTEM_CLOCK, onHiddenError };
+    this.#context = { coordinator, caller, clock: ports.clock, onHiddenError };
   }
 
   saga(options: SagaOptions = {}): Saga {
@@ -182,9 +189,9 @@ export class DtmClient {
     const { protocol, tls, headers = {} } = this.#options;
     const options = { ...FAILOVER_DEFAULTS, ...this.#options };
     const secureContext = tls && secureContextOf(tls);
-    if (protocol !== 'grpc') return new HttpCoordinator({ ...options, secureContext });
+    if (protocol !== 'grpc') return new HttpCoordinator({ ...options, secureContext }, this.#ports);
     const channels = secureContext ? new GrpcChannels(secureContext) : this.#channels;
-    return new GrpcCoordinator({ ...options, channels, metadata: headers });
+    return new GrpcCoordinator({ ...options, channels, metadata: headers }, this.#ports);
   }
 
   /** The sender of an incoming call chooses this address, so it gets no credentials. */
@@ -194,8 +201,9 @@ export class DtmClient {
       ...this.#options,
     };
     const options = { attemptTimeoutMs, totalTimeoutMs, pauseMs, pauseMsMax, endpoints: [address] };
-    if (address.includes('://')) return new HttpCoordinator(options);
-    return new GrpcCoordinator({ ...options, channels: this.#channels });
+    if (address.includes('://')) return new HttpCoordinator(options, this.#ports);
+    if (!this.#ports.hasGrpc) throw new UsageError(`${address}: ${NO_GRPC}`);
+    return new GrpcCoordinator({ ...options, channels: this.#channels }, this.#ports);
   }
 
   /**

@@ -1,16 +1,50 @@
 // The client's view of time, which the test kit replaces.
 
+/**
+ * `timeout` only guards a request to the coordinator. `heartbeat` repeats in the background, and
+ * keeps no process alive. Without a kind, the caller waits for the timer.
+ */
+export type TimerKind = 'timeout' | 'heartbeat';
+
+/** A step of a workflow that is code, or its compensation. */
+export interface CodeStep {
+  readonly gid: string;
+  readonly branchId: string;
+  readonly op: string;
+}
+
 export interface Clock {
   /** Monotonic. */
   nowMs(): number;
+  /** Also advances while the machine is suspended. */
+  wallMs(): number;
   /** Returns a function that cancels the timer. */
-  after(delayMs: number, fire: () => void): () => void;
+  after(delayMs: number, fire: () => void, kind?: TimerKind): () => void;
+  /** Runs the application's code. A virtual clock stands still while that does real I/O. */
+  working<T>(work: () => Promise<T>, step?: CodeStep): Promise<T>;
 }
 
 export const SYSTEM_CLOCK: Clock = {
   nowMs: () => performance.now(),
-  after(delayMs, fire) {
+  wallMs: () => Date.now(),
+  after(delayMs, fire, kind) {
     const timer = setTimeout(fire, delayMs);
+    if (kind === 'heartbeat') timer.unref();
     return () => clearTimeout(timer);
   },
+  working: (work) => work(),
 };
+
+/** Resolves early if the signal fires. The caller checks the signal. */
+export async function pause(clock: Clock, durationMs: number, signal?: AbortSignal): Promise<void> {
+  if (durationMs === 0 || signal?.aborted === true) return;
+  await new Promise<void>((resolve) => {
+    const end = () => {
+      cancel();
+      signal?.removeEventListener('abort', end);
+      resolve();
+    };
+    const cancel = clock.after(durationMs, end);
+    signal?.addEventListener('abort', end, { once: true });
+  });
+}

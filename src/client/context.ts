@@ -109,7 +109,7 @@ export async function runAndSubmit<T>(
   const calls = new Calls();
   let value: T;
   try {
-    value = await calls.within(async () => await execute(calls));
+    value = await context.clock.working(() => calls.within(async () => await execute(calls)));
   } catch (error) {
     await abortAfter(context, transaction, messageOf(error));
     throw error;

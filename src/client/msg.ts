@@ -86,7 +86,8 @@ export class Msg {
     await this.prepare(queryPrepared, options);
     let value: T;
     try {
-      value = await branch.calls.within(async () => await business(branch));
+      const local = () => branch.calls.within(async () => await business(branch));
+      value = await this.#context.clock.working(local);
     } catch (error) {
       await this.#endAfter(error, queryPrepared);
       throw error;

@@ -4,6 +4,7 @@
 // Invariant: once an attempt may have taken effect, no later attempt can prove that the request did
 // not, so its outcome stays unknown (docs/architecture.md §Consensus, "Outcomes").
 
+import { type Clock, pause } from '../clock.ts';
 import { CancelledError, type Outcome, UnavailableError, UsageError } from '../errors.ts';
 
 export interface FailoverOptions {
@@ -51,13 +52,20 @@ export interface Attempt {
   readonly earlierOutcome: Outcome;
 }
 
+export interface FailoverPorts {
+  readonly clock: Clock;
+  readonly random: () => number;
+}
+
 export class Failover {
   readonly #options: FailoverOptions;
+  readonly #ports: FailoverPorts;
   #current = 0;
 
-  constructor(options: FailoverOptions) {
+  constructor(options: FailoverOptions, ports: FailoverPorts) {
     if (options.endpoints.length === 0) throw new UsageError('at least one endpoint is needed');
     this.#options = options;
+    this.#ports = ports;
   }
 
   /** The endpoint that responded last, or the next to try. */
@@ -73,15 +81,16 @@ export class Failover {
     attemptMsMax = Number.POSITIVE_INFINITY,
   ): Promise<T> {
     const { endpoints, totalTimeoutMs } = this.#options;
-    const startedAtMs = performance.now();
+    const { clock } = this.#ports;
+    const startedAtMs = clock.nowMs();
     const giveUpAtMs = startedAtMs + totalTimeoutMs;
     const lastAnswers = new Map<string, LastAnswer>();
     let outcome: Outcome = 'none';
     for (let tried = 1; ; tried += 1) {
       throwIfCancelled(signal, outcome);
-      const remainingMs = Math.min(attemptMsMax, Math.max(1, giveUpAtMs - performance.now()));
+      const remainingMs = Math.min(attemptMsMax, Math.max(1, giveUpAtMs - clock.nowMs()));
       const endpoint = this.current;
-      const askedAtMs = performance.now();
+      const askedAtMs = clock.nowMs();
       try {
         return await this.#once(attempt, { endpoint, remainingMs, outcome, signal });
       } catch (error) {
@@ -89,7 +98,7 @@ export class Failover {
         // A response is more informative than a later connection error.
         if (error.isAnswer || lastAnswers.get(endpoint)?.isAnswer !== true) {
           const { message, isAnswer } = error;
-          const tookMs = isAnswer ? performance.now() - askedAtMs : 0;
+          const tookMs = isAnswer ? clock.nowMs() - askedAtMs : 0;
           lastAnswers.set(endpoint, { message, isAnswer, tookMs });
         }
         if (error.outcome === 'unknown') outcome = 'unknown';
@@ -100,13 +109,13 @@ export class Failover {
         // A node without a leader waits for one before it responds, so a shorter attempt would be
         // cut off.
         const neededMs = Math.max(LAST_ATTEMPT_MS_MIN, lastAnswers.get(this.current)?.tookMs ?? 0);
-        if (performance.now() + pauseMs + neededMs >= giveUpAtMs) {
-          const spentMs = Math.round(performance.now() - startedAtMs);
+        if (clock.nowMs() + pauseMs + neededMs >= giveUpAtMs) {
+          const spentMs = Math.round(clock.nowMs() - startedAtMs);
           const after = `${tried} attempts in ${spentMs} ms (totalTimeoutMs is ${totalTimeoutMs})`;
           const message = `no endpoint responded in ${after}: ${answersText(lastAnswers)}`;
           throw new UnavailableError(message, outcome, error);
         }
-        await pause(pauseMs, signal);
+        await pause(clock, pauseMs, signal);
       }
     }
   }
@@ -124,15 +133,16 @@ export class Failover {
     const timeoutMs = Math.min(this.#options.attemptTimeoutMs, remainingMs);
     const controller = new AbortController();
     const stop = () => controller.abort(signal?.reason);
-    const timer = setTimeout(
-      () => controller.abort(new Error(`no response within ${Math.round(timeoutMs)} ms`)),
+    const cancel = this.#ports.clock.after(
       timeoutMs,
+      () => controller.abort(new Error(`no response within ${Math.round(timeoutMs)} ms`)),
+      'timeout',
     );
     signal?.addEventListener('abort', stop, { once: true });
     try {
       return await attempt({ endpoint, signal: controller.signal, earlierOutcome: outcome });
     } finally {
-      clearTimeout(timer);
+      cancel();
       signal?.removeEventListener('abort', stop);
     }
   }
@@ -142,7 +152,7 @@ export class Failover {
     const { endpoints, pauseMs, pauseMsMax } = this.#options;
     const rounds = Math.min(Math.floor(tried / endpoints.length) - 1, 20);
     const fullMs = Math.min(pauseMsMax, pauseMs * 2 ** rounds);
-    return fullMs / 2 + (Math.random() * fullMs) / 2;
+    return fullMs / 2 + (this.#ports.random() * fullMs) / 2;
   }
 }
 
@@ -165,18 +175,4 @@ function answersText(lastAnswers: ReadonlyMap<string, LastAnswer>): string {
 function throwIfCancelled(signal: AbortSignal | undefined, outcome: Outcome): void {
   if (signal?.aborted !== true) return;
   throw new CancelledError('cancelled by the caller', outcome, signal.reason);
-}
-
-/** Resolves early if the signal fires. The caller checks the signal. */
-async function pause(durationMs: number, signal: AbortSignal | undefined): Promise<void> {
-  if (durationMs === 0) return;
-  await new Promise<void>((resolve) => {
-    const end = () => {
-      clearTimeout(timer);
-      signal?.removeEventListener('abort', end);
-      resolve();
-    };
-    const timer = setTimeout(end, durationMs);
-    signal?.addEventListener('abort', end, { once: true });
-  });
 }

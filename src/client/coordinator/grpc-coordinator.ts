@@ -20,7 +20,7 @@ import type {
   Subscription,
   WorkflowRecord,
 } from './coordinator.ts';
-import { AttemptError, Failover, type FailoverOptions } from './failover.ts';
+import { AttemptError, Failover, type FailoverOptions, type FailoverPorts } from './failover.ts';
 import type { GrpcAnswer, GrpcChannels } from './grpc-channels.ts';
 import {
   parseGid,
@@ -117,8 +117,12 @@ export class GrpcCoordinator implements Coordinator {
       readonly token?: Token | undefined;
       readonly metadata?: HeaderSource;
     },
+    ports: FailoverPorts,
   ) {
-    this.#failover = new Failover({ ...options, endpoints: options.endpoints.map(grpcEndpoint) });
+    this.#failover = new Failover(
+      { ...options, endpoints: options.endpoints.map(grpcEndpoint) },
+      ports,
+    );
     this.#channels = options.channels;
     this.#metadata = options.metadata ?? {};
     this.#token = options.token;

@@ -5,6 +5,7 @@
 import { Agent } from 'node:https';
 import type { SecureContext } from 'node:tls';
 import { CancelledError, CoordinatorError, joined, RefusedError, UsageError } from '../errors.ts';
+import type { Ports } from '../ports.ts';
 import type { BranchRegistration, TransactionRequest } from '../transaction.ts';
 import {
   isJsonObject,
@@ -21,7 +22,7 @@ import type {
 import { Failover, type FailoverOptions } from './failover.ts';
 import { jsonOf, successText } from './http-answer.ts';
 import { registrationBody, transactionBody } from './http-body.ts';
-import { sendHttp } from './http-request.ts';
+import { sendHttp, type Transport } from './http-request.ts';
 import { type HeaderSource, type Token, withToken } from './identity.ts';
 import { type Change, meaningOfRefusal, refusedOutcome } from './refusal.ts';
 import { compareTransaction } from './same-transaction.ts';
@@ -57,6 +58,7 @@ export class HttpCoordinator implements Coordinator {
   readonly #headers: HeaderSource;
   readonly #token: Token | undefined;
   readonly #agent: Agent | undefined;
+  readonly #transport: Transport;
 
   constructor(
     options: FailoverOptions & {
@@ -64,10 +66,12 @@ export class HttpCoordinator implements Coordinator {
       readonly token?: Token | undefined;
       readonly secureContext?: SecureContext | undefined;
     },
+    ports: Ports,
   ) {
     const { secureContext } = options;
     const endpoints = options.endpoints.map(httpEndpoint);
-    this.#failover = new Failover({ ...options, endpoints });
+    this.#failover = new Failover({ ...options, endpoints }, ports);
+    this.#transport = ports.transport;
     this.#headers = options.headers ?? {};
     this.#token = options.token;
     this.#agent = secureContext && new Agent({ secureContext, keepAlive: true, timeout: IDLE_MS });
@@ -203,14 +207,17 @@ export class HttpCoordinator implements Coordinator {
     return this.#failover.run(
       async ({ endpoint, signal, earlierOutcome }) => {
         const url = `${endpoint}/${route}`;
-        const answer = await sendHttp({
-          method,
-          url,
-          body: body === undefined ? undefined : JSON.stringify(body),
-          headers,
-          agent: this.#agent,
-          signal,
-        });
+        const answer = await sendHttp(
+          {
+            method,
+            url,
+            body: body === undefined ? undefined : JSON.stringify(body),
+            headers,
+            agent: this.#agent,
+            signal,
+          },
+          this.#transport,
+        );
         if (hasStoredTexts && answer.status === 200) return answer.text;
         return successText(answer, `${method} ${url}`, earlierOutcome);
       },

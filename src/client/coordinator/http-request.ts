@@ -18,6 +18,9 @@ export interface HttpRequest {
   readonly agent?: Agent | undefined;
 }
 
+/** Rejects unless a complete response arrives. */
+export type Transport = (request: HttpRequest) => Promise<HttpAnswer>;
+
 /** Errors that prove the request was never sent. */
 const NOT_SENT = new Set([
   'ECONNREFUSED',
@@ -74,7 +77,7 @@ function reasonText(reason: unknown): string {
 }
 
 /** The given headers override the defaults, case-insensitively. */
-function headersWith(given: Readonly<Record<string, string>> = {}): Headers {
+export function headersWith(given: Readonly<Record<string, string>> = {}): Headers {
   const headers = new Headers({ 'content-type': 'application/json', accept: 'application/json' });
   for (const [name, value] of Object.entries(given)) headers.set(name, value);
   return headers;
@@ -91,27 +94,35 @@ async function sendBy(agent: Agent, request: HttpRequest): Promise<HttpAnswer> {
   return { status: response.statusCode ?? 0, assentCode, bytes, text: bytes.toString() };
 }
 
-/** Throws an AttemptError unless a complete response arrives. */
-export async function sendHttp(request: HttpRequest): Promise<HttpAnswer> {
+export async function sendOverNetwork(request: HttpRequest): Promise<HttpAnswer> {
+  if (request.agent !== undefined) return await sendBy(request.agent, request);
   const { method, url, body, headers, signal } = request;
+  const response = await fetch(url, {
+    method,
+    headers: headersWith(headers),
+    // A redirected POST becomes a GET, whose 200 proves nothing.
+    redirect: 'manual',
+    ...(body === undefined ? {} : { body: body as string | Uint8Array<ArrayBuffer> }),
+    ...(signal === undefined ? {} : { signal }),
+  });
+  const bytes = Buffer.from(await response.arrayBuffer());
+  const coding = response.headers.get('transfer-encoding') ?? '';
+  // fetch does not decompress such a body, and it may contain FAILURE.
+  if (response.status === 200 && coding.replaceAll(/chunked|identity|[\s,]/gi, '') !== '') {
+    throw new Error(`answered 200 in a form that cannot be read: Transfer-Encoding: ${coding}`);
+  }
+  const assentCode = response.headers.get('assent-code') ?? undefined;
+  return { status: response.status, assentCode, bytes, text: bytes.toString() };
+}
+
+/** Throws an AttemptError unless a complete response arrives. */
+export async function sendHttp(
+  request: HttpRequest,
+  transport: Transport = sendOverNetwork,
+): Promise<HttpAnswer> {
+  const { method, url } = request;
   try {
-    if (request.agent !== undefined) return await sendBy(request.agent, request);
-    const response = await fetch(url, {
-      method,
-      headers: headersWith(headers),
-      // A redirected POST becomes a GET, whose 200 proves nothing.
-      redirect: 'manual',
-      ...(body === undefined ? {} : { body: body as string | Uint8Array<ArrayBuffer> }),
-      ...(signal === undefined ? {} : { signal }),
-    });
-    const bytes = Buffer.from(await response.arrayBuffer());
-    const coding = response.headers.get('transfer-encoding') ?? '';
-    // fetch does not decompress such a body, and it may contain FAILURE.
-    if (response.status === 200 && coding.replaceAll(/chunked|identity|[\s,]/gi, '') !== '') {
-      throw new Error(`answered 200 in a form that cannot be read: Transfer-Encoding: ${coding}`);
-    }
-    const assentCode = response.headers.get('assent-code') ?? undefined;
-    return { status: response.status, assentCode, bytes, text: bytes.toString() };
+    return await transport(request);
   } catch (error) {
     const reason = error instanceof Error && error.cause !== undefined ? error.cause : error;
     const text = `${method} ${url}: ${reasonText(reason)}`;

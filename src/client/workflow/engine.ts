@@ -4,7 +4,6 @@
 // Source: docs/protocol.md §10.5, §5.10, §3.5 (the callback over gRPC).
 
 import { randomUUID } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type BranchHttpAnswer, grpcStatusOf, httpAnswerOf } from '../answer.ts';
 import {
   branchFromMetadata,
@@ -12,6 +11,7 @@ import {
   type MetadataSource,
   type QuerySource,
 } from '../branch.ts';
+import { pause } from '../clock.ts';
 import type { Context } from '../context.ts';
 import type { CallOptions, WorkflowRecord } from '../coordinator/coordinator.ts';
 import { parseWorkflowData } from '../coordinator/grpc-messages.ts';
@@ -94,15 +94,17 @@ export class WorkflowEngine {
     options: CallOptions = {},
   ): Promise<Uint8Array> {
     const bytes = data === undefined ? undefined : stepBytes(data);
-    const giveUpAtMs = performance.now() + WAIT_MS_MAX;
+    const { clock } = this.#context;
+    const giveUpAtMs = clock.nowMs() + WAIT_MS_MAX;
     const { signal } = options;
     for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
       const result = await this.#runIfFree(name, gid, bytes, options);
       if (result !== undefined) return result;
-      if (performance.now() >= giveUpAtMs) throw busy(gid);
-      await sleep(pauseMs, undefined, { signal }).catch(() => {
-        throw new CancelledError('cancelled by the caller', 'unknown', signal?.reason);
-      });
+      if (clock.nowMs() >= giveUpAtMs) throw busy(gid);
+      await pause(clock, pauseMs, signal);
+      if (signal?.aborted === true) {
+        throw new CancelledError('cancelled by the caller', 'unknown', signal.reason);
+      }
     }
   }
 
@@ -171,7 +173,8 @@ export class WorkflowEngine {
     if (this.#running.has(gid)) return undefined;
     this.#running.add(gid);
     try {
-      return await this.#runIfLeased(workflow, request, data ?? NO_DATA, options);
+      const run = () => this.#runIfLeased(workflow, request, data ?? NO_DATA, options);
+      return await this.#context.clock.working(run);
     } finally {
       this.#running.delete(gid);
     }
@@ -183,9 +186,9 @@ export class WorkflowEngine {
     data: Uint8Array,
     options: CallOptions,
   ): Promise<Uint8Array | undefined> {
-    const { coordinator, caller } = this.#context;
+    const { coordinator, caller, clock } = this.#context;
     const runId = randomUUID();
-    const askedAtMs = performance.now();
+    const askedAtMs = clock.nowMs();
     const asking = { ...request, requestExtra: { run: runId } };
     const record = await coordinator.prepareWorkflow(asking, options).catch((error: unknown) => {
       // This request is rejected only if the gid has other content.
@@ -194,7 +197,7 @@ export class WorkflowEngine {
       throw new GidTakenError(message, { cause: error });
     });
     const granted = record.lease?.run === runId ? record.lease : undefined;
-    const lease = new Lease(coordinator, request, granted, askedAtMs);
+    const lease = new Lease(this.#context, request, granted, askedAtMs);
     try {
       checkIsOwn(request, record);
       const ended = endedResult(record);
@@ -204,6 +207,7 @@ export class WorkflowEngine {
       const run = new WorkflowRun({
         coordinator,
         caller,
+        clock,
         gid: request.gid,
         workflowHash: sourceHash(workflow.execute),
         progress: new Progress(record.progresses),

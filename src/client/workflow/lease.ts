@@ -3,6 +3,8 @@
 // If the coordinator grants no leases, the heartbeat is a prepareWorkflow, which makes Assent
 // postpone its callback. There is no fencing then.
 
+import type { Clock } from '../clock.ts';
+import type { Context } from '../context.ts';
 import type { AttemptOptions, Coordinator, WorkflowRecord } from '../coordinator/coordinator.ts';
 import { DtmError, LeaseLostError } from '../errors.ts';
 import type { TransactionRequest } from '../transaction.ts';
@@ -20,30 +22,32 @@ const OWN_BRANCH = '00';
 
 export class Lease {
   readonly #coordinator: Coordinator;
+  readonly #clock: Clock;
   readonly #request: TransactionRequest;
   readonly #durationMs: number;
   readonly #lost = new AbortController();
   readonly #heartbeats = new AbortController();
   /** Undefined: there is no lease to renew or release. */
   #run: string | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #cancelHeartbeat: (() => void) | undefined;
   /** When the last successful renewal was sent. The wall clock also covers system suspend. */
   #renewed: { readonly atMs: number; readonly wallMs: number };
 
-  /** `askedAtMs`: by `performance.now()`. */
+  /** `askedAtMs`: by the clock's `nowMs`. */
   constructor(
-    coordinator: Coordinator,
+    { coordinator, clock }: Pick<Context, 'coordinator' | 'clock'>,
     request: TransactionRequest,
     granted: WorkflowRecord['lease'],
     askedAtMs: number,
   ) {
     this.#coordinator = coordinator;
+    this.#clock = clock;
     this.#request = request;
     this.#run = granted?.run;
     const seconds = request.options.retryIntervalSeconds ?? 0;
     const intervalSeconds = seconds > 0 ? seconds : DEFAULT_RETRY_INTERVAL_SECONDS;
     this.#durationMs = granted?.durationMs ?? intervalSeconds * 1000;
-    this.#renewed = { atMs: askedAtMs, wallMs: Date.now() };
+    this.#renewed = { atMs: askedAtMs, wallMs: this.#clock.wallMs() };
     this.#planHeartbeat();
   }
 
@@ -73,7 +77,7 @@ export class Lease {
   }
 
   stopHeartbeats(): void {
-    clearTimeout(this.#timer);
+    this.#cancelHeartbeat?.();
     this.#heartbeats.abort();
   }
 
@@ -86,12 +90,17 @@ export class Lease {
   async release(): Promise<void> {
     this.stopHeartbeats();
     if (this.#run === undefined) return;
-    const signal = AbortSignal.timeout(RELEASE_TIMEOUT_MS);
-    await this.#send('release', { signal }).catch(() => undefined);
+    const late = new AbortController();
+    const cancel = this.#clock.after(RELEASE_TIMEOUT_MS, () => late.abort(), 'timeout');
+    await this.#send('release', { signal: late.signal }).catch(() => undefined);
+    cancel();
   }
 
   #ageMs(): number {
-    return Math.max(performance.now() - this.#renewed.atMs, Date.now() - this.#renewed.wallMs);
+    return Math.max(
+      this.#clock.nowMs() - this.#renewed.atMs,
+      this.#clock.wallMs() - this.#renewed.wallMs,
+    );
   }
 
   #planHeartbeat(): void {
@@ -107,11 +116,12 @@ export class Lease {
       const next = (): void => this.#planHeartbeat();
       sent.then(next, next);
     };
-    this.#timer = setTimeout(beat, this.#durationMs / HEARTBEATS_PER_LEASE).unref();
+    const intervalMs = this.#durationMs / HEARTBEATS_PER_LEASE;
+    this.#cancelHeartbeat = this.#clock.after(intervalMs, beat, 'heartbeat');
   }
 
   async #renew(options: AttemptOptions): Promise<void> {
-    const sent = { atMs: performance.now(), wallMs: Date.now() };
+    const sent = { atMs: this.#clock.nowMs(), wallMs: this.#clock.wallMs() };
     try {
       await this.#send('renew', options);
     } catch (error) {

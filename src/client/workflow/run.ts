@@ -11,6 +11,7 @@ import { Branch } from '../branch.ts';
 import { type BranchCall, type BranchCaller, BranchReply } from '../branch-caller.ts';
 import { isHttpUrl } from '../branch-url.ts';
 import { Calls } from '../calls.ts';
+import type { Clock } from '../clock.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { AnsweredFailure, FailureError, NondeterminismError, UsageError } from '../errors.ts';
 import { BranchIds } from '../gid.ts';
@@ -50,6 +51,7 @@ export interface RunOptions {
 export interface RunContext {
   readonly coordinator: Coordinator;
   readonly caller: BranchCaller;
+  readonly clock: Clock;
   readonly gid: string;
   /** Hash of the workflow function's source. */
   readonly workflowHash: string;
@@ -173,7 +175,8 @@ export class WorkflowRun {
     this.throwIfStopped();
     let result: StepResult;
     try {
-      result = { kind: 'succeed', data: await branch.calls.within(() => execute(branch)) };
+      const run = () => branch.calls.within(() => execute(branch));
+      result = { kind: 'succeed', data: await this.context.clock.working(run) };
     } catch (error) {
       if (!(error instanceof FailureError)) throw error;
       if (op !== 'action') throw new UsageError(`the ${op} of branch ${branchId} failed`, error);
@@ -205,7 +208,7 @@ export class WorkflowRun {
       const skipped = phase === 'rollback' && !always && this.#failedBranches.has(branchId);
       if (skipped && !this.context.options.compensateFailedBranch) continue;
       await this.recorded(branchId, phase, async (branch) => {
-        await execute(branch);
+        await this.context.clock.working(async () => await execute(branch), branch);
         return new Uint8Array();
       });
     }
@@ -273,7 +276,8 @@ export class WorkflowBranch {
   do(execute: (branch: Branch) => Promise<StepValue>): Promise<BranchReply> {
     return this.#step(async () => {
       await this.#begin(codeIdentity('do', this.#name, execute, this.#run.context.workflowHash));
-      return await this.#do(execute);
+      const { clock } = this.#run.context;
+      return await this.#do((branch) => clock.working(async () => await execute(branch), branch));
     });
   }
 

@@ -1,4 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { SYSTEM_CLOCK } from '../../../src/client/clock.ts';
 import type { Coordinator } from '../../../src/client/coordinator/coordinator.ts';
 import { CoordinatorError, LeaseLostError } from '../../../src/client/errors.ts';
 import { Lease } from '../../../src/client/workflow/lease.ts';
@@ -17,7 +18,7 @@ it.each([
       new CoordinatorError('this run does not hold the lease of the workflow', 500, 'unknown'),
     );
   const lease = new Lease(
-    { registerBranch } as unknown as Coordinator,
+    { coordinator: { registerBranch } as unknown as Coordinator, clock: SYSTEM_CLOCK },
     { gid: 'g', transactionType: 'workflow', options: {} },
     { run: 'mine', durationMs: LEASE_MS },
     performance.now(),

@@ -1,0 +1,20 @@
+// How the client reaches time and the network. The test kit replaces both.
+
+import { type Clock, SYSTEM_CLOCK } from './clock.ts';
+import { sendOverNetwork, type Transport } from './coordinator/http-request.ts';
+
+export interface Ports {
+  readonly clock: Clock;
+  readonly transport: Transport;
+  /** Uniform in [0, 1), for jitter. */
+  readonly random: () => number;
+  /** gRPC does not pass through `transport`. */
+  readonly hasGrpc: boolean;
+}
+
+export const SYSTEM_PORTS: Ports = {
+  clock: SYSTEM_CLOCK,
+  transport: sendOverNetwork,
+  random: Math.random,
+  hasGrpc: true,
+};
