@@ -105,6 +105,11 @@ export class DueWindow {
     return this.#horizonMs;
   }
 
+  /** When the next of those that are here is looked at. */
+  get nextLookMs(): number {
+    return this.#first()?.atMs ?? Number.POSITIVE_INFINITY;
+  }
+
   /** When the transaction is looked at, if it is here. */
   lookAtMs(gid: string): number | undefined {
     return this.#get(gid)?.atMs;

@@ -126,6 +126,11 @@ export class Scheduler {
     return ![...this.#loading.values()].some(({ resumed }) => resumed);
   }
 
+  /** When the next transaction in the due window is looked at. Undefined before the takeover ends. */
+  get nextLookMs(): number | undefined {
+    return this.#leading && this.#takeover === undefined ? this.#window.nextLookMs : undefined;
+  }
+
   /** To be called when the first entry of this node's own term (the no-op) has been applied. */
   becomeLeader(term: number): void {
     this.stopLeading();

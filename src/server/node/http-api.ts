@@ -6,13 +6,9 @@ import type { Feature } from '../admin/feature.ts';
 import { type V1Parts, v1Routes } from '../admin/index.ts';
 import type { Config } from '../config/index.ts';
 import { jsonRpcRoute } from '../dtm/http/json-rpc.ts';
-import { queryRoutes } from '../dtm/http/routes-queries.ts';
-import { topicRoutes } from '../dtm/http/routes-topics.ts';
-import { transactionRoutes } from '../dtm/http/routes-transactions.ts';
+import { dtmRoutes } from '../dtm/http/routes.ts';
 import { TransactionBodyReader } from '../dtm/http/transaction-body.ts';
-import { timeFormatOf } from '../dtm/http/transaction-view.ts';
-import { TopicRequests, TransactionRequests } from '../dtm/index.ts';
-import { answerBytesMax, inputLimits, requestsOptionsOf } from '../dtm/input-defaults.ts';
+import { inputLimits } from '../dtm/input-defaults.ts';
 import { ApiServer } from '../http/api-server.ts';
 import { CONSOLE_DIRECTORY, registerConsole } from '../http/console.ts';
 import type { RequestWrapper } from '../listener/request-wrapper.ts';
@@ -31,25 +27,12 @@ export interface ApiParts extends V1Parts {
 /** The whole HTTP API of a node, not listening yet. */
 export function createApiServer(config: Config, parts: ApiParts): ApiServer {
   const { api } = config;
-  const { health, metrics, status, version } = parts;
-  const requestsOptions = parts.settings.track(requestsOptionsOf);
-  const requests = new TransactionRequests(requestsOptions, parts.egress);
-  const topics = new TopicRequests(requestsOptions, parts.egress);
+  const { health, metrics, status } = parts;
+  const { routes: ofDtm, requests, topics } = dtmRoutes(config, parts, systemClock);
   const limits = inputLimits(config);
-  const time = timeFormatOf(api.timeZoneOffset);
-  const times = { format: time, nowMs: () => systemClock.wallMs() };
-  const answers = { listLimitMax: api.listLimitMax, answerBytesMax: answerBytesMax(config) };
-  const timeoutToFailMs = (): number => requestsOptions.defaults.timeoutToFailMs;
   const ofFeatures = parts.features.flatMap((feature) => feature.routes ?? []);
   const routes = [
-    ...transactionRoutes({
-      reader: new TransactionBodyReader(limits, { cleansGids: true }),
-      requests,
-      times,
-      version,
-    }),
-    ...queryRoutes({ ...answers, times, timeoutToFailMs, requests, authorizer: parts.authorizer }),
-    ...topicRoutes({ ...answers, time, topics }),
+    ...ofDtm,
     ...v1Routes(parts, topics, ofFeatures, REMOVED_PATHS),
     jsonRpcRoute({
       authorizer: parts.authorizer,

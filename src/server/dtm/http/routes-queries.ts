@@ -25,7 +25,7 @@ import {
 import type { ViewTimes } from './transaction-view.ts';
 
 export interface QueryRoutesOptions {
-  readonly authorizer: Authorizer;
+  readonly authorizer: { readonly auditThrottle: Pick<Authorizer['auditThrottle'], 'saw'> };
   readonly times: ViewTimes;
   readonly listLimitMax: number;
   readonly answerBytesMax: number;

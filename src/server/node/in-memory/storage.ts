@@ -1,8 +1,7 @@
-// Files and an ordered store that live in memory, for the nodes of a rehearsal.
+// Files and an ordered store that live in memory, for a rehearsal and the test kit.
 
 import { Buffer } from 'node:buffer';
 import { posix } from 'node:path';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { FileHandle, Files } from '../../../engine/log/index.ts';
 import {
   createSortedMap,
@@ -16,13 +15,20 @@ import {
 
 const FREE_BYTES = 2 ** 40;
 
+/** What a flush waits for. */
+type Sync = () => Promise<void>;
+
 class MemoryFile implements FileHandle {
   path: string;
-  #bytes = new Uint8Array(0);
-  #size = 0;
+  readonly datasync: Sync;
+  #bytes: Uint8Array;
+  #size: number;
 
-  constructor(path: string) {
+  constructor(path: string, sync: Sync, bytes: Uint8Array = new Uint8Array(0)) {
     this.path = path;
+    this.datasync = sync;
+    this.#bytes = bytes;
+    this.#size = bytes.length;
   }
 
   writeAt(offset: number, bytes: Uint8Array): Promise<void> {
@@ -44,10 +50,6 @@ class MemoryFile implements FileHandle {
     return Buffer.from(this.#bytes.subarray(offset, Math.min(offset + length, this.#size)));
   }
 
-  datasync(): Promise<void> {
-    return nextTurn();
-  }
-
   size(): Promise<number> {
     return Promise.resolve(this.#size);
   }
@@ -60,11 +62,20 @@ class MemoryFile implements FileHandle {
 /** A directory exists while it has a file. */
 export class MemoryFiles implements Files {
   readonly #files = new Map<string, MemoryFile>();
+  readonly #sync: Sync;
+
+  /** Begins with a copy of the files of `original`. */
+  constructor(sync: Sync, original?: MemoryFiles) {
+    this.#sync = sync;
+    for (const [path, file] of original === undefined ? [] : original.#files) {
+      this.#files.set(path, new MemoryFile(path, sync, file.readAtSync(0, Infinity)));
+    }
+  }
 
   open(path: string, mode: 'create' | 'write' | 'read'): Promise<FileHandle> {
     if (mode === 'create') {
       if (this.#files.has(path)) return failure('EEXIST', path);
-      this.#files.set(path, new MemoryFile(path));
+      this.#files.set(path, new MemoryFile(path, this.#sync));
     }
     const file = this.#files.get(path);
     return file === undefined ? failure('ENOENT', path) : Promise.resolve(file);
@@ -129,7 +140,7 @@ export class MemoryKv implements OrderedKv {
     return this.#values.get(textOf(key));
   }
 
-  /** It ignores `bytesMax`, because the values of a rehearsal are small. */
+  /** It ignores `bytesMax`, because the values are in memory anyway. */
   range({ gte, lt, reverse, limit }: KvRange): Promise<readonly KvPair[]> {
     const pairs = this.#values.getRange(textOf(gte), textOf(lt));
     if (reverse === true) pairs.reverse();
@@ -138,7 +149,7 @@ export class MemoryKv implements OrderedKv {
     );
   }
 
-  snapshot(): KvSnapshot {
+  snapshot(): MemoryKv {
     return new MemoryKv(this.#values.clone());
   }
 

@@ -3,49 +3,27 @@
 // Invariant: it serves only gids that begin with the rehearsal's secret. Its ports are chosen by the
 // system, so a real client can reach one by accident, and must not be told that its work was accepted.
 
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { systemClock, systemRandom } from '../../../base/system.ts';
 import { formatDirectory } from '../../../engine/log/index.ts';
 import { gidsOf } from '../../../engine/machine/index.ts';
 import type { Coordinator } from '../../../engine/operations/index.ts';
-import { type ReplicaPorts as EnginePorts, LocalReplica } from '../../../engine/replica/index.ts';
+import { LocalReplica } from '../../../engine/replica/index.ts';
 import type { ParticipantCaller } from '../../../engine/targets/index.ts';
-import { CLUSTER_VERSION_MAX } from '../../../raft/index.ts';
 import { liveReplicaConfig } from '../engine-config.ts';
+import { NO_PEERS, soleIdentity } from '../in-memory/alone.ts';
+import { MemoryFiles, MemoryKv } from '../in-memory/storage.ts';
 import { observersOf, participantCaller } from '../replica.ts';
 import type { Replica, ReplicaPorts } from '../replica-port.ts';
 import { ReplicaStatus } from '../status.ts';
-import { MemoryFiles, MemoryKv } from './memory-storage.ts';
 
-const SELF = { nodeId: 1, birthId: 'rehearsal' };
-const IDENTITY = {
-  clusterId: 'rehearsal',
-  ...SELF,
-  voters: [{ ...SELF, address: '127.0.0.1:1' }],
-  version: CLUSTER_VERSION_MAX,
-};
+const IDENTITY = soleIdentity('rehearsal');
 const REFUSAL = {
   kind: 'refused',
   code: 'STARTING',
   message: 'this port belongs to no cluster; ask another node',
   retryAfterMs: 1000,
 } as const;
-
-const ignore = (): undefined => undefined;
-
-const NO_PEERS: ReturnType<EnginePorts['connect']> = {
-  transport: {
-    start: ignore,
-    send: ignore,
-    sendSnapshot: () => Promise.reject(new Error('a rehearsal has no peers')),
-  },
-  forward: {
-    forward: ignore,
-    onForward: ignore,
-    notify: ignore,
-    onNotify: ignore,
-    clusterVersionMaxOf: ignore,
-  },
-};
 
 /** It shows the node no engine, so /v1 and the features treat it as not yet open. */
 export class StandInReplica implements Replica {
@@ -54,14 +32,14 @@ export class StandInReplica implements Replica {
   readonly #ports: ReplicaPorts;
   readonly #secret: string;
   readonly #caller: ParticipantCaller;
-  readonly #files = new MemoryFiles();
+  readonly #files = new MemoryFiles(nextTurn);
   #replica: LocalReplica | undefined;
 
   constructor(ports: ReplicaPorts, secret: string) {
     this.#ports = ports;
     this.#secret = secret;
     this.#caller = participantCaller(ports, () => IDENTITY.clusterId, { dockerHost: false });
-    this.status = new ReplicaStatus(SELF.nodeId, systemClock, this.#caller);
+    this.status = new ReplicaStatus(IDENTITY.nodeId, systemClock, this.#caller);
   }
 
   async claim(): Promise<void> {

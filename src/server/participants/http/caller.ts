@@ -22,7 +22,13 @@ import { markedForRedirect } from '../own-calls.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
 import { AnswerDecoder } from './answer-coding.ts';
 import { AnswerMemory } from './answer-text.ts';
-import { HttpCall, type HttpCallOwner, type HttpTarget, type Routes } from './call.ts';
+import {
+  HttpCall,
+  type HttpCallOwner,
+  type HttpConnections,
+  type HttpTarget,
+  type Routes,
+} from './call.ts';
 import {
   CallHeaders,
   withAuthorization,
@@ -48,6 +54,8 @@ export interface HttpCallerPorts extends EndpointPorts {
   /** PEM text; undefined: those of Node. */
   readonly authorities?: string | undefined;
   readonly ioThreads?: IoThreads | undefined;
+  /** For the test kit: it takes the place of all sockets. */
+  readonly connectionsTo?: (origin: string) => HttpConnections;
 }
 
 export class HttpCaller implements ParticipantCaller {
@@ -90,7 +98,12 @@ export class HttpCaller implements ParticipantCaller {
         const lookup = proxy === undefined ? pinned : ports.lookup;
         return new PlainHttpPool(origin, { ...shared, lookup, proxy }, config);
       };
-      return new HttpSpread(target, { ports, config, deadlines: this.#deadlines, pool });
+      return new HttpSpread(target, {
+        ports,
+        config,
+        deadlines: this.#deadlines,
+        pool: ports.connectionsTo ?? pool,
+      });
     };
     this.#targets = new TargetTable({
       clock: ports.clock,

@@ -1,0 +1,49 @@
+// All routes under /api/dtmsvr, for a node and for the test kit.
+
+import type { Clock } from '../../../base/ports.ts';
+import type { Config, LiveSettings } from '../../config/index.ts';
+import type { Egress } from '../../egress/index.ts';
+import type { Route } from '../../http/route.ts';
+import { TopicRequests, TransactionRequests } from '../index.ts';
+import { answerBytesMax, inputLimits, requestsOptionsOf } from '../input-defaults.ts';
+import { type QueryRoutesOptions, queryRoutes } from './routes-queries.ts';
+import { topicRoutes } from './routes-topics.ts';
+import { transactionRoutes } from './routes-transactions.ts';
+import { TransactionBodyReader } from './transaction-body.ts';
+import { timeFormatOf } from './transaction-view.ts';
+
+export interface DtmRoutesParts {
+  readonly settings: LiveSettings;
+  readonly egress: Egress;
+  readonly authorizer: QueryRoutesOptions['authorizer'];
+  readonly version: string;
+}
+
+export interface DtmRoutes {
+  readonly routes: readonly Route[];
+  readonly requests: TransactionRequests;
+  readonly topics: TopicRequests;
+}
+
+export function dtmRoutes(config: Config, parts: DtmRoutesParts, clock: Clock): DtmRoutes {
+  const { api } = config;
+  const { authorizer, version } = parts;
+  const requestsOptions = parts.settings.track(requestsOptionsOf);
+  const requests = new TransactionRequests(requestsOptions, parts.egress);
+  const topics = new TopicRequests(requestsOptions, parts.egress);
+  const time = timeFormatOf(api.timeZoneOffset);
+  const times = { format: time, nowMs: () => clock.wallMs() };
+  const answers = { listLimitMax: api.listLimitMax, answerBytesMax: answerBytesMax(config) };
+  const timeoutToFailMs = (): number => requestsOptions.defaults.timeoutToFailMs;
+  const routes = [
+    ...transactionRoutes({
+      reader: new TransactionBodyReader(inputLimits(config), { cleansGids: true }),
+      requests,
+      times,
+      version,
+    }),
+    ...queryRoutes({ ...answers, times, timeoutToFailMs, requests, authorizer }),
+    ...topicRoutes({ ...answers, time, topics }),
+  ];
+  return { routes, requests, topics };
+}
