@@ -18,6 +18,8 @@ const PLAIN_ERROR_KINDS = [
   'egress_denied',
   'bad_answer',
   'invalid_call',
+  'exception',
+  'nondeterminism',
   'ongoing',
   'refused',
   'not_called',

@@ -14,7 +14,7 @@
 //   A5. If the code of the pattern throws an error, the transaction is parked. What was recorded
 //       before the error is kept.
 
-import { type Pattern, type Patterns, rowEnd } from '../patterns/index.ts';
+import { isSuperseded, type Pattern, type Patterns, rowEnd } from '../patterns/index.ts';
 import { endedMs, type MutableState, withLostActions } from '../state/index.ts';
 import {
   type BranchProgress,
@@ -103,6 +103,7 @@ function recordResults(
     const op = definition.branches[result.row]?.op;
     const progress = branches[result.row];
     if (op === undefined || progress === undefined) continue;
+    if (op === 'resume' && isSuperseded(stored, result)) continue;
     const how = {
       timeMs,
       rowCount: branches.length,
@@ -148,8 +149,8 @@ export function decide(
     case 'failed':
       draft.rollbackTimeMs = timeMs;
       if (decision.reason !== '') draft.rollbackReason = bounded(decision.reason);
-      // Only the client can undo workflow steps, so an expired one shows them as not undone.
-      if (definition.type === 'workflow')
+      // Only the client can undo the steps of dtm's workflow, so an expired one shows them as not undone.
+      if (definition.type === 'workflow' && state.status === 'prepared')
         draft.forced = { by: 'expiry', reason: draft.rollbackReason };
       break;
     case 'aborting': {

@@ -31,6 +31,8 @@ const OPERATION_NEEDS: Readonly<Record<DtmOperation['kind'], Permission>> = {
   abort: 'txn:write',
   registerBranch: 'txn:write',
   prepareWorkflow: 'txn:write',
+  startWorkflow: 'txn:write',
+  changeWorkflow: 'txn:write',
   forceStop: 'txn:operate',
   resetNextCronTime: 'txn:operate',
   subscribe: 'topic:write',
@@ -146,6 +148,8 @@ function auditedOf(context: OperationContext, request: DtmOperation): Audited | 
     }
     case 'prepare':
     case 'prepareWorkflow':
+    case 'startWorkflow':
+    case 'changeWorkflow':
     case 'registerBranch':
       return undefined;
   }

@@ -1,6 +1,6 @@
 // The context of an operation, and the validation and creation of a client's transaction.
 
-import { createPatterns, type Pattern, type Patterns } from '../patterns/index.ts';
+import { type Answer, createPatterns, type Pattern, type Patterns } from '../patterns/index.ts';
 import { gidProblem, type MutableState } from '../state/index.ts';
 import {
   calledTargetOf,
@@ -91,7 +91,7 @@ export function uncallable(
     const transport = url === '' ? undefined : transportOf(protocol, url);
     if (transport === 'grpc' && ofHeaders !== undefined) return error(ofHeaders);
     if (transport !== 'json-rpc') continue;
-    const payload = pattern.callOf?.(transaction, row).payload ?? payloads[at];
+    const payload = pattern.callOf?.(transaction, row)?.payload ?? payloads[at];
     // One that is stored apart was checked when it came.
     if (!(payload instanceof Uint8Array) || parsed.has(payload)) continue;
     if (!isJsonPayload(payload))
@@ -127,6 +127,18 @@ export function create(
   submitted: boolean,
   replaced?: Transaction,
 ): OperationResult {
+  const created = admitted(context, input, defaults, submitted);
+  if ('kind' in created) return created;
+  return success(context.table.save(replaced, created, { opId: context.opId }));
+}
+
+/** The new transaction, not yet saved, or why it is refused. */
+export function admitted(
+  context: OperationContext,
+  input: TransactionInput,
+  defaults: TransactionDefaults,
+  submitted: boolean,
+): Transaction | OperationResult {
   const { topics } = context;
   // Read before calling the pattern, so that a storage error is not blamed on it.
   const subscribers = subscribersFor(topics, input);
@@ -143,8 +155,7 @@ export function create(
   });
   const inVain = uncallable(created, pattern) ?? overloaded(context, created.definition);
   if (inVain !== undefined) return inVain;
-  const saved = input.trace === undefined ? created : traced(created, input.trace, context.term);
-  return success(context.table.save(replaced, saved, { opId: context.opId }));
+  return input.trace === undefined ? created : traced(created, input.trace, context.term);
 }
 
 function traced(
@@ -154,4 +165,17 @@ function traced(
 ): Transaction {
   const trace = { context, anchor: anchor && { ...anchor, term } };
   return { definition: { trace, ...definition }, state };
+}
+
+/** Saves what the pattern made of the transaction, and answers what it says. */
+export function carryOut(
+  context: OperationContext,
+  stored: Transaction | undefined,
+  { result, after, dueMs }: Answer,
+): OperationResult {
+  if (after !== undefined && after !== stored) {
+    const { opId, table } = context;
+    table.save(stored, after, dueMs === undefined ? { opId } : { opId, dueMs });
+  }
+  return result;
 }

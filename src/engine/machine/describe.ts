@@ -1,10 +1,17 @@
 // Describes what a transaction waits for and its last error, as dtm's routes show them (P4).
 
-import { createPatterns, isOwnCall, type NextActions, twoPhaseOf } from '../patterns/index.ts';
+import {
+  createPatterns,
+  isDurable,
+  isOwnCall,
+  type NextActions,
+  twoPhaseOf,
+} from '../patterns/index.ts';
 import {
   awaitsOperator,
   type BranchDefinition,
   type BranchProgress,
+  isFinal,
   lastAttempt,
   type Transaction,
   type TransactionStatus,
@@ -70,8 +77,10 @@ export function notUndone({ definition, state }: Transaction): readonly string[]
       op === phases.backward && state.branches[row]?.status !== 'succeed' ? [branchId] : [],
     );
   }
+  // The step of a durable workflow is recorded just before it runs.
   const ran = (progress: BranchProgress | undefined): boolean =>
-    progress !== undefined && (progress.status !== 'prepared' || progress.attemptCount > 0);
+    progress !== undefined &&
+    (isDurable({ definition }) || progress.status !== 'prepared' || progress.attemptCount > 0);
   const undone = new Set<string>();
   for (const [row, { branchId, op }] of definition.branches.entries()) {
     // The client of a workflow undoes its steps itself, and reports it.
@@ -149,7 +158,7 @@ export function lastError({ definition, state }: Transaction): LastError | undef
 
 function nameOf({ op, branchId }: BranchDefinition): string {
   if (op === 'msg') return 'query_prepared';
-  return op === 'callback' ? 'callback of the workflow' : `${op} of branch ${branchId}`;
+  return isOwnCall({ op }) ? 'callback of the workflow' : `${op} of branch ${branchId}`;
 }
 
 function withAnswer(text: string, answer: string): string {
@@ -164,6 +173,7 @@ export function holdsUp(
   progress: BranchProgress,
 ): boolean {
   if (progress.status !== 'prepared' || progress.attemptCount === 0) return false;
+  if (branch?.op === 'resume') return !isFinal(status) && lastAttempt(progress) !== undefined;
   // A rollback needs only compensations, and a check-back matters only until the submit.
   if (status === 'aborting' && !progress.wanted) return false;
   if (status !== 'prepared' && isOwnCall(branch)) return false;

@@ -18,6 +18,8 @@ const KINDS: readonly (readonly [RegExp, string])[] = [
   [/^got no answer: no route/, 'unreachable'],
   [/^got no answer: TLS/, 'tls'],
   [/^got no answer|^was refused unread/, 'connection_lost'],
+  [/^threw /, 'exception'],
+  [/^nondeterminism/, 'nondeterminism'],
   [/^sent an answer/, 'bad_answer'],
   [/^invalid |^unsupported protocol|^cannot be sent|^branch header/, 'invalid_call'],
 ];

@@ -43,6 +43,7 @@ export {
   type SettingValues,
   settingChanges,
 } from './admin/settings.ts';
+export { signalWorkflow } from './admin/signals.ts';
 export {
   changedTarget,
   changeTarget,
@@ -62,6 +63,7 @@ export {
   type AdminOutcome,
   type AdminRefusal,
   type Asker,
+  AUTHORING_VERSION,
   type AuditEvent,
   CLUSTER_ACTOR,
   HISTORY_VERSION,
@@ -78,6 +80,7 @@ export { decodeCommand, encodeCommand, sizeOfCommand } from './command-codec.ts'
 export { decodeAnswer, encodeAnswer } from './comparison-codec.ts';
 export { type AdminContext, load, uncallable, validateInput } from './creation.ts';
 export { describeTransaction, holdsUp, lastError, plannedActions, rowError } from './describe.ts';
+export { NOT_DURABLE } from './durable/operations.ts';
 export { errorKindOf, isUnreached } from './error-kind.ts';
 export type { MachineFeature } from './feature.ts';
 export { matches, type TransactionFilter, unfinishedOf } from './filter.ts';
@@ -87,6 +90,7 @@ export {
   awaitedRows,
   type IsHeld,
   isFailing,
+  isRunByProgram,
   type Obstacle,
   obstacleOf,
   obstaclesOf,

@@ -1,6 +1,7 @@
 // Which calls a transaction waits for, and whether it is stuck. Derived from committed state alone,
 // so all nodes agree and commands can use it.
 
+import { isDurable, needsProgram } from '../patterns/index.ts';
 import {
   awaitsOperator,
   calledTargetOf,
@@ -39,16 +40,24 @@ export function awaitedRows(transaction: Transaction, nowMs: number): readonly n
 }
 
 /** Whether the row has been called, and is still needed. */
-export function isFailing({ definition, state }: Transaction, row: number): boolean {
+export function isFailing(transaction: Transaction, row: number): boolean {
+  const { definition, state } = transaction;
   const branch = definition.branches[row];
   const progress = state.branches[row];
   if (progress === undefined) return false;
+  if (branch?.op === 'resume' && !needsProgram(transaction)) return false;
   if (branch?.op !== 'callback') return holdsUp(state.status, branch, progress);
   // No response ends a workflow. What counts is a step recorded since the callback.
   const last = lastAttempt(progress);
   if (last === undefined) return false;
   const endMs = last.atMs + (last.outcome === 'success' ? 0 : last.durationMs);
   return (state.branches.at(-1)?.createTimeMs ?? 0) <= endMs;
+}
+
+/** The cluster does not make this call, so pauses and limits of its target do not hold it back. */
+export function isRunByProgram(transaction: Transaction, row: number | undefined): boolean {
+  const op = transaction.definition.branches[row ?? -1]?.op;
+  return (op === 'action' || op === 'rollback') && isDurable(transaction);
 }
 
 export function targetOfRow({ definition }: Transaction, row: number): string {

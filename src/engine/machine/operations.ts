@@ -4,9 +4,9 @@
 // `strict`, a repeated submit or abort gets the same response as from dtm.
 
 import {
-  type Answer,
   endWorkflow,
   hasPlannedAttempt,
+  isDurable,
   retryNow,
   startWorkflow,
 } from '../patterns/index.ts';
@@ -33,6 +33,7 @@ import {
   withRows,
 } from '../transaction/index.ts';
 import {
+  carryOut,
   create,
   load,
   type OperationContext,
@@ -40,6 +41,7 @@ import {
   uncallable,
   validateInput,
 } from './creation.ts';
+import { changeDurable, startDurable } from './durable/operations.ts';
 import { forceStopped } from './repairs/giving-up.ts';
 import { differingSchedule, differingWork, mergeSubmit } from './resubmit.ts';
 import { runTopicOperation } from './topics.ts';
@@ -64,6 +66,10 @@ export function runOperation(context: OperationContext, request: DtmOperation): 
       return registerBranch(context, request);
     case 'prepareWorkflow':
       return prepareWorkflow(context, request);
+    case 'startWorkflow':
+      return startDurable(context, request);
+    case 'changeWorkflow':
+      return changeDurable(context, request);
     case 'subscribe':
     case 'unsubscribe':
     case 'deleteTopic':
@@ -81,7 +87,9 @@ export function gidsOf(request: OperationRequest): readonly string[] {
     case 'prepare':
     case 'submit':
     case 'prepareWorkflow':
+    case 'startWorkflow':
       return [request.transaction.gid];
+    case 'changeWorkflow':
     case 'abort':
     case 'forceStop':
     case 'registerBranch':
@@ -246,19 +254,6 @@ function protocolProblem(
   return undefined;
 }
 
-/** Saves what the pattern made of the transaction, and answers what it says. */
-function carryOut(
-  context: OperationContext,
-  stored: Transaction | undefined,
-  { result, after, dueMs }: Answer,
-): OperationResult {
-  if (after !== undefined && after !== stored) {
-    const { opId, table } = context;
-    table.save(stored, after, dueMs === undefined ? { opId } : { opId, dueMs });
-  }
-  return result;
-}
-
 /** Makes planned attempts due now. Running calls are left alone. */
 function tryAgain(context: OperationContext, stored: Transaction): OperationResult {
   const { timeMs: dueMs } = context;
@@ -268,7 +263,7 @@ function tryAgain(context: OperationContext, stored: Transaction): OperationResu
     : result;
 }
 
-/** dtm's checks, in its order (docs/protocol.md §1.4). Sagas and workflows cannot be aborted. */
+/** dtm's checks, in its order (docs/protocol.md §1.4). Sagas and dtm's workflows cannot be aborted. */
 function abort(context: OperationContext, request: Request<'abort'>): OperationResult {
   const stored = load(context, request.gid);
   if (stored === undefined) return unknownGid(request.gid);
@@ -314,7 +309,7 @@ function prepareWorkflow(
   const stored = load(context, input.gid);
   if (stored !== undefined) {
     if (isHeld(stored)) return HELD_BACK;
-    const differsIn = differingWork(input, stored.definition);
+    const differsIn = isDurable(stored) ? 'trans_type' : differingWork(input, stored.definition);
     if (differsIn !== undefined) return cannotPrepare(stored, differsIn);
     return carryOut(context, stored, startWorkflow(stored, input.workflowRun, context));
   }

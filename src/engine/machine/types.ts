@@ -4,9 +4,11 @@ import type { Key, MutableState } from '../state/index.ts';
 import type {
   AbortRequest,
   BranchResult,
+  Checkpoint,
   Decision,
   OperationResult,
   RegisterRequest,
+  Signal,
   Transaction,
   TransactionDefaults,
   TransactionInput,
@@ -30,6 +32,23 @@ export interface AdminRequest {
   readonly input: string;
   readonly actor: Actor;
   readonly reason: string;
+}
+
+/** Creates a durable workflow, with the first checkpoint of `run`. Requires cluster version 9. */
+export interface StartWorkflow {
+  readonly kind: 'startWorkflow';
+  readonly transaction: TransactionInput;
+  readonly defaults: TransactionDefaults;
+  readonly run: string;
+  readonly events: Checkpoint['events'];
+}
+
+/** Requires cluster version 9. */
+export interface ChangeWorkflow {
+  readonly kind: 'changeWorkflow';
+  readonly gid: string;
+  readonly change: { readonly checkpoint: Checkpoint } | { readonly signal: Signal };
+  readonly rowsMax: number | undefined;
 }
 
 export type OperationRequest = BareRequest & {
@@ -56,6 +75,8 @@ type BareRequest =
       readonly strict?: boolean;
     }
   | RegisterRequest
+  | StartWorkflow
+  | ChangeWorkflow
   /** Creates a workflow, or finds it in any status: the caller then reads its progress. */
   | {
       readonly kind: 'prepareWorkflow';

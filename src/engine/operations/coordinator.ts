@@ -2,7 +2,12 @@
 
 import { messageOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import { ADMIN_VERSION, type AppliedEntry, type OperationRequest } from '../machine/index.ts';
+import {
+  ADMIN_VERSION,
+  type AppliedEntry,
+  AUTHORING_VERSION,
+  type OperationRequest,
+} from '../machine/index.ts';
 import { IncompleteTransactionError, type TopicPage } from '../state/index.ts';
 import { isStateLost, StoreError } from '../store/index.ts';
 import { headerOptionsOf, type Transaction } from '../transaction/index.ts';
@@ -59,6 +64,7 @@ export interface CoordinatorDeps {
   readonly commitsEachResult?: () => boolean;
   /** Whether the applied cluster version supports workflow leases. */
   readonly knowsLeases: () => boolean;
+  readonly isAtLeast: (clusterVersion: number) => boolean;
   readonly onLateResult: LateResult;
   readonly onAnswer: AnswerHandler;
   readonly onQuestion: ForwardHandler;
@@ -139,6 +145,9 @@ export class LocalCoordinator implements Coordinator {
       return this.#executeWithLeaseIfUpgraded(request, timeoutMs);
     if (usesHeaderOptions(request) && !this.#deps.knowsHeaderOptions())
       return this.#executeIfUpgraded(request, timeoutMs);
+    const isDurable = request.kind === 'startWorkflow' || request.kind === 'changeWorkflow';
+    if (isDurable && !this.#deps.isAtLeast(AUTHORING_VERSION))
+      return this.#executeIfDurable(request, timeoutMs);
     const sent =
       request.kind === 'submit' && this.#deps.commitsEachResult?.() === true
         ? { ...request, defaults: { ...request.defaults, commitEachResult: true as const } }
@@ -166,6 +175,14 @@ export class LocalCoordinator implements Coordinator {
     if (read.kind === 'refused') return read;
     if (read.value) return this.execute(request, timeoutMs);
     const message = `branch_headers has an option of Assent, and ${notFinalized(ADMIN_VERSION)}`;
+    return { kind: 'applied', result: { kind: 'error', message } };
+  }
+
+  async #executeIfDurable(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
+    const read = await this.readNewest(async () => this.#deps.isAtLeast(AUTHORING_VERSION));
+    if (read.kind === 'refused') return read;
+    if (read.value) return this.execute(request, timeoutMs);
+    const message = `it is a durable workflow, and ${notFinalized(AUTHORING_VERSION)}`;
     return { kind: 'applied', result: { kind: 'error', message } };
   }
 

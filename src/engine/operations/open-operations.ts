@@ -382,6 +382,7 @@ function priorityOf(request: OperationRequest): Priority {
     case 'abort':
     case 'forceStop':
     case 'registerBranch':
+    case 'changeWorkflow':
     case 'resetNextCronTime':
     case 'releaseQuarantine':
     case 'directive':
@@ -390,6 +391,7 @@ function priorityOf(request: OperationRequest): Priority {
       return isNewBySubmit(request.transaction.type) ? 'admission' : 'progress';
     case 'prepare':
     case 'prepareWorkflow':
+    case 'startWorkflow':
     case 'subscribe':
     case 'unsubscribe':
     case 'deleteTopic':

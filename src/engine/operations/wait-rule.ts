@@ -3,10 +3,10 @@
 //
 // Any node can decide this, by asking the pattern what a leader with only the log would do. A
 // running call is not in the log, so it looks due, and the client keeps waiting. Nobody waits for a
-// delayed message.
+// delayed message. The client of a durable workflow waits only for its end.
 
 import { holdsUp } from '../machine/index.ts';
-import { createPatterns, isDelayed, type Knowledge } from '../patterns/index.ts';
+import { createPatterns, isDelayed, isDurable, type Knowledge } from '../patterns/index.ts';
 import { type Attempt, awaitsOperator, type Transaction } from '../transaction/index.ts';
 
 const PATTERNS = createPatterns();
@@ -24,7 +24,7 @@ const ONLY_THE_LOG: Knowledge = {
 
 export function isNotFinishedButIdle(transaction: Transaction, nowMs: number): boolean {
   const { status, type, branches } = transaction.state;
-  if (status === 'succeed' || status === 'failed') {
+  if (status === 'succeed' || status === 'failed' || isDurable(transaction)) {
     return false;
   }
   if (isDelayed(transaction, nowMs) || awaitsOperator(transaction.state)) {

@@ -21,7 +21,7 @@ export function rowEnd(
   outcome: Attempt['outcome'],
 ): 'succeed' | 'failed' | undefined {
   // A workflow ends by its client's word alone, whatever its callback answers.
-  if (op === 'callback') return undefined;
+  if (isCallback(op)) return undefined;
   if (outcome === 'success') return 'succeed';
   return outcome === 'failure' && pattern.failureEndsRow(op) ? 'failed' : undefined;
 }
@@ -150,7 +150,11 @@ export function ownCall(op: OwnCallOp, url: string): BranchDefinition {
 }
 
 export function isOwnCall(branch: { readonly op: BranchOp } | undefined): boolean {
-  return branch?.op === 'msg' || branch?.op === 'callback';
+  return branch?.op === 'msg' || isCallback(branch?.op);
+}
+
+function isCallback(op: BranchOp | undefined): boolean {
+  return op === 'callback' || op === 'resume';
 }
 
 /**
@@ -164,7 +168,7 @@ export function backoffOf(
   outcome: AttemptEnd['outcome'],
   baseIntervalMs: number,
 ): Pick<AttemptEnd, 'row' | 'outcome'> {
-  if (op === 'callback' && outcome === 'success') return { row, outcome: 'unknown' };
+  if (isCallback(op) && outcome === 'success') return { row, outcome: 'unknown' };
   if (op === 'msg' && outcome === 'ongoing')
     return { row: { intervalMs: baseIntervalMs }, outcome };
   return { row, outcome };

@@ -16,15 +16,30 @@ export {
   retryNow,
   rowEnd,
 } from './attempts.ts';
+export { asDurable, rollingBack } from './durable.ts';
 export { type ImportedRecord, type ImportTerms, importedTransaction } from './imported.ts';
+export {
+  isCompensation,
+  isDurable,
+  isProgramFailing,
+  isSuperseded,
+  isTimer,
+  leaseHolder,
+  needsProgram,
+  nextCompensation,
+  openTimers,
+  timerEndMs,
+} from './journal.ts';
 export { earlyByMs, isDelayed, MSG_ROWS_MAX, parseDelivery, topicOf } from './msg-input.ts';
+export { freshProgress } from './new-transaction.ts';
+export { REGISTERED_BYTES_MAX, REGISTERED_ROWS_MAX } from './registered-rows.ts';
 export { rowOrderOf } from './row-order.ts';
 export { compensationsOfAnyLeader, NOTHING_KNOWN } from './saga-compensation.ts';
 export { sagaOrderOf } from './saga-input.ts';
 export { twoPhaseOf } from './two-phase-rows.ts';
 export type * from './types.ts';
-export { isBase64, startsSameWorkflow, workflowDataOf } from './workflow-input.ts';
-export { leaseMsOf } from './workflow-lease.ts';
+export { callbackOf, isBase64, startsSameWorkflow, workflowDataOf } from './workflow-input.ts';
+export { acquireLease, leaseMsOf } from './workflow-lease.ts';
 export { endWorkflow, startWorkflow } from './workflow-requests.ts';
 
 // ------------------------------------------------------------------------------------------------

@@ -2,6 +2,7 @@
 
 import type { TransactionDefinition } from '../transaction/index.ts';
 import { OWN_CALL_ROW } from './attempts.ts';
+import { isCompensation, isDurable, isTimer } from './journal.ts';
 import { actionRow, compensateRow, graphOf, isActionRow, stepOfRow } from './saga-view.ts';
 import { rowsInOrder, TCC, type TwoPhase, XA } from './two-phase-rows.ts';
 
@@ -27,7 +28,7 @@ export function rowOrderOf(definition: TransactionDefinition): OrderOfRow {
         after: row === OWN_CALL_ROW ? [] : [definition.concurrent ? OWN_CALL_ROW : row - 1],
       });
     case 'workflow':
-      return workflowOrder(definition);
+      return isDurable({ definition }) ? journalOrder(definition) : workflowOrder(definition);
   }
 }
 
@@ -66,4 +67,26 @@ function workflowOrder({ branches }: TransactionDefinition): OrderOfRow {
       compensates: branch?.op === 'rollback' ? actions.get(branch.branchId) : undefined,
     };
   };
+}
+
+/** A step comes after those whose results were recorded between it and the step before. */
+function journalOrder({ branches }: TransactionDefinition): OrderOfRow {
+  const orders: RowOrder[] = [];
+  const steps = new Map<string, number>();
+  let ended: number[] = [];
+  let after: readonly number[] = [];
+  let undo: number | undefined;
+  for (const [row, { op, branchId }] of branches.entries()) {
+    if (op === 'result') ended.push(steps.get(branchId) ?? OWN_CALL_ROW);
+    else if (isCompensation(op)) {
+      orders[row] = { after: [], compensates: row + 1 };
+      if (undo !== undefined) orders[undo] = { after: [row], compensates: undo + 1 };
+      undo = row;
+    } else if (op === 'action' || isTimer(op)) {
+      if (ended.length > 0) [after, ended] = [ended, []];
+      steps.set(branchId, row);
+      orders[row] = { after };
+    }
+  }
+  return (row) => orders[row] ?? { after: [] };
 }

@@ -74,7 +74,7 @@ export interface Pattern {
   callOf?(
     transaction: Transaction,
     row: number,
-  ): { readonly op: string; readonly payload: Uint8Array };
+  ): { readonly op: string; readonly payload: Uint8Array } | undefined;
   /** Handles a client's abort. Absent or undefined: it cannot be aborted (now). */
   abort?(stored: Transaction, request: AbortRequest, timeMs: number): Answer | undefined;
   /** Handles a branch registration. Absent or undefined: it takes no branches (now). */

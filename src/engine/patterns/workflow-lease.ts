@@ -47,7 +47,10 @@ export function acquireLease(
     return withLease(stored, { run, untilMs, term });
   }
   if (timeMs < lease.untilMs) return stored;
-  return withLease(stored, { run: lease.term === term ? run : lease.run, untilMs, term });
+  return withLease(
+    stored,
+    lease.term === term ? { run, untilMs, term } : { ...lease, untilMs, term },
+  );
 }
 
 /** The error for a fenced run (L2). Not a 409, which a client would take for a failed step. */

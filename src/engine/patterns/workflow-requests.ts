@@ -23,6 +23,7 @@ import {
   type WorkflowEnd,
 } from '../transaction/index.ts';
 import { OWN_CALL_ROW } from './attempts.ts';
+import { isDurable } from './journal.ts';
 import { addRows, findRow, hasPayload } from './registered-rows.ts';
 import type { Answer } from './types.ts';
 import { acquireLease, extendLease, fence, releaseLease } from './workflow-lease.ts';
@@ -111,7 +112,7 @@ export function endWorkflow(
   { timeMs, strict }: { readonly timeMs: number; readonly strict: boolean },
 ): Answer {
   if (stored?.definition.type !== 'workflow') return { result: error('storage: NotFound') };
-  if (input.type !== 'workflow') {
+  if (input.type !== 'workflow' || isDurable(stored)) {
     const text = `current status '${stored.state.status}', cannot sumbmit.`;
     return { result: failure(text, strict ? undefined : 'trans_type') };
   }

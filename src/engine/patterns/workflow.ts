@@ -1,5 +1,5 @@
 // The workflow. Its client runs it. Assent keeps the steps that were done, and calls the client
-// back if it falls silent (docs/protocol.md §5.10).
+// back if it falls silent (docs/protocol.md §5.10). That is dtm's kind; durable.ts has the other.
 //
 // Invariants
 //   F1. A workflow ends only when its client says so, or by a forced stop. No answer to a callback
@@ -20,6 +20,8 @@ import type {
   TransactionInput,
 } from '../transaction/index.ts';
 import { heldResults, OWN_CALL_ROW, ownCall, recordedResults } from './attempts.ts';
+import { DURABLE } from './durable.ts';
+import { isDurable } from './journal.ts';
 import { type CreatedAt, NO_ORDERS, newTransaction } from './new-transaction.ts';
 import type { Knowledge, NextActions, Pattern } from './types.ts';
 import { callbackOf, validateWorkflow } from './workflow-input.ts';
@@ -30,14 +32,24 @@ export function createWorkflowPattern(): Pattern {
   return {
     validate: validateWorkflow,
     create: createWorkflow,
-    next: nextWorkflow,
+    next: (transaction, nowMs, knowledge) =>
+      (isDurable(transaction) ? DURABLE.next : nextWorkflow)(transaction, nowMs, knowledge),
     failureEndsRow: () => false,
-    checkDecision: (transaction, decision, timeMs) =>
-      decision.to === 'failed' && hasExpired(transaction, timeMs) ? decision : undefined,
+    checkDecision(transaction, decision, timeMs) {
+      if (isDurable(transaction)) return DURABLE.checkDecision(transaction, decision, timeMs);
+      return decision.to === 'failed' && hasExpired(transaction, timeMs) ? decision : undefined;
+    },
     compensationOf: () => undefined,
-    dueMs: (transaction) => dueMs(transaction),
-    callOf: ({ definition }) => callbackOf(definition),
-    register: registerStep,
+    dueMs: (transaction, nowMs) =>
+      isDurable(transaction) ? DURABLE.dueMs(transaction, nowMs) : dueMs(transaction),
+    callOf: (transaction, row) =>
+      isDurable(transaction)
+        ? DURABLE.callOf(transaction, row)
+        : callbackOf(transaction.definition),
+    abort: (stored, request, timeMs) =>
+      isDurable(stored) ? DURABLE.abort(stored, request, timeMs) : undefined,
+    register: (stored, request, timeMs) =>
+      isDurable(stored) ? undefined : registerStep(stored, request, timeMs),
   };
 }
 

@@ -8,11 +8,13 @@
 import {
   awaitedRows,
   isHeld as awaitsRelease,
+  isRunByProgram,
   type Obstacle,
   obstaclesOf,
   plannedActions,
   targetOfRow,
 } from '../machine/index.ts';
+import { isDurable, openTimers } from '../patterns/index.ts';
 import { awaitsOperator, callTimeoutMs, isFinal, type Transaction } from '../transaction/index.ts';
 import { errorWords, rollbackWords, rowName, spanText, TYPE_NAMES } from './words.ts';
 
@@ -102,7 +104,7 @@ function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
   const call = callName(transaction, obstacle.row ?? 0, others.length);
   if (awaitsOperator(transaction.state)) return limitWait(call, obstacle);
   if (obstacle.errorKind === 'parked') return parkedWait(obstacle);
-  const hold = holdOf(obstacle.target);
+  const hold = isRunByProgram(transaction, obstacle.row) ? undefined : holdOf(obstacle.target);
   const wait =
     hold === undefined ? failingWait(transaction, call, obstacle) : heldWait(call, obstacle, hold);
   return withOtherWaysOut(transaction, wait);
@@ -148,7 +150,7 @@ function heldWait(call: string, { target }: Obstacle, hold: Hold): Wait {
   };
 }
 
-function failingWait({ state }: Transaction, call: string, obstacle: Obstacle): Wait {
+function failingWait(transaction: Transaction, call: string, obstacle: Obstacle): Wait {
   const { errorKind, attemptCount, nextTryMs } = obstacle;
   if (errorKind === 'not_called') {
     return {
@@ -163,7 +165,10 @@ function failingWait({ state }: Transaction, call: string, obstacle: Obstacle): 
     waitsFor: `${call}, which ${what} at attempt ${attemptCount}`,
     untilMs: nextTryMs,
     event: 'the next attempt is due',
-    unblock: state.type === 'workflow' ? 'its client runs it again' : cure,
+    unblock:
+      transaction.definition.branches[obstacle.row ?? -1]?.op === 'callback'
+        ? 'its client runs it again'
+        : cure,
   };
 }
 
@@ -173,7 +178,10 @@ function withOtherWaysOut({ definition, state }: Transaction, wait: Wait): Wait 
     return { ...wait, unblock: `its client submits or aborts it, or when ${wait.unblock}` };
   }
   const { timeoutMs } = definition;
-  if (state.type !== 'saga' || state.status !== 'submitted' || timeoutMs === undefined) return wait;
+  const isTimed = isDurable({ definition })
+    ? state.status === 'prepared'
+    : state.type === 'saga' && state.status === 'submitted';
+  if (!isTimed || timeoutMs === undefined) return wait;
   const untilMs = state.createTimeMs + timeoutMs;
   if (wait.untilMs !== undefined && wait.untilMs < untilMs) return wait;
   return { ...wait, untilMs, event: 'its timeout rolls it back' };
@@ -196,10 +204,37 @@ function ordinaryWait(transaction: Transaction, { nowMs, isLimited }: Circumstan
   if (next === undefined || next.record !== undefined || next.call.length > 0) {
     return { cause: 'running', waitsFor: 'the leader to record its next step' };
   }
+  if (isDurable(transaction)) return withOtherWaysOut(transaction, durableWait(transaction, nowMs));
   const untilMs = next.waitUntilMs;
   return transaction.state.status === 'prepared'
     ? { cause: 'client', waitsFor: 'its client', untilMs, ...clientWords(transaction) }
     : { cause: 'delay', waitsFor: next.waitingFor(), untilMs, event: 'that is due' };
+}
+
+function durableWait(transaction: Transaction, nowMs: number): Wait {
+  const { definition, state } = transaction;
+  const [timer] = state.status === 'prepared' ? openTimers(transaction) : [];
+  if (nowMs < (state.lease?.untilMs ?? 0) || timer === undefined) {
+    const step = definition.branches.find(
+      ({ op }, row) => op === 'action' && state.branches[row]?.status === 'prepared',
+    );
+    return { cause: 'running', waitsFor: `its program, which runs ${step ? rowName(step) : 'it'}` };
+  }
+  const { name, endMs: untilMs } = timer;
+  if (timer.op === 'sleep')
+    return {
+      cause: 'delay',
+      waitsFor: `the end of the sleep ${name}`,
+      untilMs,
+      event: 'that is due',
+    };
+  return {
+    cause: 'client',
+    waitsFor: `the signal ${name}`,
+    untilMs,
+    event: 'the wait times out',
+    unblock: 'the signal is sent, by a client or with "assent txn signal"',
+  };
 }
 
 function clientWords({ definition }: Transaction): Pick<Wait, 'event' | 'unblock'> {

@@ -18,6 +18,7 @@ export function rowName(branch: BranchDefinition | undefined): string {
   if (branch === undefined) return 'a call';
   if (branch.op === 'msg') return 'the check-back';
   if (branch.op === 'callback') return 'the callback';
+  if (branch.op === 'resume') return 'its program';
   return `${branch.op === 'compensate' ? 'compensation' : branch.op} ${branch.branchId}`;
 }
 
@@ -39,6 +40,11 @@ const ERRORS: Readonly<Record<string, readonly [string, string]>> = {
   ],
   bad_answer: ['sent an unusable response', SUCCESS],
   invalid_call: ['could not be sent', 'an operator corrects the call or marks it as done'],
+  exception: ['threw an error', 'the program or what it depends on is fixed'],
+  nondeterminism: [
+    'found that the code does not match the recorded steps',
+    'matching code is deployed, or the workflow is aborted',
+  ],
   ongoing: ['had not finished', 'the service has finished its work'],
   refused: [
     'must not fail, but responded that it failed',
@@ -71,6 +77,10 @@ const ROLLBACKS: readonly (readonly [RegExp, string])[] = [
   [/^Timeout after \d+ seconds$/, 'its time was up'],
   [/^RetryCount is greater/, 'it reached its retry limit'],
   [/^aborted by /, 'it was aborted'],
+  [/^cancelled/, 'it was cancelled'],
+  [/^refused: /, 'a service refused it'],
+  [/^exhausted: /, 'a step reached its retry limit'],
+  [/^failed: /, 'its program said so'],
   [/^Not submitted within/, 'it was never submitted'],
 ];
 

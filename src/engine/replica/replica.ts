@@ -340,6 +340,7 @@ export class LocalReplica {
           this.#config.scheduler.commitEachResult && this.admin.isAtLeast(INTEGRITY_VERSION),
         knowsHeaderOptions: () => this.admin.isAvailable,
         knowsLeases: () => clusterVersionOf(this.store.apply.configuration) >= INTEGRITY_VERSION,
+        isAtLeast: (version) => this.admin.isAtLeast(version),
         isQuarantined: () => this.quarantine.isActive,
         onLateResult: (gid, result) => this.scheduler.acceptResult(gid, result),
         onAnswer: (from, answer) => this.comparison.answered(from, answer),

@@ -7,7 +7,7 @@
 // run").
 
 import type { Command } from '../machine/index.ts';
-import type { Knowledge, NextActions } from '../patterns/index.ts';
+import { isSuperseded, type Knowledge, type NextActions } from '../patterns/index.ts';
 import type {
   BranchResult,
   Transaction,
@@ -149,7 +149,7 @@ export function isFinal(transaction: Transaction): boolean {
 /** True if the result is recorded already, or if it would be refused because its row has ended. */
 export function needsNoRecording(transaction: Transaction, result: BranchResult): boolean {
   const progress = transaction.state.branches[result.row];
-  if (progress?.status !== 'prepared') {
+  if (progress?.status !== 'prepared' || isSuperseded(transaction, result)) {
     return true;
   }
   for (const attempts of [progress.lastAttempts, progress.firstAttempts]) {

@@ -17,6 +17,7 @@ import { asError } from '../../base/errors.ts';
 import { SlotMap } from '../../base/slot-map.ts';
 import { GidQueue } from '../../base/unique-queue.ts';
 import type { AppliedEntry } from '../machine/index.ts';
+import { isDurable } from '../patterns/index.ts';
 import { IncompleteTransactionError } from '../state/index.ts';
 import { TargetBacklog, TargetThrottle } from '../targets/index.ts';
 import {
@@ -310,6 +311,8 @@ export class Scheduler {
     // Such a transaction is not evaluated now, so it would keep its slot at a target.
     if (after === undefined || isFinal(after) || after.state.status === 'prepared')
       this.throttle.looked(gid);
+    // Its program may have recovered, and it may now sleep for days.
+    if (after !== undefined && isDurable(after)) this.backlog.forget(gid);
     const loading = this.#loading.get(gid);
     if (loading !== undefined) {
       const { latest } = loading;

@@ -19,6 +19,7 @@ import {
   type Transaction,
   type TransactionDefinition,
   type TransactionState,
+  type WorkflowLease,
 } from '../transaction/index.ts';
 import { absent, codeOf, packVersioned, unpackVersioned, wordOf } from './format.ts';
 import { packOptions, packSteps, unpackOptions, unpackSteps } from './input-codec.ts';
@@ -198,8 +199,18 @@ export function stateFields(state: TransactionState, rows: readonly unknown[]): 
   if (result !== '' || hasMore) fields.push(result);
   if (hasMore) fields.push(parked && packParked(parked, createTimeMs));
   if (repairs !== undefined || lease !== undefined) fields.push(repairs?.map(packRepair));
-  if (lease !== undefined) fields.push([lease.run, lease.untilMs, lease.term]);
+  if (lease !== undefined) fields.push(packLease(lease));
   return fields;
+}
+
+type LeaseFields = readonly [string, number, number, number?];
+
+function packLease({ run, untilMs, term, seq }: WorkflowLease): LeaseFields {
+  return seq === undefined ? [run, untilMs, term] : [run, untilMs, term, seq];
+}
+
+function unpackLease([run, untilMs, term, seq]: LeaseFields): WorkflowLease {
+  return seq === undefined ? { run, untilMs, term } : { run, untilMs, term, seq };
 }
 
 function packRepair(repair: Repair): readonly unknown[] {
@@ -257,7 +268,7 @@ export type StateFields = readonly [
   string?,
   (ParkedFields | null)?,
   (readonly RepairFields[] | null)?,
-  (readonly [string, number, number])?,
+  LeaseFields?,
 ];
 
 /** A state names neither gid nor type: the definition beside it does. */
@@ -298,7 +309,7 @@ export function stateOf(
     forced: forced === null ? undefined : { by: forced[0], reason: forced[1] },
     parked: parked === null ? undefined : unpackParked(parked, createTimeMs),
     repairs: repairs?.map(unpackRepair),
-    lease: lease && { run: lease[0], untilMs: lease[1], term: lease[2] },
+    lease: lease && unpackLease(lease),
     branches,
   };
 }

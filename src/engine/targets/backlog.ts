@@ -2,7 +2,7 @@
 // disks. One is counted only when it starts to wait, so quick ones cost nothing. A new leader's
 // count is complete when its takeover ends.
 
-import { calledTargetOf, type Transaction } from '../transaction/index.ts';
+import { calledTargetOf, lastAttempt, type Transaction } from '../transaction/index.ts';
 
 export interface BacklogConfig {
   /** At this many unfinished transactions, or bytes of them, a target gets no new ones. */
@@ -51,9 +51,14 @@ export class TargetBacklog {
     const { gid } = definition;
     this.forget(gid);
     const targets = new Set<string>();
-    for (const [row, { status, attemptCount }] of state.branches.entries()) {
+    for (const [row, progress] of state.branches.entries()) {
       if (targets.size === TARGETS_OF_ONE_MAX) break;
-      const isWaiting = status === 'prepared' && (attemptCount > 0 || row === wanted[0]);
+      // The attempts of a durable workflow's callback also count its healthy runs.
+      const hasFailed =
+        definition.branches[row]?.op === 'resume'
+          ? lastAttempt(progress) !== undefined
+          : progress.attemptCount > 0;
+      const isWaiting = progress.status === 'prepared' && (hasFailed || row === wanted[0]);
       if (isWaiting)
         targets.add(calledTargetOf(definition.protocol, definition.branches[row]?.url ?? ''));
     }

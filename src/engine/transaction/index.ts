@@ -1,4 +1,5 @@
 export * from './calls.ts';
+export type * from './durable.ts';
 export * from './header-options.ts';
 export * from './payloads.ts';
 export * from './service-url.ts';

@@ -19,7 +19,13 @@ export type BranchOp =
   /** A workflow's first half of a local XA. */
   | 'business'
   /** The resumption of a workflow: the coordinator's own call; on the wire, the workflow's name. */
-  | 'callback';
+  | 'callback'
+  /** The rows of a durable workflow (patterns/journal.ts). They require cluster version 9. */
+  | 'resume'
+  | 'sleep'
+  | 'wait'
+  | 'signal'
+  | 'result';
 
 /** The options of a transaction. All are set, so no node needs a default for them. */
 export interface TransactionOptions {
@@ -236,6 +242,8 @@ export interface WorkflowLease {
   readonly untilMs: number;
   /** In which it was granted, or last extended for a change of leader. */
   readonly term: number;
+  /** Durable workflows only: the run's last checkpoint. Released, `untilMs` is 0 and `run` stays. */
+  readonly seq?: number;
 }
 
 export interface Repair {

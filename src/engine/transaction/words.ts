@@ -48,6 +48,11 @@ export const BRANCH_OPS = [
   'msg',
   'business',
   'callback',
+  'resume',
+  'sleep',
+  'wait',
+  'signal',
+  'result',
 ] as const satisfies readonly BranchOp[];
 
 export const OUTCOMES = [

@@ -21,3 +21,4 @@ export {
 export { type RequestsOptions, TransactionRequests } from './transaction-requests.ts';
 export { cleanGid, gidComplaint, shownValue } from './validation.ts';
 export { RESULT_HINT } from './wait-reply.ts';
+export { signalOf } from './workflow-input.ts';

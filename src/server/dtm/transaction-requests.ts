@@ -18,12 +18,12 @@ import {
   type Reply,
   readReply,
   successReply,
-  unknownReply,
 } from '../listener/reply.ts';
 import { forbiddenUrlOf, refusalIfNew, refusalOfBranch } from './allowed-urls.ts';
 import type { RegistrationInput } from './registration-input.ts';
 import type { NamedTransaction } from './transaction-input.ts';
 import { waitReply } from './wait-reply.ts';
+import { readBack, WorkflowRequests } from './workflow-requests.ts';
 
 export interface RequestsOptions {
   readonly defaults: TransactionDefaults;
@@ -50,12 +50,14 @@ function problemOf(transaction: TransactionInput): ErrorReply | undefined {
 }
 
 export class TransactionRequests {
+  readonly workflows: WorkflowRequests;
   readonly #options: RequestsOptions;
   readonly #egress: Egress;
 
   constructor(options: RequestsOptions, egress: Egress) {
     this.#egress = egress;
     this.#options = options;
+    this.workflows = new WorkflowRequests(options, egress);
   }
 
   async prepare(coordinator: Coordinator, transaction: TransactionInput): Promise<Reply> {
@@ -148,13 +150,7 @@ export class TransactionRequests {
     const request = { kind: 'prepareWorkflow', transaction, defaults } as const;
     const outcome = await this.#execute(coordinator, request);
     const reply = operationReply(outcome, gid);
-    if (reply.kind !== 'success') return reply;
-    const found = readReply(await coordinator.readBack(gid));
-    // The workflow is recorded by now, so a failed read must not say that nothing was done.
-    if (found.kind !== 'success') return unknownReply(gid, found.message);
-    // A finished workflow may have been deleted between the operation and this read.
-    if (found.value === undefined) return unknownReply(gid, 'the workflow was forgotten meanwhile');
-    return successReply(found.value);
+    return reply.kind === 'success' ? readBack(coordinator, gid) : reply;
   }
 
   async resetNextCronTime(coordinator: Coordinator, gid: string): Promise<Reply> {

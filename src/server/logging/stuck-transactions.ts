@@ -161,9 +161,9 @@ function branchOf({ call }: EndedCall): string {
   return `${call.branchId} ${call.op}`;
 }
 
-/** What is called of a workflow bears the workflow's name, which its client chose. */
+/** A workflow's callback bears the workflow's name, which its client chose. */
 export function opOf({ type, op }: EndedCall['call']): string {
-  return type === 'workflow' ? 'callback' : op;
+  return type === 'workflow' && op !== 'compensate' ? 'callback' : op;
 }
 
 /** Where a call goes, without its query, its fragment and its user information. */

@@ -10,7 +10,7 @@ export function metricsObserver(metrics: Metrics, isLeader: () => boolean): Tran
       const { type, branchId } = call;
       const { kind, durationMs } = end;
       // The op of a workflow is its name, which the client chooses: unbounded as a label.
-      const op = type === 'workflow' ? 'callback' : call.op;
+      const op = type === 'workflow' && call.op !== 'compensate' ? 'callback' : call.op;
       const protocol = transportOf(call.protocol, call.url);
       metrics.branchCalled({ type, branchId, op, protocol, outcome: kind, durationMs });
       metrics.targets.called(unambiguousUrl(call.protocol, call.url), end);

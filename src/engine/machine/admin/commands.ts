@@ -9,6 +9,7 @@ import { expireHistory, migrateHistory } from './history.ts';
 import { declareMembers, recordMemberStep } from './membership.ts';
 import { holdInherited, repairTransaction } from './repairs.ts';
 import { changeSettings } from './settings.ts';
+import { signalWorkflow } from './signals.ts';
 import { changeTarget, recordReaches } from './targets.ts';
 
 const OWN: readonly AdminCommand[] = [
@@ -28,6 +29,7 @@ const OWN: readonly AdminCommand[] = [
   migrateHistory,
   declareMembers,
   recordMemberStep,
+  signalWorkflow,
 ];
 
 /** @throws if two commands have the same name. */

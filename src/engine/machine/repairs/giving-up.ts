@@ -9,7 +9,7 @@
 //   G3. A job aborts nothing whose outcome may have been decided elsewhere. That takes an operator
 //       who has looked at it.
 
-import { compensationsOfAnyLeader, createPatterns } from '../../patterns/index.ts';
+import { compensationsOfAnyLeader, createPatterns, isDurable } from '../../patterns/index.ts';
 import { isFromOldCluster, withLostActions } from '../../state/index.ts';
 import {
   type Decision,
@@ -38,7 +38,8 @@ export function planAbort(stored: Transaction, occasion: Occasion): Plan {
   if (status === 'failed' && forced === undefined)
     return unchanged(stored, 'it was rolled back already');
   if (isFinal(status)) return hasEnded(stored);
-  if (type === 'workflow') return impossible('only the client of a workflow can undo its steps');
+  if (type === 'workflow' && !isDurable(stored))
+    return impossible('only the client of a workflow can undo its steps');
   const after = aborted(stored, occasion);
   if (after === undefined) {
     return impossible(
@@ -51,7 +52,9 @@ export function planAbort(stored: Transaction, occasion: Occasion): Plan {
   }
   const wanted = wantedRows(after);
   const compensated = wanted.filter(({ url }) => url !== '').map(({ branchId }) => branchId);
-  const left = wanted.filter(({ url }) => url === '').map(({ branchId }) => branchId);
+  const left = isDurable(stored)
+    ? notUndone(stored).filter((name) => !compensated.includes(name))
+    : wanted.filter(({ url }) => url === '').map(({ branchId }) => branchId);
   const summary = isFinal(after.state.status)
     ? `The ${type} fails at once, and none of its steps is called.`
     : `The ${type} is rolled back. What ran or may have run is undone in ${branchesText(compensated)}.`;

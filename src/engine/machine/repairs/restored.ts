@@ -103,6 +103,7 @@ export function planReverse(stored: Transaction, occasion: Occasion): Plan {
   const refused = refusalUnlessInherited(stored, occasion);
   if (refused !== undefined) return refused;
   const { type, status } = stored.state;
+  if (type === 'workflow') return impossible('the rollback of a workflow cannot be reversed');
   const isDecided = type === 'saga' ? status === 'aborting' : status !== 'prepared';
   if (!isDecided) return impossible(`this ${type} is ${status}, so it has no decision to reverse`);
   if (!mayBeUncommitted(originOf(occasion.state), stored) || hasObeyed(stored))

@@ -10,7 +10,7 @@
 //       it waits for.
 //   E4. A payload that may have taken effect is replaced only by force.
 
-import { isOwnCall, retryNow, twoPhaseOf } from '../../patterns/index.ts';
+import { isOwnCall, nextCompensation, retryNow, twoPhaseOf } from '../../patterns/index.ts';
 import {
   type BranchDefinition,
   calledTargetOf,
@@ -20,7 +20,7 @@ import {
   transportOf,
 } from '../../transaction/index.ts';
 import { recordResult } from '../branch-progress.ts';
-import { awaitedRows } from '../obstacles.ts';
+import { awaitedRows, isRunByProgram } from '../obstacles.ts';
 import { unparked } from '../parking.ts';
 import { isHeld } from '../uncertain.ts';
 import { mayHaveTakenEffect } from './effects.ts';
@@ -69,13 +69,16 @@ function find(
 }
 
 /** The rows that may still be called. Before the decision, the client may re-register them. */
-export function editableRows({ definition, state }: Transaction): readonly number[] {
+export function editableRows(transaction: Transaction): readonly number[] {
+  const { definition, state } = transaction;
   const { status, type } = state;
   return definition.branches.flatMap((branch, row) => {
     const progress = state.branches[row];
     if (isFinal(status) || progress?.status !== 'prepared' || branch.url === '') return [];
     if (status === 'prepared') return isOwnCall(branch) ? [row] : [];
-    if (status === 'aborting') return progress.wanted ? [row] : [];
+    if (branch.op === 'resume') return [row];
+    if (status === 'aborting')
+      return progress.wanted && !isRunByProgram(transaction, row) ? [row] : [];
     return isOwnCall(branch) || branch.op === twoPhaseOf(type)?.backward ? [] : [row];
   });
 }
@@ -83,7 +86,11 @@ export function editableRows({ definition, state }: Transaction): readonly numbe
 /** E3. No response to the callback of a workflow ends it. */
 export function resolvableRows(transaction: Transaction, nowMs: number): readonly number[] {
   const { type, createTimeMs } = transaction.state;
-  if (type === 'workflow') return [];
+  if (type === 'workflow') {
+    // A step would need its result. Only the next compensation can be marked as done.
+    const row = nextCompensation(transaction);
+    return row === undefined || isFinal(transaction.state.status) ? [] : [row];
+  }
   // In a quarantine, the time of a saga is often up although the old cluster has completed it.
   const driven = isHeld(transaction) ? unparked(transaction) : transaction;
   return awaitedRows(driven, type === 'saga' ? createTimeMs : nowMs);

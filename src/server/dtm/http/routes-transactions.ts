@@ -13,6 +13,7 @@ import {
 } from '../../http/answer.ts';
 import { type ApiRequest, type Route, route, standaloneRoute } from '../../http/route.ts';
 import type { TransactionRequests } from '../index.ts';
+import { workflowRoutes } from './routes-workflows.ts';
 import { type TransactionBodyReader, UnreadableBodyError } from './transaction-body.ts';
 import { heldBytes, workflowText } from './transaction-text.ts';
 import type { ViewTimes } from './transaction-view.ts';
@@ -83,5 +84,6 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     route('POST', 'prepareWorkflow', 'admission', prepareWorkflow),
     route('POST', 'forceStop', 'progress', forceStop),
     route('POST', 'resetNextCronTime', 'progress', resetNextCronTime),
+    ...workflowRoutes(reader, requests.workflows),
   ];
 }

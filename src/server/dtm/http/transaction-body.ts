@@ -65,14 +65,14 @@ export class TransactionBodyReader {
   readonly #fields: BodyReader<(typeof NAMES)[number]>;
   readonly #branchFields: BodyReader<(typeof BRANCH_NAMES)[number]>;
   readonly #inputs: TransactionInputs;
-  readonly #limits: InputLimits;
+  readonly limits: InputLimits;
   readonly #cleansGids: boolean;
 
   constructor(limits: InputLimits, options: { readonly cleansGids: boolean }) {
     this.#fields = new BodyReader(NAMES, limits);
     this.#branchFields = new BodyReader(BRANCH_NAMES, limits);
     this.#inputs = new TransactionInputs(limits);
-    this.#limits = limits;
+    this.limits = limits;
     this.#cleansGids = options.cleansGids;
   }
 
@@ -118,7 +118,7 @@ export class TransactionBodyReader {
         texts,
         payload: Buffer.from(of('data')),
       },
-      this.#limits,
+      this.limits,
     );
   }
 

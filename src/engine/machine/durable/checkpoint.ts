@@ -1,0 +1,225 @@
+// Records a checkpoint of a durable workflow: all of its events, or none.
+//
+// Invariants
+//   CP1. Only the run that holds the lease records anything, and each of its checkpoints once.
+//   CP2. No step is recorded after a rollback has begun, so none escapes its compensation.
+//   CP3. Results are appended only by checkpoints: first the run's own, then the timers that have
+//        ended. So their order is the one in which the function saw them.
+//   CP4. A run is not suspended while the journal has something that it has not seen.
+//   CP5. A wait times out only if no signal has arrived, so an accepted signal is never lost to it.
+
+import { backoffMs } from '../../../base/backoff.ts';
+import {
+  type Answer,
+  acquireLease,
+  leaseHolder,
+  leaseMsOf,
+  needsProgram,
+  nextCompensation,
+  OWN_CALL_ROW,
+  openTimers,
+} from '../../patterns/index.ts';
+import {
+  type Checkpoint,
+  error,
+  isFinal,
+  success,
+  type Transaction,
+  type WorkflowEvent,
+} from '../../transaction/index.ts';
+import { type Moment, WorkflowDraft } from './draft.ts';
+
+const ERROR_BACKOFF_MS_MAX = 5 * 60_000;
+
+type Event<Type extends WorkflowEvent['type']> = WorkflowEvent & { readonly type: Type };
+
+/** Whether the run got the lease shows in the state. Losing the race for it is no error. */
+export function recordCheckpoint(
+  stored: Transaction,
+  checkpoint: Checkpoint,
+  { rowsMax, ...at }: Moment & { readonly rowsMax: number },
+): Answer {
+  const { run, seq, events } = checkpoint;
+  const result = success(stored);
+  if (isFinal(stored.state.status)) return { result };
+  if (seq === 0) return { result, after: withRun(stored, run, at) };
+  if (leaseHolder(stored) !== run || seq <= (stored.state.lease?.seq ?? 0)) return { result };
+  const draft = new WorkflowDraft(stored, at);
+  for (const event of events) {
+    const problem = record(draft, event);
+    if (problem !== undefined) return { result: error(problem) };
+  }
+  const excess = draft.excess(rowsMax);
+  if (excess !== undefined) return { result: error(excess) };
+  const hasFired = fireTimers(draft);
+  const hasNews = hasFired || stored.definition.branches.length > checkpoint.known;
+  settleLease(draft, checkpoint, hasNews);
+  return { result: success(draft.transaction), after: draft.transaction };
+}
+
+/** Grants the lease if it is free and the program is needed. A run never gets it twice. */
+export function withRun(stored: Transaction, run: string, at: Moment): Transaction {
+  if (!needsProgram(stored) || stored.state.lease?.run === run) return stored;
+  const isFree = leaseHolder(stored) === undefined;
+  const asked = isFree ? stored : acquireLease(stored, run, at);
+  if (!isFree && asked.state.lease?.run !== run) return asked;
+  const draft = new WorkflowDraft(stored, at);
+  const untilMs = at.timeMs + leaseMsOf(stored.definition);
+  draft.state.lease = { run, untilMs, term: at.term, seq: 0 };
+  const attemptCount = (draft.progressOf(OWN_CALL_ROW)?.attemptCount ?? 0) + 1;
+  draft.change(OWN_CALL_ROW, { attemptCount, retryAtMs: undefined });
+  fireTimers(draft);
+  return draft.transaction;
+}
+
+/** Returns what is wrong with the event. */
+function record(draft: WorkflowDraft, event: WorkflowEvent): string | undefined {
+  const isRunning = draft.state.status === 'prepared';
+  switch (event.type) {
+    case 'step':
+    case 'sleep':
+    case 'wait':
+      return isRunning ? begin(draft, event) : undefined;
+    case 'result':
+      return recordStepResult(draft, event);
+    case 'attempt':
+    case 'compensated':
+      return recordAttempt(draft, event);
+    case 'reject':
+      return rejectSignal(draft, event);
+    case 'complete':
+      return isRunning ? complete(draft, event.result) : undefined;
+    case 'fail':
+      if (isRunning) draft.rollBack(event.reason);
+      return undefined;
+    case 'error':
+    case 'suspend':
+      return undefined;
+  }
+}
+
+function begin(draft: WorkflowDraft, event: Event<'step' | 'sleep' | 'wait'>): string | undefined {
+  const { name } = event;
+  if (draft.find(name, 'action', 'sleep', 'wait') >= 0) return `step ${name} is recorded already`;
+  if (event.type !== 'step') {
+    draft.add({ op: event.type, name, intervalMs: event.durationMs });
+    return undefined;
+  }
+  // Code runs in the program, so that is the service to blame for it.
+  const program = draft.rows[OWN_CALL_ROW]?.url ?? '';
+  const { compensation: undo } = event;
+  if (undo?.url === '') draft.add({ op: 'rollback', name, url: program });
+  else if (undo !== undefined)
+    draft.add({ op: 'compensate', name, url: undo.url, data: undo.payload });
+  draft.add({ op: 'action', name, url: event.url || program, data: event.fingerprint });
+  return undefined;
+}
+
+/** Also in a rollback, where a compensation in code may need it. */
+function recordStepResult(draft: WorkflowDraft, event: Event<'result'>): string | undefined {
+  const { name, status, data } = event;
+  const row = draft.find(name, 'action', 'wait');
+  if (!draft.isOpen(row))
+    return draft.state.status === 'prepared' ? `step ${name} is not open` : undefined;
+  if (draft.rows[row]?.op === 'wait' && !draft.hasSignal(name))
+    return `the signal ${name} has not arrived`;
+  draft.end(row, status, data);
+  return undefined;
+}
+
+function recordAttempt(
+  draft: WorkflowDraft,
+  event: Event<'attempt' | 'compensated'>,
+): string | undefined {
+  const op = event.type === 'attempt' ? event.op : 'rollback';
+  const row = draft.find(event.name, op);
+  if (row < 0 || (op === 'rollback' && draft.progressOf(row)?.wanted !== true))
+    return `the ${op} of step ${event.name} was not due`;
+  // An operator may have marked it as done.
+  if (!draft.isOpen(row)) return undefined;
+  if (event.type === 'compensated') draft.close(row, 'succeed');
+  else {
+    const { outcome, detail, durationMs, retryInMs: intervalMs } = event;
+    draft.recordAttempt(row, { outcome, detail, durationMs, intervalMs });
+  }
+  return undefined;
+}
+
+function rejectSignal(draft: WorkflowDraft, { name, detail }: Event<'reject'>): string | undefined {
+  if (!draft.hasSignal(name)) return `the signal ${name} has not arrived`;
+  const row = draft.find(name, 'signal');
+  draft.change(row, { status: 'prepared' });
+  draft.recordAttempt(row, { outcome: 'failure', detail, durationMs: 0, intervalMs: 0 });
+  draft.close(row, 'failed');
+  return undefined;
+}
+
+function complete(draft: WorkflowDraft, result: string): undefined {
+  draft.state.status = 'succeed';
+  draft.state.finishTimeMs = draft.at.timeMs;
+  draft.state.result = result;
+  return undefined;
+}
+
+/** CP5. Their results are not bounded by `rowsMax`: each has a timer that was. */
+function fireTimers(draft: WorkflowDraft): boolean {
+  if (draft.state.status !== 'prepared') return false;
+  const before = draft.rows.length;
+  for (const { row, op, endMs } of openTimers(draft.transaction)) {
+    if (endMs === undefined || endMs > draft.at.timeMs) break;
+    draft.end(row, op === 'sleep' ? 'succeed' : 'failed');
+  }
+  return draft.rows.length > before;
+}
+
+function settleLease(draft: WorkflowDraft, checkpoint: Checkpoint, hasNews: boolean): void {
+  const { run, seq, events } = checkpoint;
+  const { state, transaction } = draft;
+  const { timeMs, term } = draft.at;
+  const last = events.at(-1);
+  const lease = (untilMs: number): void => {
+    state.lease = { run, untilMs, term, seq };
+  };
+  if (last?.type === 'error') {
+    if (events.length > 1) draft.planCallback(undefined);
+    if (needsProgram(transaction)) recordError(draft, last.detail);
+    lease(0);
+    return;
+  }
+  if (events.length > 0) draft.planCallback(undefined);
+  if (isFinal(state.status)) state.lease = undefined;
+  else if (last?.type === 'suspend' && maySuspend(draft, hasNews)) {
+    if (state.status === 'prepared') draft.planCallback(retryTimeOf(draft, last.retries));
+    lease(0);
+  } else if (needsProgram(transaction)) lease(timeMs + leaseMsOf(transaction.definition));
+  // A step that hangs delays the cluster's compensations by one lease at most.
+  else lease(state.lease?.untilMs ?? 0);
+}
+
+/** CP4. */
+function maySuspend(draft: WorkflowDraft, hasNews: boolean): boolean {
+  const { transaction } = draft;
+  if (transaction.state.status === 'prepared') return !hasNews;
+  if (!needsProgram(transaction)) return true;
+  return (draft.progressOf(nextCompensation(transaction) ?? -1)?.retryAtMs ?? 0) > draft.at.timeMs;
+}
+
+/** With nothing to wait for, as when its worker shuts down, it is due at once. */
+function retryTimeOf(draft: WorkflowDraft, retries: readonly string[]): number | undefined {
+  const { timeMs } = draft.at;
+  if (retries.length === 0) return openTimers(draft.transaction).length > 0 ? undefined : timeMs;
+  const timeOf = (name: string): number =>
+    draft.progressOf(draft.find(name, 'action'))?.retryAtMs ?? timeMs;
+  return Math.min(...retries.map(timeOf));
+}
+
+function recordError(draft: WorkflowDraft, detail: string): void {
+  const { baseIntervalMs } = draft.transaction.definition;
+  const errors = draft.progressOf(OWN_CALL_ROW)?.unknownCount ?? 0;
+  const intervalMs = backoffMs(
+    errors,
+    baseIntervalMs,
+    Math.max(baseIntervalMs, ERROR_BACKOFF_MS_MAX),
+  );
+  draft.recordAttempt(OWN_CALL_ROW, { outcome: 'unknown', detail, durationMs: 0, intervalMs });
+}

@@ -1,0 +1,56 @@
+// The operations on durable workflows. A cancellation is dtm's abort (patterns/durable.ts).
+
+import { asDurable, isDurable, leaseMsOf, REGISTERED_ROWS_MAX } from '../../patterns/index.ts';
+import {
+  draftOf,
+  failure,
+  type OperationResult,
+  success,
+  unknownGid,
+} from '../../transaction/index.ts';
+import { admitted, carryOut, load, type OperationContext } from '../creation.ts';
+import { differingWork } from '../resubmit.ts';
+import type { ChangeWorkflow, StartWorkflow } from '../types.ts';
+import { HELD_BACK, isHeld } from '../uncertain.ts';
+import { recordCheckpoint } from './checkpoint.ts';
+import { recordSignal } from './signal.ts';
+
+export const NOT_DURABLE = 'this transaction is not a durable workflow';
+
+/**
+ * Creates it, with the first checkpoint of the run. If it exists nothing changes, because those
+ * events were made without its journal, and the cluster resumes it anyway.
+ */
+export function startDurable(context: OperationContext, request: StartWorkflow): OperationResult {
+  const { transaction: input, defaults, run, events } = request;
+  const stored = load(context, input.gid);
+  if (stored !== undefined) {
+    const differsIn = isDurable(stored) ? differingWork(input, stored.definition) : 'trans_type';
+    if (differsIn === undefined) return success(stored);
+    return failure(`current status '${stored.state.status}', cannot prepare.`, differsIn);
+  }
+  const { timeMs, term } = context;
+  const { rowsMax = REGISTERED_ROWS_MAX } = defaults;
+  const created = admitted(context, input, defaults, false);
+  if ('kind' in created) return created;
+  const { definition, state } = asDurable(created);
+  const draft = draftOf(state);
+  draft.lease = { run, untilMs: timeMs + leaseMsOf(definition), term, seq: 0 };
+  const first = { run, seq: 1, known: 1, events };
+  const answer = recordCheckpoint({ definition, state: draft }, first, { timeMs, term, rowsMax });
+  return carryOut(context, undefined, answer);
+}
+
+export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {
+  const { gid, change, rowsMax = REGISTERED_ROWS_MAX } = request;
+  const stored = load(context, gid);
+  if (stored === undefined) return unknownGid(gid);
+  if (!isDurable(stored)) return failure(NOT_DURABLE);
+  if (isHeld(stored)) return HELD_BACK;
+  const at = { timeMs: context.timeMs, term: context.term, rowsMax };
+  const answer =
+    'checkpoint' in change
+      ? recordCheckpoint(stored, change.checkpoint, at)
+      : recordSignal(stored, change.signal, at);
+  return carryOut(context, stored, answer);
+}

@@ -1,0 +1,175 @@
+// The durable workflow. Its program runs the steps and sends checkpoints (machine/durable). The
+// cluster keeps the timers, calls the program back when it is needed, and rolls back.
+//
+// Invariants
+//   DW1. A suspended workflow is called back at its first timer, at the time of a retry, or after a
+//        signal that it waits for. Until then nothing is called or written.
+//   DW2. While a lease is live, the cluster calls nothing. So a compensation does not overtake a
+//        running step, unless that outlasts the lease.
+//   DW3. A rollback compensates every step that was recorded, whatever its result, the last first.
+//   DW4. It fails only when all compensations have succeeded.
+
+import {
+  type AbortRequest,
+  type BranchResult,
+  type Decision,
+  draftOf,
+  isFinal,
+  REASON_BYTES_MAX,
+  success,
+  type Transaction,
+  timeoutReason,
+  truncateText,
+  UNTIL_RETRIED_MS,
+  withRows,
+} from '../transaction/index.ts';
+import { earliest, heldResults, OWN_CALL_ROW, recordedResults } from './attempts.ts';
+import {
+  compensationRows,
+  isCompensation,
+  isProgramFailing,
+  needsProgram,
+  nextCompensation,
+  openTimers,
+} from './journal.ts';
+import { freshProgress } from './new-transaction.ts';
+import type { Answer, Knowledge, NextActions, Pattern } from './types.ts';
+import { callbackOf } from './workflow-input.ts';
+import { leasedUntilMs } from './workflow-lease.ts';
+
+/** The due time of a wait without a timeout. */
+const NEVER_MS = UNTIL_RETRIED_MS - 1;
+/** Frameworks reject an empty JSON body. The program reads the input from the cluster instead. */
+const CALLBACK_BODY = new TextEncoder().encode('{}');
+const NOT_RESUMED = 'answered 200, but did not resume the workflow. Is this the callback URL?';
+
+export const DURABLE = {
+  next,
+  checkDecision,
+  dueMs,
+  abort: cancel,
+  callOf: ({ definition }, row) =>
+    row === OWN_CALL_ROW ? { op: callbackOf(definition).op, payload: CALLBACK_BODY } : undefined,
+} satisfies Partial<Pattern>;
+
+/** Turns a new workflow into a durable one. */
+export function asDurable({ definition, state }: Transaction): Transaction {
+  const rows = definition.branches.map((row) => ({ ...row, op: 'resume' as const }));
+  const draft = draftOf(state);
+  draft.branches = [freshProgress(state.createTimeMs, definition.baseIntervalMs)];
+  return { definition: withRows(definition, rows, definition.payloads), state: draft };
+}
+
+function next(transaction: Transaction, nowMs: number, knowledge: Knowledge): NextActions {
+  const { status } = transaction.state;
+  const results = recordedResults(heldResults(transaction, knowledge)).map(asRecorded);
+  const decision = results.length === 0 ? decisionOf(transaction, nowMs) : undefined;
+  if (results.length > 0 || decision !== undefined) {
+    const record = { results, decision, retries: 0 };
+    return {
+      call: [],
+      record,
+      waitUntilMs: undefined,
+      waitingFor: () => 'the commit of its state',
+    };
+  }
+  const waiting = (waitUntilMs: number | undefined, waitingFor: () => string): NextActions => ({
+    call: [],
+    record: undefined,
+    waitUntilMs,
+    waitingFor,
+  });
+  if (isFinal(status)) return waiting(undefined, () => 'nothing: it is finished');
+  const deadlineMs = deadlineOf(transaction);
+  const row = needsProgram(transaction) ? OWN_CALL_ROW : nextCompensation(transaction);
+  const response = (): string => `the response of its ${row ? 'compensation' : 'callback'}`;
+  if (row !== undefined && knowledge.inflight.has(row)) return waiting(deadlineMs, response);
+  const atMs = callAtMs(transaction);
+  if (row === undefined || atMs === undefined || nowMs < atMs)
+    return waiting(earliest([atMs, deadlineMs]), () => waitText(transaction, nowMs));
+  return { call: [row], record: undefined, waitUntilMs: deadlineMs, waitingFor: response };
+}
+
+/** A callback that has resumed the workflow is superseded, so this one has not. */
+function asRecorded(result: BranchResult): BranchResult {
+  return result.row === OWN_CALL_ROW && result.outcome === 'success'
+    ? { ...result, outcome: 'unknown', detail: NOT_RESUMED }
+    : result;
+}
+
+function waitText(transaction: Transaction, nowMs: number): string {
+  if (nowMs < leasedUntilMs(transaction)) return 'its program, which is running it';
+  const [timer] = openTimers(transaction);
+  if (timer === undefined || transaction.state.status !== 'prepared') return 'its next attempt';
+  return timer.op === 'wait' ? `the signal ${timer.name}` : `the end of the sleep ${timer.name}`;
+}
+
+/** When its next call is due (DW1, DW2). Undefined: only a signal wakes it. */
+function callAtMs(transaction: Transaction): number | undefined {
+  const { status, branches } = transaction.state;
+  const plannedMs = branches[OWN_CALL_ROW]?.retryAtMs;
+  const leasedMs = leasedUntilMs(transaction);
+  if (status === 'aborting') {
+    const retryMs = branches[nextCompensation(transaction) ?? -1]?.retryAtMs ?? 0;
+    return Math.max(retryMs, leasedMs, (needsProgram(transaction) && plannedMs) || 0);
+  }
+  if (leasedMs > 0 || isProgramFailing(transaction)) return Math.max(leasedMs, plannedMs ?? 0);
+  return earliest([plannedMs, openTimers(transaction)[0]?.endMs]);
+}
+
+function deadlineOf({ definition: { timeoutMs }, state }: Transaction): number | undefined {
+  return timeoutMs === undefined || state.status !== 'prepared'
+    ? undefined
+    : state.createTimeMs + timeoutMs;
+}
+
+/** What follows from the state and the time alone. */
+function decisionOf(transaction: Transaction, nowMs: number): Decision | undefined {
+  const { definition, state } = transaction;
+  if (nowMs >= (deadlineOf(transaction) ?? Number.POSITIVE_INFINITY)) {
+    const reason = timeoutReason(definition.timeoutMs ?? 0);
+    return { to: 'aborting', reason, compensate: compensationRows(transaction) };
+  }
+  if (state.status !== 'aborting' || nextCompensation(transaction) !== undefined) return undefined;
+  return nowMs < leasedUntilMs(transaction) ? undefined : { to: 'failed', reason: '' };
+}
+
+/** Derived anew, because a checkpoint may have added a step since the proposal (DW3). */
+function checkDecision(
+  transaction: Transaction,
+  proposed: Decision,
+  timeMs: number,
+): Decision | undefined {
+  const decision = decisionOf(transaction, timeMs);
+  return decision?.to === proposed.to ? decision : undefined;
+}
+
+function dueMs(transaction: Transaction, nowMs: number): number | undefined {
+  if (isFinal(transaction.state.status)) return undefined;
+  const atMs = earliest([callAtMs(transaction), deadlineOf(transaction)]);
+  return atMs === 0 ? nowMs : (atMs ?? NEVER_MS);
+}
+
+function cancel(stored: Transaction, request: AbortRequest, timeMs: number): Answer | undefined {
+  const { status, forced } = stored.state;
+  if (status === 'succeed' || forced !== undefined) return undefined;
+  if (status !== 'prepared') return { result: success(stored) };
+  const after = rollingBack(stored, request.rollbackReason || 'cancelled', timeMs);
+  return { result: success(after), after };
+}
+
+/** DW3. */
+export function rollingBack(
+  { definition, state }: Transaction,
+  reason: string,
+  timeMs: number,
+): Transaction {
+  const draft = draftOf(state);
+  draft.status = 'aborting';
+  draft.updateTimeMs = timeMs;
+  draft.rollbackReason = truncateText(reason, REASON_BYTES_MAX);
+  draft.branches = state.branches.map((progress, row) =>
+    isCompensation(definition.branches[row]?.op) ? { ...progress, wanted: true } : progress,
+  );
+  return { definition, state: draft };
+}

@@ -1,0 +1,101 @@
+// Reads the rows of a durable workflow. They are only ever appended:
+//
+//   resume             row 0: the callback. Its attempts are the program's errors since the last progress
+//   action             a step that the program runs. Its payload is the fingerprint
+//   compensate         just before its action: a call that the cluster makes in a rollback
+//   rollback           likewise, but code that the program runs
+//   sleep, wait        a timer, which ends `intervalMs` after its creation; a wait also ends by a signal
+//   signal             as it arrived; failed if the program rejected it
+//   result             the end of an action, a sleep or a wait. A replay delivers them in this order
+
+import {
+  type BranchOp,
+  type BranchProgress,
+  lastAttempt,
+  type Transaction,
+} from '../transaction/index.ts';
+import { OWN_CALL_ROW } from './attempts.ts';
+
+export function isDurable({ definition }: Pick<Transaction, 'definition'>): boolean {
+  return definition.branches[OWN_CALL_ROW]?.op === 'resume';
+}
+
+export function isCompensation(op: BranchOp | undefined): boolean {
+  return op === 'compensate' || op === 'rollback';
+}
+
+export function isTimer(op: BranchOp | undefined): boolean {
+  return op === 'sleep' || op === 'wait';
+}
+
+/** Undefined: a wait without a timeout. */
+export function timerEndMs({ createTimeMs, intervalMs }: BranchProgress): number | undefined {
+  return intervalMs === 0 ? undefined : createTimeMs + intervalMs;
+}
+
+interface Timer {
+  readonly row: number;
+  readonly op: BranchOp;
+  readonly name: string;
+  readonly endMs: number | undefined;
+}
+
+/** The open sleeps and waits, the earliest end first. A wait whose signal has come has no end. */
+export function openTimers({ definition, state }: Transaction): readonly Timer[] {
+  const timers: Timer[] = [];
+  const isSignalled = (name: string): boolean =>
+    definition.branches.some(
+      ({ op, branchId }, row) =>
+        op === 'signal' && branchId === name && state.branches[row]?.status === 'succeed',
+    );
+  for (const [row, { op, branchId }] of definition.branches.entries()) {
+    const progress = state.branches[row];
+    if (progress?.status !== 'prepared' || !isTimer(op)) continue;
+    const endMs = op === 'wait' && isSignalled(branchId) ? undefined : timerEndMs(progress);
+    timers.push({ row, op, name: branchId, endMs });
+  }
+  if (timers.length < 2) return timers;
+  const { MAX_SAFE_INTEGER: never } = Number;
+  return timers.sort((a, b) => (a.endMs ?? never) - (b.endMs ?? never));
+}
+
+export function compensationRows({ definition }: Transaction): readonly number[] {
+  return definition.branches.flatMap(({ op }, row) => (isCompensation(op) ? [row] : []));
+}
+
+/** Compensations run one at a time, the last step's first. Undefined: none is left. */
+export function nextCompensation({ state }: Transaction): number | undefined {
+  const row = state.branches.findLastIndex(({ wanted, status }) => wanted && status === 'prepared');
+  return row < 0 ? undefined : row;
+}
+
+/** Whether nothing more can happen without a run of the program. */
+export function needsProgram(transaction: Transaction): boolean {
+  const { definition, state } = transaction;
+  if (state.status !== 'aborting') return state.status === 'prepared';
+  return definition.branches[nextCompensation(transaction) ?? -1]?.op === 'rollback';
+}
+
+/** The run that got the lease last, unless it has released it. The lease may have expired. */
+export function leaseHolder({ state: { lease } }: Transaction): string | undefined {
+  return lease === undefined || lease.untilMs === 0 ? undefined : lease.run;
+}
+
+/** Whether a callback or a run has failed since the last progress. */
+export function isProgramFailing({ state }: Transaction): boolean {
+  const progress = state.branches[OWN_CALL_ROW];
+  return progress !== undefined && lastAttempt(progress) !== undefined;
+}
+
+/**
+ * A run that takes the lease counts as the callback's attempt, so the response to that callback is
+ * not recorded, however late it comes. Otherwise its backoff would delay the next wake-up.
+ */
+export function isSuperseded(
+  transaction: Transaction,
+  { row, attempt }: { readonly row: number; readonly attempt: number },
+): boolean {
+  if (row !== OWN_CALL_ROW || !isDurable(transaction)) return false;
+  const attemptCount = transaction.state.branches[row]?.attemptCount ?? 0;
+  return attempt <= attemptCount || !needsProgram(transaction);
+}

@@ -1,0 +1,61 @@
+// Requests on a durable workflow (docs/protocol.md §14). They travel to the leader as JSON.
+
+/** What a run reports in a checkpoint. `name` is a step's, and so its branch id. */
+export type WorkflowEvent =
+  /** Recorded before the step runs. Without a URL the step, or its compensation, is code. */
+  | {
+      readonly type: 'step';
+      readonly name: string;
+      readonly url: string;
+      /** Opaque here. The client recognises a changed step by it. */
+      readonly fingerprint: string;
+      readonly compensation?: { readonly url: string; readonly payload: string } | undefined;
+    }
+  /** For a wait, 0 means no timeout. */
+  | { readonly type: 'sleep' | 'wait'; readonly name: string; readonly durationMs: number }
+  /** Ends a step, or a wait whose signal the run has accepted. */
+  | {
+      readonly type: 'result';
+      readonly name: string;
+      readonly status: 'succeed' | 'failed';
+      readonly data: string;
+    }
+  /** An attempt of a step, or of its compensation in code, gave no result. */
+  | {
+      readonly type: 'attempt';
+      readonly name: string;
+      readonly op: 'action' | 'rollback';
+      readonly outcome: 'unknown' | 'ongoing';
+      readonly detail: string;
+      readonly durationMs: number;
+      readonly retryInMs: number;
+    }
+  | { readonly type: 'compensated'; readonly name: string }
+  /** The signal's data is invalid. The wait goes on, and another signal may be sent. */
+  | { readonly type: 'reject'; readonly name: string; readonly detail: string }
+  /** `result` is base64, as dtm's clients store it. */
+  | { readonly type: 'complete'; readonly result: string }
+  | { readonly type: 'fail'; readonly reason: string }
+  /** The program cannot go on. It is called back with exponential backoff. */
+  | { readonly type: 'error'; readonly detail: string }
+  /** Gives up the lease until a timer, a signal, or the retry of one of these steps is due. */
+  | { readonly type: 'suspend'; readonly retries: readonly string[] };
+
+export interface Checkpoint {
+  readonly run: string;
+  /** Counts the checkpoints of a run. The one with 0 asks for the lease. */
+  readonly seq: number;
+  /** The number of rows that the run has seen. */
+  readonly known: number;
+  readonly events: readonly WorkflowEvent[];
+}
+
+export interface Signal {
+  readonly name: string;
+  /** JSON. */
+  readonly data: string;
+  /** The sender's idea of the workflow's name, which must match. */
+  readonly workflow?: string | undefined;
+  /** A run that takes the lease if the signal wakes the workflow. This saves the callback. */
+  readonly run?: string | undefined;
+}

@@ -1,0 +1,71 @@
+// The routes of durable workflows, which dtm does not have (docs/protocol.md §14).
+
+import type { Transaction } from '../../../engine/transaction/index.ts';
+import { type Answer, replyAnswer, valueAnswer } from '../../http/answer.ts';
+import { type ApiRequest, type Route, route } from '../../http/route.ts';
+import type { Reply } from '../../listener/reply.ts';
+import { parseJson } from '../json-body.ts';
+import { checkGid, checkRun } from '../validation.ts';
+import { checkpointOf, Members, signalOf } from '../workflow-input.ts';
+import type { WorkflowRequests } from '../workflow-requests.ts';
+import type { TransactionBodyReader } from './transaction-body.ts';
+import { heldBytes } from './transaction-text.ts';
+import { progressView, runView } from './workflow-view.ts';
+
+export function workflowRoutes(
+  reader: TransactionBodyReader,
+  requests: WorkflowRequests,
+): readonly Route[] {
+  const { limits } = reader;
+  const bodyOf = ({ text }: ApiRequest): Members => new Members(parseJson(text(), limits));
+
+  async function start(request: ApiRequest): Promise<Answer> {
+    const transaction = reader.readTransaction(request.text());
+    const first = checkpointOf(bodyOf(request), limits);
+    const reply = await requests.start(request.coordinator, transaction, first);
+    // The run has the input, and knows the callback's row.
+    return answerOf(request, reply, (workflow) => runView(workflow, first.run, 1));
+  }
+
+  async function checkpoint(request: ApiRequest): Promise<Answer> {
+    const body = bodyOf(request);
+    const given = checkpointOf(body, limits);
+    const reply = await requests.checkpoint(request.coordinator, checkGid(body.text('gid')), given);
+    return answerOf(request, reply, (workflow) => runView(workflow, given.run, given.known));
+  }
+
+  async function signal(request: ApiRequest): Promise<Answer> {
+    const body = bodyOf(request);
+    const { name, data } = signalOf(body.text('name'), body.text('data'), limits);
+    const run = body.has('run') ? checkRun(body.text('run'), 'run') : undefined;
+    const workflow = body.has('workflow') ? body.text('workflow', 1_024) : undefined;
+    const gid = checkGid(body.text('gid'));
+    const reply = await requests.signal(request.coordinator, gid, { name, data, workflow, run });
+    return answerOf(request, reply, (signalled) => runView(signalled, run, 0));
+  }
+
+  async function query(request: ApiRequest): Promise<Answer> {
+    const { coordinator, parameters } = request;
+    const gid = checkGid(parameters.text('gid'));
+    const reply = await requests.read(coordinator, gid, parameters.text('wait') === 'true');
+    return answerOf(request, reply, progressView);
+  }
+
+  return [
+    route('POST', 'startWorkflow', 'admission', start),
+    route('POST', 'checkpointWorkflow', 'progress', checkpoint),
+    route('POST', 'signalWorkflow', 'progress', signal),
+    route('GET', 'queryWorkflow', 'admission', query),
+  ];
+}
+
+function answerOf(
+  { hold }: ApiRequest,
+  reply: Reply<Transaction>,
+  view: (workflow: Transaction) => unknown,
+): Answer {
+  return replyAnswer(reply, (workflow) => {
+    hold(heldBytes(workflow));
+    return valueAnswer(view(workflow));
+  });
+}

@@ -1,0 +1,71 @@
+// A durable workflow as its client reads it (docs/protocol.md §14). Times are relative to its last
+// change, so that the client needs no synchronised clock.
+
+import { describeTransaction, lastError } from '../../../engine/machine/index.ts';
+import {
+  callbackOf,
+  isCompensation,
+  leaseHolder,
+  leaseMsOf,
+  needsProgram,
+  nextCompensation,
+  openTimers,
+} from '../../../engine/patterns/index.ts';
+import { isFinal, payloadBytes, type Transaction } from '../../../engine/transaction/index.ts';
+import { textOf } from '../input-limits.ts';
+
+type View = Record<string, unknown>;
+
+export function statusView(transaction: Transaction): View {
+  const { definition, state } = transaction;
+  const { status } = state;
+  const view: View = { workflow: callbackOf(definition).op, status };
+  if (status === 'succeed') view['result'] = Buffer.from(state.result, 'base64').toString();
+  if (status === 'aborting' || status === 'failed') view['reason'] = state.rollbackReason;
+  if (state.forced !== undefined) view['forced'] = true;
+  return view;
+}
+
+/** For a client that only watches. */
+export function progressView(transaction: Transaction): View {
+  const view = statusView(transaction);
+  const { status, updateTimeMs } = transaction.state;
+  if (isFinal(status)) return view;
+  view['waiting_for'] = describeTransaction(transaction, updateTimeMs).waitingFor;
+  view['error'] = lastError(transaction)?.text;
+  return view;
+}
+
+/** Only the holder of the lease gets the journal, from the row `known` on. */
+export function runView(transaction: Transaction, run: string | undefined, known: number): View {
+  const { definition, state } = transaction;
+  const view = statusView(transaction);
+  if (run === undefined || isFinal(state.status) || leaseHolder(transaction) !== run) return view;
+  const inMs = (atMs: number | undefined): number | undefined =>
+    atMs === undefined ? undefined : Math.max(0, atMs - state.updateTimeMs);
+  const openView = (row: number): View => ({
+    name: definition.branches[row]?.branchId,
+    attempts: state.branches[row]?.attemptCount,
+    retry_in_ms: inMs(state.branches[row]?.retryAtMs) ?? 0,
+  });
+  const journal: View[] = [];
+  const open: View[] = [];
+  for (const [row, { op, branchId: name, payload: at }] of definition.branches.entries()) {
+    const status = state.branches[row]?.status;
+    if (op === 'action' && status === 'prepared') open.push(openView(row));
+    if (row < known || op === 'resume' || isCompensation(op)) continue;
+    const payload = definition.payloads[at ?? -1];
+    journal.push({ op, name, status, data: payload && textOf(payloadBytes(payload)) });
+  }
+  const isUndoing = state.status === 'aborting' && needsProgram(transaction);
+  view['run'] = {
+    lease_ms: leaseMsOf(definition),
+    input: known === 0 ? textOf(callbackOf(definition).payload) : undefined,
+    rows: definition.branches.length,
+    journal,
+    open,
+    timer_in_ms: inMs(openTimers(transaction)[0]?.endMs),
+    compensation: isUndoing ? openView(nextCompensation(transaction) ?? -1) : undefined,
+  };
+  return view;
+}

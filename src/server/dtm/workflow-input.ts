@@ -1,0 +1,172 @@
+// Validates the requests on durable workflows (docs/protocol.md §14).
+
+import type { Checkpoint, Signal, WorkflowEvent } from '../../engine/transaction/index.ts';
+import { DETAIL_BYTES_MAX, isHttpUrl, truncateText } from '../../engine/transaction/index.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+import { wellFormed } from '../listener/text.ts';
+import { checkBytes, type InputLimits } from './input-limits.ts';
+import { parseJson, wrongType } from './json-body.ts';
+import { checkBranchUrl, checkRun } from './validation.ts';
+
+/** The first letter keeps it apart from the callback's branch id, 00. */
+const NAME = /^[A-Za-z][\w.:-]{0,99}$/;
+const NAME_RULE = 'a letter, then at most 99 letters, digits and _ . : -';
+const EVENTS_MAX = 1_000;
+const DURATION_MS_MAX = 3_650 * 86_400_000;
+const FINGERPRINT_BYTES_MAX = 128;
+const SIGNAL_BYTES_MAX = 64 * 1024;
+
+/** The members of one JSON object, whose errors name their place in the body. */
+export class Members {
+  readonly #object: Readonly<Record<string, unknown>>;
+  readonly #prefix: string;
+
+  constructor(value: unknown, place = '') {
+    if (typeof value !== 'object' || value === null || Array.isArray(value))
+      throw wrongType(place || 'the body', 'a JSON object', value);
+    this.#object = value as Readonly<Record<string, unknown>>;
+    this.#prefix = place && `${place}.`;
+  }
+
+  has(key: string): boolean {
+    return (this.#object[key] ?? null) !== null;
+  }
+
+  placeOf(key: string): string {
+    return this.#prefix + key;
+  }
+
+  text(key: string, bytesMax?: number): string {
+    const value = this.#object[key] ?? '';
+    if (typeof value !== 'string') throw wrongType(this.placeOf(key), 'a string', value);
+    if (bytesMax !== undefined && 3 * value.length > bytesMax)
+      checkBytes(this.placeOf(key), Buffer.byteLength(value), bytesMax);
+    return wellFormed(value);
+  }
+
+  word<Word extends string>(key: string, ...words: readonly Word[]): Word {
+    const word = words.find((one) => one === this.#object[key]);
+    if (word !== undefined) return word;
+    throw wrongType(this.placeOf(key), `one of ${words.join(', ')}`, this.#object[key]);
+  }
+
+  count(key: string, max: number, min = 0): number {
+    const value = this.#object[key] ?? 0;
+    if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max)
+      return value;
+    throw wrongType(this.placeOf(key), `an integer from ${min} to ${max}`, value);
+  }
+
+  list(key: string): readonly unknown[] {
+    const value = this.#object[key] ?? [];
+    if (Array.isArray(value) && value.length <= EVENTS_MAX) return value as readonly unknown[];
+    throw wrongType(this.placeOf(key), `an array of at most ${EVENTS_MAX}`, value);
+  }
+
+  nested(key: string): Members {
+    return new Members(this.#object[key], this.placeOf(key));
+  }
+}
+
+function checkName(name: unknown, field: string): string {
+  if (typeof name === 'string' && NAME.test(name)) return name;
+  throw wrongType(field, NAME_RULE, name);
+}
+
+/** @throws InvalidRequestError */
+export function checkpointOf(body: Members, limits: InputLimits): Checkpoint {
+  const events = body
+    .list('events')
+    .map((event, at) => eventOf(new Members(event, `events[${at}]`), limits));
+  const early = events.findIndex(({ type }) => ['complete', 'error', 'suspend'].includes(type));
+  if (early >= 0 && early < events.length - 1)
+    throw new InvalidRequestError(`events[${early}] must be the last event, as it ends the run`);
+  return {
+    run: checkRun(body.text('run'), 'run'),
+    seq: body.count('seq', Number.MAX_SAFE_INTEGER),
+    known: body.count('known', Number.MAX_SAFE_INTEGER),
+    events,
+  };
+}
+
+function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
+  const type = event.word(
+    'type',
+    ...(['step', 'sleep', 'wait', 'result', 'attempt', 'compensated', 'reject'] as const),
+    ...(['complete', 'fail', 'error', 'suspend'] as const),
+  );
+  const name = (): string => checkName(event.text('name'), event.placeOf('name'));
+  const data = (key: string): string => event.text(key, limits.transactionBytesMax);
+  const detail = (): string => truncateText(event.text('detail'), DETAIL_BYTES_MAX);
+  switch (type) {
+    case 'step':
+      return stepOf(event, name(), limits);
+    case 'sleep':
+    case 'wait': {
+      const durationMs = event.count('duration_ms', DURATION_MS_MAX, type === 'sleep' ? 1 : 0);
+      return { type, name: name(), durationMs };
+    }
+    case 'result':
+      return {
+        type,
+        name: name(),
+        status: event.word('status', 'succeed', 'failed'),
+        data: data('data'),
+      };
+    case 'attempt':
+      return {
+        type,
+        name: name(),
+        op: event.word('op', 'action', 'rollback'),
+        outcome: event.word('outcome', 'unknown', 'ongoing'),
+        detail: detail(),
+        durationMs: event.count('duration_ms', DURATION_MS_MAX),
+        retryInMs: event.count('retry_in_ms', DURATION_MS_MAX, 1),
+      };
+    case 'compensated':
+      return { type, name: name() };
+    case 'reject':
+      return { type, name: name(), detail: detail() };
+    case 'complete':
+      return { type, result: Buffer.from(data('result')).toString('base64') };
+    case 'fail':
+      return { type, reason: data('reason') };
+    case 'error':
+      return { type, detail: detail() };
+    case 'suspend':
+      return {
+        type,
+        retries: event.list('retries').map((one) => checkName(one, event.placeOf('retries'))),
+      };
+  }
+}
+
+function stepOf(event: Members, name: string, limits: InputLimits): WorkflowEvent {
+  const urlOf = (holder: Members): string => {
+    const url = holder.text('url');
+    checkBranchUrl(url, 'http', holder.placeOf('url'));
+    return url;
+  };
+  const url = urlOf(event);
+  if (url !== '' && !isHttpUrl(url)) throw wrongType(event.placeOf('url'), 'an HTTP URL', url);
+  const undo = event.has('compensation') ? event.nested('compensation') : undefined;
+  return {
+    type: 'step',
+    name,
+    url,
+    fingerprint: event.text('fingerprint', FINGERPRINT_BYTES_MAX),
+    compensation: undo && {
+      url: urlOf(undo),
+      payload: undo.text('payload', limits.transactionBytesMax),
+    },
+  };
+}
+
+/** The data is re-encoded, so that a repeat with other spacing counts as the same signal. */
+export function signalOf(name: string, data: string, limits: InputLimits): Signal {
+  checkBytes('data', Buffer.byteLength(data), SIGNAL_BYTES_MAX);
+  return {
+    name: checkName(name, 'name'),
+    data: JSON.stringify(parseJson(data || 'null', limits, 'data')),
+  };
+}

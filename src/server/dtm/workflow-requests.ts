@@ -1,0 +1,130 @@
+// The client requests on durable workflows. Each responds with the workflow as it then stands
+// (docs/protocol.md §14).
+
+import { NOT_DURABLE, type OperationRequest, validateInput } from '../../engine/machine/index.ts';
+import type { Coordinator } from '../../engine/operations/index.ts';
+import { isDurable } from '../../engine/patterns/index.ts';
+import {
+  type Checkpoint,
+  isFinal,
+  type Signal,
+  type Transaction,
+  type TransactionDefaults,
+  type TransactionInput,
+  unknownGid,
+} from '../../engine/transaction/index.ts';
+import type { Egress } from '../egress/index.ts';
+import {
+  failureReply,
+  invalidReply,
+  operationReply,
+  type Reply,
+  readReply,
+  successReply,
+  unknownReply,
+} from '../listener/reply.ts';
+import { forbiddenUrlOf, refusalIfNew } from './allowed-urls.ts';
+
+interface Options {
+  readonly defaults: TransactionDefaults;
+  readonly operationTimeoutMs: number;
+}
+
+export class WorkflowRequests {
+  readonly #options: Options;
+  readonly #egress: Egress;
+
+  constructor(options: Options, egress: Egress) {
+    this.#options = options;
+    this.#egress = egress;
+  }
+
+  async start(
+    coordinator: Coordinator,
+    transaction: TransactionInput,
+    first: Checkpoint,
+  ): Promise<Reply<Transaction>> {
+    const { gid, type, protocol = 'http', queryPrepared } = transaction;
+    if (type !== 'workflow' || protocol !== 'http' || queryPrepared === undefined) {
+      return invalidReply(
+        'a durable workflow needs the trans_type workflow, the protocol http, and its callback URL as query_prepared',
+      );
+    }
+    const forbidden = forbiddenUrlOf(this.#egress, transaction) ?? this.#forbiddenUrlOf(first);
+    const refusal =
+      forbidden && (await refusalIfNew(coordinator, this.#egress, transaction, forbidden));
+    if (refusal) return refusal;
+    const problem = validateInput(transaction);
+    if (problem?.kind === 'error') return invalidReply(problem.message);
+    const { run, events } = first;
+    const { defaults } = this.#options;
+    return this.#execute(coordinator, gid, {
+      kind: 'startWorkflow',
+      transaction,
+      defaults,
+      run,
+      events,
+    });
+  }
+
+  async checkpoint(
+    coordinator: Coordinator,
+    gid: string,
+    checkpoint: Checkpoint,
+  ): Promise<Reply<Transaction>> {
+    const forbidden = this.#forbiddenUrlOf(checkpoint);
+    if (forbidden !== undefined) return invalidReply(forbidden);
+    const { rowsMax } = this.#options.defaults;
+    const request = { kind: 'changeWorkflow', gid, change: { checkpoint }, rowsMax } as const;
+    return await this.#execute(coordinator, gid, request);
+  }
+
+  signal(coordinator: Coordinator, gid: string, signal: Signal): Promise<Reply<Transaction>> {
+    const { rowsMax } = this.#options.defaults;
+    const request = { kind: 'changeWorkflow', gid, change: { signal }, rowsMax } as const;
+    return this.#execute(coordinator, gid, request);
+  }
+
+  /** With `waits`, a long poll: it responds at the workflow's end, or after some seconds. */
+  async read(coordinator: Coordinator, gid: string, waits: boolean): Promise<Reply<Transaction>> {
+    const found = readReply(await coordinator.query(gid));
+    if (found.kind !== 'success') return found;
+    const { value } = found;
+    if (value === undefined)
+      return operationReply({ kind: 'applied', result: unknownGid(gid) }, gid) as Reply<never>;
+    if (!isDurable(value)) return failureReply(NOT_DURABLE);
+    if (!waits || isFinal(value.state.status)) return successReply(value);
+    const outcome = await coordinator.waitResult(gid);
+    return successReply(outcome.kind === 'unknown' ? value : outcome.transaction);
+  }
+
+  /** The program calls the steps itself, so only their compensations concern the egress policy. */
+  #forbiddenUrlOf({ events }: Checkpoint): string | undefined {
+    for (const event of events) {
+      if (event.type !== 'step' || event.compensation === undefined) continue;
+      const refusal = this.#egress.refusalOfText(event.compensation.url);
+      if (refusal !== undefined) return `the compensation of step ${event.name} ${refusal}`;
+    }
+    return undefined;
+  }
+
+  async #execute(
+    coordinator: Coordinator,
+    gid: string,
+    request: OperationRequest,
+  ): Promise<Reply<Transaction>> {
+    const outcome = await coordinator.execute(request, this.#options.operationTimeoutMs);
+    const reply = operationReply(outcome, gid);
+    return reply.kind === 'success' ? readBack(coordinator, gid) : reply;
+  }
+}
+
+/** The workflow after an operation on it has succeeded. */
+export async function readBack(coordinator: Coordinator, gid: string): Promise<Reply<Transaction>> {
+  const found = readReply(await coordinator.readBack(gid));
+  // The operation is recorded by now, so a failed read must not say that nothing was done.
+  if (found.kind !== 'success') return unknownReply(gid, found.message);
+  // A finished workflow may have been deleted between the operation and this read.
+  if (found.value === undefined) return unknownReply(gid, 'the workflow was forgotten meanwhile');
+  return successReply(found.value);
+}
