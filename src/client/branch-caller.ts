@@ -7,7 +7,8 @@ import { grpcBranchError, httpBranchError, httpStepError } from './branch-outcom
 import { isHttpUrl, splitGrpcUrl } from './branch-url.ts';
 import { AttemptError } from './coordinator/failover.ts';
 import type { GrpcChannels } from './coordinator/grpc-channels.ts';
-import { sendHttp, type Transport } from './coordinator/http-request.ts';
+import type { HttpAnswer } from './coordinator/http-answer.ts';
+import { sendHttp } from './coordinator/http-request.ts';
 import { BranchError, CancelledError, messageOf } from './errors.ts';
 import type { Ports } from './ports.ts';
 
@@ -70,13 +71,13 @@ export function branchUrl(call: BranchCall): string {
 
 export class BranchCaller {
   readonly #channels: GrpcChannels;
-  readonly #timeoutMs: number;
+  readonly timeoutMs: number;
   readonly #ports: Ports;
 
   constructor(channels: GrpcChannels, timeoutMs: number, ports: Ports) {
     this.#ports = ports;
     this.#channels = channels;
-    this.#timeoutMs = timeoutMs;
+    this.timeoutMs = timeoutMs;
   }
 
   /** Throws a FailureError, an OngoingError, or a BranchError if the outcome is unknown. */
@@ -85,16 +86,13 @@ export class BranchCaller {
     if (call.url === '') return new BranchReply(new Uint8Array());
     const controller = new AbortController();
     const stop = () => controller.abort(call.signal?.reason);
-    const late = new Error(`no response within ${this.#timeoutMs} ms`);
-    const { clock, transport } = this.#ports;
-    const cancel = clock.after(this.#timeoutMs, () => controller.abort(late));
+    const late = new Error(`no response within ${this.timeoutMs} ms`);
+    const cancel = this.#ports.clock.after(this.timeoutMs, () => controller.abort(late));
     call.signal?.addEventListener('abort', stop, { once: true });
     if (call.signal?.aborted === true) stop();
     try {
       const limited = { ...call, signal: controller.signal };
-      return isHttpUrl(call.url)
-        ? await callHttp(limited, transport)
-        : await this.#callGrpc(limited);
+      return isHttpUrl(call.url) ? await this.#callHttp(limited) : await this.#callGrpc(limited);
     } catch (error) {
       if (call.signal?.aborted === true) {
         throw new CancelledError(`the call of ${call.url} was given up`, 'unknown', error);
@@ -105,6 +103,20 @@ export class BranchCaller {
       cancel();
       call.signal?.removeEventListener('abort', stop);
     }
+  }
+
+  /** The response of an HTTP service, whatever its status. The caller sets the timeout. */
+  send(call: BranchCall): Promise<HttpAnswer> {
+    const { method = 'POST', payload, headers, signal } = call;
+    return sendHttp({ method, url: branchUrl(call), body: payload, headers, signal }, this.#ports.transport);
+  }
+
+  async #callHttp(call: BranchCall): Promise<BranchReply> {
+    const answer = await this.send(call);
+    const errorOf = call.reading === 'status' ? httpStepError : httpBranchError;
+    const error = errorOf(answer, call.url);
+    if (error !== undefined) throw error;
+    return new BranchReply(answer.bytes);
   }
 
   async #callGrpc(call: BranchCall): Promise<BranchReply> {
@@ -122,16 +134,4 @@ export class BranchCaller {
     if (error !== undefined || answer.kind !== 'ok') throw error ?? new BranchError('no response');
     return new BranchReply(answer.message);
   }
-}
-
-async function callHttp(call: BranchCall, transport: Transport): Promise<BranchReply> {
-  const { method = 'POST', payload, headers, signal, reading } = call;
-  const answer = await sendHttp(
-    { method, url: branchUrl(call), body: payload, headers, signal },
-    transport,
-  );
-  const errorOf = reading === 'status' ? httpStepError : httpBranchError;
-  const error = errorOf(answer, call.url);
-  if (error !== undefined) throw error;
-  return new BranchReply(answer.bytes);
 }

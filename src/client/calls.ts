@@ -7,7 +7,7 @@
 import { messageOf, UsageError } from './errors.ts';
 
 /** Records whether it is awaited: `await`, `return` and `Promise.all` all call `then`. */
-class WatchedPromise<T> extends Promise<T> {
+export class WatchedPromise<T> extends Promise<T> {
   isAwaited = false;
 
   /** `then` returns a plain promise. */

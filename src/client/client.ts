@@ -14,6 +14,10 @@ import {
   type TlsOptions,
   type Token,
 } from './coordinator/identity.ts';
+import type { Signals, Workflow } from './durable/definition.ts';
+import { WorkflowHandle } from './durable/handle.ts';
+import { WorkflowWire } from './durable/wire.ts';
+import { Worker, type WorkerOptions } from './durable/worker.ts';
 import { UsageError } from './errors.ts';
 import { checkClientOptions, type FieldsOf } from './given.ts';
 import { Msg, type MsgOptions } from './msg.ts';
@@ -144,6 +148,21 @@ export class DtmClient {
     return branch.calls.start('the local transaction of a branch', run);
   }
 
+  /** Runs typed workflows in this process. */
+  worker(options: WorkerOptions): Worker {
+    return new Worker(this.#context, options);
+  }
+
+  /** A typed workflow that exists, for a process that does not run it. */
+  workflow<Result, Declared extends Signals>(
+    workflow: Workflow<unknown, Result, Declared>,
+    gid: string,
+  ): WorkflowHandle<Result, Declared> {
+    const { coordinator, clock } = this.#context;
+    return new WorkflowHandle(gid, { wire: new WorkflowWire(coordinator), clock, workflow });
+  }
+
+  /** Runs dtm's kind of workflow, whose steps are positions. */
   workflows(options: WorkflowEngineOptions): WorkflowEngine {
     return new WorkflowEngine(this.#context, options);
   }

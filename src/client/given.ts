@@ -20,7 +20,7 @@ function shown(value: unknown): string {
   return text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)}…` : text;
 }
 
-function refused(option: string, allowed: string, value: unknown): UsageError {
+export function refused(option: string, allowed: string, value: unknown): UsageError {
   return new UsageError(`${option} must be ${allowed}, got ${shown(value)}`);
 }
 
@@ -56,7 +56,11 @@ export type FieldsOf<T> = Readonly<Record<keyof T, true>>;
 /**
  * Rejects unknown fields: a step with `compensation` instead of `compensate` would never be undone.
  */
-function checkFields(given: object, what: string, known: Readonly<Record<string, true>>): void {
+export function checkFields(
+  given: object,
+  what: string,
+  known: Readonly<Record<string, true>>,
+): void {
   const unknown = Object.keys(given).find((name) => !Object.hasOwn(known, name));
   if (unknown === undefined) return;
   throw new UsageError(
@@ -64,12 +68,12 @@ function checkFields(given: object, what: string, known: Readonly<Record<string,
   );
 }
 
-function checkObject(value: unknown, option: string): Readonly<Record<string, unknown>> {
+export function checkObject(value: unknown, option: string): Readonly<Record<string, unknown>> {
   if (!isObject(value)) throw refused(option, 'an object', value);
   return value;
 }
 
-function checkTexts(value: unknown, option: string): void {
+export function checkTexts(value: unknown, option: string): void {
   if (value === undefined) return;
   for (const [name, text] of Object.entries(checkObject(value, option))) {
     checkText(text, `${option}.${name}`);

@@ -24,6 +24,20 @@ export { type ClientOptions, DtmClient } from './client.ts';
 export type { StartOptions } from './context.ts';
 export type { CallOptions, Subscription } from './coordinator/coordinator.ts';
 export {
+  type CallStep,
+  defineWorkflow,
+  type Flow,
+  type RetryPolicy,
+  type StepContext,
+  type StepOptions,
+  type Workflow,
+  type WorkflowDefinition,
+} from './durable/definition.ts';
+export { StepRefusedError, WorkflowFailedError, type WorkflowFailure } from './durable/errors.ts';
+export type { WorkflowHandle, WorkflowStatus } from './durable/handle.ts';
+export type { Worker, WorkerOptions, WorkflowStartOptions } from './durable/worker.ts';
+export type { Duration } from './duration.ts';
+export {
   BranchError,
   CancelledError,
   CommitUnknownError,
@@ -47,6 +61,7 @@ export { newGid } from './gid.ts';
 export type { Msg, MsgOptions, MsgStep } from './msg.ts';
 export type { Payload } from './payload.ts';
 export type { Saga, SagaOptions, SagaStep } from './saga.ts';
+export { type Schema, type Serialized, typed } from './schema.ts';
 export type { Tcc, TccBranch } from './tcc.ts';
 export type { TransactionOptions } from './transaction.ts';
 export type {

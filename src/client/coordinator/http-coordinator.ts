@@ -38,7 +38,7 @@ interface RouteCall extends AttemptOptions {
   readonly method: 'GET' | 'POST' | 'DELETE';
   /** Relative to the API prefix, including the query string. */
   readonly route: string;
-  readonly body?: JsonObject;
+  readonly body?: JsonObject | undefined;
   /** Stored values in the response may contain FAILURE or ONGOING, so only the status counts. */
   readonly hasStoredTexts?: boolean;
 }
@@ -138,6 +138,13 @@ export class HttpCoordinator implements Coordinator {
   /** Undefined for an unknown gid. HTTP only. */
   async query(gid: string, options: CallOptions = {}): Promise<TransactionRecord | undefined> {
     return (await this.#recordOf(gid, options))?.record;
+  }
+
+  /** For the routes that only Assent has. With a body it is a POST. */
+  send(route: string, body: JsonObject | undefined, options: AttemptOptions): Promise<JsonObject> {
+    const { signal, attemptTimeoutMs = Number.POSITIVE_INFINITY } = options;
+    const method = body === undefined ? 'GET' : 'POST';
+    return this.#json({ method, route, body, hasStoredTexts: true, signal, attemptTimeoutMs });
   }
 
   close(): void {

@@ -39,7 +39,12 @@ export type WorkflowEvent =
   /** The program cannot go on. It is called back with exponential backoff. */
   | { readonly type: 'error'; readonly detail: string }
   /** Gives up the lease until a timer, a signal, or the retry of one of these steps is due. */
-  | { readonly type: 'suspend'; readonly retries: readonly string[] };
+  | {
+      readonly type: 'suspend';
+      readonly retries: readonly string[];
+      /** Also if a compensation in code is due, which another worker then runs. */
+      readonly force?: boolean;
+    };
 
 export interface Checkpoint {
   readonly run: string;

@@ -32,6 +32,12 @@ export class Members {
     return (this.#object[key] ?? null) !== null;
   }
 
+  isTrue(key: string): boolean {
+    const value = this.#object[key] ?? false;
+    if (typeof value === 'boolean') return value;
+    throw wrongType(this.placeOf(key), 'true or false', value);
+  }
+
   placeOf(key: string): string {
     return this.#prefix + key;
   }
@@ -136,6 +142,7 @@ function eventOf(event: Members, limits: InputLimits): WorkflowEvent {
     case 'suspend':
       return {
         type,
+        force: event.isTrue('force'),
         retries: event.list('retries').map((one) => checkName(one, event.placeOf('retries'))),
       };
   }

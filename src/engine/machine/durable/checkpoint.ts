@@ -188,7 +188,7 @@ function settleLease(draft: WorkflowDraft, checkpoint: Checkpoint, hasNews: bool
   }
   if (events.length > 0) draft.planCallback(undefined);
   if (isFinal(state.status)) state.lease = undefined;
-  else if (last?.type === 'suspend' && maySuspend(draft, hasNews)) {
+  else if (last?.type === 'suspend' && maySuspend(draft, hasNews, last.force)) {
     if (state.status === 'prepared') draft.planCallback(retryTimeOf(draft, last.retries));
     lease(0);
   } else if (needsProgram(transaction)) lease(timeMs + leaseMsOf(transaction.definition));
@@ -197,10 +197,10 @@ function settleLease(draft: WorkflowDraft, checkpoint: Checkpoint, hasNews: bool
 }
 
 /** CP4. */
-function maySuspend(draft: WorkflowDraft, hasNews: boolean): boolean {
+function maySuspend(draft: WorkflowDraft, hasNews: boolean, isForced = false): boolean {
   const { transaction } = draft;
   if (transaction.state.status === 'prepared') return !hasNews;
-  if (!needsProgram(transaction)) return true;
+  if (isForced || !needsProgram(transaction)) return true;
   return (draft.progressOf(nextCompensation(transaction) ?? -1)?.retryAtMs ?? 0) > draft.at.timeMs;
 }
 

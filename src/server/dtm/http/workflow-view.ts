@@ -64,7 +64,7 @@ export function runView(transaction: Transaction, run: string | undefined, known
     rows: definition.branches.length,
     journal,
     open,
-    timer_in_ms: inMs(openTimers(transaction)[0]?.endMs),
+    timer_in_ms: state.status === 'prepared' ? inMs(openTimers(transaction)[0]?.endMs) : undefined,
     compensation: isUndoing ? openView(nextCompensation(transaction) ?? -1) : undefined,
   };
   return view;

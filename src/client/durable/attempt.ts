@@ -1,0 +1,165 @@
+// One attempt of a step, or of its compensation in code. It never throws: the outcome is an event.
+
+import { createHash } from 'node:crypto';
+import { Branch } from '../branch.ts';
+import type { Context } from '../context.ts';
+import { type HttpAnswer, jsonOf } from '../coordinator/http-answer.ts';
+import { FailureError, messageOf, OngoingError } from '../errors.ts';
+import type { Refusal } from './errors.ts';
+import type { Code, HttpCall, Retries, Work } from './steps.ts';
+import { type AttemptEvent, type ResultEvent, toJson } from './wire.ts';
+
+export type AttemptEnd =
+  | ResultEvent
+  | AttemptEvent
+  | { readonly type: 'compensated'; readonly name: string };
+
+export interface Task {
+  readonly gid: string;
+  readonly name: string;
+  readonly op: 'action' | 'rollback';
+  /** Counts from 1. */
+  readonly number: number;
+  readonly action: HttpCall | Code;
+  readonly work: Work;
+  readonly keepsBody: boolean;
+}
+
+type Outcome =
+  | { readonly kind: 'done'; readonly data: string }
+  | { readonly kind: 'refused'; readonly refusal: Refusal }
+  | { readonly kind: 'unknown' | 'ongoing'; readonly detail: string };
+
+const REFUSAL_CHARS_MAX = 4_096;
+const DETAIL_CHARS_MAX = 1_024;
+const JITTER = 0.1;
+
+/** In the words of the cluster's own calls, by which it groups stuck transactions. */
+const NETWORK_ERRORS: readonly (readonly [RegExp, string])[] = [
+  [/ECONNREFUSED/, 'connection refused: '],
+  [/ENOTFOUND|EAI_AGAIN/, 'host name not found: '],
+  [/EHOSTUNREACH|ENETUNREACH/, 'no route: '],
+  [/certificate|TLS/i, 'TLS failed: '],
+];
+
+export async function attempt(
+  context: Context,
+  task: Task,
+  abort: AbortController,
+): Promise<AttemptEnd> {
+  const { clock, caller } = context;
+  const { name, op, action, work } = task;
+  const startedMs = clock.nowMs();
+  const timeoutMs = work.timeoutMs ?? caller.timeoutMs;
+  const outcome = await new Promise<Outcome>((resolve) => {
+    const cancel = clock.after(timeoutMs, () => {
+      const detail = `did not answer within ${timeoutMs} ms`;
+      resolve({ kind: 'unknown', detail });
+      abort.abort(new Error(`step ${name} ${detail}`));
+    });
+    const running =
+      typeof action === 'function'
+        ? runCode(action, task, abort.signal)
+        : call(context, action, task, abort.signal);
+    void running.then((ended) => {
+      cancel();
+      resolve(ended);
+    });
+  });
+  if (outcome.kind === 'done')
+    return op === 'rollback'
+      ? { type: 'compensated', name }
+      : { type: 'result', name, status: 'succeed', data: outcome.data };
+  if (outcome.kind === 'refused')
+    return { type: 'result', name, status: 'failed', data: toJson(outcome.refusal) };
+  return {
+    type: 'attempt',
+    name,
+    op,
+    outcome: outcome.kind,
+    detail: outcome.detail.slice(0, DETAIL_CHARS_MAX),
+    duration_ms: Math.round(clock.nowMs() - startedMs),
+    retry_in_ms: backoffMs(work.retries, task),
+  };
+}
+
+async function runCode(code: Code, task: Task, signal: AbortSignal): Promise<Outcome> {
+  const { gid, name: branchId, op, number } = task;
+  try {
+    const branch = new Branch({ gid, transactionType: 'workflow', branchId, op });
+    const value = await branch.calls.within(
+      async () => await code(branch, { attempt: number, signal }),
+    );
+    return { kind: 'done', data: op === 'action' ? toJson(value) : '' };
+  } catch (error) {
+    const message = messageOf(error);
+    // A compensation must succeed, so it is retried after a refusal too.
+    if (error instanceof FailureError && op === 'action')
+      return { kind: 'refused', refusal: { body: message.slice(0, REFUSAL_CHARS_MAX) } };
+    if (error instanceof OngoingError) return { kind: 'ongoing', detail: message };
+    return { kind: 'unknown', detail: thrownText(error) };
+  }
+}
+
+export function thrownText(error: unknown): string {
+  return `threw ${error instanceof Error ? `${error.name}: ` : ''}${messageOf(error)}`;
+}
+
+async function call(
+  { caller }: Context,
+  http: HttpCall,
+  task: Task,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const { url, method, body, headers } = http;
+  const { gid, name: branchId, op } = task;
+  try {
+    const payload = Buffer.from(body);
+    const request = {
+      url,
+      method,
+      payload,
+      headers,
+      signal,
+      gid,
+      transactionType: 'workflow',
+      branchId,
+      op,
+    };
+    return outcomeOf(await caller.send(request), http, task.keepsBody);
+  } catch (error) {
+    // Without the URL, whose query may hold a secret.
+    const reason = messageOf(error).replace(/^[A-Z]+ \S+: /, '');
+    const [, kind = ''] = NETWORK_ERRORS.find(([pattern]) => pattern.test(reason)) ?? [];
+    return { kind: 'unknown', detail: `got no answer: ${kind}${reason}` };
+  }
+}
+
+/** Services of dtm may state their result in the body of a 200. No other word in it counts. */
+function outcomeOf(
+  { status, text }: HttpAnswer,
+  { refusedBy }: HttpCall,
+  keepsBody: boolean,
+): Outcome {
+  const isOk = status >= 200 && status < 300;
+  const stated = isOk && text.includes('"dtm_result"') ? jsonOf(text)?.['dtm_result'] : undefined;
+  if (status === 409 || refusedBy.includes(status) || stated === 'FAILURE')
+    return { kind: 'refused', refusal: { status, body: text.trim().slice(0, REFUSAL_CHARS_MAX) } };
+  if (status === 425 || stated === 'ONGOING') return { kind: 'ongoing', detail: text };
+  if (isOk) return { kind: 'done', data: keepsBody ? text : '' };
+  return {
+    kind: 'unknown',
+    detail: `answered ${status}${text.trim() === '' ? '' : `: ${text.trim()}`}`,
+  };
+}
+
+/** The jitter is a hash, so that a test replays exactly. */
+function backoffMs(
+  { initialMs, coefficient, maxMs }: Retries,
+  { gid, name, number }: Task,
+): number {
+  const lot =
+    createHash('sha256').update(`${gid} ${name} ${number}`).digest().readUInt16BE() / 0xffff;
+  const fullMs = Math.min(maxMs, initialMs * coefficient ** (number - 1));
+  return Math.max(1, Math.round(fullMs * (1 - JITTER * lot)));
+}

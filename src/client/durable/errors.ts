@@ -1,0 +1,67 @@
+// The errors of typed workflows.
+
+import { FailureError } from '../errors.ts';
+
+/** What is recorded of a refusal. */
+export interface Refusal {
+  /** Undefined: the step was code, which threw a FailureError. */
+  readonly status?: number;
+  /** The service's response, or the error's message. */
+  readonly body: string;
+}
+
+/** A step was refused. Unless the function catches this, the workflow is rolled back. */
+export class StepRefusedError extends FailureError {
+  readonly step: string;
+  readonly status: number | undefined;
+  readonly body: string;
+
+  constructor(step: string, { status, body }: Refusal) {
+    super(`step ${step} was refused${body === '' ? '' : `: ${body}`}`);
+    this.step = step;
+    this.status = status;
+    this.body = body;
+  }
+}
+
+export type WorkflowFailure =
+  /** The function threw a FailureError. */
+  | 'failed'
+  /** A step was refused, and the function did not catch it. */
+  | 'refused'
+  /** A step used up its `maxAttempts`. */
+  | 'exhausted'
+  | 'cancelled'
+  | 'timeout'
+  /** An operator stopped it by force. Only then was it not rolled back. */
+  | 'stopped';
+
+const STATED = /^(failed|refused|exhausted|cancelled)(?:: |$)/;
+const STEP = /^step ([\w.:-]+) /;
+
+/** The workflow has ended as `failed`. */
+export class WorkflowFailedError extends FailureError {
+  readonly gid: string;
+  readonly kind: WorkflowFailure;
+  /** The step that was refused, or that used up its attempts. */
+  readonly step: string | undefined;
+  readonly reason: string;
+
+  constructor(gid: string, stored: string, isForced: boolean) {
+    const [prefix = '', stated] = STATED.exec(stored) ?? [];
+    const reason = stored.slice(prefix.length);
+    super(
+      `workflow ${gid} was ${isForced ? 'stopped by force' : 'rolled back'}: ${reason || stored}`,
+    );
+    this.gid = gid;
+    this.reason = reason;
+    const unstated = stored.startsWith('Timeout after') ? 'timeout' : 'cancelled';
+    this.kind = isForced ? 'stopped' : ((stated as WorkflowFailure | undefined) ?? unstated);
+    this.step = stated === 'refused' || stated === 'exhausted' ? STEP.exec(reason)?.[1] : undefined;
+  }
+}
+
+/** The rollback reason that a WorkflowFailedError is later made of. */
+export function reasonOf(error: FailureError): string {
+  return `${error instanceof StepRefusedError ? 'refused' : 'failed'}: ${error.message}`;
+}

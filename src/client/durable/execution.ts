@@ -1,0 +1,342 @@
+// One execution of a workflow's function against its journal. It does no I/O: it collects the
+// events of the next checkpoint, and run.ts sends them and runs the steps.
+//
+// Invariants
+//   EX1. The function gets one result at a time, and runs until it blocks before it gets the next.
+//        Recorded results come first, in the order of the journal. So a replay settles
+//        Promise.race and Promise.all as the first run did.
+//   EX2. A result may reach the function before it is committed. The steps that follow from it are
+//        in the same checkpoint, and start only after that.
+//   EX3. A mistake in the function's steps stops the execution. It cannot be caught.
+
+import { WatchedPromise } from '../calls.ts';
+import { FailureError, messageOf, NondeterminismError, UsageError } from '../errors.ts';
+import { validate } from '../schema.ts';
+import { changeOf, missingOf, replacementBy } from './changes.ts';
+import { checkName, type Flow, type Workflow } from './definition.ts';
+import { type Refusal, reasonOf, StepRefusedError } from './errors.ts';
+import { callStep, codeStep, type Step, sleepStep, waitStep } from './steps.ts';
+import { fromJson, type JournalRow, type ResultEvent, toJson, type WorkflowEvent } from './wire.ts';
+
+type Result = Pick<JournalRow, 'name' | 'status' | 'data'>;
+
+interface Taken {
+  readonly step: Step;
+  readonly promise: WatchedPromise<unknown>;
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (error: unknown) => void;
+  isBegun: boolean;
+  isDelivered: boolean;
+  refusal?: StepRefusedError;
+}
+
+export type Ending =
+  | { readonly kind: 'returned'; readonly result: string }
+  /** `isEarly`: the function has not ended, so it need not have reached all recorded steps. */
+  | { readonly kind: 'failed'; readonly reason: string; readonly isEarly?: true }
+  /** The workflow stays as it is, until the program is fixed. */
+  | { readonly kind: 'broken'; readonly error: unknown };
+
+interface ExecutionHost {
+  /** The function has taken a step or has ended. */
+  changed(): void;
+  isCodeRunning(): boolean;
+}
+
+/** Bounds the search for a compensation behind inserted steps. */
+const SKIPPED_MAX = 1_000;
+
+export class Execution {
+  readonly #workflow: Workflow;
+  readonly #gid: string;
+  readonly #host: ExecutionHost;
+  /** By name in lower case: a barrier's table may not tell upper case from lower. */
+  readonly #taken = new Map<string, Taken>();
+  readonly #recorded = new Map<string, JournalRow>();
+  readonly #results = new Map<string, Result>();
+  readonly #signals = new Map<string, string>();
+  /** Recorded results that the function has not got yet. */
+  #undelivered: Result[] = [];
+  readonly #fresh: ResultEvent[] = [];
+  #events: WorkflowEvent[] = [];
+  #ending: Ending | undefined;
+  #isRollingBack = false;
+  #isAdvancing = false;
+
+  constructor(workflow: Workflow, gid: string, host: ExecutionHost) {
+    this.#workflow = workflow;
+    this.#gid = gid;
+    this.#host = host;
+  }
+
+  get ending(): Ending | undefined {
+    return this.#ending;
+  }
+
+  /** Adds what the cluster has recorded since the last call. */
+  merge(rows: readonly JournalRow[], isRollingBack: boolean): void {
+    this.#isRollingBack = isRollingBack;
+    for (const row of rows) {
+      if (row.op === 'signal') {
+        if (row.status === 'succeed') this.#signals.set(row.name, row.data ?? 'null');
+      } else if (row.op !== 'result') this.#recorded.set(row.name, row);
+      else if (!this.#results.has(row.name)) {
+        this.#results.set(row.name, row);
+        this.#undelivered.push(row);
+      }
+    }
+  }
+
+  /** @throws UsageError if the input does not fit its schema. */
+  async start(inputJson: string): Promise<void> {
+    const { input: schema, name, run } = this.#workflow;
+    const given = fromJson(inputJson);
+    const input = schema === undefined ? { value: given } : await validate(schema, given);
+    if ('problem' in input)
+      throw new UsageError(`the input of workflow ${name} is invalid: ${input.problem}`);
+    const execute = async (): Promise<string> =>
+      toJson(await run(this.#flow() as never, input.value as never));
+    execute().then(
+      (result) => this.end({ kind: 'returned', result }),
+      (error: unknown) =>
+        this.end(
+          error instanceof FailureError
+            ? { kind: 'failed', reason: reasonOf(error) }
+            : { kind: 'broken', error },
+        ),
+    );
+  }
+
+  /** The first ending stands, except that a return can still turn into a failure. */
+  end(ending: Ending): void {
+    if (
+      this.#ending === undefined ||
+      (this.#ending.kind === 'returned' && ending.kind !== 'returned')
+    )
+      this.#ending = ending;
+    this.#host.changed();
+  }
+
+  /** A step of this run has ended. */
+  accept(result: ResultEvent): void {
+    this.#fresh.push(result);
+  }
+
+  /** Lets the function run as far as the known results take it. Returns the events to record. */
+  async advance(): Promise<readonly WorkflowEvent[]> {
+    this.#isAdvancing = true;
+    do await untilBlocked();
+    while ((await this.#deliverNext()) || (await this.#deliverSignal()));
+    this.#isAdvancing = false;
+    const events = this.#events;
+    this.#events = [];
+    return events;
+  }
+
+  /** The recorded steps that have no result yet. */
+  openSteps(): readonly Step[] {
+    const open: Step[] = [];
+    for (const { step, isBegun } of this.#taken.values())
+      if (isBegun && !this.#results.has(step.name)) open.push(step);
+    return open;
+  }
+
+  /** Call it when the function has ended and no step is running. */
+  conclusion(ending: Ending): Ending {
+    if (ending.kind === 'broken' || 'isEarly' in ending) return ending;
+    const missing = missingOf(this.#workflow, this.#unreached());
+    if (missing !== undefined)
+      return { kind: 'broken', error: new NondeterminismError(this.#gid, missing) };
+    if (ending.kind === 'failed') return ending;
+    // A missing `await` must not let the workflow succeed without one of its steps.
+    for (const { refusal, promise } of this.#taken.values())
+      if (refusal !== undefined && !promise.isAwaited)
+        return { kind: 'failed', reason: reasonOf(refusal) };
+    return ending;
+  }
+
+  /**
+   * The step with its result, for its compensation. Steps that were inserted before it never ran,
+   * so they resolve with undefined to let the function get there.
+   */
+  async reach(
+    name: string,
+  ): Promise<{ readonly step: Step; readonly result: unknown } | undefined> {
+    for (let skipped = 0; skipped < SKIPPED_MAX && this.#find(name) === undefined; skipped += 1) {
+      const inserted = [...this.#taken.values()].find((one) => !one.isBegun && !one.isDelivered);
+      if (inserted === undefined) break;
+      inserted.isDelivered = true;
+      inserted.resolve(undefined);
+      do await untilBlocked();
+      while (await this.#deliverNext());
+    }
+    const step = this.#find(name)?.step;
+    const result = this.#results.get(name);
+    return (
+      step && { step, result: result?.status === 'succeed' ? fromJson(result.data) : undefined }
+    );
+  }
+
+  #flow(): Flow {
+    const workflow = this.#workflow;
+    const take = (name: string, make: () => Step): Promise<never> =>
+      this.#take(name, make) as Promise<never>;
+    return {
+      gid: this.#gid,
+      call: (name: string, step: Parameters<typeof callStep>[2]) =>
+        take(name, () => callStep(workflow, name, step)),
+      step: (name, execute, options) =>
+        take(name, () => codeStep(workflow, name, execute, options as never)),
+      sleep: (name, duration) => take(name, () => sleepStep(name, duration)),
+      waitFor: (signal: string, options?: Parameters<typeof waitStep>[2]) =>
+        take(signal, () => waitStep(workflow, signal, options)),
+    };
+  }
+
+  #take(name: string, make: () => Step): Promise<unknown> {
+    let settle: Pick<Taken, 'resolve' | 'reject'> = { resolve: ignore, reject: ignore };
+    const promise = new WatchedPromise<unknown>((resolve, reject) => {
+      settle = { resolve, reject };
+    });
+    if (!this.#isAdvancing && this.#host.isCodeRunning()) {
+      // A replay skips that code, and would miss this step.
+      const error = new UsageError(`step ${name}: the code of a step cannot take steps`);
+      this.end({ kind: 'broken', error });
+      throw error;
+    }
+    // What lost a race, or was left behind, takes no further step.
+    if (this.#ending !== undefined && !this.#isRollingBack) return promise;
+    try {
+      checkName(name, 'its name');
+      const step = make();
+      const key = step.name.toLowerCase();
+      if (this.#taken.has(key))
+        throw new UsageError('another step has this name. In a loop, add an index or an id');
+      const recorded = this.#recorded.get(step.name);
+      const change = recorded && changeOf(this.#workflow, step, recorded, this.#isRollingBack);
+      if (change !== undefined) throw new NondeterminismError(this.#gid, change);
+      this.#taken.set(key, {
+        step,
+        promise,
+        isBegun: recorded !== undefined,
+        isDelivered: false,
+        ...settle,
+      });
+      this.#host.changed();
+    } catch (error) {
+      const named =
+        error instanceof UsageError
+          ? new UsageError(`step ${name}: ${error.message}`, error)
+          : error;
+      this.end({ kind: 'broken', error: named });
+    }
+    return promise;
+  }
+
+  #find(name: string): Taken | undefined {
+    const taken = this.#taken.get(name.toLowerCase());
+    return taken?.step.name === name ? taken : undefined;
+  }
+
+  #unreached(): readonly JournalRow[] {
+    return [...this.#recorded.values()].filter(({ name }) => this.#find(name) === undefined);
+  }
+
+  /** EX1. False: there is no result to deliver. */
+  async #deliverNext(): Promise<boolean> {
+    const at = this.#undelivered.findIndex(({ name }) => this.#find(name) !== undefined);
+    const [recorded] = at < 0 ? [] : this.#undelivered.splice(at, 1);
+    const fresh = recorded === undefined ? this.#fresh.shift() : undefined;
+    if (fresh !== undefined) this.#record(fresh);
+    const result = recorded ?? fresh;
+    const taken = result && this.#find(result.name);
+    if (result !== undefined && taken !== undefined) await this.#deliver(taken, result);
+    return result !== undefined;
+  }
+
+  #record(result: ResultEvent): void {
+    this.#results.set(result.name, result);
+    this.#events.push(result);
+  }
+
+  async #deliver(taken: Taken, { name, status, data }: Result): Promise<void> {
+    const { schema, begin } = taken.step;
+    taken.isDelivered = true;
+    if (status === 'failed' && begin.type === 'step') {
+      taken.refusal = new StepRefusedError(name, fromJson(data) as Refusal);
+      // Without marking it as awaited.
+      void Promise.prototype.then.call(taken.promise, undefined, ignore);
+      taken.reject(taken.refusal);
+      return;
+    }
+    if (status === 'failed') return taken.resolve(undefined);
+    const value = bodyValue(begin.type === 'wait' ? this.#signals.get(name) : data);
+    const checked = schema === undefined ? { value } : await checkedBy(schema, value);
+    if ('value' in checked) return taken.resolve(checked.value);
+    const message = `the recorded result of step ${name} does not fit its schema: ${checked.problem}`;
+    this.end({ kind: 'broken', error: new UsageError(message) });
+  }
+
+  /** Records the new steps, then gives one wait its signal. False: there is none to give. */
+  async #deliverSignal(): Promise<boolean> {
+    if (!this.#beginNewSteps() || this.#ending !== undefined) return false;
+    for (const taken of this.#taken.values()) {
+      const { name, begin, schema } = taken.step;
+      const data =
+        begin.type === 'wait' && !this.#results.has(name) ? this.#signals.get(name) : undefined;
+      if (data === undefined || schema === undefined) continue;
+      const checked = await checkedBy(schema, fromJson(data));
+      if ('problem' in checked) {
+        this.#signals.delete(name);
+        this.#events.push({ type: 'reject', name, detail: checked.problem });
+        continue;
+      }
+      this.#record({ type: 'result', name, status: 'succeed' });
+      taken.isDelivered = true;
+      taken.resolve(checked.value);
+      return true;
+    }
+    return false;
+  }
+
+  /** False: no step may begin any more. */
+  #beginNewSteps(): boolean {
+    if (this.#isRollingBack || (this.#ending !== undefined && this.#ending.kind !== 'returned'))
+      return false;
+    const added = [...this.#taken.values()].filter(({ isBegun }) => !isBegun);
+    const unreached = added.length === 0 ? [] : this.#unreached();
+    for (const { step } of added) {
+      const replaced = replacementBy(this.#workflow, step, unreached);
+      if (replaced === undefined) continue;
+      this.end({ kind: 'broken', error: new NondeterminismError(this.#gid, replaced) });
+      return false;
+    }
+    for (const taken of added) {
+      taken.isBegun = true;
+      this.#events.push(taken.step.begin);
+    }
+    return true;
+  }
+}
+
+function ignore(): void {
+  // A promise that never settles, or whose rejection is handled elsewhere.
+}
+
+/** A tick that is queued by a microtask runs when all microtasks have run. */
+function untilBlocked(): Promise<void> {
+  return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
+}
+
+/** A service may respond with plain text. */
+function bodyValue(text: string | undefined): unknown {
+  try {
+    return fromJson(text);
+  } catch {
+    return text;
+  }
+}
+
+function checkedBy(...given: Parameters<typeof validate>): ReturnType<typeof validate> {
+  return validate(...given).catch((error: unknown) => ({ problem: messageOf(error) }));
+}

@@ -1,0 +1,156 @@
+// A client's view of one durable workflow: signal it, cancel it, and get its status or result.
+
+import type { Clock } from '../clock.ts';
+import type { CallOptions } from '../coordinator/coordinator.ts';
+import { CancelledError, GidTakenError, UsageError } from '../errors.ts';
+import { checkText } from '../given.ts';
+import { type InputOf, validate } from '../schema.ts';
+import { checkGid } from '../transaction.ts';
+import { type SignalKey, type Signals, signalOf, type Workflow } from './definition.ts';
+import { WorkflowFailedError } from './errors.ts';
+import { fromJson, toJson, type WorkflowView, type WorkflowWire } from './wire.ts';
+
+export interface WorkflowStatus {
+  /** Only `succeed` and `failed` are final. */
+  readonly status: 'running' | 'aborting' | 'succeed' | 'failed';
+  /** Such as "the signal approval". */
+  readonly waitingFor: string | undefined;
+  /** The last error of the step, compensation or callback that is being retried. */
+  readonly error: string | undefined;
+  readonly rollbackReason: string | undefined;
+}
+
+/** Resolves with the last response that a run in this process got. */
+export type LocalRun = Promise<WorkflowView | undefined>;
+
+/** What a worker adds to a handle. */
+export interface Host {
+  /** Calls `send` with the id of a new run, if it has room, and goes on with it if it gets the lease. */
+  resumeBy(
+    gid: string,
+    send: (run: string | undefined) => Promise<WorkflowView>,
+  ): Promise<{ readonly ended: LocalRun } | undefined>;
+  /** Tells the live run of the gid, if it is here, that the cluster has news. */
+  refresh(gid: string): void;
+}
+
+interface Parts {
+  readonly wire: WorkflowWire;
+  readonly clock: Clock;
+  readonly workflow: Workflow;
+  readonly host?: Host;
+  readonly run?: LocalRun;
+}
+
+/** `result` long-polls. After a minute it also pauses between polls, for a share of its age. */
+const PAUSE_AFTER_MS = 60_000;
+const PAUSE_SHARE = 0.02;
+const PAUSE_MS_MIN = 10;
+const PAUSE_MS_MAX = 5 * 60_000;
+
+export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals> {
+  readonly gid: string;
+  readonly #parts: Parts;
+  #run: LocalRun | undefined;
+
+  /** @internal */
+  constructor(gid: string, parts: Parts) {
+    this.gid = checkGid(gid);
+    this.#parts = parts;
+    this.#run = parts.run;
+  }
+
+  /**
+   * Resolves when the signal is durable. It may come before the workflow waits for it, and may be
+   * repeated. Throws a RefusedError if it comes too late, or after one with other data.
+   */
+  async signal<Name extends keyof Declared & string>(
+    signal: Name,
+    data: InputOf<Declared[Name]>,
+    options: SignalKey & CallOptions = {},
+  ): Promise<void> {
+    const { wire, workflow, host } = this.#parts;
+    const { name, schema } = signalOf(workflow, signal, options.key);
+    const json = toJson(data ?? null);
+    const checked = await validate(schema, fromJson(json));
+    if ('problem' in checked)
+      throw new UsageError(`the signal ${name} is invalid: ${checked.problem}`);
+    const send = (run: string | undefined): Promise<WorkflowView> =>
+      wire.signal(
+        { gid: this.gid, workflow: workflow.name, name, data: json, run },
+        { signal: options.signal },
+      );
+    if (host === undefined) await send(undefined);
+    else this.#run = (await host.resumeBy(this.gid, send))?.ended ?? this.#run;
+  }
+
+  /** Resolves when the rollback is decided. Throws a RefusedError if the workflow has succeeded. */
+  async cancel(reason = '', options: CallOptions = {}): Promise<void> {
+    checkText(reason, 'reason');
+    await this.#query(false, options);
+    await this.#parts.wire.cancel(this.gid, reason, options);
+    this.#parts.host?.refresh(this.gid);
+  }
+
+  async status(options: CallOptions = {}): Promise<WorkflowStatus> {
+    const { status, waiting_for: waitingFor, error, reason } = await this.#query(false, options);
+    return {
+      status: status === 'prepared' ? 'running' : status,
+      waitingFor,
+      error,
+      rollbackReason: reason,
+    };
+  }
+
+  /** Waits for the end, however long it takes. Throws a WorkflowFailedError if it has failed. */
+  async result(options: CallOptions = {}): Promise<Result> {
+    const { clock } = this.#parts;
+    const startedMs = clock.nowMs();
+    let view = await unlessCancelled(this.#run, options.signal);
+    for (let polls = 0; view?.status !== 'succeed'; polls += 1) {
+      if (view?.status === 'failed')
+        throw new WorkflowFailedError(this.gid, view.reason ?? '', view.forced === true);
+      const ageMs = clock.nowMs() - startedMs;
+      const pauseMs =
+        ageMs < PAUSE_AFTER_MS ? PAUSE_MS_MIN : Math.min(PAUSE_MS_MAX, ageMs * PAUSE_SHARE);
+      if (polls > 0) await pause(clock, pauseMs, options.signal);
+      view = await this.#query(true, options);
+    }
+    return fromJson(view.result) as Result;
+  }
+
+  async #query(waits: boolean, options: CallOptions): Promise<WorkflowView> {
+    const { wire, workflow } = this.#parts;
+    const view = await wire.query(this.gid, waits, options);
+    if (view.workflow === workflow.name) return view;
+    throw new GidTakenError(
+      `gid ${this.gid} belongs to the workflow ${view.workflow}, and not to ${workflow.name}`,
+    );
+  }
+}
+
+export async function pause(
+  clock: Clock,
+  delayMs: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  let cancel: (() => void) | undefined;
+  const timer = new Promise<void>((resolve) => {
+    cancel = clock.after(delayMs, resolve);
+  });
+  await unlessCancelled(timer, signal).finally(cancel);
+}
+
+async function unlessCancelled<T>(
+  work: Promise<T> | undefined,
+  signal: AbortSignal | undefined,
+): Promise<T | undefined> {
+  if (work === undefined || signal === undefined) return work;
+  return new Promise((resolve, reject) => {
+    const stop = (): void =>
+      reject(new CancelledError('cancelled by the caller', 'unknown', signal.reason));
+    if (signal.aborted) stop();
+    signal.addEventListener('abort', stop, { once: true });
+    work.finally(() => signal.removeEventListener('abort', stop)).then(resolve, reject);
+  });
+}

@@ -1,0 +1,338 @@
+// One run of a durable workflow: from taking the lease until the workflow ends or only waits.
+//
+// Invariants
+//   RU1. A step starts only when the cluster's last response shows it as open, and half of the
+//        lease is left. So it is on record with its compensation, and no rollback had begun.
+//   RU2. The function gets no result while a checkpoint is in flight, so the cluster's timers and
+//        this run's results reach the journal in the order in which the function saw them.
+//   RU3. The run ends, suspends or fails the workflow only when none of its attempts is running.
+
+import type { Context } from '../context.ts';
+import { DtmError, InvalidRequestError, NondeterminismError, UsageError } from '../errors.ts';
+import type { TransactionRequest } from '../transaction.ts';
+import { type AttemptEnd, attempt, type Task, thrownText } from './attempt.ts';
+import type { Workflow } from './definition.ts';
+import { type Ending, Execution } from './execution.ts';
+import type { Step } from './steps.ts';
+import type { OpenStep, WorkflowEvent, WorkflowView, WorkflowWire } from './wire.ts';
+
+export interface RunParts {
+  readonly context: Context;
+  readonly wire: WorkflowWire;
+  readonly workflow: Workflow;
+  readonly gid: string;
+  readonly id: string;
+  readonly onError: (error: unknown) => void;
+}
+
+/** Until the cluster names it. */
+const LEASE_MS = 5_000;
+const HEARTBEATS_PER_LEASE = 6;
+/** A hung node times out early enough to renew at another. */
+const ATTEMPTS_PER_LEASE = 4;
+/** Bounds a function that waits for something else than a step. */
+const BLOCKED_MS_MAX = 60_000;
+
+export class Run {
+  readonly #parts: RunParts;
+  readonly #execution: Execution;
+  readonly #halted = new AbortController();
+  /** Until its end has been taken into a checkpoint. */
+  readonly #running = new Map<
+    string,
+    { readonly abort: AbortController; readonly isCode: boolean }
+  >();
+  #ended: AttemptEnd[] = [];
+  #open = new Map<string, OpenStep>();
+  #view: WorkflowView | undefined;
+  #seq = 0;
+  #sentMs = Number.NEGATIVE_INFINITY;
+  #answeredMs = 0;
+  #blockedSinceMs: number | undefined;
+  #isClosing = false;
+  #hasNews = false;
+  #mustCheckpoint = false;
+  #wake: (() => void) | undefined;
+
+  constructor(parts: RunParts) {
+    this.#parts = parts;
+    this.#execution = new Execution(parts.workflow, parts.gid, {
+      changed: () => this.#notify(),
+      isCodeRunning: () => [...this.#running.values()].some(({ isCode }) => isCode),
+    });
+  }
+
+  /** Creates the workflow with its first steps. Rejects if it is not known to exist. */
+  async create(
+    request: TransactionRequest,
+    input: string,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    await this.#execution.start(input);
+    const events = await this.#nextEvents();
+    const { ending } = this.#execution;
+    if (ending?.kind === 'broken') throw ending.error;
+    const first = { run: this.#parts.id, seq: 1, known: 0, events };
+    this.#seq = 1;
+    this.#sentMs = this.#now();
+    this.#take(await this.#parts.wire.start(request, first, { signal }));
+  }
+
+  /** `view`: the response that granted the lease, to a request made at `askedMs`. */
+  async resume(view: WorkflowView, askedMs: number): Promise<void> {
+    this.#sentMs = askedMs;
+    this.#take(view);
+    await this.#execution.start(view.run?.input ?? '').catch((error: unknown) => {
+      this.#execution.end({ kind: 'broken', error });
+    });
+  }
+
+  /** Never rejects. Resolves with the cluster's last response. */
+  async drive(): Promise<WorkflowView | undefined> {
+    try {
+      while (this.#view?.run !== undefined && !this.#halted.signal.aborted) await this.#turn();
+    } catch (error) {
+      // The lease expires, and the callback resumes the workflow.
+      if (!this.#halted.signal.aborted) this.#parts.onError(error);
+    }
+    this.#abortAttempts();
+    return this.#view;
+  }
+
+  /** The cluster has something new for it. */
+  refresh(): void {
+    this.#mustCheckpoint = true;
+    this.#notify();
+  }
+
+  /** Starts no further attempt, and suspends when the running ones have ended. */
+  close(): void {
+    this.#isClosing = true;
+    this.#notify();
+  }
+
+  /** Sends nothing more, as after a crash. */
+  halt(): void {
+    this.#halted.abort();
+    this.#abortAttempts();
+    this.#notify();
+  }
+
+  async #turn(): Promise<void> {
+    const events = await this.#nextEvents();
+    if (this.#halted.signal.aborted) return;
+    const leaseMs = this.#view?.run?.lease_ms ?? LEASE_MS;
+    const isStale = this.#now() - this.#sentMs > leaseMs / 2;
+    if (events.length > 0 || this.#mustCheckpoint || isStale)
+      return this.#checkpoint(events, leaseMs);
+    await this.#startAttempts();
+    const timerMs = Math.min(
+      leaseMs / HEARTBEATS_PER_LEASE,
+      this.#view?.run?.timer_in_ms ?? leaseMs,
+    );
+    const retryMs = [...this.#open.values()].map((open) => open.retry_in_ms).filter((ms) => ms > 0);
+    await this.#sleep(this.#answeredMs + Math.min(timerMs, ...retryMs) - this.#now());
+  }
+
+  async #nextEvents(): Promise<readonly WorkflowEvent[]> {
+    const events: WorkflowEvent[] = [];
+    const ended = this.#ended;
+    this.#ended = [];
+    for (const end of ended) {
+      this.#running.delete(end.name);
+      if (end.type === 'result') this.#execution.accept(end);
+      else events.push(end);
+      if (end.type === 'attempt') this.#noteFailure(end);
+    }
+    events.push(...(await this.#execution.advance()));
+    this.#hasNews = this.#ended.length > 0;
+    if (this.#running.size === 0) events.push(...(await this.#lastEvents(ended.length > 0)));
+    return events;
+  }
+
+  #noteFailure({ name, op, detail, retry_in_ms }: AttemptEnd & { readonly type: 'attempt' }): void {
+    const attempts = (this.#open.get(name)?.attempts ?? 0) + 1;
+    this.#open.set(name, { name, attempts, retry_in_ms });
+    const step = this.#execution.openSteps().find((one) => one.name === name);
+    if (op === 'action' && step !== undefined) this.#failIfExhausted(step, `: ${detail}`);
+  }
+
+  /** It cannot be caught: the step may have taken effect, which only a rollback undoes. */
+  #failIfExhausted({ name, work }: Step, detail = ''): void {
+    const attempts = this.#open.get(name)?.attempts ?? 0;
+    if (work === undefined || attempts < work.retries.maxAttempts) return;
+    const reason = `exhausted: step ${name} gave no result in ${attempts} attempts${detail}`;
+    this.#execution.end({ kind: 'failed', reason, isEarly: true });
+  }
+
+  /** What ends this run, if nothing is left to start (RU3). */
+  async #lastEvents(hasEnded: boolean): Promise<readonly WorkflowEvent[]> {
+    if (this.#view?.status === 'aborting') return this.#lastEventsOfRollback(hasEnded);
+    const open = this.#execution.openSteps();
+    const steps = open.filter(({ work }) => work !== undefined);
+    for (const step of steps) this.#failIfExhausted(step);
+    const { ending } = this.#execution;
+    if (ending !== undefined && (ending.kind !== 'returned' || steps.length === 0))
+      return this.#eventsOf(this.#execution.conclusion(ending));
+    if (!this.#isClosing && steps.some(({ name }) => this.#isDue(name))) return [];
+    if (open.length > 0 || this.#isClosing)
+      return [{ type: 'suspend', retries: steps.map(({ name }) => name) }];
+    this.#blockedSinceMs ??= this.#now();
+    if (this.#now() - this.#blockedSinceMs < BLOCKED_MS_MAX) return [];
+    const error = new UsageError(
+      'the function awaits something that is not a step. Put it into flow.step()',
+    );
+    return this.#eventsOf({ kind: 'broken', error });
+  }
+
+  /** The cluster declines the suspension while a compensation in code is due. */
+  async #lastEventsOfRollback(hasEnded: boolean): Promise<readonly WorkflowEvent[]> {
+    const due = this.#view?.run?.compensation;
+    if (this.#isClosing) return [{ type: 'suspend', retries: [], force: true }];
+    if (hasEnded || due === undefined || due.retry_in_ms > 0)
+      return [{ type: 'suspend', retries: [] }];
+    const reached = await this.#execution.reach(due.name);
+    if (reached?.step.work?.compensate !== undefined) return [];
+    const { ending } = this.#execution;
+    const difference = `the function does not reach the compensation of step ${due.name}. Deploy the earlier code, or do it by hand and mark it as done`;
+    const error =
+      ending?.kind === 'broken'
+        ? ending.error
+        : new NondeterminismError(this.#parts.gid, difference);
+    return this.#eventsOf({ kind: 'broken', error });
+  }
+
+  #eventsOf(ending: Ending): readonly WorkflowEvent[] {
+    if (ending.kind === 'returned') return [{ type: 'complete', result: ending.result }];
+    if (ending.kind === 'failed')
+      return [
+        { type: 'fail', reason: ending.reason },
+        { type: 'suspend', retries: [] },
+      ];
+    const { error } = ending;
+    // Before the creation, the caller of `start` gets it.
+    if (this.#view !== undefined) this.#parts.onError(error);
+    return [
+      {
+        type: 'error',
+        detail: error instanceof NondeterminismError ? error.message : thrownText(error),
+      },
+    ];
+  }
+
+  /** As of the last response. A heartbeat is sent when a retry's time has come. */
+  #isDue(name: string): boolean {
+    return (this.#open.get(name)?.retry_in_ms ?? 0) === 0;
+  }
+
+  /** RU1. */
+  async #startAttempts(): Promise<void> {
+    if (this.#isClosing) return;
+    const { compensation } = this.#view?.run ?? {};
+    if (compensation !== undefined && this.#running.size === 0)
+      return this.#compensate(compensation);
+    const kind = this.#execution.ending?.kind;
+    if (this.#view?.status !== 'prepared' || kind === 'failed' || kind === 'broken') return;
+    for (const { name, work, schema } of this.#execution.openSteps()) {
+      const open = this.#open.get(name);
+      if (work === undefined || open?.retry_in_ms !== 0 || this.#running.has(name)) continue;
+      if (open.attempts >= work.retries.maxAttempts) continue;
+      const keepsBody = schema !== undefined;
+      this.#start({
+        name,
+        op: 'action',
+        number: open.attempts + 1,
+        action: work.action,
+        work,
+        keepsBody,
+      });
+    }
+  }
+
+  async #compensate({ name, attempts }: OpenStep): Promise<void> {
+    const { step, result } = (await this.#execution.reach(name)) ?? {};
+    const work = step?.work;
+    const compensate = work?.compensate;
+    if (work === undefined || compensate === undefined || this.#halted.signal.aborted) return;
+    const action: Task['action'] = (branch, context) => compensate(branch, result, context);
+    this.#start({ name, op: 'rollback', number: attempts + 1, action, work, keepsBody: false });
+  }
+
+  #start(task: Omit<Task, 'gid'>): void {
+    const { context, gid } = this.#parts;
+    const abort = new AbortController();
+    const isCode = task.op === 'action' && typeof task.action === 'function';
+    this.#blockedSinceMs = undefined;
+    this.#running.set(task.name, { abort, isCode });
+    void attempt(context, { gid, ...task }, abort).then((end) => {
+      this.#ended.push(end);
+      this.#notify();
+    });
+  }
+
+  #abortAttempts(): void {
+    for (const { abort } of this.#running.values()) abort.abort(new Error('the run has ended'));
+  }
+
+  /** What the cluster rejects would be rejected again, so it becomes the workflow's error. */
+  async #checkpoint(events: readonly WorkflowEvent[], leaseMs: number): Promise<void> {
+    try {
+      await this.#send(events, leaseMs);
+    } catch (error) {
+      if (!(error instanceof InvalidRequestError)) throw error;
+      const stop = this.#eventsOf({ kind: 'broken', error });
+      const results = events.filter(
+        (event) => event.type === 'result' && this.#open.has(event.name),
+      );
+      await this.#send([...results, ...stop], leaseMs).catch((again: unknown) => {
+        if (!(again instanceof DtmError) || again.code !== 'INVALID_REQUEST') throw again;
+        return this.#send(stop, leaseMs);
+      });
+    }
+  }
+
+  async #send(events: readonly WorkflowEvent[], leaseMs: number): Promise<void> {
+    const { wire, gid, id } = this.#parts;
+    this.#seq += 1;
+    this.#mustCheckpoint = false;
+    this.#sentMs = this.#now();
+    const checkpoint = { run: id, seq: this.#seq, known: this.#view?.run?.rows ?? 0, events };
+    const options = { signal: this.#halted.signal, attemptTimeoutMs: leaseMs / ATTEMPTS_PER_LEASE };
+    this.#take(await wire.checkpoint(gid, checkpoint, options));
+  }
+
+  #take(view: WorkflowView): void {
+    const { run, status } = view;
+    this.#view = view;
+    this.#answeredMs = this.#now();
+    if (run === undefined) return;
+    this.#open = new Map(run.open.map((open) => [open.name, open]));
+    this.#execution.merge(run.journal, status === 'aborting');
+    if (status !== 'aborting') return;
+    // A call is left to finish, so that it does not arrive after its compensation.
+    for (const { abort, isCode } of this.#running.values())
+      if (isCode) abort.abort(new Error('the workflow is being rolled back'));
+  }
+
+  /** Until there is news. When the time is up instead, a checkpoint is due. */
+  async #sleep(delayMs: number): Promise<void> {
+    if (this.#hasNews) return;
+    await new Promise<void>((resolve) => {
+      const cancel = this.#parts.context.clock.after(Math.max(1, delayMs), () => this.refresh());
+      this.#wake = () => {
+        cancel();
+        resolve();
+      };
+    });
+    this.#wake = undefined;
+  }
+
+  #notify(): void {
+    this.#hasNews = true;
+    this.#wake?.();
+  }
+
+  #now(): number {
+    return this.#parts.context.clock.nowMs();
+  }
+}

@@ -1,0 +1,239 @@
+// Turns the arguments of `flow.call`, `step`, `sleep` and `waitFor` into steps. Pure.
+
+import { createHash } from 'node:crypto';
+import type { Branch } from '../branch.ts';
+import { type Duration, durationMs } from '../duration.ts';
+import { checkFields, checkObject, checkTexts, type FieldsOf, refused } from '../given.ts';
+import type { Schema } from '../schema.ts';
+import {
+  type CallStep,
+  checkSchema,
+  type RetryPolicy,
+  type SignalKey,
+  type StepContext,
+  type StepOptions,
+  signalOf,
+  type Workflow,
+} from './definition.ts';
+import { type BeginEvent, fromJson, toJson } from './wire.ts';
+
+export interface Retries {
+  readonly maxAttempts: number;
+  readonly initialMs: number;
+  readonly coefficient: number;
+  readonly maxMs: number;
+}
+
+export interface HttpCall {
+  readonly url: string;
+  readonly method: string;
+  readonly body: string;
+  readonly headers: Readonly<Record<string, string>> | undefined;
+  readonly refusedBy: readonly number[];
+}
+
+export type Code = (branch: Branch, context: StepContext) => unknown;
+
+/** What the program does for a step. */
+export interface Work {
+  readonly action: HttpCall | Code;
+  readonly compensate:
+    | Extract<StepOptions<unknown>['compensate'], (...given: never) => unknown>
+    | undefined;
+  readonly retries: Retries;
+  /** Undefined: the client's timeout for calls. */
+  readonly timeoutMs: number | undefined;
+}
+
+export interface Step {
+  readonly name: string;
+  readonly begin: BeginEvent;
+  /** Of a call's result, or of a signal. */
+  readonly schema?: Schema | undefined;
+  /** Undefined for a timer. */
+  readonly work?: Work;
+}
+
+type Undo = NonNullable<CallStep['compensate']>;
+
+const CALL_FIELDS: FieldsOf<CallStep & { result: unknown }> = {
+  url: true,
+  payload: true,
+  method: true,
+  headers: true,
+  refusedBy: true,
+  result: true,
+  compensate: true,
+  retry: true,
+  timeout: true,
+};
+const STEP_FIELDS: FieldsOf<StepOptions<unknown>> = {
+  compensate: true,
+  retry: true,
+  timeout: true,
+};
+const UNDO_FIELDS: FieldsOf<Undo> = { url: true, payload: true };
+const RETRY_FIELDS: FieldsOf<RetryPolicy> = {
+  maxAttempts: true,
+  initialInterval: true,
+  backoffCoefficient: true,
+  maxInterval: true,
+};
+const METHODS = ['POST', 'PUT', 'PATCH', 'DELETE'];
+const CODE_TIMEOUT_MS = 5 * 60_000;
+const TIMEOUT_MS_MAX = 7 * 86_400_000;
+const BACKOFF_MS_MAX = 5 * 60_000;
+const DEFAULT_RETRIES = retriesOf({});
+
+export function callStep(
+  workflow: Workflow,
+  name: string,
+  given: CallStep & { readonly result?: Schema },
+): Step {
+  checkFields(checkObject(given, 'its options'), 'its options', CALL_FIELDS);
+  const { url, method = 'POST', headers, refusedBy = [], result, compensate, timeout } = given;
+  const path = pathOf(url);
+  if (!METHODS.includes(method)) throw refused('method', `one of ${METHODS.join(', ')}`, method);
+  const isStatus = (status: number): boolean =>
+    Number.isInteger(status) && status >= 400 && status < 600;
+  if (!Array.isArray(refusedBy) || !refusedBy.every(isStatus))
+    throw refused('refusedBy', 'a list of statuses from 400 to 599', refusedBy);
+  if (result !== undefined) checkSchema(result, 'result');
+  checkTexts(headers, 'headers');
+  const body = bodyOf(given);
+  // Without host and query, which differ between environments and hold credentials.
+  const content = `${method} ${path} ${result !== undefined} ${canonical(body)}`;
+  const fingerprint = fingerprintOf(workflow, name, 'call', content);
+  const compensation = compensate === undefined ? undefined : undoOf(compensate, body);
+  const all = (workflow.headers ?? headers) && { ...workflow.headers, ...headers };
+  return {
+    name,
+    begin: { type: 'step', name, url, fingerprint, compensation },
+    schema: result,
+    work: {
+      action: { url, method, body, headers: all, refusedBy },
+      compensate: undefined,
+      retries: given.retry === undefined ? DEFAULT_RETRIES : retriesOf(given.retry),
+      timeoutMs: timeout === undefined ? undefined : timeoutMsOf(timeout),
+    },
+  };
+}
+
+export function codeStep(
+  workflow: Workflow,
+  name: string,
+  execute: Code,
+  options: StepOptions<unknown> = {},
+): Step {
+  if (typeof execute !== 'function') throw refused('its code', 'a function', execute);
+  checkFields(checkObject(options, 'its options'), 'its options', STEP_FIELDS);
+  const { compensate, retry, timeout = CODE_TIMEOUT_MS } = options;
+  const isCode = typeof compensate === 'function';
+  const call = isCode || compensate === undefined ? undefined : undoOf(compensate, '{}');
+  const fingerprint = fingerprintOf(workflow, name, 'code', String(execute));
+  return {
+    name,
+    begin: { type: 'step', name, url: '', fingerprint, compensation: isCode ? { url: '' } : call },
+    work: {
+      action: execute,
+      compensate: isCode ? compensate : undefined,
+      retries: retry === undefined ? DEFAULT_RETRIES : retriesOf(retry),
+      timeoutMs: timeoutMsOf(timeout),
+    },
+  };
+}
+
+export function sleepStep(name: string, duration: Duration): Step {
+  const ms = Math.max(1, durationMs(duration, 'its duration'));
+  return { name, begin: { type: 'sleep', name, duration_ms: ms } };
+}
+
+export function waitStep(
+  workflow: Workflow,
+  signal: string,
+  options: SignalKey & { readonly timeout?: Duration | undefined } = {},
+): Step {
+  checkFields(checkObject(options, 'its options'), 'its options', { key: true, timeout: true });
+  const { name, schema } = signalOf(workflow, signal, options.key);
+  const { timeout } = options;
+  const ms = timeout === undefined ? 0 : Math.max(1, durationMs(timeout, 'timeout'));
+  return { name, begin: { type: 'wait', name, duration_ms: ms }, schema };
+}
+
+function pathOf(url: unknown): string {
+  const path =
+    typeof url === 'string' ? /^https?:\/\/[^/?#]+([^?#]*)[^#]*$/.exec(url)?.[1] : undefined;
+  if (path !== undefined && URL.canParse(url as string)) return path;
+  throw refused('url', 'an HTTP URL without a fragment', url);
+}
+
+/** A payload that is named but undefined is a mistake, such as a misspelt variable. */
+function bodyOf(holder: { readonly payload?: unknown }, absent = '{}'): string {
+  if (!('payload' in holder)) return absent;
+  if (holder.payload === undefined) throw refused('payload', 'a JSON value', undefined);
+  return toJson(holder.payload);
+}
+
+function undoOf(undo: Undo, stepBody: string): { readonly url: string; readonly payload: string } {
+  if (typeof undo !== 'object') throw refused('compensate', '{ url, payload }', undo);
+  checkFields(checkObject(undo, 'compensate'), 'compensate', UNDO_FIELDS);
+  const { url } = undo;
+  if (typeof url !== 'string' || url === '') throw refused('compensate.url', 'a URL', url);
+  return { url, payload: bodyOf(undo, stepBody) };
+}
+
+function positiveMs(duration: Duration, option: string): number {
+  const ms = durationMs(duration, option);
+  if (ms === 0) throw refused(option, 'above 0', duration);
+  return ms;
+}
+
+function timeoutMsOf(timeout: Duration): number {
+  const ms = positiveMs(timeout, 'timeout');
+  if (ms > TIMEOUT_MS_MAX) throw refused('timeout', 'at most 7 days', timeout);
+  return ms;
+}
+
+function retriesOf(policy: RetryPolicy): Retries {
+  checkFields(checkObject(policy, 'retry'), 'retry', RETRY_FIELDS);
+  const { maxAttempts = Number.POSITIVE_INFINITY, backoffCoefficient: coefficient = 2 } = policy;
+  if (!(maxAttempts >= 1) || Math.floor(maxAttempts) !== maxAttempts)
+    throw refused('retry.maxAttempts', 'a whole number from 1', maxAttempts);
+  if (!Number.isFinite(coefficient) || coefficient < 1)
+    throw refused('retry.backoffCoefficient', 'a number from 1', coefficient);
+  const initialMs = positiveMs(policy.initialInterval ?? 1_000, 'retry.initialInterval');
+  const maxMs = positiveMs(
+    policy.maxInterval ?? Math.max(initialMs, BACKOFF_MS_MAX),
+    'retry.maxInterval',
+  );
+  return { maxAttempts, initialMs, coefficient, maxMs };
+}
+
+// ------------------------------------------------------------------------------------------------
+// A fingerprint is `kind:hash`, and ends in `:named` if the step's name stands in the function's
+// source. It is stored, so its form never changes. changes.ts reads it.
+
+function fingerprintOf(workflow: Workflow, name: string, kind: string, content: string): string {
+  const hash = createHash('sha256').update(content).digest('base64url').slice(0, 10);
+  return `${kind}:${hash}${isNamedIn(workflow, name) ? ':named' : ''}`;
+}
+
+const literals = new WeakMap<Workflow, ReadonlySet<string>>();
+
+export function isNamedIn(workflow: Workflow, name: string): boolean {
+  let names = literals.get(workflow);
+  if (names === undefined) {
+    names = new Set(String(workflow.run).match(/(?<=['"`])[\w.:-]+(?=['"`])/g));
+    literals.set(workflow, names);
+  }
+  return names.has(name);
+}
+
+/** With sorted keys, so that their order in the source does not matter. */
+function canonical(json: string): string {
+  return JSON.stringify(fromJson(json), (_key, value: unknown) =>
+    typeof value !== 'object' || value === null || Array.isArray(value)
+      ? value
+      : Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))),
+  );
+}

@@ -1,0 +1,43 @@
+// Checks a callback URL with a workflow that can only end by a callback. So the check takes the
+// real path: the cluster's network, its egress policy, and the application's routing.
+
+import type { Clock } from '../clock.ts';
+import { UsageError } from '../errors.ts';
+import { defineWorkflow, type Workflow } from './definition.ts';
+import { pause, type WorkflowHandle } from './handle.ts';
+
+export const PROBE: Workflow = defineWorkflow({
+  name: 'assent.verify',
+  retryInterval: '1s',
+  // It cleans up after a program that dies meanwhile.
+  timeout: '1m',
+  run: (flow) => flow.sleep('callback', 1),
+});
+
+/** Time for three callbacks, because one may reach an instance that is shutting down. */
+const FAILING_MS_MAX = 8_000;
+/** A leader election, a slow disk or a paused target gives no error to report. */
+const SILENT_MS_MAX = 30_000;
+const POLL_MS_MIN = 5;
+const POLL_MS_MAX = 500;
+
+export async function verifyCallback(
+  start: () => Promise<WorkflowHandle>,
+  clock: Clock,
+  callback: string,
+): Promise<void> {
+  const probe = await start();
+  const startedMs = clock.nowMs();
+  for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(POLL_MS_MAX, 2 * pauseMs)) {
+    await pause(clock, pauseMs, undefined);
+    const { status, error } = await probe.status();
+    if (status === 'succeed') return;
+    if (clock.nowMs() - startedMs < (error === undefined ? SILENT_MS_MAX : FAILING_MS_MAX))
+      continue;
+    await probe.cancel('the callback failed').catch(() => undefined);
+    const why = error?.replace(/^callback of the workflow: /, '') ?? 'it was not called in time';
+    throw new UsageError(
+      `the cluster cannot resume workflows at the callback URL ${callback.replace(/\?.*/s, '')}: ${why}`,
+    );
+  }
+}

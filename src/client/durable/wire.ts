@@ -1,0 +1,169 @@
+// The requests of durable workflows, and their responses (docs/protocol.md §14).
+
+import type { AttemptOptions, Coordinator } from '../coordinator/coordinator.ts';
+import { transactionBody } from '../coordinator/http-body.ts';
+import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
+import { CoordinatorError, GidTakenError, RefusedError, UsageError } from '../errors.ts';
+import { payloadBytes, payloadText } from '../payload.ts';
+import type { TransactionRequest } from '../transaction.ts';
+
+export type BeginEvent =
+  | {
+      readonly type: 'step';
+      readonly name: string;
+      readonly url: string;
+      readonly fingerprint: string;
+      readonly compensation: { readonly url: string; readonly payload?: string } | undefined;
+    }
+  | { readonly type: 'sleep' | 'wait'; readonly name: string; readonly duration_ms: number };
+
+export interface ResultEvent {
+  readonly type: 'result';
+  readonly name: string;
+  readonly status: 'succeed' | 'failed';
+  readonly data?: string | undefined;
+}
+
+export interface AttemptEvent {
+  readonly type: 'attempt';
+  readonly name: string;
+  readonly op: 'action' | 'rollback';
+  readonly outcome: 'unknown' | 'ongoing';
+  readonly detail: string;
+  readonly duration_ms: number;
+  readonly retry_in_ms: number;
+}
+
+export type WorkflowEvent =
+  | BeginEvent
+  | ResultEvent
+  | AttemptEvent
+  | { readonly type: 'compensated'; readonly name: string }
+  | { readonly type: 'reject'; readonly name: string; readonly detail: string }
+  | { readonly type: 'complete'; readonly result: string }
+  | { readonly type: 'fail'; readonly reason: string }
+  | { readonly type: 'error'; readonly detail: string }
+  | { readonly type: 'suspend'; readonly retries: readonly string[]; readonly force?: true };
+
+export interface JournalRow {
+  readonly op: 'action' | 'sleep' | 'wait' | 'signal' | 'result';
+  readonly name: string;
+  readonly status: 'prepared' | 'succeed' | 'failed';
+  readonly data?: string | undefined;
+}
+
+export interface OpenStep {
+  readonly name: string;
+  readonly attempts: number;
+  readonly retry_in_ms: number;
+}
+
+/** What the holder of the lease is told. */
+export interface RunView {
+  readonly lease_ms: number;
+  readonly input?: string;
+  readonly rows: number;
+  readonly journal: readonly JournalRow[];
+  readonly open: readonly OpenStep[];
+  readonly timer_in_ms?: number;
+  /** In a rollback: the compensation in code whose turn it is. */
+  readonly compensation?: OpenStep;
+}
+
+export interface WorkflowView {
+  readonly workflow: string;
+  readonly status: 'prepared' | 'aborting' | 'succeed' | 'failed';
+  readonly result?: string;
+  readonly reason?: string;
+  readonly forced?: true;
+  readonly waiting_for?: string;
+  readonly error?: string;
+  readonly run?: RunView;
+}
+
+interface Checkpoint {
+  readonly run: string;
+  readonly seq: number;
+  readonly known: number;
+  readonly events: readonly WorkflowEvent[];
+}
+
+/** Empty for undefined. @throws UsageError for what JSON would falsify. */
+export function toJson(value: unknown): string {
+  if (value instanceof Uint8Array)
+    throw new UsageError('the values of a workflow are JSON, not bytes');
+  return value === undefined ? '' : payloadText(payloadBytes({ payload: value }), 'a value');
+}
+
+export function fromJson(text = ''): unknown {
+  return text === '' ? undefined : JSON.parse(text);
+}
+
+export class WorkflowWire {
+  readonly #coordinator: HttpCoordinator;
+
+  constructor(coordinator: Coordinator) {
+    if (!(coordinator instanceof HttpCoordinator))
+      throw new UsageError('typed workflows need an HTTP client, and this one uses gRPC');
+    this.#coordinator = coordinator;
+  }
+
+  async start(
+    request: TransactionRequest,
+    { run, events }: Checkpoint,
+    options: AttemptOptions,
+  ): Promise<WorkflowView> {
+    try {
+      return await this.#send(
+        'startWorkflow',
+        { run, events, ...transactionBody(request) },
+        options,
+      );
+    } catch (error) {
+      if (!(error instanceof RefusedError)) throw error;
+      const message = `gid ${request.gid} belongs to another transaction, or to this workflow with another input. Nothing was started`;
+      throw new GidTakenError(message, { cause: error });
+    }
+  }
+
+  checkpoint(gid: string, checkpoint: Checkpoint, options: AttemptOptions): Promise<WorkflowView> {
+    return this.#send('checkpointWorkflow', { gid, ...checkpoint }, options);
+  }
+
+  signal(
+    signal: Readonly<Record<'gid' | 'workflow' | 'name' | 'data', string>> & {
+      readonly run: string | undefined;
+    },
+    options: AttemptOptions,
+  ): Promise<WorkflowView> {
+    return this.#send('signalWorkflow', signal, options);
+  }
+
+  query(gid: string, waits: boolean, options: AttemptOptions): Promise<WorkflowView> {
+    return this.#send(
+      `queryWorkflow?gid=${encodeURIComponent(gid)}&wait=${waits}`,
+      undefined,
+      options,
+    );
+  }
+
+  async cancel(gid: string, reason: string, options: AttemptOptions): Promise<void> {
+    const rollbackReason = reason === '' ? 'cancelled' : `cancelled: ${reason}`;
+    const body = { gid, trans_type: 'workflow', rollback_reason: rollbackReason };
+    await this.#coordinator.send('abort', body, options);
+  }
+
+  async #send(
+    route: string,
+    body: Readonly<Record<string, unknown>> | undefined,
+    options: AttemptOptions,
+  ): Promise<WorkflowView> {
+    const reply = await this.#coordinator.send(route, body, options).catch((error: unknown) => {
+      if (!(error instanceof CoordinatorError) || error.status !== 404) throw error;
+      const message = `typed workflows need Assent 0.14 or later (${error.message})`;
+      throw new CoordinatorError(message, error.status, error.outcome);
+    });
+    if (typeof reply['workflow'] === 'string') return reply as unknown as WorkflowView;
+    throw new CoordinatorError(`no workflow in the response to ${route}`, 200, 'unknown');
+  }
+}

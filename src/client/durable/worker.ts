@@ -1,0 +1,256 @@
+// Runs typed workflows in this process: it starts them, and resumes them when the cluster calls
+// back. Any number of workers may serve one callback URL.
+
+import { randomUUID } from 'node:crypto';
+import { type BranchHttpAnswer, httpAnswerOf } from '../answer.ts';
+import { branchFromQuery, type QuerySource } from '../branch.ts';
+import type { Context } from '../context.ts';
+import type { CallOptions } from '../coordinator/coordinator.ts';
+import { durationMs } from '../duration.ts';
+import { OngoingError, UsageError } from '../errors.ts';
+import { newGid } from '../gid.ts';
+import { checkFields, checkObject, checkUrl, type FieldsOf, refused } from '../given.ts';
+import { checkGid, type TransactionOptions, type TransactionRequest } from '../transaction.ts';
+import type { Signals, Workflow } from './definition.ts';
+import { type Host, type LocalRun, WorkflowHandle } from './handle.ts';
+import { Run } from './run.ts';
+import { PROBE, verifyCallback } from './verify.ts';
+import { toJson, type WorkflowView, WorkflowWire } from './wire.ts';
+
+export interface WorkerOptions {
+  /** The URL at which the cluster reaches `serveCallback`. */
+  readonly callback: string;
+  readonly workflows: readonly Workflow[];
+  /** Whether the first `start` calls `verify`. Default: true. */
+  readonly verifyCallback?: boolean;
+  /** With this many live runs, callbacks are deferred. Default: 1,000. */
+  readonly runsMax?: number;
+  /** Receives what has stopped a run. The workflow is resumed later. Default: a process warning. */
+  readonly onError?: (error: unknown, gid: string) => void;
+}
+
+export interface WorkflowStartOptions extends CallOptions {
+  /** The idempotency key. Default: a locally generated one. */
+  readonly gid?: string;
+  readonly labels?: Readonly<Record<string, string>>;
+}
+
+const OPTIONS: FieldsOf<WorkerOptions> = {
+  callback: true,
+  workflows: true,
+  verifyCallback: true,
+  runsMax: true,
+  onError: true,
+};
+const START_OPTIONS: FieldsOf<WorkflowStartOptions> = { gid: true, labels: true, signal: true };
+const RUNS_MAX = 1_000;
+
+export class Worker {
+  readonly #context: Context;
+  readonly #options: WorkerOptions;
+  readonly #wire: WorkflowWire;
+  readonly #workflows = new Map<string, Workflow>();
+  readonly #runs = new Map<Run, Promise<unknown>>();
+  readonly #byGid = new Map<string, Run>();
+  readonly #host: Host = {
+    resumeBy: (gid, send) => this.#resumeBy(gid, send),
+    refresh: (gid) => this.#byGid.get(gid)?.refresh(),
+  };
+  #verified: Promise<void> | undefined;
+  #state: 'open' | 'closed' | 'halted' = 'open';
+
+  /** @internal */
+  constructor(context: Context, options: WorkerOptions) {
+    checkFields(checkObject(options, 'options'), 'the options of a worker', OPTIONS);
+    const { callback, workflows, runsMax = RUNS_MAX } = options;
+    checkUrl(callback, 'callback', 'the URL at which the cluster reaches this program');
+    if (!callback.includes('://')) throw refused('callback', 'a URL', callback);
+    if (!Array.isArray(workflows)) throw refused('workflows', 'a list of workflows', workflows);
+    if (!(runsMax >= 1)) throw refused('runsMax', 'a number from 1', runsMax);
+    this.#context = context;
+    this.#options = options;
+    this.#wire = new WorkflowWire(context.coordinator);
+    for (const workflow of [PROBE, ...options.workflows]) {
+      if (typeof workflow?.run !== 'function')
+        throw refused('a workflow', 'the result of defineWorkflow', workflow);
+      if (this.#workflows.has(workflow.name))
+        throw new UsageError(`two workflows are named ${workflow.name}`);
+      this.#workflows.set(workflow.name, workflow);
+    }
+  }
+
+  /**
+   * Resolves when the workflow is durable, and runs it in the background. Starting a gid again with
+   * the same input returns the same workflow.
+   */
+  async start<Input, Result, Declared extends Signals>(
+    workflow: Workflow<Input, Result, Declared>,
+    input: NoInfer<Input>,
+    options: WorkflowStartOptions = {},
+  ): Promise<WorkflowHandle<Result, Declared>> {
+    checkFields(checkObject(options, 'options'), 'the options of start', START_OPTIONS);
+    this.#checkRegistered(workflow);
+    const gid = checkGid(options.gid ?? newGid());
+    const json = toJson(input);
+    if (this.#options.verifyCallback !== false) await (this.#verified ?? this.verify());
+    return this.#create(workflow, json, { ...options, gid });
+  }
+
+  /** For a workflow that exists. Unlike the client's handle, a signal resumes it in this process. */
+  handle<Result, Declared extends Signals>(
+    workflow: Workflow<unknown, Result, Declared>,
+    gid: string,
+  ): WorkflowHandle<Result, Declared> {
+    this.#checkRegistered(workflow);
+    return new WorkflowHandle(gid, {
+      wire: this.#wire,
+      clock: this.#context.clock,
+      workflow,
+      host: this.#host,
+    });
+  }
+
+  /** Has the cluster call the callback URL, and throws if that does not reach a worker. */
+  verify(): Promise<void> {
+    const { coordinator, clock } = this.#context;
+    const probe = async (): Promise<WorkflowHandle> =>
+      // The cluster's gid has the prefix that the credentials may require.
+      this.#create(PROBE, '', { gid: await coordinator.newGid() });
+    const verified = verifyCallback(probe, clock, this.#options.callback);
+    this.#verified = verified;
+    verified.catch(() => {
+      if (this.#verified === verified) this.#verified = undefined;
+    });
+    return verified;
+  }
+
+  /** Responds once the run has begun. Nothing of the request but the gid is trusted. */
+  async serveCallback(query: QuerySource): Promise<BranchHttpAnswer> {
+    try {
+      const { op: name, gid } = branchFromQuery(query);
+      if (!this.#workflows.has(name))
+        throw new UsageError(`this worker has no workflow named ${name}`);
+      let view: WorkflowView | undefined;
+      const resumed = await this.#resumeBy(gid, async (run) => {
+        if (run === undefined) throw new OngoingError('this worker is full or is shutting down');
+        view = await this.#wire.checkpoint(gid, { run, seq: 0, known: 0, events: [] }, {});
+        return view;
+      });
+      const isOver = view?.status === 'succeed' || view?.status === 'failed';
+      return httpAnswerOf(
+        resumed !== undefined || isOver ? undefined : new OngoingError('another run is live'),
+      );
+    } catch (error) {
+      return httpAnswerOf(error ?? new Error('rejected without a reason'));
+    }
+  }
+
+  /** For a shutdown: lets running attempts end, and hands the workflows to other workers. */
+  async close(): Promise<void> {
+    if (this.#state === 'open') this.#state = 'closed';
+    for (const run of this.#runs.keys()) run.close();
+    while (this.#runs.size > 0) await Promise.all(this.#runs.values());
+  }
+
+  /** Stops at once and records nothing more, as a crash does. The leases expire. */
+  halt(): void {
+    this.#state = 'halted';
+    for (const run of this.#runs.keys()) run.halt();
+  }
+
+  #checkRegistered(workflow: Workflow): void {
+    if (this.#workflows.get(workflow?.name) !== workflow)
+      throw new UsageError(
+        `the workflow ${workflow?.name} is not among the workflows of this worker`,
+      );
+  }
+
+  async #create<Result, Declared extends Signals>(
+    workflow: Workflow<unknown, Result, Declared>,
+    input: string,
+    options: WorkflowStartOptions & { readonly gid: string },
+  ): Promise<WorkflowHandle<Result, Declared>> {
+    if (this.#state !== 'open') throw new UsageError('this worker is closed');
+    const { gid, signal } = options;
+    const request: TransactionRequest = {
+      gid,
+      transactionType: 'workflow',
+      options: transactionOptionsOf(workflow, options),
+      queryPrepared: this.#options.callback,
+      customData: JSON.stringify({
+        data: Buffer.from(input).toString('base64'),
+        name: workflow.name,
+      }),
+    };
+    const run = this.#newRun(workflow, gid, randomUUID());
+    const created = run.create(request, input, signal);
+    const ended = this.#drive(gid, run, created);
+    await created;
+    const { clock } = this.#context;
+    return new WorkflowHandle(gid, {
+      wire: this.#wire,
+      clock,
+      workflow,
+      host: this.#host,
+      run: ended,
+    });
+  }
+
+  async #resumeBy(...[gid, send]: Parameters<Host['resumeBy']>): ReturnType<Host['resumeBy']> {
+    const hasRoom = this.#state === 'open' && this.#runs.size < (this.#options.runsMax ?? RUNS_MAX);
+    const id = hasRoom ? randomUUID() : undefined;
+    const askedMs = this.#context.clock.nowMs();
+    const view = await send(id);
+    const workflow = this.#workflows.get(view.workflow);
+    if (id === undefined || view.run === undefined || workflow === undefined) {
+      this.#host.refresh(gid);
+      return undefined;
+    }
+    const run = this.#newRun(workflow, gid, id);
+    return { ended: this.#drive(gid, run, run.resume(view, askedMs)) };
+  }
+
+  #newRun(workflow: Workflow, gid: string, id: string): Run {
+    const { onError: report } = this.#options;
+    const context = this.#context;
+    const onError = (error: unknown): void =>
+      report === undefined
+        ? context.onHiddenError(error, `running workflow ${gid}`)
+        : report(error, gid);
+    const run = new Run({ context, wire: this.#wire, workflow, gid, id, onError });
+    if (this.#state === 'closed') run.close();
+    if (this.#state === 'halted') run.halt();
+    return run;
+  }
+
+  #drive(gid: string, run: Run, begun: Promise<void>): LocalRun {
+    const ended = begun
+      .then(() => {
+        this.#byGid.set(gid, run);
+        return run.drive();
+      })
+      // The caller of `start` gets the error of a creation.
+      .catch(() => undefined)
+      .finally(() => {
+        this.#runs.delete(run);
+        if (this.#byGid.get(gid) === run) this.#byGid.delete(gid);
+      });
+    this.#runs.set(run, ended);
+    return ended;
+  }
+}
+
+function transactionOptionsOf(
+  workflow: Workflow,
+  { labels }: WorkflowStartOptions,
+): TransactionOptions {
+  const { timeout, retryInterval, headers } = workflow;
+  const seconds = (duration: NonNullable<typeof timeout>): number =>
+    Math.ceil(durationMs(duration, 'a duration') / 1_000);
+  return {
+    ...(timeout === undefined ? {} : { timeoutToFailSeconds: seconds(timeout) }),
+    ...(retryInterval === undefined ? {} : { retryIntervalSeconds: seconds(retryInterval) }),
+    ...(headers === undefined ? {} : { branchHeaders: headers }),
+    ...(labels === undefined ? {} : { labels }),
+  };
+}

@@ -1,0 +1,60 @@
+// Validation by any library that implements Standard Schema (https://standardschema.dev), such as
+// Zod, Valibot and ArkType.
+
+interface Issue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+type Validated<Output> =
+  | { readonly value: Output; readonly issues?: undefined }
+  | { readonly issues: readonly Issue[] };
+
+export interface Schema<Input = unknown, Output = Input> {
+  readonly '~standard': {
+    readonly version: 1;
+    readonly vendor: string;
+    readonly validate: (value: unknown) => Validated<Output> | Promise<Validated<Output>>;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+  };
+}
+
+export type InputOf<S extends Schema> = NonNullable<S['~standard']['types']>['input'];
+export type OutputOf<S extends Schema> = NonNullable<S['~standard']['types']>['output'];
+
+/** A value after a round trip through JSON: a Date, for one, has become a string. */
+export type Serialized<T> = T extends { toJSON(): infer Json }
+  ? Json
+  : T extends object
+    ? { [Key in keyof T]: Serialized<T[Key]> }
+    : T;
+
+/** A type without validation. */
+export function typed<T>(): Schema<T, Serialized<T>> {
+  const validate = (value: unknown): Validated<Serialized<T>> => ({
+    value: value as Serialized<T>,
+  });
+  return { '~standard': { version: 1, vendor: 'assent', validate } };
+}
+
+export function isSchema(value: unknown): value is Schema {
+  const standard = (value as Partial<Schema> | null | undefined)?.['~standard'];
+  return typeof standard?.validate === 'function';
+}
+
+const ISSUES_SHOWN_MAX = 3;
+
+/** The schema's output, or what is wrong in one line. */
+export async function validate<S extends Schema>(
+  schema: S,
+  value: unknown,
+): Promise<{ readonly value: OutputOf<S> } | { readonly problem: string }> {
+  const validated = await schema['~standard'].validate(value);
+  if (validated.issues === undefined) return { value: validated.value };
+  return { problem: validated.issues.slice(0, ISSUES_SHOWN_MAX).map(issueText).join('; ') };
+}
+
+function issueText({ message, path = [] }: Issue): string {
+  const keys = path.map((part) => String(typeof part === 'object' ? part.key : part));
+  return keys.length === 0 ? message : `${keys.join('.')}: ${message}`;
+}

@@ -1,0 +1,134 @@
+// Typed workflows on a real cluster: across workers, changes of leader and a program that is down,
+// and what an operator sees of them. test/unit/client/durable has the cases that need no processes.
+
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import { z } from 'zod';
+import {
+  DtmClient,
+  defineWorkflow,
+  FailureError,
+  newGid,
+  type Worker,
+} from '../../src/client/index.ts';
+import { until } from '../helpers/local-cluster.ts';
+import { threeNodes } from './lib/fixture.ts';
+
+const on = threeNodes();
+const calls = new Map<string, string[]>();
+const failing = new Set<string>();
+let origin = '';
+let serving: Worker | undefined;
+const clients: DtmClient[] = [];
+
+const server = createServer(async (request, response) => {
+  const url = new URL(request.url ?? '/', origin);
+  const body = await text(request);
+  if (url.pathname === '/assent') {
+    const answer = (await serving?.serveCallback(url)) ?? { status: 502, headers: {}, body: '' };
+    response.writeHead(answer.status, answer.headers).end(answer.body);
+    return;
+  }
+  const [gid, step, op] = ['gid', 'branch_id', 'op'].map(
+    (name) => url.searchParams.get(name) ?? '',
+  );
+  if (failing.has(`${gid} ${step}`))
+    return void response.writeHead(503).end('the ledger is locked');
+  calls.set(gid, [...(calls.get(gid) ?? []), `${op} ${step} ${body}`]);
+  response.end(JSON.stringify({ id: `${step}-1` }));
+});
+
+const order = defineWorkflow({
+  name: 'order',
+  input: z.object({ amount: z.number(), patience: z.number().default(600_000) }),
+  signals: { approval: z.object({ approved: z.boolean() }) },
+  async run(flow, { amount, patience }) {
+    const payload = { amount };
+    const compensate = { url: `${origin}/release` };
+    await flow.call('reserve', { url: `${origin}/reserve`, payload, compensate });
+    const approval = await flow.waitFor('approval', { timeout: patience });
+    if (!approval?.approved) throw new FailureError('not approved');
+    const result = z.object({ id: z.string() });
+    const retry = { initialInterval: 200, backoffCoefficient: 1 };
+    const payment = await flow.call('charge', { url: `${origin}/charge`, payload, result, retry });
+    return { paymentId: payment.id };
+  },
+});
+
+const RESERVE = 'action reserve {"amount":30}';
+const CHARGE = 'action charge {"amount":30}';
+const RELEASE = 'compensate reserve {"amount":30}';
+
+function deploy(path = '/assent') {
+  const client = new DtmClient({ endpoints: on.cluster.nodes.map(({ url }) => url) });
+  clients.push(client);
+  const worker = client.worker({ callback: origin + path, workflows: [order] });
+  serving = worker;
+  return { client, worker };
+}
+
+async function waiting(input: { patience?: number } = {}) {
+  const { client, worker } = deploy();
+  const handle = await worker.start(order, { amount: 30, ...input }, { gid: newGid() });
+  await until('it waits', 20_000, async () =>
+    (await handle.status()).waitingFor === 'the signal approval' ? true : undefined,
+  );
+  return { client, worker, handle, gid: handle.gid };
+}
+
+beforeAll(async () => {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+});
+afterAll(() => {
+  server.closeAllConnections();
+  server.close();
+});
+afterEach(async () => {
+  for (const client of clients.splice(0)) client.close();
+  for (const node of on.cluster.nodes) {
+    if (node.child === undefined) await on.cluster.start(node.id);
+  }
+}, 60_000);
+
+it('goes on in another process after the leader and the program have died', async () => {
+  const { worker, gid } = await waiting();
+  worker.halt();
+  await on.cluster.kill((await on.cluster.leader()).id);
+  const handle = deploy().client.workflow(order, gid);
+  await handle.signal('approval', { approved: true });
+  expect(await handle.result()).toEqual({ paymentId: 'charge-1' });
+  expect(calls.get(gid)).toEqual([RESERVE, CHARGE]);
+});
+
+it('is rolled back by the cluster while its program is down', async () => {
+  const { worker, client, gid } = await waiting();
+  worker.halt();
+  serving = undefined;
+  const handle = client.workflow(order, gid);
+  await handle.cancel('the customer left');
+  await expect(handle.result()).rejects.toMatchObject({
+    kind: 'cancelled',
+    reason: 'the customer left',
+  });
+  expect(calls.get(gid)).toEqual([RESERVE, RELEASE]);
+});
+
+it('times out of a wait under a new leader, and refuses the late signal', async () => {
+  const { handle, gid } = await waiting({ patience: 3_000 });
+  await on.cluster.kill((await on.cluster.leader()).id);
+  await expect(handle.result()).rejects.toMatchObject({ kind: 'failed', reason: 'not approved' });
+  await expect(handle.signal('approval', { approved: true })).rejects.toThrow('has ended');
+  expect(calls.get(gid)).toEqual([RESERVE, RELEASE]);
+});
+
+it('names a wrong callback URL at the first start', async () => {
+  const gid = newGid();
+  await expect(deploy('/typo').worker.start(order, { amount: 30 }, { gid })).rejects.toThrow(
+    /callback URL http:.*\/typo: answered 200, but did not resume the workflow/,
+  );
+  expect(calls.has(gid)).toBe(false);
+}, 60_000);
