@@ -108,7 +108,10 @@ export class BranchCaller {
   /** The response of an HTTP service, whatever its status. The caller sets the timeout. */
   send(call: BranchCall): Promise<HttpAnswer> {
     const { method = 'POST', payload, headers, signal } = call;
-    return sendHttp({ method, url: branchUrl(call), body: payload, headers, signal }, this.#ports.transport);
+    return sendHttp(
+      { method, url: branchUrl(call), body: payload, headers, signal },
+      this.#ports.transport,
+    );
   }
 
   async #callHttp(call: BranchCall): Promise<BranchReply> {

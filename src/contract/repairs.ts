@@ -86,9 +86,26 @@ export const REPAIR_ENDPOINTS = {
   },
   'POST /v1/transactions/{gid}/abort': {
     needs: 'txn:operate',
-    summary: 'Roll back a running saga, or an undecided transaction.',
+    summary: 'Roll back a running saga or typed workflow, or an undecided transaction.',
     input: z.strictObject({ gid, reason: reason.optional(), planHash, dryRun }),
     answer: repaired,
+  },
+  'POST /v1/transactions/{gid}/signal': {
+    needs: 'txn:operate',
+    summary: 'Send a signal to a typed workflow. A repeat with the same data changes nothing.',
+    input: z.strictObject({
+      gid,
+      name: text(100).describe('With a key, such as approval:cfo.'),
+      data: text(16_384).default('null').describe('JSON text.'),
+      reason: reason.optional(),
+    }),
+    answer: z.object({
+      gid: z.string(),
+      name: z.string(),
+      changed: z.boolean().describe('False for a repeat.'),
+      awaited: z.boolean().describe('Whether the workflow was waiting for this signal.'),
+      index: raftIndex,
+    }),
   },
   'POST /v1/transactions/{gid}/discard': {
     needs: 'cluster:admin',

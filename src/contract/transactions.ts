@@ -79,13 +79,16 @@ const row = z.object({
   url: z.string().describe('Without payload:read, the query and credentials are removed.'),
   target: z.string().nullable(),
   status: z.enum(['prepared', 'succeed', 'failed']),
-  awaited: z.boolean().describe('Whether the transaction waits for this call now.'),
+  awaited: z
+    .boolean()
+    .describe('Whether the transaction waits for this call, sleep or signal now.'),
   wanted: z.boolean().describe('Whether this compensation has been decided.'),
   after: z.array(rowNumber).describe('The rows that come before it, if they are called at all.'),
   compensates: rowNumber.nullable().describe('The row that it undoes, or in whose place it runs.'),
   createdMs: time,
   finishedMs: time.nullable(),
   nextTryMs: time.nullable(),
+  untilMs: time.optional().describe('When a sleep ends, or a wait for a signal times out.'),
   attemptCount: z.int(),
   attempts: z.array(attempt).describe('The first two and the last five are kept.'),
   payloadBytes: z.int(),

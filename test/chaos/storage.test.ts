@@ -521,12 +521,13 @@ describe('a node left behind by a compacted log', () => {
     const [victim = 0] = await cluster.followers();
     await cluster.push(leader, 50);
     await cluster.end(victim, 'SIGKILL');
-    const { lastIndex = 0 } = await cluster.view(leader);
-    await cluster.push(leader, 900, { payloadBytes: 4000 });
-    await until('the log is compacted beyond it', 20_000, async () =>
-      ((await cluster.view(leader)).firstIndex ?? 0) > lastIndex + 1 ? true : undefined,
-    );
     for (const moment of ['receiving a snapshot', 'receiving a snapshot', 'installed a snapshot']) {
+      // Each time, because it may have installed the last snapshot before it was killed.
+      const { lastIndex = 0 } = await cluster.view(leader);
+      await cluster.push(leader, 900, { payloadBytes: 4000 });
+      await until('the log is compacted beyond it', 20_000, async () =>
+        ((await cluster.view(leader)).firstIndex ?? 0) > lastIndex + 1 ? true : undefined,
+      );
       const log = cluster.logFrom(victim);
       cluster.start(victim);
       await until(moment, 20_000, () => Promise.resolve(log().includes(moment) ? true : undefined));

@@ -97,7 +97,7 @@ afterEach(async () => {
 it('goes on in another process after the leader and the program have died', async () => {
   const { worker, gid } = await waiting();
   worker.halt();
-  await on.cluster.kill((await on.cluster.leader()).id);
+  on.cluster.signal((await on.cluster.leader()).id, 'SIGKILL');
   const handle = deploy().client.workflow(order, gid);
   await handle.signal('approval', { approved: true });
   expect(await handle.result()).toEqual({ paymentId: 'charge-1' });
@@ -119,7 +119,7 @@ it('is rolled back by the cluster while its program is down', async () => {
 
 it('times out of a wait under a new leader, and refuses the late signal', async () => {
   const { handle, gid } = await waiting({ patience: 3_000 });
-  await on.cluster.kill((await on.cluster.leader()).id);
+  on.cluster.signal((await on.cluster.leader()).id, 'SIGKILL');
   await expect(handle.result()).rejects.toMatchObject({ kind: 'failed', reason: 'not approved' });
   await expect(handle.signal('approval', { approved: true })).rejects.toThrow('has ended');
   expect(calls.get(gid)).toEqual([RESERVE, RELEASE]);

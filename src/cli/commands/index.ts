@@ -20,6 +20,7 @@ import { MIGRATION_COMMANDS } from './migration.ts';
 import { RAFT_COMMANDS } from './raft.ts';
 import { RECOVERY_COMMANDS } from './recovery.ts';
 import { REPAIR_COMMANDS } from './repairs.ts';
+import { SIGNAL_COMMAND } from './signal.ts';
 import { STUCK_COMMAND } from './stuck.ts';
 import { TARGET_COMMANDS } from './targets.ts';
 import { TOP_COMMAND } from './top.ts';
@@ -73,6 +74,7 @@ export const COMMANDS: readonly Definition[] = [
   TOP_COMMAND,
   EVENTS_COMMAND,
   ...TRANSACTION_COMMANDS,
+  SIGNAL_COMMAND,
   ...REPAIR_COMMANDS,
   DISCARD_COMMAND,
   ...JOB_COMMANDS,

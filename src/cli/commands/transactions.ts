@@ -108,8 +108,11 @@ function corrections({ gid, type, obstacle }: Stuck, url: string | null | undefi
   return {
     'Check the policy':
       obstacle.errorKind === 'egress_denied' && `check egress ${operand(url ?? 'URL')}`,
-    'Fix the call': `txn edit --url URL --reason WHY ${step}`,
-    'If done manually': type !== 'workflow' && `txn resolve --reason WHY ${step}`,
+    'Fix the call':
+      (type !== 'workflow' || obstacle.op !== 'action') &&
+      `txn edit --url URL --reason WHY ${step}`,
+    'If done manually':
+      (type !== 'workflow' || obstacle.op === 'compensate') && `txn resolve --reason WHY ${step}`,
   };
 }
 
@@ -133,15 +136,18 @@ function showRows({ rows, nowMs }: Detail, view: View): Lines {
     .sort((a, b) => a.atMs - b.atMs);
   return [
     view.section(
-      view.table(rows, {
-        branch: ({ branchId }) => branchId,
-        op: ({ op }) => op,
-        status: ({ status, awaited }) =>
-          awaited ? view.colors.yellow('awaited') : view.state(status),
-        tries: ({ attemptCount }) => attemptCount,
-        'next retry': ({ nextTryMs }) => view.when(nextTryMs, nowMs),
-        url: ({ url }) => url,
-      }),
+      view.table(
+        rows.filter(({ op }) => op !== 'result'),
+        {
+          branch: ({ branchId }) => branchId,
+          op: ({ op }) => op,
+          status: ({ status, awaited }) =>
+            awaited ? view.colors.yellow('awaited') : view.state(status),
+          tries: ({ attemptCount }) => attemptCount,
+          'next retry': ({ nextTryMs }) => view.when(nextTryMs, nowMs),
+          url: ({ url }) => url,
+        },
+      ),
     ),
     view.section(
       view.table(attempts, {

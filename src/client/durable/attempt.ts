@@ -59,7 +59,11 @@ export async function attempt(
     });
     const running =
       typeof action === 'function'
-        ? runCode(action, task, abort.signal)
+        ? clock.working(() => runCode(action, task, abort.signal), {
+            gid: task.gid,
+            branchId: name,
+            op,
+          })
         : call(context, action, task, abort.signal);
     void running.then((ended) => {
       cancel();

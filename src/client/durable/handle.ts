@@ -1,6 +1,6 @@
 // A client's view of one durable workflow: signal it, cancel it, and get its status or result.
 
-import type { Clock } from '../clock.ts';
+import { type Clock, pause } from '../clock.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { CancelledError, GidTakenError, UsageError } from '../errors.ts';
 import { checkText } from '../given.ts';
@@ -127,18 +127,6 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
       `gid ${this.gid} belongs to the workflow ${view.workflow}, and not to ${workflow.name}`,
     );
   }
-}
-
-export async function pause(
-  clock: Clock,
-  delayMs: number,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  let cancel: (() => void) | undefined;
-  const timer = new Promise<void>((resolve) => {
-    cancel = clock.after(delayMs, resolve);
-  });
-  await unlessCancelled(timer, signal).finally(cancel);
 }
 
 async function unlessCancelled<T>(

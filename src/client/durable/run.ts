@@ -126,12 +126,10 @@ export class Run {
     if (events.length > 0 || this.#mustCheckpoint || isStale)
       return this.#checkpoint(events, leaseMs);
     await this.#startAttempts();
-    const timerMs = Math.min(
-      leaseMs / HEARTBEATS_PER_LEASE,
-      this.#view?.run?.timer_in_ms ?? leaseMs,
-    );
+    const heartbeatMs = leaseMs / HEARTBEATS_PER_LEASE;
     const retryMs = [...this.#open.values()].map((open) => open.retry_in_ms).filter((ms) => ms > 0);
-    await this.#sleep(this.#answeredMs + Math.min(timerMs, ...retryMs) - this.#now());
+    const dueMs = Math.min(heartbeatMs, this.#view?.run?.timer_in_ms ?? heartbeatMs, ...retryMs);
+    await this.#sleep(this.#answeredMs + dueMs - this.#now());
   }
 
   async #nextEvents(): Promise<readonly WorkflowEvent[]> {

@@ -1,10 +1,10 @@
 // Checks a callback URL with a workflow that can only end by a callback. So the check takes the
 // real path: the cluster's network, its egress policy, and the application's routing.
 
-import type { Clock } from '../clock.ts';
+import { type Clock, pause } from '../clock.ts';
 import { UsageError } from '../errors.ts';
 import { defineWorkflow, type Workflow } from './definition.ts';
-import { pause, type WorkflowHandle } from './handle.ts';
+import type { WorkflowHandle } from './handle.ts';
 
 export const PROBE: Workflow = defineWorkflow({
   name: 'assent.verify',
@@ -29,7 +29,7 @@ export async function verifyCallback(
   const probe = await start();
   const startedMs = clock.nowMs();
   for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(POLL_MS_MAX, 2 * pauseMs)) {
-    await pause(clock, pauseMs, undefined);
+    await pause(clock, pauseMs);
     const { status, error } = await probe.status();
     if (status === 'succeed') return;
     if (clock.nowMs() - startedMs < (error === undefined ? SILENT_MS_MAX : FAILING_MS_MAX))

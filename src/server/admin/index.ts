@@ -22,6 +22,7 @@ import { overviewHandlers } from './overview.ts';
 import { recoveryHandlers } from './recovery.ts';
 import { repairHandlers } from './repairs.ts';
 import { settingsHandlers } from './settings.ts';
+import { signalHandlers } from './signals.ts';
 import { targetHandlers } from './targets.ts';
 import { tokenHandlers } from './tokens.ts';
 import { topicHandlers } from './topics.ts';
@@ -57,6 +58,7 @@ export function v1Routes(
     certificatesHandlers,
     debuggingHandlers(),
     repairHandlers(),
+    signalHandlers,
     settingsHandlers,
     targetHandlers,
     ...ofFeatures,

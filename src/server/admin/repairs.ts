@@ -76,7 +76,7 @@ export const repairHandlers = (repair = repairing(new Previews<string>(PREVIEWS_
     },
   }) satisfies Partial<Handlers>;
 
-function checked<T>(check: () => T): T {
+export function checked<T>(check: () => T): T {
   try {
     return check();
   } catch (error) {

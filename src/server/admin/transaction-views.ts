@@ -12,10 +12,12 @@ import {
   isHeld as awaitsRelease,
   describeTransaction,
   errorKindOf,
+  isFailing,
+  isRunByProgram,
   obstacleOf,
   targetOfRow,
 } from '../../engine/machine/index.ts';
-import { rowOrderOf } from '../../engine/patterns/index.ts';
+import { isDurable, isTimer, rowOrderOf, timerEndMs } from '../../engine/patterns/index.ts';
 import { type Circumstances, explain, rollbackWords } from '../../engine/queries/index.ts';
 import {
   awaitsOperator,
@@ -42,7 +44,11 @@ const HIDDEN = '[redacted]';
 
 export function summaryView(transaction: Transaction, circumstances: Circumstances): Summary {
   const { definition, state } = transaction;
-  const { gid, type, status, branches } = state;
+  const { gid, type, status } = state;
+  // A durable workflow is counted by its steps.
+  const branches = isDurable(transaction)
+    ? state.branches.filter((_, row) => isStep(transaction, row))
+    : state.branches;
   const countOf = (wanted: Row['status']): number =>
     branches.filter((row) => row.status === wanted).length;
   return {
@@ -59,6 +65,11 @@ export function summaryView(transaction: Transaction, circumstances: Circumstanc
   };
 }
 
+function isStep(transaction: Transaction, row: number): boolean {
+  const op = transaction.definition.branches[row]?.op;
+  return op === 'resume' ? isFailing(transaction, row) : op !== 'result' && op !== 'signal';
+}
+
 function obstacleView(
   transaction: Transaction,
   { nowMs, isHeld, holdOf }: Circumstances,
@@ -67,7 +78,8 @@ function obstacleView(
   if (obstacle === undefined) return null;
   const { row = null, target, errorKind, attemptCount, nextTryMs = null } = obstacle;
   const { branchId = null, op = null } = transaction.definition.branches[row ?? -1] ?? {};
-  const hold = awaitsRelease(transaction) ? 'quarantine' : (holdOf(target)?.kind ?? null);
+  const ofTarget = isRunByProgram(transaction, obstacle.row) ? undefined : holdOf(target);
+  const hold = awaitsRelease(transaction) ? 'quarantine' : (ofTarget?.kind ?? null);
   return {
     row,
     branchId,
@@ -137,7 +149,7 @@ function rowsView(
 ): Pick<Detail, 'rows' | 'nextRow'> {
   const { definition, state } = transaction;
   const orderOf = rowOrderOf(definition);
-  const awaited = new Set(awaitedRows(transaction, nowMs));
+  const awaited = new Set([...awaitedRows(transaction, nowMs), ...openSteps(transaction)]);
   const rows: Row[] = [];
   let length = 0;
   for (let row = shown.fromRow; ; row += 1) {
@@ -146,7 +158,10 @@ function rowsView(
     if (branch === undefined || progress === undefined) return { rows, nextRow: null };
     if (length >= ROWS_LENGTH_MAX) return { rows, nextRow: row };
     const { after, compensates = null } = orderOf(row);
-    const payload = definition.payloads[branch.payload ?? -1];
+    // The program keeps the payload of its call. The row has only a fingerprint.
+    const payload = isRunByProgram(transaction, row)
+      ? undefined
+      : definition.payloads[branch.payload ?? -1];
     const view = {
       row,
       branchId: branch.branchId,
@@ -157,12 +172,22 @@ function rowsView(
       compensates,
       ...progressView(progress, awaited.has(row), shown),
       ...(awaitsOperator(state) ? { nextTryMs: null } : {}),
+      untilMs: isTimer(branch.op) ? timerEndMs(progress) : undefined,
       payloadBytes: payload?.length ?? 0,
       payload: shown.payloads && payload !== undefined ? payloadView(payloadBytes(payload)) : null,
     };
     rows.push(view);
     length += JSON.stringify(view).length;
   }
+}
+
+/** The steps and timers of a durable workflow that have begun, and have no result yet. */
+function openSteps(transaction: Transaction): readonly number[] {
+  const { definition, state } = transaction;
+  if (!isDurable(transaction) || state.status !== 'prepared') return [];
+  return definition.branches.flatMap(({ op }, row) =>
+    (op === 'action' || isTimer(op)) && state.branches[row]?.status === 'prepared' ? [row] : [],
+  );
 }
 
 function progressView(progress: Progress, awaited: boolean, shown: Shown) {

@@ -1,0 +1,17 @@
+// Sends an operator's signal to a durable workflow.
+
+import { signalWorkflow } from '../../engine/machine/index.ts';
+import { signalOf } from '../dtm/index.ts';
+import { inputLimits } from '../dtm/input-defaults.ts';
+import type { Handlers } from './call.ts';
+import { checked } from './repairs.ts';
+
+export const signalHandlers = {
+  'POST /v1/transactions/{gid}/signal': async ({ gid, reason, ...given }, call) => {
+    const limits = inputLimits(call.parts.settings.current);
+    const { name, data } = checked(() => signalOf(given.name, given.data, limits));
+    const input = { gid, name, data, rowsMax: limits.rowsMax };
+    const { answer, index } = await call.propose(signalWorkflow, input, reason);
+    return { gid, name, ...answer, index };
+  },
+} satisfies Partial<Handlers>;
