@@ -58,6 +58,8 @@ const ERROR_KINDS: Pairs = {
   unreachable: ['Unreachable', '网络不可达'],
   tls: ['TLS failed', 'TLS 握手失败'],
   egress_denied: ['Egress denied', '出站规则禁止'],
+  exception: ['Exception in the program', '程序抛出异常'],
+  nondeterminism: ['Code does not match the record', '代码与记录不一致'],
   bad_answer: ['Invalid response', '响应无效'],
   invalid_call: ['Invalid call', '调用无效'],
   ongoing: ['Still ongoing', '仍在处理'],
