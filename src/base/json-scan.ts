@@ -83,3 +83,21 @@ export function topLevelMembers(text: string): readonly JsonMember[] {
   }
   return members;
 }
+
+/** The JSON texts of the items of a valid array, with the space around them. */
+export function topLevelItems(text: string): readonly string[] {
+  const items: string[] = [];
+  let depth = 0;
+  let start = text.indexOf('[') + 1;
+  for (let at = start; at < text.length; at += 1) {
+    const unit = text.charCodeAt(at);
+    if (unit === QUOTE) at = skipString(text, at) - 1;
+    else if (unit === 0x7b || unit === 0x5b) depth += 1;
+    else if (depth > 0 && (unit === 0x7d || unit === 0x5d)) depth -= 1;
+    else if (depth === 0 && (unit === COMMA || unit === 0x5d)) {
+      items.push(text.slice(start, at));
+      start = at + 1;
+    }
+  }
+  return items[0]?.trim() === '' ? [] : items;
+}

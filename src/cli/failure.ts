@@ -72,6 +72,7 @@ const OPTIONS_BY_FIELD = new Map([
   ['errorKind', '--error'],
   ['statuses', '--status'],
   ['gidPrefix', '--gid-prefix'],
+  ['labels', '--label'],
   ['attemptsMin', '--attempts'],
   ['ratePerSecond', '--rate'],
   ['payloadBase64', '--payload'],

@@ -157,3 +157,12 @@ export class View {
     return timeMs > nowMs ? `in ${span}` : `${span} ago`;
   }
 }
+
+/** A column of a table that is left out if all its cells are empty. */
+export function columnIfUsed<T>(
+  items: readonly T[],
+  head: string,
+  cellOf: (item: T) => string | null | undefined,
+): Record<string, (item: T) => string | null | undefined> {
+  return items.some((item) => Boolean(cellOf(item))) ? { [head]: cellOf } : {};
+}

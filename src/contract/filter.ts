@@ -7,6 +7,8 @@ export const transactionStatus = z.enum(['prepared', 'submitted', 'aborting', 's
 export const transactionType = z.enum(['saga', 'tcc', 'xa', 'msg', 'workflow']);
 export const gid = text(1_024).min(1);
 
+const LABEL = /^[A-Za-z0-9][\w./-]{0,62}(=[^,]{0,128})?$/;
+
 const PLAIN_ERROR_KINDS = [
   'timeout',
   'connect_timeout',
@@ -41,6 +43,13 @@ export const filterFields = {
   statuses: z.array(transactionStatus).min(1).max(5).optional(),
   type: transactionType.optional(),
   gidPrefix: gid.optional(),
+  name: text(128).min(1).optional().describe("The transaction's name, or the workflow's."),
+  labels: z
+    .array(z.string().regex(LABEL, 'must be like key=value, or key for any value'))
+    .min(1)
+    .max(16)
+    .optional()
+    .describe('Each is key=value, or key for any value.'),
   target: text(1_024)
     .min(1)
     .optional()

@@ -19,6 +19,7 @@ const group = z.object({
   oldestAgeMs: ageMs,
   attemptsMax: z.int(),
   nextTryMs: z.number().nullable().describe('The earliest scheduled retry.'),
+  names: z.array(z.string()).describe('Up to five names of its transactions.'),
   sampleGids: z.array(z.string()).describe('The five oldest.'),
 });
 

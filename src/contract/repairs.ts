@@ -145,7 +145,18 @@ export const REPAIR_ENDPOINTS = {
   'POST /v1/transactions/{gid}/resolve-branch': {
     needs: 'txn:operate',
     summary: 'Mark a call as succeeded without making it.',
-    input: z.strictObject({ gid, ...branch, reason: givenReason, planHash, dryRun }),
+    input: z.strictObject({
+      gid,
+      ...branch,
+      response: z
+        .string()
+        .max(65_536)
+        .optional()
+        .describe('The JSON response of the step. Required if other calls take inputs from it.'),
+      reason: givenReason,
+      planHash,
+      dryRun,
+    }),
     answer: repaired,
   },
   'POST /v1/transactions/{gid}/add-branch': {

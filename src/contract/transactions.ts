@@ -12,10 +12,18 @@ export const hold = z
   .nullable()
   .describe('Why calls to the target are being held.');
 
+const texts = z.record(z.string(), z.string());
+const stepName = z.string().nullable().describe('The name of its step, in a saga or a message.');
+const naming = {
+  name: z.string().nullable().describe('The name that its client gave it, or that of a workflow.'),
+  labels: texts,
+};
+
 const obstacle = z
   .object({
     row: rowNumber.nullable(),
     branchId: z.string().nullable(),
+    stepName,
     op: z.string().nullable(),
     target: z.string().nullable(),
     errorKind: z.string(),
@@ -28,6 +36,7 @@ const obstacle = z
 
 const summary = z.object({
   gid: z.string(),
+  ...naming,
   type: transactionType,
   status: transactionStatus,
   protocol: z.enum(['http', 'grpc', 'json-rpc']),
@@ -75,6 +84,7 @@ const attempt = z.object({
 const row = z.object({
   row: rowNumber,
   branchId: z.string(),
+  stepName,
   op: z.string(),
   url: z.string().describe('Without payload:read, the query and credentials are removed.'),
   target: z.string().nullable(),
@@ -93,6 +103,11 @@ const row = z.object({
   attempts: z.array(attempt).describe('The first two and the last five are kept.'),
   payloadBytes: z.int(),
   payload: z.object({ encoding: z.enum(['utf8', 'base64']), data: z.string() }).nullable(),
+  headers: texts.optional().describe("The step's own headers. Shown with the payloads."),
+  inputs: texts.optional().describe('Fields that are added to the payload, and their sources.'),
+  values: texts
+    .optional()
+    .describe('What other calls take from its response, by JSON Pointer. Shown with the payloads.'),
 });
 
 export const TRANSACTION_ENDPOINTS = {
@@ -155,6 +170,7 @@ export const TRANSACTION_ENDPOINTS = {
     input: z.strictObject({ gid }),
     answer: explanation.extend({
       gid: z.string(),
+      ...naming,
       type: transactionType,
       status: transactionStatus,
       obstacle,

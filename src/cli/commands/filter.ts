@@ -30,6 +30,8 @@ export const FILTER_OPTIONS = {
   status: optional(list(choice('status', 'Filter by status.', STATUSES))),
   type: optional(choice('type', 'Filter by pattern.', TYPES)),
   gidPrefix: optional(text('prefix', 'Filter by gid prefix.')),
+  name: optional(text('name', 'Filter by the name of the transaction or workflow.')),
+  label: optional(list(text('key=value', 'Only transactions with all these labels.'))),
   attempts: optional(
     integer('Only transactions with a step that has at least this many attempts.'),
   ),
@@ -68,6 +70,8 @@ export async function filterOf(
     statuses: status,
     type,
     gidPrefix,
+    name: given.name,
+    labels: given.label,
     target,
     errorKind: error,
     stuck: given.notStuck ? false : stuck || undefined,

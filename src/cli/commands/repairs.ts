@@ -239,15 +239,22 @@ const resolve = command({
   summary: 'Mark a step as succeeded without calling it.',
   example: 'order-7 01 action --reason "booked by hand"',
   args: STEP,
-  options: { ...CHANGE_OPTIONS, reason: REASON },
+  options: {
+    response: optional(
+      text('json', 'The response of the step, if other calls take inputs from it.'),
+    ),
+    ...CHANGE_OPTIONS,
+    reason: REASON,
+  },
   prints: ['POST /v1/transactions/{gid}/resolve-branch'],
   run(input, session) {
-    const { gid, branch: branchId, op, reason } = input;
+    const { gid, branch: branchId, op, response, reason } = input;
     return confirmed(session, input, (binding) =>
       session.cluster.call('POST /v1/transactions/{gid}/resolve-branch', {
         gid,
         branchId,
         op,
+        response,
         reason,
         ...binding,
       }),

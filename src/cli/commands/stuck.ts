@@ -4,7 +4,7 @@ import type { AnswerOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { integer, orElse } from '../parameters.ts';
 import { counted, durationText, operand, shellWord } from '../text.ts';
-import type { View } from '../view.ts';
+import { columnIfUsed, type View } from '../view.ts';
 
 export function stuckTable(
   groups: AnswerOf<'GET /v1/stuck'>['groups'],
@@ -21,6 +21,7 @@ export function stuckTable(
       hold === null
         ? view.when(nextTryMs && Math.max(nextTryMs, nowMs), nowMs)
         : view.colors.yellow(hold.replace('_', ' ')),
+    ...columnIfUsed(groups, 'names', ({ names = [] }) => names.join(', ')),
   });
 }
 

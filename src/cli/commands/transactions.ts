@@ -5,7 +5,7 @@ import { command } from '../definition.ts';
 import { usageFailure } from '../failure.ts';
 import { flag, integer, optional, orElse, REASON, text } from '../parameters.ts';
 import { csvLine, durationText, numberText, operand, shellWord, timeText } from '../text.ts';
-import type { Lines, View } from '../view.ts';
+import { columnIfUsed, type Lines, type View } from '../view.ts';
 import { FILTER_OPTIONS, filterOf, GID } from './filter.ts';
 
 type Summary = AnswerOf<'GET /v1/transactions'>['transactions'][number];
@@ -13,20 +13,34 @@ type Detail = AnswerOf<'GET /v1/transactions/{gid}'>;
 
 const PAGE_MAX = 1_000;
 
+/** An older node sends no labels. */
+function pairsText(
+  pairs: Readonly<Record<string, string>> | undefined,
+  within: string,
+  between: string,
+): string {
+  return Object.entries(pairs ?? {})
+    .map((pair) => pair.join(within))
+    .join(between);
+}
+
 function csvOf(transactions: readonly Summary[]): Lines {
   return [
-    'gid,type,status,created,finished,attempts,target,error',
-    transactions.map(({ gid, type, status, createdMs, finishedMs, attemptCount, obstacle }) =>
-      csvLine([
-        gid,
-        type,
-        status,
-        timeText(createdMs),
-        finishedMs && timeText(finishedMs),
-        attemptCount,
-        obstacle?.target,
-        obstacle?.errorKind,
-      ]),
+    'gid,type,status,created,finished,attempts,target,error,name,labels',
+    transactions.map(
+      ({ gid, type, status, createdMs, finishedMs, attemptCount, obstacle, name, labels }) =>
+        csvLine([
+          gid,
+          type,
+          status,
+          timeText(createdMs),
+          finishedMs && timeText(finishedMs),
+          attemptCount,
+          obstacle?.target,
+          obstacle?.errorKind,
+          name,
+          pairsText(labels, '=', ','),
+        ]),
     ),
   ];
 }
@@ -76,6 +90,7 @@ const list = command({
     return [
       view.table(transactions, {
         gid: ({ gid }) => gid,
+        ...columnIfUsed(transactions, 'name', ({ name }) => name),
         type: ({ type }) => type,
         status: ({ status }) => view.state(status),
         age: ({ createdMs }) => durationText(nowMs - createdMs),
@@ -83,6 +98,7 @@ const list = command({
         'stuck on': ({ obstacle }) =>
           obstacle &&
           [view.colors.red(obstacle.errorKind), obstacle.target].filter(Boolean).join(' at '),
+        ...columnIfUsed(transactions, 'labels', ({ labels }) => pairsText(labels, '=', ', ')),
       }),
       next !== null && ['', moreAfter(next)],
       view.next({ 'Show one': `txn show ${operand(sample.gid)}` }),
@@ -130,8 +146,8 @@ function remedies(stuck: Stuck, url: string | null | undefined) {
 
 function showRows({ rows, nowMs }: Detail, view: View): Lines {
   const attempts = rows
-    .flatMap(({ branchId, op, attempts: made }) =>
-      made.map((one) => ({ ...one, step: `${branchId} ${op}` })),
+    .flatMap(({ branchId, stepName, op, attempts: made }) =>
+      made.map((one) => ({ ...one, step: [branchId, stepName, op].filter(Boolean).join(' ') })),
     )
     .sort((a, b) => a.atMs - b.atMs);
   return [
@@ -140,6 +156,7 @@ function showRows({ rows, nowMs }: Detail, view: View): Lines {
         rows.filter(({ op }) => op !== 'result'),
         {
           branch: ({ branchId }) => branchId,
+          ...columnIfUsed(rows, 'name', ({ stepName }) => stepName),
           op: ({ op }) => op,
           status: ({ status, awaited }) =>
             awaited ? view.colors.yellow('awaited') : view.state(status),
@@ -161,10 +178,13 @@ function showRows({ rows, nowMs }: Detail, view: View): Lines {
       }),
     ),
     view.section(
-      rows.flatMap(({ branchId, op, payload }) =>
-        payload === null
-          ? []
-          : [`Payload of ${branchId} ${op} (${payload.encoding}): ${payload.data}`],
+      rows.flatMap(({ branchId, op, payload, headers, inputs, values }) =>
+        [
+          payload && `Payload of ${branchId} ${op} (${payload.encoding}): ${payload.data}`,
+          headers && `Headers of ${branchId} ${op}: ${pairsText(headers, ': ', '; ')}`,
+          inputs && `Inputs of ${branchId} ${op}: ${pairsText(inputs, ' from ', ', ')}`,
+          values && `Result of ${branchId} ${op}: ${pairsText(values, ' is ', ', ')}`,
+        ].filter((line) => typeof line === 'string'),
       ),
     ),
   ];
@@ -194,6 +214,8 @@ const show = command({
     return [
       view.facts({
         gid: view.colors.bold(gid),
+        name: detail.name,
+        labels: pairsText(detail.labels, '=', ', '),
         type: `${detail.concurrent ? 'concurrent ' : ''}${type} over ${protocol}`,
         status: view.state(status),
         created: `${timeText(createdMs)}, ${durationText(detail.nowMs - createdMs)} ago`,
@@ -204,9 +226,7 @@ const show = command({
         'rolled back': detail.rollbackReason,
         'stopped by': forced?.by,
         'not undone': forced?.notUndone.join(', '),
-        headers: Object.entries(data?.headers ?? {})
-          .map((pair) => pair.join(': '))
-          .join('; '),
+        headers: pairsText(data?.headers, ': ', '; '),
         'custom data': data?.customData,
         result: data?.result,
         now: detail.explanation.sentence,

@@ -40,6 +40,7 @@ export interface AdvanceContext {
   readonly patterns: Patterns;
   readonly timeMs: number;
   readonly aheadMs?: number;
+  readonly term: number;
 }
 
 type AdvanceCommand = Extract<Command, { readonly kind: 'advance' }>;
@@ -59,7 +60,7 @@ export function advance(
   if (pattern === undefined) throw new Error(`${stored.definition.type} has no pattern`);
   let after = stored;
   try {
-    after = recordResults(stored, command.results, pattern, timeMs);
+    after = recordResults(stored, command.results, pattern, context);
     after = withLateResults(stored, after, command.results);
     const decision =
       command.decision !== undefined && after.state.status === command.expectStatus
@@ -93,7 +94,7 @@ function recordResults(
   stored: Transaction,
   results: readonly BranchResult[],
   pattern: Pattern,
-  timeMs: number,
+  { timeMs, term }: AdvanceContext,
 ): Transaction {
   const { definition, state } = stored;
   const branches = [...state.branches];
@@ -110,6 +111,7 @@ function recordResults(
       ended: rowEnd(pattern, op, result.outcome),
       // Progress during the callback postpones the next one beyond the leader's plan.
       leasedUntilMs: op === 'callback' ? progress.retryAtMs : undefined,
+      dropsValues: state.status === 'aborting' && result.term !== term,
     };
     const next = recordResult(progress, result, how);
     if (next === undefined) continue;

@@ -44,6 +44,8 @@ export function recordResult(
     readonly ended: 'succeed' | 'failed' | undefined;
     /** The next attempt comes no earlier than this, whatever the leader has planned. */
     readonly leasedUntilMs?: number | undefined;
+    /** The result came too late for its values to be used (patterns/saga-results.ts SR3). */
+    readonly dropsValues?: boolean;
   },
 ): BranchProgress | undefined {
   if (progress.status !== 'prepared' || isRepeated(progress, result)) return undefined;
@@ -52,7 +54,7 @@ export function recordResult(
   // A failure that cannot end its row counts as an unknown error (docs/protocol.md §4.5).
   const isUnknown = ended === undefined && (outcome === 'unknown' || outcome === 'failure');
   const trace = how.rowCount > FULL_TRACE_ROWS_MAX ? SHORT_TRACE : FULL_TRACE;
-  const attempt: Attempt = {
+  const bare: Attempt = {
     attempt: result.attempt,
     term: result.term,
     atMs: result.atMs,
@@ -61,6 +63,7 @@ export function recordResult(
     detail: truncateText(result.detail, trace.detailBytesMax),
     retryAtMs: ended === undefined ? notBefore(result.retryAtMs, how.leasedUntilMs) : undefined,
   };
+  const attempt = withResponseOf(bare, result, how.dropsValues === true);
   const { firstAttempts, lastAttempts } = progress;
   const early = firstAttempts.length < trace.firstMax;
   const earlier = trace.keepsTexts ? lastAttempts : lastAttempts.map(withoutText);
@@ -78,6 +81,11 @@ export function recordResult(
     firstAttempts: early ? [...firstAttempts, attempt] : firstAttempts,
     lastAttempts: early ? lastAttempts : [...earlier, attempt].slice(-trace.lastMax),
   };
+}
+
+function withResponseOf(bare: Attempt, { status, values }: Attempt, dropsValues: boolean): Attempt {
+  if (status !== undefined) return { status, ...bare };
+  return values === undefined || dropsValues ? bare : { values, ...bare };
 }
 
 function withoutText(attempt: Attempt): Attempt {

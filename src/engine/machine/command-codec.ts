@@ -4,20 +4,25 @@ import {
   absent,
   codeOf,
   FormatError,
+  hasResponseFields,
   packDefaults,
   packInput,
+  packResponse,
   packVersioned,
   unpackDefaults,
   unpackInput,
   unpackVersioned,
+  withResponse,
   wordOf,
 } from '../state/index.ts';
 import {
   type BranchResult,
   type Decision,
+  extensionsLength,
   OUTCOMES,
   type Registration,
   TRANSACTION_STATUSES,
+  valuesLength,
   type WorkflowEvent,
 } from '../transaction/index.ts';
 import type { Actor, Asker } from './admin/types.ts';
@@ -107,7 +112,7 @@ export function sizeOfCommand(command: Command): number {
       return COMMAND_BYTES + sizeOfRequest(command.request);
     case 'advance':
       return command.results.reduce(
-        (sum, { detail }) => sum + RESULT_BYTES + detail.length,
+        (sum, { detail, values }) => sum + RESULT_BYTES + detail.length + valuesLength(values),
         COMMAND_BYTES,
       );
     case 'purge':
@@ -129,7 +134,7 @@ function sizeOfRequest(request: OperationRequest): number {
     case 'submit':
     case 'prepareWorkflow': {
       const { payloads = [], steps = [], customData = '' } = request.transaction;
-      let size = customData.length;
+      let size = customData.length + extensionsLength(request.transaction.options);
       for (const payload of payloads) size += payload.length;
       for (const { action, compensate } of steps) size += action.length + compensate.length;
       return size;
@@ -396,10 +401,20 @@ function packResult(result: BranchResult): readonly unknown[] {
     result.detail,
     result.retryAtMs,
     result.intervalMs,
-    // Reserved: up to 0.5 the next position meant that an alert was delivered. Do not reuse it.
-    ...(result.repairSeq === undefined ? [] : [null, result.repairSeq]),
+    ...rareResultFields(result),
   ];
 }
+
+/** The first is reserved: up to 0.5 it meant that an alert was delivered. Do not reuse it. */
+function rareResultFields(result: BranchResult): readonly unknown[] {
+  const { repairSeq } = result;
+  // An older leader would take nil for a number, and 0 means no repair to every version.
+  if (hasResponseFields(result)) return [null, repairSeq ?? 0, ...packResponse(result)];
+  return repairSeq === undefined ? [] : [null, repairSeq];
+}
+
+/** Before those of the response. */
+const RESULT_FIELDS = 11;
 
 type ResultFields = readonly [
   number,
@@ -418,8 +433,8 @@ type ResultFields = readonly [
 function unpackResult(fields: readonly unknown[]): BranchResult {
   const [row, attempt, term, atMs, durationMs, outcome, detail, retryAtMs, intervalMs] =
     fields as ResultFields;
-  const repairSeq = (fields as ResultFields)[10];
-  return {
+  const repairSeq = (fields as ResultFields)[10] ?? 0;
+  const bare = {
     row,
     attempt,
     term,
@@ -429,8 +444,9 @@ function unpackResult(fields: readonly unknown[]): BranchResult {
     detail,
     retryAtMs: absent(retryAtMs),
     intervalMs,
-    ...(repairSeq === undefined ? {} : { repairSeq }),
+    ...(repairSeq === 0 ? {} : { repairSeq }),
   };
+  return withResponse(bare, fields, RESULT_FIELDS);
 }
 
 function packDecision(decision: Decision): readonly unknown[] {

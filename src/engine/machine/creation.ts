@@ -9,6 +9,7 @@ import {
   isJsonPayload,
   metadataProblem,
   type OperationResult,
+  stepOptionsOf,
   success,
   TRANSACTION_TYPES,
   type Transaction,
@@ -17,6 +18,7 @@ import {
   type TransactionInput,
   type TransactionTrace,
   transportOf,
+  workflowNameIn,
 } from '../transaction/index.ts';
 import type { Actor } from './admin/types.ts';
 import { publishProblem, subscribersFor, type TopicTable } from './topics.ts';
@@ -69,6 +71,14 @@ export function validateInput(
   if (pattern === undefined) {
     return error(`trans type '${input.type}' is not supported yet`);
   }
+  const name = input.options.extensions?.name;
+  if (
+    input.type === 'workflow' &&
+    name !== undefined &&
+    name !== workflowNameIn(input.customData ?? '')
+  ) {
+    return error('name must be absent, or the one in custom_data, which names a workflow');
+  }
   const unfit = headerOptionsProblem(input);
   return unfit === undefined ? pattern.validate(input) : error(`branch_headers: ${unfit}`);
 }
@@ -84,6 +94,8 @@ export function uncallable(
   const { protocol, branches, payloads, options } = transaction.definition;
   if (protocol === 'http') return undefined;
   const ofHeaders = metadataProblem(options.branchHeaders);
+  const ofSteps = options.extensions && grpcProblemOfSteps(transaction.definition);
+  if (ofSteps !== undefined) return error(ofSteps);
   if (protocol === 'grpc' && ofHeaders === undefined) return undefined;
   // All subscribers of a topic share one payload, which is parsed once.
   const parsed = new Set<unknown>();
@@ -97,6 +109,19 @@ export function uncallable(
     if (!isJsonPayload(payload))
       return error(`branch ${branchId} is called by JSON-RPC, so its payload must be JSON`);
     parsed.add(payload);
+  }
+  return undefined;
+}
+
+function grpcProblemOfSteps(definition: TransactionDefinition): string | undefined {
+  for (const [row, { url, branchId, op }] of definition.branches.entries()) {
+    const step = stepOptionsOf(definition, row);
+    if (step === undefined || url === '' || transportOf(definition.protocol, url) !== 'grpc')
+      continue;
+    const problem = metadataProblem(step.headers ?? {}, `the headers of branch ${branchId}`);
+    if (problem !== undefined) return problem;
+    if (op === 'action' && step.outcome !== undefined)
+      return `branch ${branchId} is called by gRPC, but an outcome rule reads responses of HTTP`;
   }
   return undefined;
 }

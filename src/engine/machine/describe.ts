@@ -13,6 +13,7 @@ import {
   type BranchProgress,
   isFinal,
   lastAttempt,
+  stepOptionsOf,
   type Transaction,
   type TransactionStatus,
 } from '../transaction/index.ts';
@@ -151,7 +152,8 @@ export function lastError({ definition, state }: Transaction): LastError | undef
   const branch = definition.branches[latest.row];
   const progress = state.branches[latest.row];
   if (branch === undefined || progress === undefined) return undefined;
-  const text = `${nameOf(branch)}: ${rowError(branch, progress) ?? ''}`;
+  const step = stepOptionsOf(definition, latest.row)?.name;
+  const text = `${nameOf(branch)}${step === undefined ? '' : ` (${step})`}: ${rowError(branch, progress) ?? ''}`;
   if (!awaitsOperator(state)) return { text, retryAtMs: progress.retryAtMs };
   return { text: `${text}; it is parked until an operator retries it`, retryAtMs: undefined };
 }

@@ -2,6 +2,8 @@
 
 import {
   isFinal,
+  labelsOf,
+  nameOfTransaction,
   type Transaction,
   type TransactionStatus,
   type TransactionType,
@@ -13,6 +15,9 @@ export interface TransactionFilter {
   readonly statuses?: readonly TransactionStatus[] | undefined;
   readonly type?: TransactionType | undefined;
   readonly gidPrefix?: string | undefined;
+  readonly name?: string | undefined;
+  /** Each is `key=value`, or `key` for any value. */
+  readonly labels?: readonly string[] | undefined;
   /** An unfinished transaction waits for a call to it. A finished one has called it. */
   readonly target?: string | undefined;
   /** It is stuck with this kind of error, and on `target` if that is given. */
@@ -31,7 +36,7 @@ export function matches(
   nowMs: number,
   isHeld?: IsHeld,
 ): boolean {
-  if (!matchesState(filter, transaction)) return false;
+  if (!matchesState(filter, transaction) || !matchesNames(filter, transaction)) return false;
   const { target, errorKind, stuck } = filter;
   if (stuck === false && obstaclesOf(transaction, nowMs, isHeld).length > 0) return false;
   if (stuck === true || errorKind !== undefined) {
@@ -46,6 +51,18 @@ export function matches(
     ? branches.flatMap(({ attemptCount }, row) => (attemptCount > 0 ? [row] : []))
     : awaitedRows(transaction, nowMs);
   return rows.some((row) => targetOfRow(transaction, row) === target);
+}
+
+function matchesNames(
+  { name, labels = [] }: TransactionFilter,
+  { definition }: Transaction,
+): boolean {
+  const own = labelsOf(definition);
+  const hasLabel = (label: string): boolean => {
+    const [key = ''] = label.split('=', 1);
+    return Object.hasOwn(own, key) && (label === key || label === `${key}=${own[key]}`);
+  };
+  return labels.every(hasLabel) && (name === undefined || name === nameOfTransaction(definition));
 }
 
 function matchesState(filter: TransactionFilter, { state }: Transaction): boolean {

@@ -1,14 +1,15 @@
 // The idempotency check: compares a request with the transaction stored under its gid. Prepare,
 // submit and prepareWorkflow all use it.
 //
-//   work      the type, steps and payloads, or the name and input of a workflow. Other work is another transaction.
+//   work      the type, steps, inputs and payloads, or the name and input of a workflow. Other work is another transaction.
 //   schedule  when and in which order the work is done. A repeat cannot change it, but is the same transaction.
-//   the rest  headers, timeouts and retries. Clients renew these between repeats, so they are not compared.
+//   the rest  names, labels, headers, outcome rules, timeouts and retries. Clients renew these between repeats, so they are not compared.
 //
 // A field that is absent, empty, zero or false is not compared (docs/protocol.md §5.3): after a
 // prepare, the clients for PHP, Python and Node submit only the gid and the type.
 
 import {
+  hasSameInputs,
   OWN_CALL_ROW,
   parseDelivery,
   sagaOrderOf,
@@ -16,6 +17,7 @@ import {
   topicOf,
 } from '../patterns/index.ts';
 import {
+  type Extensions,
   type StepInput,
   samePayload,
   type Transaction,
@@ -29,9 +31,10 @@ const NO_BYTES = new Uint8Array();
 
 /** The request's first differing field. Undefined: same work (P6, docs/protocol.md §12.41). */
 export function differingWork(
-  { type, steps, payloads, customData }: TransactionInput,
+  input: TransactionInput,
   definition: TransactionDefinition,
 ): string | undefined {
+  const { type, steps, payloads, customData } = input;
   if (type !== definition.type) return 'trans_type';
   const { isImported = false } = definition.options;
   if (type === 'workflow') {
@@ -44,7 +47,8 @@ export function differingWork(
   // Their branches are registered one by one, so steps mean nothing.
   if (type === 'tcc' || type === 'xa') return undefined;
   const areSame = isImported ? mayBeSameSteps : sameSteps;
-  if (steps !== undefined && steps.length > 0 && !areSame(steps, definition.steps)) {
+  const hasSteps = steps !== undefined && steps.length > 0;
+  if (hasSteps && !(areSame(steps, definition.steps) && hasSameInputs(input, definition))) {
     return 'steps';
   }
   if (payloads === undefined || payloads.length === 0) return undefined;
@@ -118,8 +122,24 @@ export function mergeSubmit(
     protocol: submit.protocol ?? definition.protocol,
     customData: submit.customData ?? definition.customData,
     rollbackReason: submit.rollbackReason ?? storedReason,
-    options: mergeOptions(definition.options, submit.options),
+    options: withExtensions(mergeOptions(definition.options, submit.options), definition, submit),
   };
+}
+
+function withExtensions(
+  options: TransactionOptions,
+  definition: TransactionDefinition,
+  submit: TransactionInput,
+): TransactionOptions {
+  const stored = definition.options.extensions;
+  const given = submit.options.extensions;
+  if (given === undefined)
+    return stored === undefined ? options : { extensions: stored, ...options };
+  // With `strictResubmit` a submit may have other steps, which are ignored with their options.
+  const { steps: _, ...ofTransaction } = given;
+  const fits = differingWork(submit, definition) === undefined;
+  const extensions: Extensions = { ...stored, ...(fits ? given : ofTransaction) };
+  return { extensions, ...options };
 }
 
 function mergeOptions(

@@ -35,6 +35,7 @@ import {
   stateKey,
 } from '../state/index.ts';
 import {
+  extensionsLength,
   hashPayload,
   type Payload,
   type Transaction,
@@ -56,6 +57,7 @@ export const isLarge: IsLarge = (definition) => {
   const { branches, payloads, steps, customData } = definition;
   if (branches.length > WHOLE_ROWS_MAX) return true;
   let bytes = customData.length + definition.queryPrepared.length;
+  bytes += extensionsLength(definition.options);
   for (const { length } of payloads) bytes += length;
   for (const { action, compensate } of steps) bytes += action.length + compensate.length;
   for (const { branchId, url } of branches) bytes += branchId.length + url.length;

@@ -241,7 +241,7 @@ export class TransactionTable {
     if (by.isHistorical === true) return stored;
     if (before?.state.status !== saved.state.status) {
       for (const listener of this.#basis.statusListeners)
-        listener.statusChanged(this.#state, before?.state.status, saved.state, this.#timeMs);
+        listener.statusChanged(this.#state, before?.state.status, saved, this.#timeMs);
     }
     // Listeners get the payloads that came with the command, even if these are stored apart.
     this.#report(before, saved, by.opId);

@@ -12,7 +12,6 @@ import type {
   Transaction,
   TransactionDefaults,
   TransactionInput,
-  TransactionState,
   TransactionStatus,
 } from '../transaction/index.ts';
 import type { Actor, Asker } from './admin/types.ts';
@@ -240,7 +239,7 @@ export interface StatusListener {
   statusChanged(
     state: MutableState,
     before: TransactionStatus | undefined,
-    after: TransactionState,
+    after: Transaction,
     timeMs: number,
   ): void;
   /** Drops what it has cached of the state: an admin command has run, or the leader has changed. */

@@ -135,6 +135,8 @@ export class LocalCoordinator implements Coordinator {
     this.#waits.applied(entry);
   }
 
+  readonly #knowsAuthoring = (): boolean => this.#deps.isAtLeast(AUTHORING_VERSION);
+
   execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
     if (request.kind === 'forceStop') return this.repair(request, timeoutMs);
     if (
@@ -144,10 +146,17 @@ export class LocalCoordinator implements Coordinator {
     )
       return this.#executeWithLeaseIfUpgraded(request, timeoutMs);
     if (usesHeaderOptions(request) && !this.#deps.knowsHeaderOptions())
-      return this.#executeIfUpgraded(request, timeoutMs);
-    const isDurable = request.kind === 'startWorkflow' || request.kind === 'changeWorkflow';
-    if (isDurable && !this.#deps.isAtLeast(AUTHORING_VERSION))
-      return this.#executeIfDurable(request, timeoutMs);
+      return this.#executeIfUpgraded(
+        request,
+        timeoutMs,
+        this.#deps.knowsHeaderOptions,
+        NO_HEADER_OPTIONS,
+      );
+    const feature = authoringFeatureOf(request);
+    if (feature !== undefined && !this.#knowsAuthoring()) {
+      const message = `${feature}, and ${notFinalized(AUTHORING_VERSION)}`;
+      return this.#executeIfUpgraded(request, timeoutMs, this.#knowsAuthoring, message);
+    }
     const sent =
       request.kind === 'submit' && this.#deps.commitsEachResult?.() === true
         ? { ...request, defaults: { ...request.defaults, commitEachResult: true as const } }
@@ -170,19 +179,12 @@ export class LocalCoordinator implements Coordinator {
   async #executeIfUpgraded(
     request: OperationRequest,
     timeoutMs: number,
+    isUpgraded: () => boolean,
+    message: string,
   ): Promise<OperationOutcome> {
-    const read = await this.readNewest(async () => this.#deps.knowsHeaderOptions());
+    const read = await this.readNewest(async () => isUpgraded());
     if (read.kind === 'refused') return read;
     if (read.value) return this.execute(request, timeoutMs);
-    const message = `branch_headers has an option of Assent, and ${notFinalized(ADMIN_VERSION)}`;
-    return { kind: 'applied', result: { kind: 'error', message } };
-  }
-
-  async #executeIfDurable(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
-    const read = await this.readNewest(async () => this.#deps.isAtLeast(AUTHORING_VERSION));
-    if (read.kind === 'refused') return read;
-    if (read.value) return this.execute(request, timeoutMs);
-    const message = `it is a durable workflow, and ${notFinalized(AUTHORING_VERSION)}`;
     return { kind: 'applied', result: { kind: 'error', message } };
   }
 
@@ -247,6 +249,17 @@ export class LocalCoordinator implements Coordinator {
       return { kind: 'refused', ...readRefusal(error), retryAfterMs: 1000 };
     }
   }
+}
+
+const NO_HEADER_OPTIONS = `branch_headers has an option of Assent, and ${notFinalized(ADMIN_VERSION)}`;
+
+/** Says why the request needs `AUTHORING_VERSION`, or undefined. */
+function authoringFeatureOf(request: OperationRequest): string | undefined {
+  if (request.kind === 'startWorkflow' || request.kind === 'changeWorkflow')
+    return 'it is a durable workflow';
+  return 'transaction' in request && request.transaction.options.extensions !== undefined
+    ? 'it has a name, labels, an outcome rule or options of steps'
+    : undefined;
 }
 
 function usesHeaderOptions(request: OperationRequest): boolean {

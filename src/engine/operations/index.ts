@@ -1,5 +1,10 @@
 export { Admin } from './admin.ts';
-export { type CoordinatorConfig, LocalCoordinator, type TransactionReads } from './coordinator.ts';
+export {
+  type CoordinatorConfig,
+  LocalCoordinator,
+  notFinalized,
+  type TransactionReads,
+} from './coordinator.ts';
 export {
   type ForwardHandler,
   type ForwardResult,

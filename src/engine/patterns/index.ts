@@ -36,6 +36,13 @@ export { REGISTERED_BYTES_MAX, REGISTERED_ROWS_MAX } from './registered-rows.ts'
 export { rowOrderOf } from './row-order.ts';
 export { compensationsOfAnyLeader, NOTHING_KNOWN } from './saga-compensation.ts';
 export { sagaOrderOf } from './saga-input.ts';
+export {
+  canTakeInputs,
+  hasSameInputs,
+  takesResults,
+  valuesIn,
+  withInputs,
+} from './saga-results.ts';
 export { twoPhaseOf } from './two-phase-rows.ts';
 export type * from './types.ts';
 export { callbackOf, isBase64, startsSameWorkflow, workflowDataOf } from './workflow-input.ts';

@@ -127,7 +127,9 @@ function resolveOptions(given: Partial<TransactionOptions>): TransactionOptions 
     branchHeaders: given.branchHeaders ?? {},
     concurrent: given.concurrent ?? false,
   };
-  return given.isImported ? { isImported: true, ...options } : options;
+  const { extensions } = given;
+  const extended = extensions === undefined ? options : { extensions, ...options };
+  return given.isImported ? { isImported: true, ...extended } : extended;
 }
 
 interface Limits {

@@ -2,6 +2,7 @@
 // omit the JSON parser's text: they are stored, and it differs between Node versions (P3).
 
 import type { OperationResult, TransactionInput } from '../transaction/index.ts';
+import { inputsProblem } from './saga-results.ts';
 import { predecessorsOf } from './saga-view.ts';
 
 export interface SagaOrder {
@@ -28,11 +29,12 @@ export function validateSaga(input: TransactionInput): OperationResult | undefin
       }
     }
   }
-  if (parsed.orders.size === 0) return undefined;
-  const stuck = firstStuckStep(predecessorsOf({ ...parsed, stepCount }));
-  return stuck === undefined
-    ? undefined
-    : error(`custom_data: orders let step ${stuck} wait for itself`);
+  if (parsed.orders.size === 0 && input.options.extensions?.steps === undefined) return undefined;
+  const predecessors = predecessorsOf({ ...parsed, stepCount });
+  const stuck = firstStuckStep(predecessors);
+  if (stuck !== undefined) return error(`custom_data: orders let step ${stuck} wait for itself`);
+  const problem = inputsProblem(input, predecessors);
+  return problem === undefined ? undefined : error(problem);
 }
 
 /** The input is checked first, and then a saga is made of it. Its text is read only once. */

@@ -28,6 +28,7 @@ import {
 import { earliest, proposeHeldMs, recordedResults } from './attempts.ts';
 
 import { compensationsWanted } from './saga-compensation.ts';
+import { awaitedResult } from './saga-results.ts';
 import { notBeforeOf, retriesOf } from './saga-retries.ts';
 import {
   actionRow,
@@ -149,11 +150,17 @@ function drive(view: SagaView, nowMs: number, course: Course): NextActions {
   const times: (number | undefined)[] = [course.deadlineMs];
   const uncommittedLevels = uncommittedLevelsOf(course.adjacency, course.isCommitted);
   const notBeforeMs = notBeforeOf(transaction);
+  const hasStepOptions = transaction.definition.options.extensions?.steps !== undefined;
   let blocked = false;
   for (const row of course.candidates) {
     if (knowledge.inflight.has(row) || isHeld(view, row)) continue;
     if (uncommittedLevels(stepOfRow(row)) > levelsMax) {
       blocked = true;
+      continue;
+    }
+    const awaited = hasStepOptions ? awaitedResult(view, row) : undefined;
+    if (awaited !== undefined) {
+      blocked ||= awaited === 'commit';
       continue;
     }
     const atMs = notBeforeMs(row);

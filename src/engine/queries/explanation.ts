@@ -15,7 +15,14 @@ import {
   targetOfRow,
 } from '../machine/index.ts';
 import { isDurable, openTimers } from '../patterns/index.ts';
-import { awaitsOperator, callTimeoutMs, isFinal, type Transaction } from '../transaction/index.ts';
+import {
+  awaitsOperator,
+  callTimeoutMs,
+  isFinal,
+  nameOfTransaction,
+  stepOptionsOf,
+  type Transaction,
+} from '../transaction/index.ts';
 import { errorWords, rollbackWords, rowName, spanText, TYPE_NAMES } from './words.ts';
 
 /** Why calls to a target are held back. */
@@ -57,7 +64,7 @@ interface Wait extends Omit<Explanation, 'sentence'> {
 export function explain(transaction: Transaction, circumstances: Circumstances): Explanation {
   const { type, status } = transaction.state;
   const { nowMs } = circumstances;
-  const subject = `The ${TYPE_NAMES[type]}`;
+  const subject = `The ${TYPE_NAMES[type]}${quoted(nameOfTransaction(transaction.definition))}`;
   if (isFinal(status))
     return { cause: 'finished', sentence: `${subject} ${endWords(transaction, nowMs)}.` };
   const { event, ...wait } = waitOf(transaction, circumstances);
@@ -70,6 +77,10 @@ export function explain(transaction: Transaction, circumstances: Circumstances):
   }
   clauses.push(unblock === undefined ? 'nothing needs to be done' : `it continues when ${unblock}`);
   return { ...wait, sentence: `${clauses.join('; ')}.` };
+}
+
+function quoted(name: string | undefined): string {
+  return name === undefined ? '' : ` ${JSON.stringify(name)}`;
 }
 
 function endWords({ state }: Transaction, nowMs: number): string {
@@ -111,7 +122,8 @@ function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
 }
 
 function callName(transaction: Transaction, row: number, otherCount: number): string {
-  const name = `${rowName(transaction.definition.branches[row])} at ${targetOfRow(transaction, row)}`;
+  const step = quoted(stepOptionsOf(transaction.definition, row)?.name);
+  const name = `${rowName(transaction.definition.branches[row])}${step} at ${targetOfRow(transaction, row)}`;
   return otherCount === 0 ? name : `${otherCount + 1} calls, first for ${name}`;
 }
 

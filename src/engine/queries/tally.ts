@@ -1,11 +1,18 @@
 // A compact summary of each unfinished transaction, and the totals over all of them. Pure.
 
 import { type Obstacle, obstaclesOf, overdueAtMs, plannedActions } from '../machine/index.ts';
-import { isFinal, type Transaction, type TransactionStatus } from '../transaction/index.ts';
+import {
+  isFinal,
+  nameOfTransaction,
+  type Transaction,
+  type TransactionStatus,
+} from '../transaction/index.ts';
 
 export interface Sketch {
   readonly status: TransactionStatus;
   readonly createdMs: number;
+  /** Only if it is stuck, or can be. */
+  readonly name: string | undefined;
   /** One for each target and kind of error. */
   readonly obstacles: readonly Obstacle[];
   /** These count only while their target is held back. */
@@ -20,6 +27,8 @@ interface StuckGroup {
   count: number;
   attemptsMax: number;
   nextTryMs: number | undefined;
+  /** Some names of its transactions, the first in alphabetical order. */
+  readonly names: string[];
   /** The oldest first. */
   readonly samples: { readonly gid: string; readonly createdMs: number }[];
 }
@@ -58,7 +67,8 @@ export function sketchOf(transaction: Transaction, nowMs: number): Sketch | unde
   if (ifHeld.length > 0) validUntilMs = Math.max(overdueAtMs(transaction), nowMs + REVIEW_MS_MIN);
   else if (possible.length === 0)
     validUntilMs = plannedActions(transaction, nowMs)?.waitUntilMs ?? validUntilMs;
-  return { status, createdMs: createTimeMs, obstacles, ifHeld, validUntilMs };
+  const name = possible.length === 0 ? undefined : nameOfTransaction(transaction.definition);
+  return { status, createdMs: createTimeMs, name, obstacles, ifHeld, validUntilMs };
 }
 
 export function tallyOf(
@@ -70,7 +80,7 @@ export function tallyOf(
   let oldestMs = Number.POSITIVE_INFINITY;
   let oldestStuckMs = oldestMs;
   let stuckCount = 0;
-  for (const [gid, { status, createdMs, obstacles, ifHeld }] of sketches) {
+  for (const [gid, { status, createdMs, name, obstacles, ifHeld }] of sketches) {
     byStatus[status] += 1;
     oldestMs = Math.min(oldestMs, createdMs);
     const all =
@@ -78,7 +88,11 @@ export function tallyOf(
     if (all.length === 0) continue;
     stuckCount += 1;
     oldestStuckMs = Math.min(oldestStuckMs, createdMs);
-    for (const obstacle of all) add(groupOf(byTarget, obstacle), obstacle, gid, createdMs);
+    for (const obstacle of all) {
+      const group = groupOf(byTarget, obstacle);
+      add(group, obstacle, gid, createdMs);
+      if (name !== undefined) addName(group, name);
+    }
   }
   const groups = [...byTarget.values()].flat();
   groups.sort(
@@ -91,7 +105,15 @@ function groupOf(byTarget: Map<string, StuckGroup[]>, { target, errorKind }: Obs
   const groups = byTarget.get(target) ?? [];
   const known = groups.find((group) => group.errorKind === errorKind);
   if (known !== undefined) return known;
-  const group = { target, errorKind, count: 0, attemptsMax: 0, nextTryMs: undefined, samples: [] };
+  const group = {
+    target,
+    errorKind,
+    count: 0,
+    attemptsMax: 0,
+    nextTryMs: undefined,
+    names: [],
+    samples: [],
+  };
   byTarget.set(target, [...groups, group]);
   return group;
 }
@@ -105,4 +127,10 @@ function add(group: StuckGroup, obstacle: Obstacle, gid: string, createdMs: numb
   if (createdMs > (samples[SAMPLES_MAX - 1]?.createdMs ?? createdMs)) return;
   samples.push({ gid, createdMs });
   samples.sort((a, b) => a.createdMs - b.createdMs || (a.gid < b.gid ? -1 : 1)).splice(SAMPLES_MAX);
+}
+
+function addName({ names }: StuckGroup, name: string): void {
+  if (names.includes(name)) return;
+  names.push(name);
+  names.sort().splice(SAMPLES_MAX);
 }

@@ -1,6 +1,13 @@
 // Builds the call of a row from the transaction's definition and its pattern.
 
-import { backoffOf, nextAttempt, type Pattern, rowEnd } from '../patterns/index.ts';
+import {
+  backoffOf,
+  nextAttempt,
+  type Pattern,
+  rowEnd,
+  valuesIn,
+  withInputs,
+} from '../patterns/index.ts';
 import type { BranchCall, CallOutcome } from '../targets/index.ts';
 import {
   awaitsOperator,
@@ -9,7 +16,10 @@ import {
   callTimeoutMs,
   headerOptionsOf,
   lastAttempt,
+  outcomeRuleOf,
   payloadBytes,
+  type StepValues,
+  sentHeadersOf,
   type Transaction,
 } from '../transaction/index.ts';
 
@@ -34,13 +44,46 @@ export function branchCall(transaction: Transaction, pattern: Pattern, row: numb
     timeoutMs: callTimeoutMs(definition, row),
   };
   const particular = pattern.callOf?.(transaction, row);
-  return particular === undefined ? call : { ...call, ...particular };
+  const plain = particular === undefined ? call : { ...call, ...particular };
+  return definition.options.extensions === undefined ? plain : extended(plain, transaction, row);
+}
+
+function extended(call: BranchCall, transaction: Transaction, row: number): BranchCall {
+  const { definition } = transaction;
+  return {
+    gid: call.gid,
+    type: call.type,
+    branchId: call.branchId,
+    op: call.op,
+    url: call.url,
+    protocol: call.protocol,
+    payload: withInputs(transaction, row, call.payload),
+    headers: sentHeadersOf(definition, row),
+    timeoutMs: call.timeoutMs,
+    outcomeRule: outcomeRuleOf(definition, row),
+  };
 }
 
 // ------------------------------------------------------------------------------------------------
 // Turns a call's outcome into a result: attempt number, times and retry delay.
 
-export type CallEnd = Exclude<CallOutcome, { kind: 'notSent' }>;
+export type CallEnd = Exclude<CallOutcome, { kind: 'notSent' }> & {
+  readonly values?: StepValues;
+};
+
+/** A success gets the values that other calls need, or is none (patterns/saga-results.ts SR1). */
+export function withValues({ definition }: Transaction, row: number, end: CallEnd): CallEnd {
+  if (definition.options.extensions === undefined || end.kind !== 'success') return end;
+  const values = valuesIn(definition, row, end.detail);
+  if (typeof values !== 'string') return values === undefined ? end : { values, ...end };
+  const reason = `sent an answer without the values that other calls need: ${values}`;
+  return {
+    kind: 'unknown',
+    reason,
+    detail: `${reason}: ${end.detail}`,
+    durationMs: end.durationMs,
+  };
+}
 
 /** A call as it was started. */
 export interface StartedCall {
@@ -120,5 +163,8 @@ export function resultOf(
     intervalMs: next.intervalMs,
   };
   const { repairSeq } = call;
-  return repairSeq === undefined ? result : { ...result, repairSeq };
+  const { status, values } = end;
+  const stated = status === undefined ? result : { status, ...result };
+  const whole = values === undefined ? stated : { values, ...stated };
+  return repairSeq === undefined ? whole : { ...whole, repairSeq };
 }

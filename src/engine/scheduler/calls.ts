@@ -25,6 +25,7 @@ import {
   progressOf,
   resultOf,
   type StartedCall,
+  withValues,
 } from './branch-call.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { SchedulerPorts } from './ports.ts';
@@ -261,8 +262,9 @@ export class Calls {
     run: Run,
     pattern: Pattern,
     { request, call }: { readonly request: BranchCall; readonly call: StartedCall },
-    end: CallEnd,
+    outcome: CallEnd,
   ): BranchResult {
+    const end = withValues(run.transaction, call.row, outcome);
     const nowMs = this.#ports.logTimeNowMs();
     const computed = resultOf(run.transaction, pattern, call, end, {
       nowMs,

@@ -8,11 +8,14 @@
 
 import type { Command } from '../machine/index.ts';
 import { isSuperseded, type Knowledge, type NextActions } from '../patterns/index.ts';
-import type {
-  BranchResult,
-  Transaction,
-  TransactionDefinition,
-  TransactionState,
+import {
+  type Attempt,
+  type BranchResult,
+  extensionsLength,
+  type Transaction,
+  type TransactionDefinition,
+  type TransactionState,
+  valuesLength,
 } from '../transaction/index.ts';
 
 /** From this many rows on, evaluating a transaction after every event would take too long. */
@@ -178,6 +181,7 @@ export function memoryBytesOf({ definition, state }: Transaction): number {
 function definitionBytesOf(definition: TransactionDefinition): number {
   const { options, branches, steps, payloads, orders } = definition;
   let bytes = TRANSACTION_BYTES + definition.customData.length + definition.queryPrepared.length;
+  bytes += extensionsLength(options);
   for (const payload of payloads) bytes += payload.length;
   for (const { action, compensate } of steps) bytes += action.length + compensate.length;
   for (const { url } of branches) bytes += ROW_BYTES + url.length;
@@ -191,8 +195,12 @@ function definitionBytesOf(definition: TransactionDefinition): number {
 function stateBytesOf({ branches, result, rollbackReason }: TransactionState): number {
   let bytes = result.length + rollbackReason.length;
   for (const { firstAttempts, lastAttempts } of branches) {
-    for (const { detail } of firstAttempts) bytes += ATTEMPT_BYTES + detail.length;
-    for (const { detail } of lastAttempts) bytes += ATTEMPT_BYTES + detail.length;
+    for (const attempt of firstAttempts) bytes += attemptBytesOf(attempt);
+    for (const attempt of lastAttempts) bytes += attemptBytesOf(attempt);
   }
   return bytes;
+}
+
+function attemptBytesOf({ detail, values }: Attempt): number {
+  return ATTEMPT_BYTES + detail.length + valuesLength(values);
 }

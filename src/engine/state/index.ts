@@ -145,5 +145,6 @@ export {
 } from './reading.ts';
 export { decodeTransaction, encodeDefinition, encodeState } from './record-codec.ts';
 export { recordedTraceOf } from './recorded-trace.ts';
+export { hasResponseFields, packResponse, withResponse } from './response-codec.ts';
 export { decodeTopic, encodeTopic, type Topic } from './topic-codec.ts';
 export type * from './types.ts';

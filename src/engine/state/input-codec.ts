@@ -2,6 +2,8 @@
 // Part of the command format: its version is the command's.
 
 import {
+  type Extensions,
+  extensionsText,
   PROTOCOLS,
   type StepInput,
   TRANSACTION_TYPES,
@@ -119,7 +121,18 @@ function packPartialOptions(options: Partial<TransactionOptions>): readonly unkn
     options.branchHeaders === undefined ? undefined : flattenRecord(options.branchHeaders),
     options.concurrent,
   ];
+  const { extensions } = options;
+  if (extensions !== undefined) {
+    const { commitEachResult = false, isImported = false } = options;
+    return [...fields, commitEachResult, isImported, extensionsText(extensions)];
+  }
   return fields.some((field) => field !== undefined) ? fields : undefined;
+}
+
+const EXTENSIONS_AT = 10;
+
+function unpackExtensions(fields: readonly unknown[]): Extensions {
+  return JSON.parse(fields[EXTENSIONS_AT] as string) as Extensions;
 }
 
 type OptionFields = readonly [
@@ -145,11 +158,13 @@ function unpackPartialOptions(fields: readonly unknown[]): Partial<TransactionOp
   if (count !== null) options.retryCount = count;
   if (headers !== null) options.branchHeaders = unflattenRecord(headers);
   if (concurrent !== null) options.concurrent = concurrent;
+  if (fields.length > EXTENSIONS_AT) options.extensions = unpackExtensions(fields);
   return options;
 }
 
 export function packOptions(options: TransactionOptions): readonly unknown[] {
   const fields = packPartialOptions(options) ?? [];
+  if (options.extensions !== undefined) return fields;
   if (options.isImported) return [...fields, options.commitEachResult === true, true];
   return options.commitEachResult ? [...fields, true] : fields;
 }
@@ -168,7 +183,8 @@ export function unpackOptions(fields: readonly unknown[]): TransactionOptions {
     concurrent: concurrent === true,
   };
   const own = fields[8] === true ? { commitEachResult: true as const, ...options } : options;
-  return fields[9] === true ? { isImported: true, ...own } : own;
+  const all = fields[9] === true ? { isImported: true as const, ...own } : own;
+  return fields.length > EXTENSIONS_AT ? { extensions: unpackExtensions(fields), ...all } : all;
 }
 
 export function packDefaults(defaults: TransactionDefaults): readonly unknown[] {

@@ -23,6 +23,7 @@ import {
 } from '../transaction/index.ts';
 import { absent, codeOf, packVersioned, unpackVersioned, wordOf } from './format.ts';
 import { packOptions, packSteps, unpackOptions, unpackSteps } from './input-codec.ts';
+import { hasResponseFields, packResponse, withResponse } from './response-codec.ts';
 import { packTrace, withTrace } from './trace-codec.ts';
 
 /** For transactions stored in two records. For large ones, see parts-codec.ts. */
@@ -399,7 +400,7 @@ function progressFields(row: number | readonly unknown[]): ProgressFields {
 }
 
 function packAttempt(attempt: Attempt, baseMs: number): readonly unknown[] {
-  return [
+  const fields = [
     attempt.attempt,
     attempt.term,
     attempt.atMs - baseMs,
@@ -408,13 +409,17 @@ function packAttempt(attempt: Attempt, baseMs: number): readonly unknown[] {
     attempt.detail,
     attempt.retryAtMs === undefined ? null : attempt.retryAtMs - baseMs,
   ];
+  return hasResponseFields(attempt) ? [...fields, ...packResponse(attempt)] : fields;
 }
+
+/** Before those of the response. */
+const ATTEMPT_FIELDS = 7;
 
 type AttemptFields = readonly [number, number, number, number, number, string, number | null];
 
 function unpackAttempt(fields: readonly unknown[], baseMs: number): Attempt {
   const [attempt, term, at, durationMs, outcome, detail, retryAt] = fields as AttemptFields;
-  return {
+  const bare = {
     attempt,
     term,
     atMs: baseMs + at,
@@ -423,4 +428,5 @@ function unpackAttempt(fields: readonly unknown[], baseMs: number): Attempt {
     detail,
     retryAtMs: retryAt === null ? undefined : baseMs + retryAt,
   };
+  return withResponse(bare, fields, ATTEMPT_FIELDS);
 }

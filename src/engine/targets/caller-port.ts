@@ -1,7 +1,7 @@
 // How the scheduler reaches participants. The real callers speak HTTP, gRPC and JSON-RPC; the
 // simulator has its own.
 
-import type { Protocol, TransactionType } from '../transaction/index.ts';
+import type { OutcomeRule, Protocol, TransactionType } from '../transaction/index.ts';
 
 export interface BranchCall {
   readonly gid: string;
@@ -16,6 +16,8 @@ export interface BranchCall {
   readonly headers: Readonly<Record<string, string>>;
   /** From the moment the request is written to the last byte of the response. */
   readonly timeoutMs: number;
+  /** Replaces dtm's rule for responses over HTTP. */
+  readonly outcomeRule?: OutcomeRule | undefined;
 }
 
 export type CallOutcome =
@@ -26,6 +28,8 @@ export type CallOutcome =
       readonly durationMs: number;
       /** For an unknown outcome: `detail` without the words of the participant, for the log. */
       readonly reason?: string;
+      /** Of a failure over HTTP. */
+      readonly status?: number;
     }
   /** Nothing was sent: the lease had ended when the request's turn came, or the queue was full. */
   | {

@@ -47,11 +47,14 @@ export function urlProblem(protocol: Protocol, url: string): string | undefined 
 const METADATA_KEY = /^[0-9a-z_.-]+$/i;
 
 /** Why no call of gRPC could be made with these branch headers. */
-export function metadataProblem(headers: Readonly<Record<string, string>>): string | undefined {
+export function metadataProblem(
+  headers: Readonly<Record<string, string>>,
+  field = 'branch_headers',
+): string | undefined {
   const odd = Object.keys(headers).find((name) => !METADATA_KEY.test(name));
   return odd === undefined
     ? undefined
-    : `branch_headers: ${JSON.stringify(odd.slice(0, 60))} is not a key of metadata, and a branch is called by gRPC`;
+    : `${field}: ${JSON.stringify(odd.slice(0, 60))} is not a key of metadata, and a branch is called by gRPC`;
 }
 
 /** An empty payload counts: a call of JSON-RPC then has no other params than ours. */

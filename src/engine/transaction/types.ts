@@ -43,6 +43,46 @@ export interface TransactionOptions {
   readonly commitEachResult?: true;
   /** It comes from dtm's store, which has lost parts of its request. Requires cluster version 8. */
   readonly isImported?: true;
+  /** Requires cluster version 9. */
+  readonly extensions?: Extensions;
+}
+
+/** What dtm's protocol lacks (docs/protocol.md §13). It is stored as JSON, so keys never change. */
+export interface Extensions {
+  readonly name?: string;
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly outcome?: OutcomeRule;
+  /** One for each step. */
+  readonly steps?: readonly StepOptions[];
+}
+
+export interface StepOptions {
+  readonly name?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly outcome?: OutcomeRule;
+  readonly compensateOutcome?: OutcomeRule;
+  /** By a field of the payload: a step's name and a JSON Pointer, such as `charge/id`. */
+  readonly inputs?: StepValues;
+  readonly compensateInputs?: StepValues;
+}
+
+export type StepValues = Readonly<Record<string, string>>;
+export type FieldValue = string | number | boolean | null;
+
+/** What a response over HTTP means. The lists have statuses, or a class such as `2xx`. */
+export interface OutcomeRule {
+  readonly success?: readonly (number | string)[];
+  readonly failure?: readonly (number | string)[];
+  readonly ongoing?: readonly (number | string)[];
+  /** FAILURE and ONGOING in the body mean nothing. */
+  readonly ignoresWords?: true;
+  /** Decides where the status says success. */
+  readonly field?: {
+    readonly path: string;
+    readonly success?: readonly FieldValue[];
+    readonly failure?: readonly FieldValue[];
+    readonly ongoing?: readonly FieldValue[];
+  };
 }
 
 /** Defaults of the node that received the request; they travel with the command (P3). */
@@ -141,6 +181,10 @@ export interface Attempt {
   readonly detail: string;
   /** When the next attempt was planned, if one was. */
   readonly retryAtMs: number | undefined;
+  /** Of a failure over HTTP. Older versions skip it. */
+  readonly status?: number;
+  /** Of a success whose response other calls need: JSON texts, by JSON Pointer. */
+  readonly values?: StepValues;
 }
 
 /** What stands for a payload that is stored apart and was not read. */

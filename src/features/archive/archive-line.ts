@@ -5,7 +5,7 @@
 // the host of a URL.
 
 import { isUtf8 } from 'node:buffer';
-import type { Transaction } from '../../engine/transaction/index.ts';
+import { nameOfTransaction, type Transaction } from '../../engine/transaction/index.ts';
 import type { Expired } from './expired.ts';
 
 const FORMAT = 1;
@@ -43,12 +43,16 @@ export async function* archiveLine(
 }
 
 function headOf({ definition, state }: Transaction, isKept: (header: string) => boolean) {
-  const headers = Object.entries(definition.options.branchHeaders).map(
-    ([name, value]) => [name, isKept(name) ? value : HIDDEN] as const,
-  );
+  const { branchHeaders, extensions } = definition.options;
+  const masked = (headers: Readonly<Record<string, string>>) =>
+    Object.fromEntries(
+      Object.entries(headers).map(([name, value]) => [name, isKept(name) ? value : HIDDEN]),
+    );
   return {
     gid: state.gid,
     format: FORMAT,
+    name: nameOfTransaction(definition),
+    labels: extensions?.labels,
     type: state.type,
     status: state.status,
     protocol: definition.protocol,
@@ -59,7 +63,8 @@ function headOf({ definition, state }: Transaction, isKept: (header: string) => 
     result: state.result,
     customData: definition.customData,
     queryPrepared: withoutUser(definition.queryPrepared),
-    headers: Object.fromEntries(headers),
+    headers: masked(branchHeaders),
+    outcome: extensions?.outcome,
     concurrent: definition.concurrent,
     timeoutMs: definition.timeoutMs,
     requestTimeoutMs: definition.requestTimeoutMs,
@@ -68,10 +73,15 @@ function headOf({ definition, state }: Transaction, isKept: (header: string) => 
     traceId: definition.trace?.context.traceId,
     forced: state.forced,
     repairs: state.repairs ?? [],
-    steps: definition.steps.map(({ action, compensate }) => ({
-      action: withoutUser(action),
-      compensate: withoutUser(compensate),
-    })),
+    steps: definition.steps.map(({ action, compensate }, at) => {
+      const { headers, ...options } = extensions?.steps?.[at] ?? {};
+      return {
+        action: withoutUser(action),
+        compensate: withoutUser(compensate),
+        headers: headers && masked(headers),
+        ...options,
+      };
+    }),
   };
 }
 
@@ -97,6 +107,8 @@ function rowOf({ definition, state }: Transaction, row: number) {
       durationMs: one.durationMs,
       outcome: one.outcome,
       answer: withoutUsers(one.detail),
+      status: one.status,
+      values: one.values,
     })),
   };
 }

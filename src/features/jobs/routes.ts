@@ -3,7 +3,8 @@
 
 import { randomBytes } from 'node:crypto';
 import type { AnswerOf, CheckedInputOf } from '../../contract/index.ts';
-import { INTEGRITY_VERSION } from '../../engine/machine/index.ts';
+import { AUTHORING_VERSION, INTEGRITY_VERSION } from '../../engine/machine/index.ts';
+import { notFinalized } from '../../engine/operations/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
 import { ApiError, type Call, type Handlers } from '../../server/admin/call.ts';
 import { Previews, previewKey } from '../../server/admin/previews.ts';
@@ -86,6 +87,7 @@ async function start(
     ...given
   } = input;
   checkFilter(given, all);
+  await checkNamesAreKnown(given, call);
   const filter = await withTargetName(given, call);
   // An operator who names a path may expect transactions on other paths to be spared, and this is
   // irreversible.
@@ -169,6 +171,16 @@ function checkFilter(filter: JobOrder['filter'], all: boolean): void {
       `statuses of a job must be prepared, submitted or aborting, got ${final}`,
     );
   }
+}
+
+/** An older leader would ignore these fields, and change transactions that do not match. */
+async function checkNamesAreKnown({ name, labels }: JobOrder['filter'], call: Call): Promise<void> {
+  if ((name ?? labels) === undefined) return;
+  if (await call.read(() => call.replica.admin.isAtLeast(AUTHORING_VERSION))) return;
+  throw new ApiError(
+    'NOT_POSSIBLE',
+    `the filter has a name or labels, and ${notFinalized(AUTHORING_VERSION)}`,
+  );
 }
 
 async function previewOf(

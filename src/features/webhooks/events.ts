@@ -58,9 +58,9 @@ export function receiverOf(
   return {
     close: () => void poster.close(),
     send: (hook, event, done) => {
-      const { gid, type, status, previousStatus, forced, createdMs, timeMs } = event;
+      const { gid, name, labels, type, status, previousStatus, forced, createdMs, timeMs } = event;
       const createdAt = new Date(createdMs).toISOString();
-      const data = { gid, type, status, previousStatus, forced, createdAt };
+      const data = { gid, type, status, previousStatus, forced, createdAt, name, labels };
       poster.post(
         messageOf(hook, eventIdOf(event), `transaction.${status}`, timeMs, data),
         (reason, rejection) => {

@@ -22,10 +22,12 @@ import {
   type ReadableState,
   unpackVersioned,
 } from '../../engine/state/index.ts';
-import type {
-  TransactionState,
-  TransactionStatus,
-  TransactionType,
+import {
+  nameOfTransaction,
+  type Transaction,
+  type TransactionState,
+  type TransactionStatus,
+  type TransactionType,
 } from '../../engine/transaction/index.ts';
 
 export interface Webhook {
@@ -61,6 +63,8 @@ export const WEBHOOKS = new Catalog<Webhook>('webhooks', 8);
 
 export interface StatusEvent {
   readonly gid: string;
+  readonly name?: string | undefined;
+  readonly labels?: Readonly<Record<string, string>> | undefined;
   readonly type: TransactionType;
   readonly status: TransactionStatus;
   readonly previousStatus: TransactionStatus | null;
@@ -247,12 +251,12 @@ export class OutboxWriter implements StatusListener {
   statusChanged(
     state: MutableState,
     before: TransactionStatus | undefined,
-    after: TransactionState,
+    after: Transaction,
     timeMs: number,
   ): void {
     this.#hooks ??= WEBHOOKS.all(state);
     for (const hook of this.#hooks) {
-      if (!wants(hook, after)) continue;
+      if (!wants(hook, after.state)) continue;
       const outbox = new Outbox(state, hook.id);
       if (outbox.waitingCount >= hook.eventsMax) outbox.countDrop(timeMs);
       else outbox.append(NEW_QUEUE, { event: eventOf(before, after, timeMs) });
@@ -271,11 +275,13 @@ function wants(hook: Webhook, { gid, type, status }: TransactionState): boolean 
 
 function eventOf(
   before: TransactionStatus | undefined,
-  after: TransactionState,
+  { definition, state: after }: Transaction,
   timeMs: number,
 ): StatusEvent {
   return {
     gid: after.gid,
+    name: nameOfTransaction(definition),
+    labels: definition.options.extensions?.labels,
     type: after.type,
     status: after.status,
     previousStatus: before ?? null,

@@ -21,8 +21,12 @@ import { isDurable, isTimer, rowOrderOf, timerEndMs } from '../../engine/pattern
 import { type Circumstances, explain, rollbackWords } from '../../engine/queries/index.ts';
 import {
   awaitsOperator,
+  labelsOf,
+  lastAttempt,
+  nameOfTransaction,
   payloadBytes,
   shownUrl,
+  stepOptionsOf,
   type Transaction,
 } from '../../engine/transaction/index.ts';
 
@@ -53,6 +57,8 @@ export function summaryView(transaction: Transaction, circumstances: Circumstanc
     branches.filter((row) => row.status === wanted).length;
   return {
     gid,
+    name: nameOfTransaction(definition) ?? null,
+    labels: labelsOf(definition),
     type,
     status,
     protocol: definition.protocol,
@@ -83,6 +89,7 @@ function obstacleView(
   return {
     row,
     branchId,
+    stepName: stepOptionsOf(transaction.definition, row ?? -1)?.name ?? null,
     op,
     target: target || null,
     errorKind,
@@ -165,6 +172,7 @@ function rowsView(
     const view = {
       row,
       branchId: branch.branchId,
+      ...stepView(transaction, row, shown),
       op: branch.op,
       url: shown.texts ? branch.url : shownUrl(branch.url),
       target: targetOfRow(transaction, row) || null,
@@ -188,6 +196,21 @@ function openSteps(transaction: Transaction): readonly number[] {
   return definition.branches.flatMap(({ op }, row) =>
     (op === 'action' || isTimer(op)) && state.branches[row]?.status === 'prepared' ? [row] : [],
   );
+}
+
+function stepView(
+  { definition, state }: Transaction,
+  row: number,
+  shown: Shown,
+): Pick<Row, 'stepName' | 'headers' | 'inputs' | 'values'> {
+  const { name = null, headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
+  const more = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
+  const progress = state.branches[row];
+  return {
+    stepName: name,
+    inputs: more === undefined ? inputs : { ...inputs, ...more },
+    ...(shown.payloads ? { headers, values: progress && lastAttempt(progress)?.values } : {}),
+  };
 }
 
 function progressView(progress: Progress, awaited: boolean, shown: Shown) {

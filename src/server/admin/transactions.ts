@@ -71,11 +71,13 @@ export function transactionHandlers() {
 async function explained(call: Call, gid: string) {
   const transaction = await load(call, gid, false);
   const now = call.replica.monitor.circumstances();
-  const { type, status, obstacle } = summaryView(transaction, now);
+  const { name, labels, type, status, obstacle } = summaryView(transaction, now);
   const branch = transaction.definition.branches[obstacle?.row ?? -1];
   const url = branch === undefined ? null : shownUrl(branch.url);
   return {
     gid,
+    name,
+    labels,
     type,
     status,
     ...explanationView(transaction, now),

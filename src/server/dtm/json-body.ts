@@ -10,11 +10,12 @@ import { messageOf } from '../../base/errors.ts';
 import { type JsonLimits, scanJson, topLevelMembers } from '../../base/json-scan.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { wellFormed } from '../listener/text.ts';
-import type { GivenStep } from './transaction-input.ts';
 import { shownValue } from './validation.ts';
 
 /** The values of the known keys of a body; absent and null ones are undefined. */
 export type Fields<Name extends string> = Pick<ReadonlyMap<Name, unknown>, 'get'>;
+
+export type JsonObject = Readonly<Record<string, unknown>>;
 
 const NO_TEXTS: ReadonlyMap<string, string> = new Map();
 
@@ -127,6 +128,19 @@ function objectOfTexts(value: unknown, name: string): Readonly<Record<string, st
   return object as Readonly<Record<string, string | null>>;
 }
 
+/** With `known`, other keys are refused. PHP sends an empty array for an empty object. */
+export function objectOf(value: unknown, name: string, known?: readonly string[]): JsonObject {
+  if (Array.isArray(value) && value.length === 0) return {};
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
+    throw wrongType(name, 'an object', value);
+  }
+  const unknown = known && Object.keys(value).find((key) => !known.includes(key));
+  if (unknown === undefined) return value as JsonObject;
+  throw new InvalidRequestError(
+    `${name} has no field ${shownValue(unknown)}; there are ${known?.join(', ')}`,
+  );
+}
+
 export function readList<Name extends string>(
   fields: Fields<Name>,
   name: Name,
@@ -140,16 +154,51 @@ export function readList<Name extends string>(
 // ------------------------------------------------------------------------------------------------
 // The `steps` of a saga or a message, as JSON has them: in an HTTP body, and as text in a gRPC request.
 
+export interface GivenStep {
+  readonly action: string;
+  readonly compensate: string;
+  /** The legacy form of a payload; empty: none. */
+  readonly data: string;
+  /** Its `STEP_FIELDS`, as they came. */
+  readonly options?: JsonObject;
+}
+
+/** The options of a step, which dtm lacks (docs/protocol.md §13). */
+export const STEP_FIELDS: readonly string[] = [
+  'name',
+  'headers',
+  'outcome',
+  'compensate_outcome',
+  'inputs',
+  'compensate_inputs',
+];
+
 /** @throws InvalidRequestError */
 export function givenSteps(list: readonly unknown[]): readonly GivenStep[] {
   return list.map((item, position) => {
-    const { action, compensate, data } = objectOfTexts(item ?? {}, `steps[${position}]`);
-    return {
-      action: wellFormed(action ?? ''),
-      compensate: wellFormed(compensate ?? ''),
-      data: wellFormed(data ?? ''),
-    };
+    if (!hasStepOptions(item)) return plainStep(item, position);
+    const fields = Object.entries(item).filter(([, value]) => value !== null);
+    const part = (isOption: boolean): JsonObject =>
+      Object.fromEntries(fields.filter(([key]) => STEP_FIELDS.includes(key) === isOption));
+    return { options: part(true), ...plainStep(part(false), position) };
   });
+}
+
+function hasStepOptions(item: unknown): item is JsonObject {
+  if (typeof item !== 'object') return false;
+  for (const key in item) {
+    if (key !== 'action' && key !== 'compensate' && STEP_FIELDS.includes(key)) return true;
+  }
+  return false;
+}
+
+function plainStep(item: unknown, position: number): GivenStep {
+  const { action, compensate, data } = objectOfTexts(item ?? {}, `steps[${position}]`);
+  return {
+    action: wellFormed(action ?? ''),
+    compensate: wellFormed(compensate ?? ''),
+    data: wellFormed(data ?? ''),
+  };
 }
 
 /** '' and `null` mean no steps (docs/protocol.md §3.2). @throws InvalidRequestError */

@@ -3,6 +3,7 @@
 // headers.
 
 import {
+  extensionsLength,
   isOnlyHttp,
   type Protocol,
   REASON_BYTES_MAX,
@@ -14,7 +15,9 @@ import {
   type WorkflowEnd,
 } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
+import { extensionsOf, isOptionsHeader } from './extension-input.ts';
 import { checkBytes, checkParsedLater, type InputLimits } from './input-limits.ts';
+import type { GivenStep, JsonObject } from './json-body.ts';
 import {
   checkBranchHeaders,
   checkBranchUrl,
@@ -36,12 +39,8 @@ export interface GivenTransaction {
   readonly rollbackReason: string;
   readonly options: GivenOptions;
   readonly requestExtra: ReadonlyMap<string, string>;
-}
-export interface GivenStep {
-  readonly action: string;
-  readonly compensate: string;
-  /** The legacy form of a payload; empty: none. */
-  readonly data: string;
+  /** `name`, `labels` and `outcome` as they came, if there are any. */
+  readonly extensions?: JsonObject | undefined;
 }
 /** Numbers as they came: what is no integer in range is refused by its name. */
 export interface GivenOptions {
@@ -118,6 +117,9 @@ export class TransactionInputs {
     if (type === 'msg' || type === 'workflow') {
       checkBranchUrl(given.queryPrepared, protocol ?? 'http', 'query_prepared');
     }
+    const options = optionsOf(given.options, protocol ?? 'http');
+    const extensions = extensionsOf(given, type, protocol ?? 'http', this.#limits);
+    if (extensions !== undefined) options.extensions = extensions;
     const input: TransactionInput = {
       gid,
       type,
@@ -128,7 +130,7 @@ export class TransactionInputs {
       customData: nonEmpty(given.customData),
       rollbackReason: nonEmpty(shortReason(given.rollbackReason)),
       ...(type === 'workflow' ? workflowFieldsOf(given.requestExtra) : {}),
-      options: optionsOf(given.options, protocol ?? 'http'),
+      options,
     };
     this.#checkSize(input);
     checkParsedLater(input, this.#limits);
@@ -186,7 +188,7 @@ export class TransactionInputs {
     const { customDataBytesMax, transactionBytesMax } = this.#limits;
     if (input.type !== 'workflow') checkBytes('custom_data', customDataBytes, customDataBytesMax);
     let bytes = customDataBytes + Buffer.byteLength(queryPrepared);
-    bytes += Buffer.byteLength(workflowEnd?.result ?? '');
+    bytes += Buffer.byteLength(workflowEnd?.result ?? '') + extensionsLength(input.options);
     for (const payload of input.payloads ?? []) bytes += payload.length;
     for (const { action, compensate } of input.steps ?? []) {
       bytes += Buffer.byteLength(action) + Buffer.byteLength(compensate);
@@ -264,7 +266,7 @@ function integerOf(value: unknown, name: string, max: number, ifNegative?: numbe
 }
 
 /** Zero and false mean "not given", as for Go's zero values: they override nothing. */
-function optionsOf(given: GivenOptions, protocol: Protocol): Partial<TransactionOptions> {
+function optionsOf(given: GivenOptions, protocol: Protocol): Writable<Partial<TransactionOptions>> {
   const options: Writable<Partial<TransactionOptions>> = {};
   if (given.waitResult) options.waitResult = true;
   if (given.concurrent) options.concurrent = true;
@@ -284,7 +286,8 @@ function optionsOf(given: GivenOptions, protocol: Protocol): Partial<Transaction
   const retryCount = integerOf(given.retryCount, 'retry_count', RETRIES_MAX);
   if (retryCount > 0) options.retryCount = retryCount;
   if (given.branchHeaders.size > 0) {
-    options.branchHeaders = checkBranchHeaders(given.branchHeaders, protocol);
+    const headers = new Map([...given.branchHeaders].filter(([name]) => !isOptionsHeader(name)));
+    options.branchHeaders = checkBranchHeaders(headers, protocol);
   }
   return options;
 }

@@ -31,9 +31,9 @@ export function cleanGid(gid: string): string {
   return gid.length > CLEANED_LENGTH_MAX ? gid : gid.replace(DROPPED_FROM_A_GID, '');
 }
 
-function idComplaint(name: string, field: string): string | undefined {
-  if (name.length > ID_CHARS_MAX) {
-    return `${field} must be at most ${ID_CHARS_MAX} characters, got ${shownValue(name)}`;
+function idComplaint(name: string, field: string, lengthMax = ID_CHARS_MAX): string | undefined {
+  if (name.length > lengthMax) {
+    return `${field} must be at most ${lengthMax} characters, got ${shownValue(name)}`;
   }
   if (name.includes(REPLACEMENT)) {
     return `${field} must be valid Unicode, got ${printable(name)}`;
@@ -60,6 +60,13 @@ export function checkBranchId(branchId: string): string {
   const complaint = idComplaint(branchId, 'branch_id');
   if (complaint !== undefined) throw new InvalidRequestError(complaint);
   return branchId;
+}
+
+/** A name or a label, which lists and terminals show. */
+export function checkShownText(text: string, field: string, lengthMax: number): string {
+  const complaint = idComplaint(text, field, lengthMax);
+  if (complaint !== undefined) throw new InvalidRequestError(complaint);
+  return text;
 }
 
 /** The id of one run of a workflow. */
@@ -145,49 +152,48 @@ const NOT_IN_A_HEADER = /[^\P{Cc}\t]/u;
 /** With the last, a client could reach what the egress policy does not see. */
 const FORBIDDEN_HEADERS: ReadonlySet<string> = new Set(['__proto__', 'proxy-authorization']);
 
-function checkHeader(name: string, value: string, protocol: Protocol): void {
+function checkHeader(name: string, value: string, protocol: Protocol, field: string): void {
   if (!TOKEN.test(name)) {
-    throw new InvalidRequestError(`branch_headers: ${printable(name)} is not a header name`);
+    throw new InvalidRequestError(`${field}: ${printable(name)} is not a header name`);
   }
   if (FORBIDDEN_HEADERS.has(name.toLowerCase())) {
-    throw new InvalidRequestError(`branch_headers must not set ${printable(name)}`);
+    throw new InvalidRequestError(`${field} must not set ${printable(name)}`);
   }
   if (NOT_IN_A_HEADER.test(value)) {
     throw new InvalidRequestError(
-      `branch_headers.${name} must not contain control characters, got ${printable(value)}`,
+      `${field}.${name} must not contain control characters, got ${printable(value)}`,
     );
   }
   const key = name.toLowerCase();
   if (key === 'host' && !(HOST.test(value) && URL.canParse(`http://${value}`))) {
     throw new InvalidRequestError(
-      `branch_headers.${name} must be a host with an optional port, got ${printable(value)}`,
+      `${field}.${name} must be a host with an optional port, got ${printable(value)}`,
     );
   }
   if (protocol !== 'grpc') return;
   if (!METADATA_KEY.test(key) || key.startsWith('grpc-')) {
-    throw new InvalidRequestError(`branch_headers: ${printable(name)} is not a key of metadata`);
+    throw new InvalidRequestError(`${field}: ${printable(name)} is not a key of metadata`);
   }
   // A binary value is sent in base64.
-  if (!key.endsWith('-bin')) checkPrintable(value, `branch_headers.${name}`);
+  if (!key.endsWith('-bin')) checkPrintable(value, `${field}.${name}`);
 }
 
 export function checkBranchHeaders(
   headers: ReadonlyMap<string, string>,
   protocol: Protocol,
+  field = 'branch_headers',
 ): Readonly<Record<string, string>> {
   if (headers.size > HEADERS_MAX) {
-    throw new InvalidRequestError(
-      `branch_headers must be at most ${HEADERS_MAX}, got ${headers.size}`,
-    );
+    throw new InvalidRequestError(`${field} must be at most ${HEADERS_MAX}, got ${headers.size}`);
   }
   let length = 0;
   for (const [name, value] of headers) length += name.length + Buffer.byteLength(value);
   if (length > HEADER_BYTES_MAX) {
     throw new InvalidRequestError(
-      `branch_headers must be at most ${HEADER_BYTES_MAX} bytes together, got ${length}`,
+      `${field} must be at most ${HEADER_BYTES_MAX} bytes together, got ${length}`,
     );
   }
-  for (const [name, value] of headers) checkHeader(name, value, protocol);
+  for (const [name, value] of headers) checkHeader(name, value, protocol, field);
   // Clients pass on the headers of their own request, with those of its connection.
   const isKept = (name: string): boolean => !isConnectionHeader(name) || /^host$/i.test(name);
   return Object.fromEntries([...headers].filter(([name]) => isKept(name)));

@@ -42,6 +42,13 @@ export function unusableAnswer(status: number): string {
   return `answered ${status}${where}; only 200 means done`;
 }
 
+/** The same under a client's rule for outcomes. `lacksField`: by its status it would be a success. */
+export function unruledAnswer(status: number, lacksField: boolean): string {
+  return lacksField
+    ? `sent an answer (${status}) without a value that the outcome rule lists`
+    : `answered ${status}, which is no result by the outcome rule`;
+}
+
 export function noAnswerWithin(timeoutMs: number, isConnected: boolean): string {
   return isConnected
     ? `did not answer within ${timeoutMs} ms`

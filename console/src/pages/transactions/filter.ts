@@ -16,6 +16,8 @@ const whole = (word: string) => (/^\d{1,14}$/.test(word) ? Number(word) : undefi
 
 const READERS: { readonly [K in keyof Required<Filter>]: (word: string) => Filter[K] } = {
   gidPrefix: text,
+  name: text,
+  labels: (word) => text(word)?.split(','),
   statuses(word) {
     const named = new Set(word.split(','));
     const known = STATUSES.filter((status) => named.has(status));
@@ -65,7 +67,7 @@ export function isByGid({ gidPrefix, stuck, errorKind, statuses = STATUSES }: Fi
 }
 
 export function inputOf(filter: Filter) {
-  return { ...filter, statuses: filter.statuses?.slice() };
+  return { ...filter, statuses: filter.statuses?.slice(), labels: filter.labels?.slice() };
 }
 
 export function createdUntil(filter: Filter, ms: number): Filter {
@@ -85,6 +87,8 @@ export function optionsOf(filter: Filter) {
     status: filter.statuses?.join(','),
     type: filter.type,
     'gid-prefix': filter.gidPrefix,
+    name: filter.name,
+    label: filter.labels?.join(','),
     attempts: filter.attemptsMin,
     'created-from': moment(filter.createdFromMs),
     'created-to': moment(filter.createdToMs),

@@ -17,6 +17,11 @@ export interface Correction extends NamedRow {
   readonly force?: boolean | undefined;
 }
 
+export interface Resolution extends NamedRow {
+  /** The JSON that the service would have answered, if other calls take values from it. */
+  readonly response?: string | undefined;
+}
+
 export interface LostBranch {
   readonly branchId: string;
   readonly registration: Registration;
@@ -29,7 +34,7 @@ export type RepairRequest =
   | { readonly action: JobAction | 'release' | 'reverse' }
   | ({ readonly action: 'add-branch' } & LostBranch)
   | ({ readonly action: 'edit-branch' } & Correction)
-  | ({ readonly action: 'resolve-branch' } & NamedRow);
+  | ({ readonly action: 'resolve-branch' } & Resolution);
 
 export interface Occasion {
   readonly state: ReadableState;

@@ -10,7 +10,15 @@
 //       it waits for.
 //   E4. A payload that may have taken effect is replaced only by force.
 
-import { isOwnCall, nextCompensation, retryNow, twoPhaseOf } from '../../patterns/index.ts';
+import {
+  canTakeInputs,
+  isOwnCall,
+  nextCompensation,
+  retryNow,
+  takesResults,
+  twoPhaseOf,
+  valuesIn,
+} from '../../patterns/index.ts';
 import {
   type BranchDefinition,
   calledTargetOf,
@@ -35,6 +43,7 @@ import {
   type Occasion,
   type Plan,
   type Refused,
+  type Resolution,
   signed,
   unchanged,
 } from './plan.ts';
@@ -195,12 +204,18 @@ function editRefusal(
 
 function payloadRefusal(
   { definition }: Transaction,
-  { branch, name }: Found,
+  { row, branch, name }: Found,
   payload: Uint8Array | undefined,
 ): Refused | undefined {
   if (payload === undefined) return undefined;
   if (isOwnCall(branch) || twoPhaseOf(definition.type)?.sendsPayload === false) {
     return impossible(`the ${name} has no payload of its own`);
+  }
+  // The compensation of an action gets the payload too (E2).
+  if (takesResults(definition, row - (row % 2)) && !canTakeInputs(payload)) {
+    return impossible(
+      `the payload must be a JSON object, because branch ${branch.branchId} has inputs`,
+    );
   }
   const bytes = definition.payloads.reduce((sum, { length }) => sum + length, payload.length);
   return bytes <= PAYLOAD_BYTES_MAX
@@ -224,7 +239,21 @@ function awaitedText(stored: Transaction, nowMs: number): string {
   return `; what is awaited is the ${first.op} of ${branchesText(branchIds)}`;
 }
 
-export function planResolve(stored: Transaction, named: NamedRow, occasion: Occasion): Plan {
+function responseProblem(
+  { response }: Resolution,
+  values: ReturnType<typeof valuesIn>,
+): string | undefined {
+  if (typeof values === 'string') {
+    return response === undefined
+      ? 'has a response that other calls take values from, so give it as JSON in response'
+      : `needs another response: ${values}`;
+  }
+  return values === undefined && response !== undefined
+    ? 'takes no response, because no other call uses it'
+    : undefined;
+}
+
+export function planResolve(stored: Transaction, named: Resolution, occasion: Occasion): Plan {
   const found = find(stored, named);
   if (found.kind === 'refused') return found;
   const { row, name } = found;
@@ -234,7 +263,9 @@ export function planResolve(stored: Transaction, named: NamedRow, occasion: Occa
   if (progress?.status === 'succeed')
     return unchanged(stored, `the ${name} has succeeded already${awaitedText(stored, timeMs)}`);
   if (isFinal(state.status)) return hasEnded(stored);
+  const values = valuesIn(definition, row, named.response ?? '');
   const result = {
+    ...(typeof values === 'object' ? { values } : {}),
     row,
     attempt: (progress?.attemptCount ?? 0) + 1,
     // No leader has this term, so the result of no real call is taken for this one.
@@ -254,6 +285,8 @@ export function planResolve(stored: Transaction, named: NamedRow, occasion: Occa
       `the transaction does not wait for a success of the ${name} now${awaitedText(stored, timeMs)}`,
     );
   }
+  const unfit = responseProblem(named, values);
+  if (unfit !== undefined) return impossible(`the ${name} ${unfit}`);
   const after = retryNow(
     { definition, state: { ...state, branches: state.branches.with(row, done) } },
     timeMs,

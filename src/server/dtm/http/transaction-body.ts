@@ -16,6 +16,7 @@ import {
   BodyReader,
   type Fields,
   givenSteps,
+  type JsonObject,
   readBoolean,
   readList,
   readText,
@@ -41,6 +42,9 @@ const NAMES = [
   'retry_limit',
   'retry_count',
   'req_extra',
+  'name',
+  'labels',
+  'outcome',
 ] as const;
 type TransactionFields = Fields<(typeof NAMES)[number]>;
 
@@ -100,6 +104,7 @@ export class TransactionBodyReader {
       rollbackReason: readText(fields, 'rollback_reason'),
       options: readOptions(fields),
       requestExtra: readTexts(fields, 'req_extra'),
+      extensions: readExtensions(fields),
     });
   }
 
@@ -143,6 +148,13 @@ function readPayload(value: unknown, position: number): Uint8Array {
   if (value === null) return Buffer.alloc(0);
   if (typeof value !== 'string') throw wrongType(`payloads[${position}]`, 'a string', value);
   return Buffer.from(wellFormed(value));
+}
+
+function readExtensions(fields: TransactionFields): JsonObject | undefined {
+  const name = fields.get('name');
+  const labels = fields.get('labels');
+  const outcome = fields.get('outcome');
+  return (name ?? labels ?? outcome) === undefined ? undefined : { name, labels, outcome };
 }
 
 function readOptions(fields: TransactionFields): GivenOptions {

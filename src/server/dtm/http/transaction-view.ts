@@ -7,7 +7,12 @@
 // So what is too long for a response can be left out.
 
 import { describeTransaction, lastError, rowError } from '../../../engine/machine/index.ts';
-import { payloadBytes, type Transaction } from '../../../engine/transaction/index.ts';
+import {
+  lastAttempt,
+  payloadBytes,
+  stepOptionsOf,
+  type Transaction,
+} from '../../../engine/transaction/index.ts';
 import { jsonText } from '../../http/json-text.ts';
 import { LongValue, type View } from '../../http/long-json.ts';
 import { isShownRow } from '../index.ts';
@@ -58,9 +63,14 @@ function seconds(durationMs: number): number {
 }
 
 function stepsView({ definition }: Transaction): readonly View[] {
-  return definition.steps.map((step) => {
+  return definition.steps.map((step, at) => {
     const view: View = { action: step.action };
     if (definition.type === 'saga' || step.compensate !== '') view['compensate'] = step.compensate;
+    // As text, because dtm's clients read a step as a map of strings.
+    const { name, inputs, compensateInputs } = definition.options.extensions?.steps?.[at] ?? {};
+    putSaid(view, 'name', name);
+    putSaid(view, 'inputs', inputs && JSON.stringify(inputs));
+    putSaid(view, 'compensate_inputs', compensateInputs && JSON.stringify(compensateInputs));
     return view;
   });
 }
@@ -114,6 +124,9 @@ export function transactionView(transaction: Transaction, times: ViewTimes): Vie
   putNumber(view, 'next_cron_interval', seconds(state.intervalMs));
   putTime(view, 'next_cron_time', state.dueMs ?? lastDueMs(state), time);
   Object.assign(view, options);
+  const { name, labels } = definition.options.extensions ?? {};
+  putSaid(view, 'name', name);
+  if (labels !== undefined) view['labels'] = labels;
   const isFinal = state.status === 'succeed' || state.status === 'failed';
   const { waitingFor, notUndone } = describeTransaction(transaction, times.nowMs());
   if (!isFinal) view['waiting_for'] = waitingFor;
@@ -129,6 +142,7 @@ function lastDueMs({ finishTimeMs, rollbackTimeMs, intervalMs }: Transaction['st
 }
 
 export interface BranchRow {
+  readonly row: number;
   readonly definition: BranchDefinition;
   readonly progress: BranchProgress;
 }
@@ -138,13 +152,13 @@ export function branchRows({ definition, state }: Transaction): readonly BranchR
   return definition.branches.flatMap((branch, row) => {
     const progress = state.branches[row];
     const isShown = progress !== undefined && isShownRow(branch);
-    return isShown ? [{ definition: branch, progress }] : [];
+    return isShown ? [{ row, definition: branch, progress }] : [];
   });
 }
 
 export function branchView(
   transaction: Transaction,
-  { definition, progress }: BranchRow,
+  { row, definition, progress }: BranchRow,
   time: TimeFormat,
   dataOf: (payload: Uint8Array) => LongValue,
 ): View {
@@ -171,6 +185,10 @@ export function branchView(
   putSaid(view, 'last_error', error);
   const isOpen = progress.status === 'prepared' && error !== undefined;
   putTime(view, 'next_attempt_time', isOpen ? progress.retryAtMs : undefined, time);
+  putSaid(view, 'name', stepOptionsOf(transaction.definition, row)?.name);
+  const refusal = progress.status === 'failed' ? lastAttempt(progress) : undefined;
+  putNumber(view, 'response_status', refusal?.status ?? 0);
+  putText(view, 'response_body', refusal?.detail ?? '');
   return view;
 }
 

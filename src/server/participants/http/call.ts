@@ -11,13 +11,14 @@ import {
   type EgressPolicy,
   NOT_SENT,
 } from '../../../engine/targets/index.ts';
-import { truncateText } from '../../../engine/transaction/index.ts';
+import { statusByRule, truncateText } from '../../../engine/transaction/index.ts';
 import {
   brokenOff,
   noAnswerWithin,
   requestName,
   unknownOutcome,
   unreadableAnswer,
+  unruledAnswer,
   unusableAnswer,
 } from '../call-error.ts';
 import type { Deadline } from '../deadlines.ts';
@@ -29,7 +30,7 @@ import type { AnswerDecoder } from './answer-coding.ts';
 import { type AnswerMemory, AnswerText, type Said } from './answer-text.ts';
 import { virtualHostIn } from './call-headers.ts';
 import { LISTED_PROTOCOL } from './call-url.ts';
-import type { HttpBody, HttpForm, HttpRequest } from './form.ts';
+import { type HttpBody, type HttpForm, type HttpRequest, readByRule } from './form.ts';
 import { isAnswerToCall, type Redirection } from './gateway-pages.ts';
 import type { RequestController, ResponseHandler } from './plain-connection.ts';
 
@@ -371,21 +372,39 @@ export class HttpCall implements RoutedCall, QueuedCall {
 
   /** The body cannot be read whole. There may be a refusal in it, so a 200 is no success. */
   #byStatus(what: string, said = ''): CallOutcome {
-    if (this.#status !== 409 && this.#status !== 425) return this.unknown(what, said);
+    const status = this.#dtmStatus();
+    if (status !== 409 && status !== 425) return this.unknown(what, said);
     return this.#outcomeOf(PLAIN_ENCODING.test(this.#encoding) ? (this.#answer ?? '') : '');
   }
 
   #outcomeOf(said: Said): CallOutcome {
     const { detailBytesMax, trustAnyPage } = this.#owner;
-    const kind = this.#form.read(this.#status, said, trustAnyPage);
+    const status = this.#status;
+    const rule = this.call.outcomeRule;
+    const kind =
+      rule === undefined
+        ? this.#form.read(status, said, trustAnyPage)
+        : readByRule(this.#form, rule, { status, said }, trustAnyPage);
     const detail = truncateText(said.toString(), detailBytesMax);
-    if (kind === 'unknown') return this.unknown(unusableAnswer(this.#status), detail);
+    if (kind === 'unknown') return this.unknown(this.#whyNoResult(), detail);
     const way = this.#redirection;
     if (way !== undefined && !trustAnyPage && !isAnswerToCall(way, said.toString())) {
       const what = `answered ${this.#status} after a redirect and without a dtm_result, like a login page`;
       return this.unknown(what, detail);
     }
-    return { kind, detail, durationMs: this.#durationMs() };
+    const durationMs = this.#durationMs();
+    return kind === 'failure' ? { kind, detail, durationMs, status } : { kind, detail, durationMs };
+  }
+
+  #dtmStatus(): number {
+    const rule = this.call.outcomeRule;
+    return rule === undefined ? this.#status : statusByRule(rule, this.#status);
+  }
+
+  #whyNoResult(): string {
+    return this.call.outcomeRule === undefined
+      ? unusableAnswer(this.#status)
+      : unruledAnswer(this.#status, this.#dtmStatus() === 200);
   }
 
   #dropAnswer(): void {

@@ -4,6 +4,12 @@
 // Source: docs/protocol.md §4.2, §4.4.
 
 import type { BranchCall } from '../../../engine/targets/index.ts';
+import {
+  isDtmStatus,
+  type OutcomeRule,
+  statusByRule,
+  verdictByField,
+} from '../../../engine/transaction/index.ts';
 import type { Said } from './answer-text.ts';
 import { branchQuery, type CallUrl } from './call-url.ts';
 import { wordInError } from './gateway-pages.ts';
@@ -66,4 +72,20 @@ export function readHttpAnswer(status: number, answer: Said, trustAnyPage = fals
     return 'failure';
   }
   return status === 200 ? 'success' : 'unknown';
+}
+
+/** Classifies a response by a client's rule (docs/protocol.md §13.3). */
+export function readByRule(
+  form: HttpForm,
+  rule: OutcomeRule,
+  response: { readonly status: number; readonly said: Said },
+  trustAnyPage: boolean,
+): AnswerKind {
+  const { said } = response;
+  const status = statusByRule(rule, response.status);
+  if (rule.ignoresWords !== true) return form.read(status, said, trustAnyPage);
+  if (!isDtmStatus(status)) return 'unknown';
+  const kind = form.read(status, { includes: () => false, toString: () => said.toString() }, true);
+  if (kind !== 'success' || rule.field === undefined) return kind;
+  return verdictByField(rule.field, said.toString()) ?? 'unknown';
 }

@@ -1,0 +1,233 @@
+// A step's result in the payload of a later step, or of its own compensation
+// (docs/protocol.md §13.4).
+//
+// Invariants
+//   SR1. A response that lacks a value which some call needs is no success. The values are recorded
+//        with the success, and never change (machine/branch-progress.ts B1).
+//   SR2. A payload is made of committed values only. An action waits for the commit of all results
+//        that it or its compensation takes. A compensation waits while a call of one of these steps
+//        is running or held.
+//   SR3. During a rollback, a result from an earlier term is recorded without its values, because a
+//        compensation may have been sent without them. With SR2, every call of a row has the same
+//        bytes.
+//   SR4. Only a compensation is sent without a value. It gets null, which no recorded value is.
+//   SR5. A value is inserted as the JSON text that it was, and the payload is never searched for
+//        placeholders. So neither can change the structure of the other.
+
+import { isJsonPointer, jsonValueAt } from '../../base/json-pointer.ts';
+import { topLevelMembers } from '../../base/json-scan.ts';
+import {
+  isJsonPayload,
+  isReadableJson,
+  lastAttempt,
+  READ_RESPONSE_LENGTH_MAX,
+  type StepOptions,
+  type StepValues,
+  type Transaction,
+  type TransactionDefinition,
+  type TransactionInput,
+  textProblem,
+  transportOf,
+} from '../transaction/index.ts';
+import {
+  actionRow,
+  isActionRow,
+  isHeld,
+  progressOf,
+  type SagaView,
+  stepOfRow,
+} from './saga-view.ts';
+
+/** With `VALUE_BYTES_MAX`, this bounds what a saga records (P8). */
+const INPUTS_MAX = 64;
+const VALUE_BYTES_MAX = 4096;
+
+interface Input {
+  /** Of the payload. */
+  readonly field: string;
+  /** The step whose response has the value; -1 if its name is unknown or ambiguous. */
+  readonly source: number;
+  readonly pointer: string;
+  readonly isForAction: boolean;
+}
+
+/** By the step that takes them. */
+type Inputs = ReadonlyMap<number, readonly Input[]>;
+
+const NO_INPUTS: Inputs = new Map();
+const remembered = new WeakMap<readonly StepOptions[], Inputs>();
+
+function inputsOf({ options }: Pick<TransactionInput, 'options'>): Inputs {
+  const steps = options.extensions?.steps;
+  if (steps === undefined) return NO_INPUTS;
+  const inputs = remembered.get(steps) ?? readInputs(steps);
+  remembered.set(steps, inputs);
+  return inputs;
+}
+
+function readInputs(steps: readonly StepOptions[]): Inputs {
+  const numbers = new Map<string | undefined, number>();
+  for (const [step, { name }] of steps.entries()) numbers.set(name, numbers.has(name) ? -1 : step);
+  const inputs = new Map<number, readonly Input[]>();
+  for (const [step, { inputs: ofAction = {}, compensateInputs = {} }] of steps.entries()) {
+    const read = (given: StepValues, isForAction: boolean): Input[] =>
+      Object.entries(given)
+        .sort(([left], [right]) => (left < right ? -1 : 1))
+        .map(([field, reference]) => {
+          const [name = ''] = reference.split('/', 1);
+          const source = name === '' ? step : (numbers.get(name) ?? -1);
+          return { field, source, pointer: reference.slice(name.length), isForAction };
+        });
+    const all = [...read(ofAction, true), ...read(compensateInputs, false)];
+    if (all.length > 0) inputs.set(step, all);
+  }
+  return inputs;
+}
+
+/** A compensation gets the payload of its action, and more. */
+function inputsOfRow(definition: TransactionDefinition, row: number): readonly Input[] {
+  const all = inputsOf(definition).get(stepOfRow(row)) ?? [];
+  return isActionRow(row) ? all.filter(({ isForAction }) => isForAction) : all;
+}
+
+export function takesResults(definition: TransactionDefinition, row: number): boolean {
+  return inputsOfRow(definition, row).length > 0;
+}
+
+export function hasSameInputs(input: TransactionInput, stored: TransactionDefinition): boolean {
+  const [given, known] = [inputsOf(input), inputsOf(stored)];
+  return given === known || JSON.stringify([...given]) === JSON.stringify([...known]);
+}
+
+// ------------------------------------------------------------------------------------ validation
+
+/** What would keep a payload from ever being made, or undefined. */
+export function inputsProblem(
+  input: TransactionInput,
+  predecessors: readonly (readonly number[])[],
+): string | undefined {
+  const inputs = inputsOf(input);
+  const count = [...inputs.values()].flat().length;
+  if (count > INPUTS_MAX) return `steps must have at most ${INPUTS_MAX} inputs, got ${count}`;
+  for (const [step, all] of inputs) {
+    const fields = fieldsOf(input.payloads?.[step] ?? new Uint8Array());
+    if (fields === undefined) return `payloads[${step}] must be a JSON object to take inputs`;
+    const earlier = stepsBefore(step, predecessors);
+    for (const one of all) {
+      const problem = fields.has(one.field.toLowerCase())
+        ? 'is a field that the payload has already'
+        : sourceProblem(input, step, one, earlier);
+      const name = one.isForAction ? 'inputs' : 'compensate_inputs';
+      if (problem !== undefined) return `steps[${step}].${name}.${one.field} ${problem}`;
+      fields.add(one.field.toLowerCase());
+    }
+  }
+  return undefined;
+}
+
+function sourceProblem(
+  { steps = [], protocol = 'http' }: TransactionInput,
+  step: number,
+  { source, pointer, isForAction }: Input,
+  earlier: ReadonlySet<number>,
+): string | undefined {
+  const [from, to] = [steps[source], steps[step]];
+  if (from === undefined || to === undefined) return 'must begin with the name of exactly one step';
+  if (!isJsonPointer(pointer)) return 'must end in a JSON Pointer, as in "charge/id"';
+  if (!earlier.has(source) && (isForAction || source !== step)) {
+    return 'must name a step that runs before this one; in a concurrent saga, say so in orders';
+  }
+  if (from.action === '') return 'names a step that has no URL, and so no response';
+  const isGrpc = (url: string): boolean => url !== '' && transportOf(protocol, url) === 'grpc';
+  return [from.action, to.compensate, isForAction ? to.action : ''].some(isGrpc)
+    ? 'needs JSON, but a step is called by gRPC'
+    : undefined;
+}
+
+function stepsBefore(step: number, predecessors: readonly (readonly number[])[]): Set<number> {
+  const found = new Set(predecessors[step]);
+  for (const one of found) for (const before of predecessors[one] ?? []) found.add(before);
+  return found;
+}
+
+/** A payload that is empty or null stands for an empty object. */
+function objectText(payload: Uint8Array): string {
+  const text = new TextDecoder().decode(payload).trim();
+  return text === '' || text === 'null' ? '{}' : text;
+}
+
+/** In lower case, because Go matches keys in any case. Undefined: it is no JSON object. */
+function fieldsOf(payload: Uint8Array): Set<string> | undefined {
+  const text = objectText(payload);
+  if (!text.startsWith('{') || !isJsonPayload(payload)) return undefined;
+  return new Set(topLevelMembers(text).map(({ key }) => key.toLowerCase()));
+}
+
+export function canTakeInputs(payload: Uint8Array): boolean {
+  return fieldsOf(payload) !== undefined;
+}
+
+// --------------------------------------------------------------------------------------- running
+
+/**
+ * What other calls need of a row's response (SR1). Undefined: nothing. A string says what is wrong
+ * with the response.
+ */
+export function valuesIn(
+  definition: TransactionDefinition,
+  row: number,
+  response: string,
+): StepValues | string | undefined {
+  const needed = [...inputsOf(definition).values()]
+    .flat()
+    .filter(({ source }) => actionRow(source) === row);
+  if (needed.length === 0) return undefined;
+  if (!isReadableJson(response)) return `it is not JSON of up to ${READ_RESPONSE_LENGTH_MAX} bytes`;
+  const values: Record<string, string> = {};
+  for (const { pointer } of needed) {
+    const value = jsonValueAt(response, pointer) ?? 'null';
+    const what = pointer === '' ? 'the response' : pointer;
+    if (value === 'null') return `${what} is missing or null`;
+    const problem = textProblem(what, value, VALUE_BYTES_MAX);
+    if (problem !== undefined) return problem;
+    values[pointer] = value;
+  }
+  return values;
+}
+
+/** SR2: the row must wait for a call that is `running`, or for the `commit` of a held result. */
+export function awaitedResult(view: SagaView, row: number): 'running' | 'commit' | undefined {
+  const step = stepOfRow(row);
+  let awaited: 'running' | undefined;
+  for (const { source } of inputsOf(view.transaction.definition).get(step) ?? []) {
+    const from = actionRow(source);
+    if (from === row || progressOf(view, from).status !== 'prepared') continue;
+    if (isHeld(view, from)) return 'commit';
+    if (isActionRow(row) || view.knowledge.inflight.has(from)) awaited = 'running';
+  }
+  return awaited;
+}
+
+/** Fields that the payload has stay as they are: only an operator's correction can have set them. */
+export function withInputs(
+  { definition, state }: Transaction,
+  row: number,
+  payload: Uint8Array,
+): Uint8Array {
+  const inputs = inputsOfRow(definition, row);
+  const fields = inputs.length === 0 ? undefined : fieldsOf(payload);
+  if (fields === undefined) return payload;
+  let text = objectText(payload).slice(0, -1);
+  let separator = fields.size === 0 ? '' : ',';
+  for (const { field, source, pointer } of inputs) {
+    if (fields.has(field.toLowerCase())) continue;
+    const progress = state.branches[actionRow(source)];
+    const value = progress && lastAttempt(progress)?.values?.[pointer];
+    if (value === undefined && isActionRow(row)) {
+      throw new Error(`the input ${field} is not on record; correct the payload of its step`);
+    }
+    text += `${separator}${JSON.stringify(field)}:${value ?? 'null'}`;
+    separator = ',';
+  }
+  return new TextEncoder().encode(`${text}}`);
+}

@@ -1,0 +1,91 @@
+// What a transaction can say beyond dtm's protocol: its name and labels, and the options of its
+// steps (docs/protocol.md §13). Most transactions have none, and pay one property read for that.
+
+import { isObject, jsonOrUndefined } from '../../base/parse.ts';
+import { headerOptionsOf } from './header-options.ts';
+import type {
+  Extensions,
+  OutcomeRule,
+  StepOptions,
+  StepValues,
+  TransactionDefinition,
+  TransactionOptions,
+} from './types.ts';
+
+type Headers = Readonly<Record<string, string>>;
+
+export const NAME_LENGTH_MAX = 128;
+
+const NO_LABELS: Headers = {};
+const texts = new WeakMap<Extensions, string>();
+
+/** As they are stored. */
+export function extensionsText(extensions: Extensions): string {
+  const text = texts.get(extensions) ?? JSON.stringify(extensions);
+  texts.set(extensions, text);
+  return text;
+}
+
+export function extensionsLength({ extensions }: Partial<TransactionOptions>): number {
+  return extensions === undefined ? 0 : extensionsText(extensions).length;
+}
+
+export function nameOfTransaction(definition: TransactionDefinition): string | undefined {
+  return definition.type === 'workflow'
+    ? workflowNameIn(definition.customData)
+    : definition.options.extensions?.name;
+}
+
+/** Keys match in any case, as in Go. dtm does not bound a workflow's name, so it is cut. */
+export function workflowNameIn(customData: string): string | undefined {
+  const parsed = jsonOrUndefined(customData);
+  const [, name] =
+    Object.entries(isObject(parsed) ? parsed : {}).findLast(
+      ([key, value]) => value !== null && key.toLowerCase() === 'name',
+    ) ?? [];
+  if (typeof name !== 'string' || name === '') return undefined;
+  return name.slice(0, NAME_LENGTH_MAX).replace(/[\ud800-\udbff]$/, '');
+}
+
+export function labelsOf({ options }: TransactionDefinition): Headers {
+  return options.extensions?.labels ?? NO_LABELS;
+}
+
+/** From 0. The id counts the steps from 01, and that of a topic's subscriber is like `01-02`. */
+function stepNumberOf({ branches }: TransactionDefinition, row: number): number {
+  return Number.parseInt(branches[row]?.branchId ?? '', 10) - 1;
+}
+
+/** Only sagas and messages have steps. */
+export function stepOptionsOf(
+  definition: TransactionDefinition,
+  row: number,
+): StepOptions | undefined {
+  return definition.options.extensions?.steps?.[stepNumberOf(definition, row)];
+}
+
+/** Undefined: dtm's rule, by which a check-back and a callback are always read. */
+export function outcomeRuleOf(
+  definition: TransactionDefinition,
+  row: number,
+): OutcomeRule | undefined {
+  const op = definition.branches[row]?.op;
+  if (op === 'msg' || op === 'callback') return undefined;
+  const step = stepOptionsOf(definition, row);
+  const ofCompensation = op === 'compensate' ? step?.compensateOutcome : undefined;
+  return ofCompensation ?? step?.outcome ?? definition.options.extensions?.outcome;
+}
+
+/** A step's header replaces the transaction's of the same name. */
+export function sentHeadersOf(definition: TransactionDefinition, row: number): Headers {
+  const { sent } = headerOptionsOf(definition.options.branchHeaders);
+  const own = stepOptionsOf(definition, row)?.headers;
+  if (own === undefined) return sent;
+  const replaced = new Set(Object.keys(own).map((name) => name.toLowerCase()));
+  const kept = Object.entries(sent).filter(([name]) => !replaced.has(name.toLowerCase()));
+  return Object.fromEntries([...kept, ...Object.entries(own)]);
+}
+
+export function valuesLength(values: StepValues | undefined): number {
+  return values === undefined ? 0 : Object.entries(values).flat().join('').length;
+}

@@ -1,0 +1,211 @@
+// Validates what a transaction says beyond dtm's protocol (docs/protocol.md §13). It comes in
+// fields of the request, or in one branch header for clients that cannot add fields.
+
+import type { JsonLimits } from '../../base/json-scan.ts';
+import {
+  type Extensions,
+  extensionsText,
+  headerOptionsOf,
+  NAME_LENGTH_MAX,
+  type Protocol,
+  type StepOptions,
+  type StepValues,
+  type TransactionType,
+} from '../../engine/transaction/index.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+import { checkBytes } from './input-limits.ts';
+import {
+  type GivenStep,
+  type JsonObject,
+  objectOf,
+  parseJson,
+  readTexts,
+  STEP_FIELDS,
+  wrongType,
+} from './json-body.ts';
+import { outcomeRuleOf } from './outcome-input.ts';
+import { checkBranchHeaders, checkShownText, printable } from './validation.ts';
+
+const OPTIONS_HEADER = 'Assent-Options';
+const OPTION_FIELDS = ['name', 'labels', 'outcome', 'steps'];
+
+const EXTENSIONS_BYTES_MAX = 128 * 1024;
+const STEP_NAME_LENGTH_MAX = 100;
+const LABELS_MAX = 16;
+const LABEL_KEY = /^[A-Za-z0-9][\w./-]{0,62}$/;
+const LABEL_VALUE_LENGTH_MAX = 128;
+const REFERENCE_LENGTH_MAX = 256;
+
+/** The parts of a request that can have extensions. */
+interface GivenTransaction {
+  readonly extensions?: JsonObject | undefined;
+  readonly steps: readonly GivenStep[];
+  readonly options: { readonly branchHeaders: ReadonlyMap<string, string> };
+}
+
+interface Setting {
+  readonly type: TransactionType;
+  readonly protocol: Protocol;
+  readonly limits: JsonLimits;
+}
+
+export function isOptionsHeader(name: string): boolean {
+  return name.length === OPTIONS_HEADER.length && /^assent-options$/i.test(name);
+}
+
+/** Undefined: it has none. @throws InvalidRequestError */
+export function extensionsOf(
+  given: GivenTransaction,
+  type: TransactionType,
+  protocol: Protocol,
+  limits: JsonLimits,
+): Extensions | undefined {
+  const header = optionsHeaderIn(given.options.branchHeaders);
+  const hasFields = given.extensions !== undefined || given.steps.some(hasOptions);
+  if (header === undefined && !hasFields) return undefined;
+  const setting = { type, protocol, limits };
+  const inHeader = objectIn(header, OPTIONS_HEADER, limits, OPTION_FIELDS) ?? {};
+  const field = (name: string): unknown => given.extensions?.[name] ?? inHeader[name] ?? undefined;
+  const outcome = objectIn(field('outcome'), 'outcome', limits);
+  if (outcome !== undefined && type === 'workflow') {
+    throw new InvalidRequestError('outcome is not for a workflow, whose client calls the steps');
+  }
+  const extensions = present<Extensions>({
+    name: nameOf(field('name'), 'name', NAME_LENGTH_MAX),
+    labels: labelsOf(textsIn(field('labels'), 'labels', limits)),
+    outcome: outcome && outcomeRuleOf(outcome, 'outcome'),
+    steps: stepsOf(given, inHeader['steps'] ?? [], setting),
+  });
+  if (Object.keys(extensions).length === 0) return undefined;
+  const bytes = Buffer.byteLength(extensionsText(extensions));
+  checkBytes('the names, labels and options of steps together', bytes, EXTENSIONS_BYTES_MAX);
+  return extensions;
+}
+
+function hasOptions({ options }: GivenStep): boolean {
+  return options !== undefined;
+}
+
+function optionsHeaderIn(headers: ReadonlyMap<string, string>): string | undefined {
+  if (headers.size === 0) return undefined;
+  const found = [...headers].filter(([name]) => isOptionsHeader(name));
+  if (found.length <= 1) return found[0]?.[1];
+  throw new InvalidRequestError(`branch_headers must have ${OPTIONS_HEADER} only once`);
+}
+
+function present<T extends object>(fields: { readonly [K in keyof T]-?: T[K] | undefined }): T {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T;
+}
+
+/** An object may come as JSON text, because dtm's clients keep only strings in a step. */
+function objectIn(
+  value: unknown,
+  field: string,
+  limits: JsonLimits,
+  known?: readonly string[],
+): JsonObject | undefined {
+  const parsed =
+    typeof value === 'string' && value !== '' ? parseJson(value, limits, field) : value;
+  return parsed === undefined || parsed === null || parsed === ''
+    ? undefined
+    : objectOf(parsed, field, known);
+}
+
+function textsIn(value: unknown, field: string, limits: JsonLimits): ReadonlyMap<string, string> {
+  return readTexts(new Map([[field, objectIn(value, field, limits)]]), field);
+}
+
+function nameOf(value: unknown, field: string, lengthMax: number): string | undefined {
+  if (value === undefined || value === '') return undefined;
+  if (typeof value !== 'string') throw wrongType(field, 'a string', value);
+  return checkShownText(value, field, lengthMax);
+}
+
+function labelsOf(labels: ReadonlyMap<string, string>): Extensions['labels'] {
+  if (labels.size > LABELS_MAX) {
+    throw new InvalidRequestError(`labels must be at most ${LABELS_MAX}, got ${labels.size}`);
+  }
+  for (const [key, value] of labels) {
+    if (!LABEL_KEY.test(key)) {
+      throw new InvalidRequestError(
+        `labels: a key must be 1 to 63 letters, digits and _ . / -, and begin with a letter or digit, got ${printable(key)}`,
+      );
+    }
+    checkShownText(value, `labels.${key}`, LABEL_VALUE_LENGTH_MAX);
+    // Filters list labels with commas between them.
+    if (value.includes(',') || value !== value.trim()) {
+      throw new InvalidRequestError(
+        `labels.${key} must have no comma, and no blanks at its ends, got ${printable(value)}`,
+      );
+    }
+  }
+  return labels.size === 0 ? undefined : Object.fromEntries(labels);
+}
+
+function stepsOf(
+  { steps }: GivenTransaction,
+  inHeader: unknown,
+  setting: Setting,
+): Extensions['steps'] {
+  const field = `${OPTIONS_HEADER}.steps`;
+  if (!Array.isArray(inHeader)) throw wrongType(field, 'an array', inHeader);
+  const hasSteps = setting.type === 'saga' || setting.type === 'msg';
+  // After a prepare, some clients submit the headers again, but not the steps.
+  if (inHeader.length > steps.length && (steps.length > 0 || !hasSteps)) {
+    throw new InvalidRequestError(
+      `${field} must have at most one entry per step (${steps.length}), got ${inHeader.length}`,
+    );
+  }
+  const all = steps.map(({ options }, at) => {
+    const more = objectIn(inHeader[at], `${field}[${at}]`, setting.limits, STEP_FIELDS);
+    return stepOf({ ...more, ...options }, `steps[${at}]`, setting);
+  });
+  if (all.every((step) => Object.keys(step).length === 0)) return undefined;
+  if (hasSteps) return all;
+  throw new InvalidRequestError(
+    `steps have no effect in a ${setting.type}, nor have their options`,
+  );
+}
+
+function stepOf(given: JsonObject, step: string, { type, protocol, limits }: Setting): StepOptions {
+  const rule = (name: string) => {
+    const object = objectIn(given[name], `${step}.${name}`, limits);
+    return object && outcomeRuleOf(object, `${step}.${name}`);
+  };
+  const texts = (name: string) => textsIn(given[name], `${step}.${name}`, limits);
+  const options = present<StepOptions>({
+    name: nameOf(given['name'] ?? undefined, `${step}.name`, STEP_NAME_LENGTH_MAX),
+    headers: headersOf(texts('headers'), `${step}.headers`, protocol),
+    outcome: rule('outcome'),
+    compensateOutcome: rule('compensate_outcome'),
+    inputs: inputsOf(texts('inputs'), `${step}.inputs`),
+    compensateInputs: inputsOf(texts('compensate_inputs'), `${step}.compensate_inputs`),
+  });
+  const { inputs, compensateInputs, compensateOutcome } = options;
+  if (type === 'saga' || (inputs ?? compensateInputs ?? compensateOutcome) === undefined)
+    return options;
+  throw new InvalidRequestError(
+    `${step}: inputs, compensate_inputs and compensate_outcome are only for a saga`,
+  );
+}
+
+function headersOf(
+  given: ReadonlyMap<string, string>,
+  field: string,
+  protocol: Protocol,
+): StepOptions['headers'] {
+  if (given.size === 0) return undefined;
+  const headers = checkBranchHeaders(given, protocol, field);
+  if (headerOptionsOf(headers).isUsed !== true && !Object.keys(headers).some(isOptionsHeader))
+    return headers;
+  throw new InvalidRequestError(`${field} must not have options of Assent; use branch_headers`);
+}
+
+/** The saga pattern checks what they refer to. */
+function inputsOf(inputs: ReadonlyMap<string, string>, field: string): StepValues | undefined {
+  for (const [name, reference] of inputs) {
+    checkShownText(name, `a key of ${field}`, NAME_LENGTH_MAX);
+    checkShownText(reference, `${field}.${name}`, REFERENCE_LENGTH_MAX);
+  }
+  return inputs.size === 0 ? undefined : Object.fromEntries(inputs);
+}

@@ -1,0 +1,82 @@
+// Validates a rule for outcomes (docs/protocol.md §13.3). Unknown keys are refused, because a
+// misspelt one would turn a refusal into a retry, or into a success.
+
+import { isJsonPointer } from '../../base/json-pointer.ts';
+import type { FieldValue, OutcomeRule } from '../../engine/transaction/index.ts';
+import { InvalidRequestError } from '../listener/errors.ts';
+import { type JsonObject, objectOf, wrongType } from './json-body.ts';
+import { shownValue } from './validation.ts';
+
+const VERDICTS = ['success', 'failure', 'ongoing'] as const;
+const LISTED_MAX = 32;
+const TEXT_LENGTH_MAX = 256;
+
+type Verdict = (typeof VERDICTS)[number];
+type Lists<T> = Partial<Record<Verdict, readonly T[]>>;
+
+interface Item<T> {
+  readonly wanted: (verdict: Verdict) => string;
+  readonly fits: (value: unknown, verdict: Verdict) => value is T;
+}
+
+const FAMILIES: Partial<Record<Verdict, string>> = { success: '2xx', failure: '4xx' };
+
+const STATUS: Item<number | string> = {
+  wanted: (verdict) =>
+    `statuses from 200 to 599 other than 3xx${verdict in FAMILIES ? `, or "${FAMILIES[verdict]}"` : ''}`,
+  fits: (value, verdict): value is number | string =>
+    typeof value === 'number' ? /^[245]\d\d$/.test(String(value)) : value === FAMILIES[verdict],
+};
+
+const VALUE: Item<FieldValue> = {
+  wanted: () => `strings of up to ${TEXT_LENGTH_MAX} characters, integers, booleans or null`,
+  fits: (value): value is FieldValue =>
+    value === null ||
+    typeof value === 'boolean' ||
+    Number.isSafeInteger(value) ||
+    (typeof value === 'string' && value.length <= TEXT_LENGTH_MAX),
+};
+
+/** @throws InvalidRequestError */
+export function outcomeRuleOf(given: JsonObject, name: string): OutcomeRule {
+  const rule = objectOf(given, name, [...VERDICTS, 'ignore_words', 'field']);
+  const ignoresWords = rule['ignore_words'] ?? false;
+  if (typeof ignoresWords !== 'boolean')
+    throw wrongType(`${name}.ignore_words`, 'true or false', ignoresWords);
+  const field = rule['field'] ?? undefined;
+  return {
+    ...listsOf(rule, name, STATUS),
+    ...(ignoresWords || field !== undefined ? { ignoresWords: true } : {}),
+    ...(field === undefined ? {} : { field: fieldOf(field, `${name}.field`) }),
+  };
+}
+
+function fieldOf(given: unknown, name: string): NonNullable<OutcomeRule['field']> {
+  const field = objectOf(given, name, ['path', ...VERDICTS]);
+  const path = field['path'] ?? null;
+  if (typeof path !== 'string' || path.length > TEXT_LENGTH_MAX || !isJsonPointer(path)) {
+    throw wrongType(`${name}.path`, 'a JSON Pointer such as "/status"', path);
+  }
+  const lists = listsOf(field, name, VALUE);
+  if (lists.success !== undefined) return { path, ...lists };
+  throw new InvalidRequestError(`${name}.success must list the values that mean success`);
+}
+
+function listsOf<T>(given: JsonObject, name: string, { wanted, fits }: Item<T>): Lists<T> {
+  const lists: Lists<T> = {};
+  const seen = new Set<T>();
+  for (const verdict of VERDICTS) {
+    const value = given[verdict] ?? [];
+    const list: readonly unknown[] | undefined = Array.isArray(value) ? value : undefined;
+    if (!list?.every((item) => fits(item, verdict)) || list.length > LISTED_MAX) {
+      const allowed = `an array of at most ${LISTED_MAX} ${wanted(verdict)}`;
+      throw wrongType(`${name}.${verdict}`, allowed, value);
+    }
+    const twice = list.find((item) => seen.has(item));
+    if (twice !== undefined)
+      throw new InvalidRequestError(`${name} gives ${shownValue(twice)} two meanings`);
+    for (const item of list) seen.add(item);
+    if (list.length > 0) lists[verdict] = list;
+  }
+  return lists;
+}
