@@ -28,9 +28,16 @@ export interface StartOptions extends TransactionOptions, CallOptions {
 
 /** The union over all patterns, so that one options object can serve several. */
 const START_OPTIONS: FieldsOf<
-  StartOptions & { readonly concurrent: boolean; readonly delaySeconds: number }
+  StartOptions & {
+    readonly concurrent: boolean;
+    readonly delaySeconds: number;
+    readonly deliverAt: Date;
+  }
 > = {
   gid: true,
+  name: true,
+  labels: true,
+  outcome: true,
   waitResult: true,
   timeoutToFailSeconds: true,
   requestTimeoutSeconds: true,
@@ -42,6 +49,7 @@ const START_OPTIONS: FieldsOf<
   branchProtocol: true,
   concurrent: true,
   delaySeconds: true,
+  deliverAt: true,
   signal: true,
 };
 

@@ -3,6 +3,7 @@
 // A FailureError comes only from a participant or from application code. The coordinator's
 // rejections are RefusedErrors, which never roll back a workflow or a message by themselves.
 
+import { refusalOf, type StepRefusal } from './step-refusal.ts';
 import type { TransactionRecord } from './transaction-record.ts';
 
 /** `none`: nothing was done. `unknown`: it may have taken effect, so retry with the same gid. */
@@ -85,6 +86,8 @@ export class RefusedError extends DtmError {
   readonly code = 'REFUSED';
   /** The coordinator's record afterwards. Undefined if it could not be queried, as over gRPC. */
   readonly transaction: TransactionRecord | undefined;
+  /** The step of a saga whose service refused. Undefined if none did. */
+  readonly refusal: StepRefusal | undefined;
 
   constructor(
     message: string,
@@ -98,6 +101,7 @@ export class RefusedError extends DtmError {
       more.cause,
     );
     this.transaction = more.transaction;
+    this.refusal = refusalOf(more.transaction, this.message);
   }
 }
 

@@ -86,7 +86,7 @@ function checkCount(value: unknown, option: string): void {
 }
 
 /** Zero is valid only for a backoff (`isPause`), not for a timeout. */
-function checkDuration(value: unknown, option: string, isPause = false): void {
+export function checkDuration(value: unknown, option: string, isPause = false): void {
   if (value === undefined || (isPause && value === 0)) return;
   if (typeof value === 'number' && value > 0 && Number.isFinite(value)) return;
   throw refused(option, `a number of milliseconds ${isPause ? 'from' : 'above'} 0`, value);
@@ -123,7 +123,18 @@ export function checkStartOptions(given: unknown, fields: Readonly<Record<string
       throw refused(`stepTimeoutSeconds.${call}`, 'a positive integer', seconds);
   }
   checkTexts(options['branchHeaders'], 'branchHeaders');
+  checkText(options['name'] ?? '', 'name');
+  checkTexts(options['labels'], 'labels');
+  checkObject(options['outcome'] ?? {}, 'outcome');
+  checkDeliverAt(options);
   checkOneOf(options['branchProtocol'], 'branchProtocol', ['http', 'grpc', 'json-rpc']);
+}
+
+function checkDeliverAt({ deliverAt, delaySeconds }: Readonly<Record<string, unknown>>): void {
+  if (deliverAt === undefined) return;
+  if (!(deliverAt instanceof Date) || Number.isNaN(deliverAt.getTime()))
+    throw refused('deliverAt', 'a valid Date', deliverAt);
+  if (delaySeconds !== undefined) throw new UsageError('give delaySeconds or deliverAt, but not both');
 }
 
 export function checkSteps(value: unknown, option: string): void {

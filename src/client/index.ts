@@ -10,12 +10,12 @@ export {
   httpAnswerOf,
   serveBranch,
 } from './answer.ts';
+export type { Barrier } from './barrier/barrier.ts';
 export { MongoBarrier, mongoBarrier } from './barrier/mongodb.ts';
 export { mysqlBarrier } from './barrier/mysql.ts';
 export { postgresBarrier } from './barrier/postgres.ts';
 export { RedisBarrier, redisBarrier } from './barrier/redis.ts';
 export type { BarrierResult } from './barrier/rules.ts';
-export type { Barrier } from './barrier/sql-barrier.ts';
 export { SqliteBarrier, sqliteBarrier } from './barrier/sqlite.ts';
 export { barrierSchema } from './barrier/table.ts';
 export { Branch, type BranchInfo, branchFromMetadata, branchFromQuery } from './branch.ts';
@@ -59,9 +59,13 @@ export {
 } from './errors.ts';
 export { newGid } from './gid.ts';
 export type { Msg, MsgOptions, MsgStep } from './msg.ts';
+export type { JsonPointer, OutcomeRule } from './outcome-rule.ts';
 export type { Payload } from './payload.ts';
 export type { Saga, SagaOptions, SagaStep } from './saga.ts';
+export type { RunOptions, SagaResult } from './saga-result.ts';
 export { type Schema, type Serialized, typed } from './schema.ts';
+export type { StepResult } from './step-options.ts';
+export type { StepRefusal } from './step-refusal.ts';
 export type { Tcc, TccBranch } from './tcc.ts';
 export type { TransactionOptions } from './transaction.ts';
 export type {

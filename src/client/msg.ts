@@ -8,11 +8,12 @@ import type { CallOptions } from './coordinator/coordinator.ts';
 import { FailureError, messageOf, UsageError } from './errors.ts';
 import { checkStep, checkText, checkUrl } from './given.ts';
 import { type Payload, payloadBytes } from './payload.ts';
+import { STEP_OPTIONS, type StepOptions, stepOptionsOnWire } from './step-options.ts';
 import type { Step, TransactionRequest } from './transaction.ts';
 
 const LOCAL_BRANCH = { branchId: '00', op: 'msg' } as const;
 
-export interface MsgStep {
+export interface MsgStep extends StepOptions {
   readonly action: string;
   readonly payload?: Payload;
 }
@@ -21,13 +22,15 @@ export interface MsgOptions extends StartOptions {
   /** Calls all receivers at once. Not available over gRPC. */
   readonly concurrent?: boolean;
   readonly delaySeconds?: number;
+  /** Assent only: not delivered before this time. dtm would deliver it at once. */
+  readonly deliverAt?: Date;
 }
 
 export class Msg {
   readonly #context: Context;
   readonly #transaction: Started;
   readonly #concurrent: boolean;
-  readonly #delaySeconds: number | undefined;
+  readonly #customData: string | undefined;
   readonly #steps: Step[] = [];
   readonly #payloads: Uint8Array[] = [];
 
@@ -35,7 +38,7 @@ export class Msg {
     this.#context = context;
     this.#transaction = started('msg', options);
     this.#concurrent = options.concurrent ?? false;
-    this.#delaySeconds = options.delaySeconds;
+    this.#customData = deliveryText(options);
     if (this.#concurrent && context.coordinator.protocol === 'grpc') {
       throw new UsageError('a concurrent message cannot be expressed over gRPC: use HTTP');
     }
@@ -46,11 +49,12 @@ export class Msg {
   }
 
   add(step: MsgStep): this {
-    checkStep(step, 'a step of a message', { action: true, payload: true });
+    checkStep(step, 'a step of a message', { action: true, payload: true, ...STEP_OPTIONS });
     const { action } = step;
     checkUrl(action, 'action');
-    this.#steps.push({ action });
+    const options = stepOptionsOnWire(step, this.#transaction.options);
     this.#payloads.push(payloadBytes(step));
+    this.#steps.push({ action, ...options });
     return this;
   }
 
@@ -133,14 +137,19 @@ export class Msg {
 
   #request(queryPrepared?: string): TransactionRequest {
     if (this.#steps.length === 0) throw new UsageError('a message needs at least one step');
-    const delay = this.#delaySeconds;
+    const customData = this.#customData;
     return {
       ...this.#transaction,
       steps: this.#steps,
       payloads: this.#payloads,
       concurrent: this.#concurrent,
       ...(queryPrepared === undefined ? {} : { queryPrepared }),
-      ...(delay === undefined ? {} : { customData: JSON.stringify({ delay }) }),
+      ...(customData === undefined ? {} : { customData }),
     };
   }
+}
+
+function deliveryText({ delaySeconds: delay, deliverAt }: MsgOptions): string | undefined {
+  if (deliverAt !== undefined) return JSON.stringify({ deliver_at: deliverAt.getTime() });
+  return delay === undefined ? undefined : JSON.stringify({ delay });
 }

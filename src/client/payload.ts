@@ -1,8 +1,8 @@
 // Encodes payloads: bytes unchanged, anything else as JSON.
 //
-// JSON.stringify silently turns a promise into {} and NaN into null, and drops undefined fields, so
-// a branch could get a transfer without an amount. Such payloads are rejected during serialization,
-// in the same pass.
+// JSON.stringify silently turns a promise into {} and NaN into null, so a branch could get a
+// transfer without an amount. Such payloads are rejected during serialization, in the same pass.
+// Undefined fields are dropped, because optional fields are ordinary TypeScript.
 
 import { messageOf, UsageError } from './errors.ts';
 
@@ -68,7 +68,12 @@ class Places {
     if (typeof value === 'object' && value !== null) this.#found.set(value, { holder, key });
   }
 
-  path(holder: object, key: string): string {
+  /** Whether it holds named fields. The root's holder does not. */
+  isRecord(holder: object): boolean {
+    return this.#found.has(holder) && !Array.isArray(holder);
+  }
+
+  path(root: string, holder: object, key: string): string {
     const parts: string[] = [];
     let place: { readonly holder: object; readonly key: string } | undefined = { holder, key };
     while (place !== undefined) {
@@ -77,7 +82,7 @@ class Places {
       if (next !== undefined) parts.push(step(place.holder, place.key));
       place = next;
     }
-    const path = `payload${parts.toReversed().join('')}`;
+    const path = `${root}${parts.toReversed().join('')}`;
     return path.length > PATH_CHARS_MAX ? `${path.slice(0, PATH_CHARS_MAX)}…` : path;
   }
 }
@@ -87,21 +92,23 @@ function step(holder: object, key: string): string {
   return PLAIN_KEY.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
 }
 
-function jsonText(payload: unknown): string {
+/** `what` names the value in errors. */
+export function jsonText(payload: unknown, what = 'payload'): string {
   const places = new Places();
   try {
     return JSON.stringify(payload, function check(this: Holder, key: string, value: unknown) {
+      if (this[key] === undefined && places.isRecord(this)) return undefined;
       const why = whyNot(this[key], value);
       if (why !== undefined) {
-        const message = `${places.path(this, key)} is ${why}`;
-        throw new UsageError(`${message}. A payload is sent as JSON, which cannot represent this`);
+        const message = `${places.path(what, this, key)} is ${why}`;
+        throw new UsageError(`${message}. A ${what} is sent as JSON, which cannot represent this`);
       }
       places.add(value, this, key);
       return value;
     });
   } catch (error) {
     if (error instanceof UsageError) throw error;
-    throw new UsageError(`a payload cannot be sent as JSON: ${messageOf(error)}`, error);
+    throw new UsageError(`a ${what} cannot be sent as JSON: ${messageOf(error)}`, error);
   }
 }
 
@@ -120,4 +127,12 @@ export function payloadText(payload: Uint8Array, what: string): string {
   } catch (error) {
     throw new UsageError(`${what} is not UTF-8: over HTTP only text can be sent; use gRPC`, error);
   }
+}
+
+/** The same JSON, with everything but printable ASCII escaped. */
+export function asciiJson(json: string): string {
+  return json.replace(
+    /[^ -~]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
 }

@@ -4,12 +4,16 @@
 
 import { type Context, type Started, type StartOptions, started } from './context.ts';
 import type { CallOptions } from './coordinator/coordinator.ts';
-import { UsageError } from './errors.ts';
-import { checkStep, checkSteps, checkUrl } from './given.ts';
+import { HttpCoordinator } from './coordinator/http-coordinator.ts';
+import { RefusedError, UsageError } from './errors.ts';
+import { checkDuration, checkStep, checkSteps, checkUrl } from './given.ts';
 import { type Payload, payloadBytes } from './payload.ts';
+import { awaitSaga, type RunOptions, type SagaResult } from './saga-result.ts';
+import { type SagaStepOptions, STEP_OPTIONS, stepOptionsOnWire } from './step-options.ts';
 import type { Step, TransactionRequest } from './transaction.ts';
+import type { TransactionRecord } from './transaction-record.ts';
 
-export interface SagaStep {
+export interface SagaStep extends SagaStepOptions {
   readonly action: string;
   /** Undoes the action. `''`: there is nothing to undo. */
   readonly compensate: string;
@@ -40,12 +44,21 @@ export class Saga {
   }
 
   add(step: SagaStep): this {
-    checkStep(step, 'a step of a saga', { action: true, compensate: true, payload: true });
+    checkStep(step, 'a step of a saga', {
+      action: true,
+      compensate: true,
+      payload: true,
+      ...STEP_OPTIONS,
+      compensateOutcome: true,
+      inputs: true,
+      compensateInputs: true,
+    });
     const { action, compensate } = step;
     checkUrl(action, 'action');
     checkUrl(compensate, 'compensate', "the URL that undoes the action, or '' for nothing to undo");
-    this.#steps.push({ action, compensate });
+    const options = stepOptionsOnWire(step, this.#transaction.options);
     this.#payloads.push(payloadBytes(step));
+    this.#steps.push({ action, compensate, ...options });
     return this;
   }
 
@@ -58,6 +71,34 @@ export class Saga {
 
   async submit(options: CallOptions = {}): Promise<void> {
     await this.#context.coordinator.submit(this.#request(), options);
+  }
+
+  /**
+   * Submits the saga, and waits for its end. A rollback, and a saga that is still running, are
+   * results and not errors. HTTP only.
+   */
+  async run(options: RunOptions = {}): Promise<SagaResult> {
+    checkStep(options, 'the options of run', { waitMs: true, signal: true });
+    checkDuration(options.waitMs, 'waitMs', true);
+    const { coordinator } = this.#context;
+    if (!(coordinator instanceof HttpCoordinator))
+      throw new UsageError('run needs a query, which gRPC lacks: use an HTTP client, or submit');
+    const request = this.#request();
+    let known: TransactionRecord | undefined;
+    try {
+      // A submit that waits cannot tell a slow service from a cluster that is down.
+      const unwaited = { ...request, options: { ...request.options, waitResult: false } };
+      await coordinator.submit(unwaited, { signal: options.signal });
+    } catch (error) {
+      if (!(error instanceof RefusedError) || error.transaction === undefined) throw error;
+      known = error.transaction;
+    }
+    return await awaitSaga(
+      this.#context,
+      (given) => coordinator.query(this.gid, given),
+      options,
+      known,
+    );
   }
 
   #request(): TransactionRequest {

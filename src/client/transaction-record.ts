@@ -17,6 +17,8 @@ export interface TransactionRecord {
   readonly waitingFor?: string;
   /** The error of the branch that blocks the transaction, or that caused its rollback. */
   readonly lastError?: string;
+  readonly name?: string;
+  readonly labels?: Readonly<Record<string, string>>;
   /** After a forced stop: the branches that may have taken effect and were not compensated. */
   readonly notUndone: readonly string[];
   /** In the order of their creation. */
@@ -35,6 +37,11 @@ export interface BranchRecord {
   /** Why its last call did not succeed. */
   readonly lastError?: string;
   readonly nextAttemptTime?: Date;
+  /** The name of its step. */
+  readonly name?: string;
+  /** Of the response with which it failed: the HTTP status, and the first KiB of the body. */
+  readonly responseStatus?: number;
+  readonly responseBody?: string;
 }
 
 type JsonObject = Readonly<Record<string, unknown>>;
@@ -66,6 +73,7 @@ function branchOf(shown: unknown): BranchRecord[] {
   const status = oneOf(BRANCH_STATUSES, shown['status']);
   if (status === undefined) return [];
   const { attempt_count: attemptCount, next_attempt_time: nextAttemptTime, bin_data: data } = shown;
+  const responseStatus = shown['response_status'];
   return [
     {
       branchId: textOf(shown['branch_id']),
@@ -75,6 +83,9 @@ function branchOf(shown: unknown): BranchRecord[] {
       ...(typeof data === 'string' ? { payload: Buffer.from(data, 'base64') } : {}),
       ...(typeof attemptCount === 'number' ? { attemptCount } : {}),
       ...textField('lastError', shown['last_error']),
+      ...textField('name', shown['name']),
+      ...(typeof responseStatus === 'number' ? { responseStatus } : {}),
+      ...textField('responseBody', shown['response_body']),
       ...(typeof nextAttemptTime === 'string'
         ? { nextAttemptTime: new Date(nextAttemptTime) }
         : {}),
@@ -102,6 +113,7 @@ export function parseTransactionRecord(
   const transactionType = oneOf(TYPES, transaction['trans_type']);
   const status = oneOf(STATUSES, transaction['status']);
   if (transactionType === undefined || status === undefined) return undefined;
+  const { labels } = transaction;
   return {
     gid,
     transactionType,
@@ -109,6 +121,8 @@ export function parseTransactionRecord(
     rollbackReason: textOf(transaction['rollback_reason']),
     ...textField('waitingFor', transaction['waiting_for']),
     ...textField('lastError', transaction['last_error']),
+    ...textField('name', transaction['name']),
+    ...(isJsonObject(labels) ? { labels: labels as Readonly<Record<string, string>> } : {}),
     notUndone: notUndoneOf(transaction),
     branches: Array.isArray(branches) ? branches.flatMap(branchOf) : [],
   };

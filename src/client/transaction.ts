@@ -4,10 +4,17 @@
 
 import { UsageError } from './errors.ts';
 import { checkText } from './given.ts';
+import { type OutcomeRule, outcomeOnWire } from './outcome-rule.ts';
 import type { TransactionType } from './transaction-record.ts';
 
 /** Durations are whole seconds: the protocol has no finer unit. */
 export interface TransactionOptions {
+  /** Assent only: what operators see and search for, such as `checkout`. A workflow has its own. */
+  readonly name?: string;
+  /** Assent only: up to 16 searchable labels. Everybody who may list transactions sees them. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Assent only: what the responses to the coordinator's calls over HTTP mean. */
+  readonly outcome?: OutcomeRule;
   /** Wait until the transaction has finished, or each branch was tried once. */
   readonly waitResult?: boolean;
   readonly timeoutToFailSeconds?: number;
@@ -73,6 +80,12 @@ export function withOptionHeaders(options: TransactionOptions): TransactionOptio
     branchHeaders['Assent-Park-After-Retries'] = String(parkAfterRetries);
   if (timeouts.length > 0) branchHeaders['Assent-Step-Timeouts'] = timeouts.join();
   return { ...options, branchHeaders };
+}
+
+/** The fields of a request that dtm lacks. Undefined: there are none. */
+export function extensionFields({ name, labels, outcome }: TransactionOptions): object | undefined {
+  if ((name ?? labels ?? outcome) === undefined) return undefined;
+  return { name, labels, outcome: outcomeOnWire(outcome) };
 }
 
 export function checkGid(gid: string): string {

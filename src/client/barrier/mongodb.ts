@@ -5,16 +5,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Branch } from '../branch.ts';
 import { CommitUnknownError, messageOf } from '../errors.ts';
+import { type Entered, type ResultRows, TransactionalBarrier } from './barrier.ts';
+import type { StoredRow } from './results.ts';
 import {
-  BARRIER_CALL,
-  type BarrierResult,
   type BarrierRow,
   barrierRows,
   checkBackResult,
   checkBackRow,
   skipReason,
 } from './rules.ts';
-import type { Barrier } from './sql-barrier.ts';
 import { checkTable, DEFAULT_TABLE } from './table.ts';
 
 /** The subset of mongodb's ClientSession that is used. */
@@ -30,6 +29,7 @@ export interface MongoSession {
 export interface MongoCollection {
   findOne(filter: object, options?: object): Promise<unknown>;
   insertOne(document: object, options?: object): Promise<unknown>;
+  updateOne(filter: object, update: object, options?: object): Promise<unknown>;
   createIndex(
     keys: Readonly<Record<string, 1>>,
     options?: { readonly unique: boolean; readonly name: string },
@@ -99,12 +99,13 @@ async function commit(session: MongoSession, untilMs: number): Promise<void> {
   }
 }
 
-export class MongoBarrier<Session extends MongoSession> implements Barrier<Session> {
+export class MongoBarrier<Session extends MongoSession> extends TransactionalBarrier<Session> {
   readonly #client: MongoConnection<Session>;
   readonly #collection: MongoCollection;
   #indexed: Promise<void> | undefined;
 
   constructor(client: MongoConnection<Session>, table: string) {
+    super();
     const [database = '', collection = 'barrier'] = checkTable(table).split('.');
     this.#client = client;
     this.#collection = client.db(database).collection(collection);
@@ -116,14 +117,10 @@ export class MongoBarrier<Session extends MongoSession> implements Barrier<Sessi
     await this.#collection.createIndex(keys, { unique: true, name: 'uniq_barrier' });
   }
 
-  call<T>(branch: Branch, business: (session: Session) => Promise<T>): Promise<BarrierResult<T>> {
-    return branch.calls.start(BARRIER_CALL, () => this.#call(branch, business));
-  }
-
-  async #call<T>(
+  protected async transact<T>(
     branch: Branch,
-    business: (session: Session) => Promise<T>,
-  ): Promise<BarrierResult<T>> {
+    work: (entered: Entered<Session>) => Promise<T>,
+  ): Promise<T> {
     const { origin, own } = barrierRows(branch);
     await this.#ensureIndex();
     const untilMs = performance.now() + RETRY_MS_MAX;
@@ -131,7 +128,7 @@ export class MongoBarrier<Session extends MongoSession> implements Barrier<Sessi
       const session = this.#client.startSession();
       try {
         session.startTransaction(TRANSACTION);
-        const result = await this.#run(session, { origin, own, op: branch.op }, business);
+        const result = await this.#run(session, { origin, own, op: branch.op }, work);
         await commit(session, untilMs);
         return result;
       } finally {
@@ -173,19 +170,29 @@ export class MongoBarrier<Session extends MongoSession> implements Barrier<Sessi
       readonly own: BarrierRow;
       readonly op: string;
     },
-    business: (session: Session) => Promise<T>,
-  ): Promise<BarrierResult<T>> {
+    work: (entered: Entered<Session>) => Promise<T>,
+  ): Promise<T> {
     try {
       const { origin, own, op } = rows;
       const originInserted = origin !== undefined && (await this.#insert(origin, session));
       const why = skipReason(op, { origin: originInserted, own: await this.#insert(own, session) });
-      if (why !== undefined) return { kind: 'skipped', why };
-      return { kind: 'done', value: await business(session) };
+      return await work({ origin, own, why, rows: this.#rowsIn(session) });
     } catch (error) {
       // Ending the session also aborts, and only the first error matters.
       await session.abortTransaction().catch(() => undefined);
       throw error;
     }
+  }
+
+  #rowsIn(session: Session): ResultRows<Session> {
+    return {
+      connection: session,
+      readStored: async (row) =>
+        (await this.#collection.findOne(keyOf(row), { session })) as StoredRow | null,
+      storeResult: async (row, result) => {
+        await this.#collection.updateOne(keyOf(row), { $set: { result } }, { session });
+      },
+    };
   }
 
   /** Reads first, because a duplicate key would abort the whole transaction. */

@@ -1,8 +1,10 @@
 // The barrier on MySQL and MariaDB, with `mysql2/promise`.
 
 import { CommitUnknownError, UsageError } from '../errors.ts';
+import type { Barrier } from './barrier.ts';
+import { explainedError, type StoredRow } from './results.ts';
 import type { BarrierRow } from './rules.ts';
-import { type Barrier, SqlBarrier, type SqlSession } from './sql-barrier.ts';
+import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
 import {
   type BarrierStatements,
   barrierStatements,
@@ -90,6 +92,36 @@ class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Con
 
   async readReason(row: BarrierRow): Promise<unknown> {
     return (await lastColumn(this.connection, this.#statements(row).selectReason))[0];
+  }
+
+  async readStored(row: BarrierRow): Promise<StoredRow> {
+    const select = this.#statements(row).select('result');
+    const [result] = await this.#onResult(lastColumn(this.connection, select));
+    return { result, reason: await this.readReason(row) };
+  }
+
+  async storeResult(row: BarrierRow, text: string): Promise<void> {
+    await this.#onResult(this.connection.query(this.#statements(row).storeResult(literal(text))));
+  }
+
+  /** dtm's own script makes a table that ignores case, where the step `Pay` would skip `pay`. */
+  async checkDuplicate(row: BarrierRow): Promise<void> {
+    const ids = "HEX(CONVERT(CONCAT(gid, ' ', branch_id) USING utf8mb4))";
+    const [found] = await lastColumn(this.connection, this.#statements(row).select(ids));
+    const stored = Buffer.from(found ?? '', 'hex').toString();
+    const given = `${row.gid} ${row.branchId}`;
+    if (found === undefined || stored === given) return;
+    throw new UsageError(
+      `the collation of ${this.#table} takes "${given}" for "${stored}". Run: ALTER TABLE ${this.#table} CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin`,
+    );
+  }
+
+  async #onResult<T>(query: Promise<T>): Promise<T> {
+    try {
+      return await query;
+    } catch (error) {
+      throw explainedError(error, this.#table, 'MEDIUMTEXT');
+    }
   }
 
   /**

@@ -1,8 +1,10 @@
 // The barrier on PostgreSQL, with `pg`.
 
 import { CommitUnknownError } from '../errors.ts';
+import type { Barrier } from './barrier.ts';
+import { explainedError, type StoredRow } from './results.ts';
 import type { BarrierRow } from './rules.ts';
-import { type Barrier, SqlBarrier, type SqlSession } from './sql-barrier.ts';
+import { SqlBarrier, type SqlSession } from './sql-barrier.ts';
 import { barrierStatements, checkTable, DEFAULT_TABLE, insertValues, keyValues } from './table.ts';
 
 interface ErrorSource {
@@ -48,10 +50,12 @@ export async function openPostgresSession<Connection extends PgConnection>(
 
 export class PostgresSession<Connection extends PgConnection> implements SqlSession<Connection> {
   readonly connection: Connection;
+  readonly #table: string;
   readonly #statements;
 
   constructor(connection: Connection, table: string) {
     this.connection = connection;
+    this.#table = table;
     this.#statements = barrierStatements('postgres', table);
   }
 
@@ -67,6 +71,23 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
   async readReason(row: BarrierRow): Promise<unknown> {
     const { rows } = await this.connection.query(this.#statements.selectReason, keyValues(row));
     return rows[0]?.['reason'];
+  }
+
+  async readStored(row: BarrierRow): Promise<StoredRow | undefined> {
+    return (await this.#onResult(this.#statements.select('reason, result'), keyValues(row)))
+      .rows[0];
+  }
+
+  async storeResult(row: BarrierRow, text: string): Promise<void> {
+    await this.#onResult(this.#statements.storeResult(), [...keyValues(row), text]);
+  }
+
+  async #onResult(statement: string, values: unknown[]): Promise<PgResult> {
+    try {
+      return await this.connection.query(statement, values);
+    } catch (error) {
+      throw explainedError(error, this.#table, 'TEXT');
+    }
   }
 
   /** If the handler swallowed a failed statement, COMMIT returns ROLLBACK. */

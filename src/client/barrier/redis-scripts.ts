@@ -42,7 +42,13 @@ local function remember(key, value)
 end
 `;
 
-/** KEYS: …, account, own key, and the origin's key if there is one. ARGV: …, the amount and its negative. */
+/** Prefix of a value that has the number which its call returned. dtm's clients only look for `rollback`. */
+export const RESULT = 'op:';
+
+/**
+ * KEYS: …, account, own key, and the origin's key if there is one. ARGV: …, the amount, its
+ * negative, and a non-empty text if the result is to be stored.
+ */
 export const ADJUST = `${PRELUDE}
 local own = redis.call('GET', KEYS[3])
 local origin = KEYS[4] and redis.call('GET', KEYS[4])
@@ -56,7 +62,8 @@ end
 local balance = redis.call('GET', KEYS[2])
 if balance == false or balance + ARGV[3] < 0 then return 'FAILURE' end
 local changed = redis.call('INCRBY', KEYS[2], ARGV[3])
-local isRecorded, problem = pcall(remember, KEYS[3], 'op')
+local value = ARGV[5] == '' and 'op' or '${RESULT}' .. string.format('%.0f', changed)
+local isRecorded, problem = pcall(remember, KEYS[3], value)
 if isRecorded then return changed end
 redis.call('INCRBY', KEYS[2], ARGV[4])
 return redis.error_reply(type(problem) == 'table' and problem.err or problem)

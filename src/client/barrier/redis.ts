@@ -12,8 +12,9 @@
 
 import type { Branch } from '../branch.ts';
 import { FailureError, messageOf, UsageError } from '../errors.ts';
-import { ADJUST, CLAIM, EVICTS, POINTER } from './redis-scripts.ts';
+import { ADJUST, CLAIM, EVICTS, POINTER, RESULT } from './redis-scripts.ts';
 import { keyInSlot, slotOf } from './redis-slots.ts';
+import { resultText, storedResult } from './results.ts';
 import {
   BARRIER_CALL,
   type BarrierResult,
@@ -46,12 +47,19 @@ export interface RedisBarrierOptions {
 interface Adjustment {
   readonly key: string;
   readonly amount: number;
+  readonly storesResult: boolean;
   readonly own: BarrierRow;
   readonly origin: BarrierRow | undefined;
 }
 
-function keyOf({ gid, branchId, op, barrierId }: BarrierRow): string {
-  return `${gid}-${branchId}-${op}-${barrierId}`;
+/** A step's name may have hyphens: step `b-c` of `a` must not get the key of step `c` of `a-b`. */
+function keyOf({ transactionType, gid, branchId, op, barrierId }: BarrierRow): string {
+  const step = transactionType === 'workflow' ? branchId.replaceAll('-', '%2D') : branchId;
+  return `${gid}-${step}-${op}-${barrierId}`;
+}
+
+function argumentsOf({ amount, storesResult }: Adjustment): readonly (string | number)[] {
+  return [amount, -amount, storesResult ? 'yes' : ''];
 }
 
 /** Undefined if the value is not a pointer. */
@@ -86,18 +94,36 @@ export class RedisBarrier {
    * zero.
    */
   adjust(branch: Branch, key: string, amount: number): Promise<BarrierResult<number>> {
-    return branch.calls.start(BARRIER_CALL, () => this.#adjust(branch, key, amount));
+    return branch.calls.start(BARRIER_CALL, async () => {
+      return await this.#adjust({ key, amount, storesResult: false, ...barrierRows(branch) });
+    });
   }
 
-  async #adjust(branch: Branch, key: string, amount: number): Promise<BarrierResult<number>> {
+  /**
+   * As `adjust`, but stores the new number, and returns it to every repeat. An action that comes
+   * after its compensation throws a FailureError. An empty compensation returns undefined.
+   */
+  remember(branch: Branch, key: string, amount: number): Promise<number | undefined> {
+    return branch.calls.start(BARRIER_CALL, async () => {
+      const rows = barrierRows(branch);
+      const adjusted = await this.#adjust({ key, amount, storesResult: true, ...rows });
+      if (adjusted.kind === 'done') return adjusted.value;
+      const found = String(await this.#onServerOrCluster(() => this.#settle(keyOf(rows.own), '')));
+      const number = found.startsWith(RESULT) ? Number(found.slice(RESULT.length)) : undefined;
+      const stored = { reason: found, result: number === undefined ? null : resultText(number) };
+      return storedResult(rows.own, stored) as number | undefined;
+    });
+  }
+
+  async #adjust(adjustment: Adjustment): Promise<BarrierResult<number>> {
+    const { key, amount, own } = adjustment;
     if (!Number.isSafeInteger(amount)) throw new UsageError(`${amount} is not an integer amount`);
-    const adjustment = { key, amount, ...barrierRows(branch) };
     const reply = await this.#onServerOrCluster(() =>
       this.#isCluster ? this.#adjustInCluster(adjustment) : this.#adjustAtOnce(adjustment),
     );
     if (reply === 'FAILURE') throw new FailureError(`the amount at ${key} does not suffice`);
     const inserted = { own: reply !== 'REPEATED', origin: reply === 'EMPTY' };
-    const why = skipReason(branch.op, inserted);
+    const why = skipReason(own.op, inserted);
     return why === undefined ? { kind: 'done', value: Number(reply) } : { kind: 'skipped', why };
   }
 
@@ -120,12 +146,14 @@ export class RedisBarrier {
     }
   }
 
-  #adjustAtOnce({ key, amount, own, origin }: Adjustment): Promise<unknown> {
+  #adjustAtOnce(adjustment: Adjustment): Promise<unknown> {
+    const { key, own, origin } = adjustment;
     const rows = origin === undefined ? [own] : [own, origin];
-    return this.#eval(ADJUST, [key, ...rows.map(keyOf)], [amount, -amount]);
+    return this.#eval(ADJUST, [key, ...rows.map(keyOf)], argumentsOf(adjustment));
   }
 
-  async #adjustInCluster({ key, amount, own, origin }: Adjustment): Promise<unknown> {
+  async #adjustInCluster(adjustment: Adjustment): Promise<unknown> {
+    const { key, own, origin } = adjustment;
     const name = keyOf(own);
     // The compensated op may have changed an amount in another slot, so settle it separately first.
     if (origin !== undefined) {
@@ -142,7 +170,7 @@ export class RedisBarrier {
       return await this.#eval(
         ADJUST,
         [key, isBeside ? name : keyInSlot(slot, name)],
-        [amount, -amount],
+        argumentsOf(adjustment),
       );
     }
     if ((await this.#eval(CLAIM, [keyInSlot(home, name)], [''])) !== null) return 'REPEATED';

@@ -34,7 +34,9 @@ export interface BarrierRow {
 /** `skipped` is a success too: the call was a duplicate, an empty compensation or a late action. */
 export type BarrierResult<T> =
   | { readonly kind: 'done'; readonly value: T }
-  | { readonly kind: 'skipped'; readonly why: 'repeated' | 'nothing-to-compensate' };
+  | { readonly kind: 'skipped'; readonly why: SkipReason };
+
+export type SkipReason = 'repeated' | 'nothing-to-compensate';
 
 /** The op that `op` undoes, if any. */
 export function originOf(op: string): string | undefined {
@@ -110,10 +112,7 @@ export interface Inserted {
 }
 
 /** Undefined if the handler should run. Throws for a message that is already decided. */
-export function skipReason(
-  op: string,
-  inserted: Inserted,
-): 'repeated' | 'nothing-to-compensate' | undefined {
+export function skipReason(op: string, inserted: Inserted): SkipReason | undefined {
   if (!inserted.own) {
     if (op === MSG_OP) throw new DuplicateError('the message was committed or refused before');
     return 'repeated';

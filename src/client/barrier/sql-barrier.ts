@@ -3,9 +3,8 @@
 
 import type { Branch } from '../branch.ts';
 import { CommitUnknownError } from '../errors.ts';
+import { type Entered, type ResultRows, TransactionalBarrier } from './barrier.ts';
 import {
-  BARRIER_CALL,
-  type BarrierResult,
   type BarrierRow,
   barrierRows,
   checkBackResult,
@@ -14,12 +13,13 @@ import {
 } from './rules.ts';
 
 /** One connection, for one transaction at a time. */
-export interface SqlSession<Connection> {
-  readonly connection: Connection;
+export interface SqlSession<Connection> extends ResultRows<Connection> {
   begin(): Promise<void>;
   /** Whether the row was inserted. Blocks while an open transaction holds the same row. */
   insert(row: BarrierRow): Promise<boolean>;
   readReason(row: BarrierRow): Promise<unknown>;
+  /** For a row that was not inserted. Throws if the collation took another row for it. */
+  checkDuplicate?(row: BarrierRow): Promise<void>;
   /** Throws unless the transaction has certainly committed. */
   commit(): Promise<void>;
   rollback(): Promise<void>;
@@ -27,43 +27,25 @@ export interface SqlSession<Connection> {
   release(broken: boolean): void;
 }
 
-export interface Barrier<Connection> {
-  /** Runs `business` at most once for this branch and op, in one transaction with the barrier. */
-  call<T>(
-    branch: Branch,
-    business: (connection: Connection) => Promise<T>,
-  ): Promise<BarrierResult<T>>;
-  /**
-   * Serves a message's check-back. Throws a FailureError if the local transaction did not commit.
-   */
-  queryPrepared(branch: Branch): Promise<void>;
-}
-
-export class SqlBarrier<Connection> implements Barrier<Connection> {
+export class SqlBarrier<Connection> extends TransactionalBarrier<Connection> {
   readonly #connect: () => Promise<SqlSession<Connection>>;
 
   constructor(connect: () => Promise<SqlSession<Connection>>) {
+    super();
     this.#connect = connect;
   }
 
-  call<T>(
+  protected async transact<T>(
     branch: Branch,
-    business: (connection: Connection) => Promise<T>,
-  ): Promise<BarrierResult<T>> {
-    return branch.calls.start(BARRIER_CALL, () => this.#call(branch, business));
-  }
-
-  async #call<T>(
-    branch: Branch,
-    business: (connection: Connection) => Promise<T>,
-  ): Promise<BarrierResult<T>> {
+    work: (entered: Entered<Connection>) => Promise<T>,
+  ): Promise<T> {
     const { origin, own } = barrierRows(branch);
     return await inTransaction(await this.#connect(), async (session) => {
       const originInserted = origin !== undefined && (await session.insert(origin));
       const inserted = { origin: originInserted, own: await session.insert(own) };
-      const why = skipReason(branch.op, inserted);
-      if (why !== undefined) return { kind: 'skipped', why };
-      return { kind: 'done', value: await business(session.connection) };
+      if (origin !== undefined && !inserted.origin) await session.checkDuplicate?.(origin);
+      if (!inserted.own) await session.checkDuplicate?.(own);
+      return await work({ origin, own, why: skipReason(branch.op, inserted), rows: session });
     });
   }
 

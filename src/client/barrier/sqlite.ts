@@ -5,11 +5,20 @@
 import type { Branch } from '../branch.ts';
 import { UsageError } from '../errors.ts';
 import {
+  explainedError,
+  resultIn,
+  resultText,
+  type StoredRow,
+  storedResult,
+  undoneRow,
+} from './results.ts';
+import {
   type BarrierResult,
   type BarrierRow,
   barrierRows,
   checkBackResult,
   checkBackRow,
+  type SkipReason,
   skipReason,
 } from './rules.ts';
 import {
@@ -32,15 +41,55 @@ export interface SqliteStatement {
 
 export class SqliteBarrier<Database extends SqliteDatabase> {
   readonly #database: Database;
+  readonly #table: string;
   readonly #statements: BarrierStatements;
 
   constructor(database: Database, table: string) {
     this.#database = database;
+    this.#table = table;
     this.#statements = barrierStatements('sqlite', table);
   }
 
   /** Runs `business` at most once for this branch and op, in one transaction with the barrier. */
   call<T>(branch: Branch, business: (database: Database) => T): BarrierResult<T> {
+    return this.#transact(branch, (why) =>
+      why === undefined
+        ? { kind: 'done', value: notWaiting(business(this.#database)) }
+        : { kind: 'skipped', why },
+    );
+  }
+
+  /**
+   * As `call`, but stores the result as JSON in the same transaction, and returns it to every
+   * repeat. An action that comes after its compensation throws a FailureError. An empty compensation
+   * returns undefined.
+   */
+  remember<T>(branch: Branch, business: (database: Database) => T): T {
+    return this.#transact(branch, (why, { own }) => {
+      if (why !== undefined) return this.#storedResult(own) as T;
+      const text = resultText(notWaiting(business(this.#database)));
+      this.#prepareForResult(this.#statements.storeResult()).run(text, ...keyValues(own));
+      return resultIn(text) as T;
+    });
+  }
+
+  /** As `call`, for a compensation. `business` gets what `remember` stored for the action. */
+  undo<Result = unknown>(
+    branch: Branch,
+    business: (database: Database, result: Result) => unknown,
+  ): BarrierResult<unknown> {
+    return this.#transact(branch, (why, { origin }) => {
+      const action = undoneRow(branch, origin);
+      if (why !== undefined) return { kind: 'skipped', why };
+      const result = this.#storedResult(action) as Result;
+      return { kind: 'done', value: notWaiting(business(this.#database, result)) };
+    });
+  }
+
+  #transact<T>(
+    branch: Branch,
+    work: (why: SkipReason | undefined, rows: ReturnType<typeof barrierRows>) => T,
+  ): T {
     const { origin, own } = barrierRows(branch);
     if (this.#database.inTransaction) throw new UsageError('a transaction is open already');
     // Takes the write lock at once: two barriers cannot both read before either writes.
@@ -48,16 +97,25 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     try {
       const originInserted = origin !== undefined && this.#insert(origin);
       const inserted = { origin: originInserted, own: this.#insert(own) };
-      const why = skipReason(branch.op, inserted);
-      const result: BarrierResult<T> =
-        why === undefined
-          ? { kind: 'done', value: notWaiting(business(this.#database)) }
-          : { kind: 'skipped', why };
+      const result = work(skipReason(branch.op, inserted), { origin, own });
       this.#database.exec('COMMIT');
       return result;
     } catch (error) {
       rollBack(this.#database);
       throw error;
+    }
+  }
+
+  #storedResult(row: BarrierRow): unknown {
+    const select = this.#prepareForResult(this.#statements.select('reason, result'));
+    return storedResult(row, select.get(...keyValues(row)) as StoredRow | undefined);
+  }
+
+  #prepareForResult(statement: string): SqliteStatement {
+    try {
+      return this.#database.prepare(statement);
+    } catch (error) {
+      throw explainedError(error, this.#table, 'TEXT');
     }
   }
 

@@ -28,6 +28,10 @@ export function checkTable(table: string): string {
 export interface BarrierStatements {
   readonly insert: string;
   readonly selectReason: string;
+  /** `columns`: of the row with the key. */
+  readonly select: (columns: string) => string;
+  /** Takes the key and then the result in PostgreSQL, and the result first in SQLite. */
+  readonly storeResult: (literal?: string) => string;
 }
 
 /** `literals`: values to inline instead of placeholders. */
@@ -41,12 +45,16 @@ export function barrierStatements(
   const given = literals?.insert ?? COLUMNS.split(', ').map((_, at) => mark(at));
   const values = `${name} (${COLUMNS}) VALUES (${given.join(', ')})`;
   const where = KEY.split(', ').map((column, at) => `${column} = ${literals?.key[at] ?? mark(at)}`);
+  const select = (columns: string) => `SELECT ${columns} FROM ${name} WHERE ${where.join(' AND ')}`;
   return {
     insert:
       dialect === 'mysql'
         ? `INSERT IGNORE INTO ${values}`
         : `INSERT INTO ${values} ON CONFLICT (${KEY}) DO NOTHING`,
-    selectReason: `SELECT reason FROM ${name} WHERE ${where.join(' AND ')}`,
+    selectReason: select('reason'),
+    select,
+    storeResult: (value = mark(where.length)) =>
+      `UPDATE ${name} SET result = ${value} WHERE ${where.join(' AND ')}`,
   };
 }
 
@@ -86,7 +94,7 @@ function varchar(length: number): string {
 function postgresTable(name: string): string {
   const create = (constraint: string) =>
     `CREATE TABLE IF NOT EXISTS ${name} (id BIGSERIAL PRIMARY KEY, ${columns(varchar)},` +
-    ' create_time TIMESTAMPTZ DEFAULT now(), update_time TIMESTAMPTZ DEFAULT now(),' +
+    ' create_time TIMESTAMPTZ DEFAULT now(), update_time TIMESTAMPTZ DEFAULT now(), result TEXT,' +
     ` ${constraint}UNIQUE (${KEY}))`;
   const named = create('CONSTRAINT uniq_barrier ');
   if (name === DEFAULT_TABLE) return named;
@@ -95,7 +103,8 @@ function postgresTable(name: string): string {
 }
 
 /**
- * The DDL that creates the barrier table if it is missing. dtm's other clients can share the table.
+ * The DDL that creates the barrier table if it is missing. dtm's other clients can share the table:
+ * it only has one column more, `result`, which may be null.
  */
 export function barrierSchema(dialect: SqlDialect, table = defaultTable(dialect)): string[] {
   const name = checkTable(table);
@@ -106,7 +115,7 @@ export function barrierSchema(dialect: SqlDialect, table = defaultTable(dialect)
         ...(schema === undefined ? [] : [`CREATE DATABASE IF NOT EXISTS ${schema}`]),
         `CREATE TABLE IF NOT EXISTS ${name} (id BIGINT AUTO_INCREMENT PRIMARY KEY, ${columns(varchar)},` +
           ' create_time DATETIME DEFAULT CURRENT_TIMESTAMP, update_time DATETIME DEFAULT CURRENT_TIMESTAMP,' +
-          ` KEY (create_time), UNIQUE KEY uniq_barrier (${KEY}))` +
+          ` result MEDIUMTEXT, KEY (create_time), UNIQUE KEY uniq_barrier (${KEY}))` +
           ' ENGINE = InnoDB DEFAULT CHARSET = utf8mb4 COLLATE = utf8mb4_bin',
       ];
     case 'postgres':
@@ -118,7 +127,7 @@ export function barrierSchema(dialect: SqlDialect, table = defaultTable(dialect)
       return [
         `CREATE TABLE IF NOT EXISTS ${name} (id INTEGER PRIMARY KEY, ${columns(() => 'TEXT')},` +
           ' create_time TEXT DEFAULT CURRENT_TIMESTAMP, update_time TEXT DEFAULT CURRENT_TIMESTAMP,' +
-          ` UNIQUE (${KEY}))`,
+          ` result TEXT, UNIQUE (${KEY}))`,
       ];
   }
 }

@@ -2,16 +2,29 @@
 //
 // Source: docs/protocol.md §3.2 (field numbers), §3.5.
 
-import type { BranchRegistration, TransactionOptions, TransactionRequest } from '../transaction.ts';
+import { asciiJson } from '../payload.ts';
+import {
+  type BranchRegistration,
+  extensionFields,
+  type TransactionOptions,
+  type TransactionRequest,
+} from '../transaction.ts';
 import type { Subscription, WorkflowProgress, WorkflowRecord } from './coordinator.ts';
 import { ProtoWriter, readFields } from './protobuf.ts';
+
+/** dtm's messages have no fields for names, labels and rules (docs/protocol.md §13.5). */
+function headersOf(options: TransactionOptions): TransactionOptions['branchHeaders'] {
+  const fields = extensionFields(options);
+  if (fields === undefined) return options.branchHeaders;
+  return { ...options.branchHeaders, 'Assent-Options': asciiJson(JSON.stringify(fields)) };
+}
 
 function transactionOptions(options: TransactionOptions): Buffer {
   return new ProtoWriter()
     .flag(1, options.waitResult)
     .count(2, options.timeoutToFailSeconds)
     .count(3, options.retryIntervalSeconds)
-    .textMap(5, options.branchHeaders)
+    .textMap(5, headersOf(options))
     .count(6, options.requestTimeoutSeconds)
     .count(7, options.retryLimit)
     .finish();

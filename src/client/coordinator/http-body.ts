@@ -3,7 +3,12 @@
 // Source: docs/protocol.md §1.3, §1.4.
 
 import { payloadText } from '../payload.ts';
-import type { BranchRegistration, TransactionOptions, TransactionRequest } from '../transaction.ts';
+import {
+  type BranchRegistration,
+  extensionFields,
+  type TransactionOptions,
+  type TransactionRequest,
+} from '../transaction.ts';
 
 type JsonObject = Record<string, unknown>;
 
@@ -37,6 +42,7 @@ export function transactionBody(request: TransactionRequest): JsonObject {
     protocol: options.branchProtocol ?? 'http',
     concurrent: request.concurrent ?? false,
     ...optionFields(options),
+    ...extensionFields(options),
   });
 }
 

@@ -23,9 +23,24 @@ function saysNothing(value: unknown): boolean {
   return typeof value === 'object' && Object.keys(value).length === 0;
 }
 
+/** A step's name, headers and rules are not its work. The record shows its inputs as JSON text. */
+const NOT_WORK: ReadonlySet<string> = new Set(['name', 'headers', 'outcome', 'compensate_outcome']);
+
+function workOf(step: unknown): unknown {
+  if (!isJsonObject(step)) return step;
+  const work = Object.entries(step)
+    .filter(([key]) => !NOT_WORK.has(key))
+    .map(([key, value]) => {
+      if (!key.endsWith('inputs')) return [key, value];
+      const inputs: unknown = typeof value === 'string' ? JSON.parse(value) : value;
+      return [key, Object.entries(inputs ?? {}).sort(([left], [right]) => (left < right ? -1 : 1))];
+    });
+  return Object.fromEntries(work);
+}
+
 /** Ignores key order, and whether an empty compensation is present. */
 function normal(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(normal);
+  if (Array.isArray(value)) return value.map((item) => normal(workOf(item)));
   if (!isJsonObject(value)) return value;
   return Object.entries(value)
     .filter(([, field]) => !saysNothing(field))

@@ -24,7 +24,6 @@ describe('a payload that JSON cannot hold is refused, with its place', () => {
     [new Map([['amount', 30]]), 'payload is a Map, which would be sent as {}'],
     [{ tags: new Set(['a']) }, 'payload.tags is a Set'],
     [undefined, 'payload is undefined'],
-    [{ amount: undefined }, 'payload.amount is undefined'],
     [[1, undefined], 'payload[1] is undefined'],
     [{ 'due on': new Date('never') }, 'payload["due on"] is an invalid Date'],
     [{ amount: 30n }, 'payload.amount is a bigint'],
@@ -54,7 +53,7 @@ describe('a payload that JSON cannot hold is refused, with its place', () => {
 
 describe('a payload that JSON can hold', () => {
   it.each([
-    [{ amount: 30, note: null, at: new Date(0) }],
+    [{ amount: 30, coupon: undefined, note: null, at: new Date(0) }],
     [[[], {}, '', 0, false]],
     [new Money()],
     [{ same: [Money, Money].map((Kind) => new Kind()) }],

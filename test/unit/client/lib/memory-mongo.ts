@@ -105,6 +105,11 @@ export class MemoryMongo implements MongoConnection<MemorySession> {
         if (session === undefined) return this.committed.get(key) ?? null;
         return session.writes.get(key) ?? session.snapshot?.get(key) ?? null;
       },
+      updateOne: async (filter, update, options) => {
+        const found = await this.#collection().findOne(filter, options);
+        const { $set } = update as { readonly $set: Document };
+        this.#write(sessionOf(options)!, { ...(found as Document), ...$set });
+      },
       insertOne: async (document, options) => {
         await Promise.resolve();
         const session = sessionOf(options);

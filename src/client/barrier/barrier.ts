@@ -1,0 +1,90 @@
+// What the barriers on databases with asynchronous transactions share.
+
+import type { Branch } from '../branch.ts';
+import { resultIn, resultText, type StoredRow, storedResult, undoneRow } from './results.ts';
+import { BARRIER_CALL, type BarrierResult, type BarrierRow, type SkipReason } from './rules.ts';
+
+export interface Barrier<Connection> {
+  /** Runs `business` at most once for this branch and op, in one transaction with the barrier. */
+  call<T>(
+    branch: Branch,
+    business: (connection: Connection) => Promise<T>,
+  ): Promise<BarrierResult<T>>;
+  /**
+   * As `call`, but stores the result as JSON in the same transaction, and returns it to every
+   * repeat. An action that comes after its compensation throws a FailureError. An empty compensation
+   * returns undefined.
+   */
+  remember<T>(branch: Branch, business: (connection: Connection) => Promise<T>): Promise<T>;
+  /** As `call`, for a compensation. `business` gets what `remember` stored for the action. */
+  undo<Result = unknown>(
+    branch: Branch,
+    business: (connection: Connection, result: Result) => Promise<unknown>,
+  ): Promise<BarrierResult<unknown>>;
+  /**
+   * Serves a message's check-back. Throws a FailureError if the local transaction did not commit.
+   */
+  queryPrepared(branch: Branch): Promise<void>;
+}
+
+/** The barrier's rows, within one transaction. */
+export interface ResultRows<Connection> {
+  readonly connection: Connection;
+  readStored(row: BarrierRow): Promise<StoredRow | null | undefined>;
+  storeResult(row: BarrierRow, text: string): Promise<void>;
+}
+
+/** An open transaction in which the rows of a call were inserted. */
+export interface Entered<Connection> {
+  readonly origin: BarrierRow | undefined;
+  readonly own: BarrierRow;
+  /** Undefined: the handler must run. */
+  readonly why: SkipReason | undefined;
+  readonly rows: ResultRows<Connection>;
+}
+
+export abstract class TransactionalBarrier<Connection> implements Barrier<Connection> {
+  abstract queryPrepared(branch: Branch): Promise<void>;
+
+  /** Commits if `work` returns, and rolls back if it throws. */
+  protected abstract transact<T>(
+    branch: Branch,
+    work: (entered: Entered<Connection>) => Promise<T>,
+  ): Promise<T>;
+
+  call<T>(
+    branch: Branch,
+    business: (connection: Connection) => Promise<T>,
+  ): Promise<BarrierResult<T>> {
+    return this.#start(branch, async ({ why, rows }) =>
+      why === undefined
+        ? { kind: 'done', value: await business(rows.connection) }
+        : { kind: 'skipped', why },
+    );
+  }
+
+  remember<T>(branch: Branch, business: (connection: Connection) => Promise<T>): Promise<T> {
+    return this.#start(branch, async ({ own, why, rows }) => {
+      if (why !== undefined) return storedResult(own, await rows.readStored(own)) as T;
+      const text = resultText(await business(rows.connection));
+      await rows.storeResult(own, text);
+      return resultIn(text) as T;
+    });
+  }
+
+  undo<Result = unknown>(
+    branch: Branch,
+    business: (connection: Connection, result: Result) => Promise<unknown>,
+  ): Promise<BarrierResult<unknown>> {
+    return this.#start(branch, async ({ origin, why, rows }) => {
+      const action = undoneRow(branch, origin);
+      if (why !== undefined) return { kind: 'skipped', why };
+      const result = storedResult(action, await rows.readStored(action)) as Result;
+      return { kind: 'done', value: await business(rows.connection, result) };
+    });
+  }
+
+  #start<T>(branch: Branch, work: (entered: Entered<Connection>) => Promise<T>): Promise<T> {
+    return branch.calls.start(BARRIER_CALL, () => this.transact(branch, work));
+  }
+}

@@ -1,0 +1,60 @@
+// The result that a barrier stores in its row, to answer a repeat as it answered the first time.
+// It is in the row itself, so it commits with the effect, and is pruned with the row. Pure.
+
+import type { Branch } from '../branch.ts';
+import { FailureError, messageOf, UsageError } from '../errors.ts';
+import { asciiJson, jsonText } from '../payload.ts';
+import { type BarrierRow, originOf } from './rules.ts';
+
+const RESULT_LENGTH_MAX = 1024 * 1024;
+
+/** A row as the database has it. */
+export interface StoredRow {
+  readonly reason?: unknown;
+  readonly result?: unknown;
+}
+
+/** ASCII, so that it fits a table of any character set. */
+export function resultText(value: unknown): string {
+  const json = value === undefined ? '{}' : `{"value":${jsonText(value, 'result')}}`;
+  const text = asciiJson(json);
+  if (text.length <= RESULT_LENGTH_MAX) return text;
+  throw new UsageError(
+    `a barrier stores a result of up to ${RESULT_LENGTH_MAX} bytes, got ${text.length}`,
+  );
+}
+
+/** The first call gets its result from the text too, so that it cannot differ from a repeat's. */
+export function resultIn(text: string): unknown {
+  return (JSON.parse(text) as { readonly value?: unknown }).value;
+}
+
+/** What the call that wrote this row returned. An empty compensation has returned nothing. */
+export function storedResult(row: BarrierRow, stored: StoredRow | null | undefined): unknown {
+  const { reason, result } = stored ?? {};
+  if (typeof result === 'string' && result.startsWith('{')) return resultIn(result);
+  if (originOf(row.op) !== undefined) return undefined;
+  const name = `the ${row.op} of branch ${row.branchId} of ${row.gid}`;
+  if (typeof reason === 'string' && originOf(reason) !== undefined) {
+    throw new FailureError(`${name} came after its compensation, and was not run`);
+  }
+  throw new UsageError(
+    `${name} has taken effect without \`remember\`, so its result is not stored`,
+  );
+}
+
+export function undoneRow({ op }: Branch, origin: BarrierRow | undefined): BarrierRow {
+  if (origin !== undefined) return origin;
+  throw new UsageError(`undo serves the ops compensate, cancel and rollback, got ${op}`);
+}
+
+/** Names the cure if the table was made by dtm's script, or before it had the column. */
+export function explainedError(
+  error: unknown,
+  table: string,
+  type: 'TEXT' | 'MEDIUMTEXT',
+): unknown {
+  if (!/column:? ['"]?result\b/i.test(messageOf(error))) return error;
+  const cure = `ALTER TABLE ${table} ADD COLUMN result ${type}`;
+  return new UsageError(`the barrier table has no column for results. Run: ${cure}`, error);
+}

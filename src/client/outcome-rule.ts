@@ -1,0 +1,32 @@
+// A rule for what a service's response means, and its form on the wire. Pure.
+//
+// Source: docs/protocol.md §13.3.
+
+/** A JSON Pointer, such as `/id` or `/items/0/price`. Empty: the whole response. */
+export type JsonPointer = '' | `/${string}`;
+
+type FieldValue = string | number | boolean | null;
+
+/** The statuses are in addition to 200, 409 and 425, which keep their meaning unless listed. */
+export interface OutcomeRule {
+  readonly success?: readonly (number | '2xx')[];
+  /** `4xx` leaves out 408, 425 and 429, which ask for a retry. */
+  readonly failure?: readonly (number | '4xx')[];
+  readonly ongoing?: readonly number[];
+  /** FAILURE and ONGOING in the body mean nothing. */
+  readonly ignoreWords?: boolean;
+  /** A JSON field decides where the status says success. Any other value is retried. */
+  readonly field?: {
+    readonly path: JsonPointer;
+    readonly success: readonly FieldValue[];
+    readonly failure?: readonly FieldValue[];
+    readonly ongoing?: readonly FieldValue[];
+  };
+}
+
+/** Unknown keys are passed on, for the coordinator to refuse. */
+export function outcomeOnWire(rule: OutcomeRule | undefined): object | undefined {
+  if (rule === undefined) return undefined;
+  const { ignoreWords, ...rest } = rule;
+  return { ...rest, ignore_words: ignoreWords };
+}

@@ -1,0 +1,84 @@
+// The options of a step that only Assent knows, and their form on the wire. Pure.
+//
+// They are sent as objects, which dtm and older versions refuse in a step instead of ignoring.
+//
+// Source: docs/protocol.md §13.
+
+import { UsageError } from './errors.ts';
+import { checkObject, checkStep, checkText, checkTexts } from './given.ts';
+import { type JsonPointer, type OutcomeRule, outcomeOnWire } from './outcome-rule.ts';
+import type { TransactionOptions } from './transaction.ts';
+
+export interface StepOptions {
+  /** Shown to operators and in a refusal. Inputs refer to it. */
+  readonly name?: string;
+  /** Added to `branchHeaders` for the calls of this step. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Replaces the transaction's rule. */
+  readonly outcome?: OutcomeRule;
+}
+
+/** A value in the JSON response of a step's action. */
+export interface StepResult {
+  /** The name of a step that runs before this one. */
+  readonly step: string;
+  /** Default: the whole response. */
+  readonly path?: JsonPointer;
+}
+
+export interface SagaStepOptions extends StepOptions {
+  /** Replaces `outcome` for the compensation. */
+  readonly compensateOutcome?: OutcomeRule;
+  /** Fields that are added to the payload, for the action and its compensation. */
+  readonly inputs?: Readonly<Record<string, StepResult>>;
+  /**
+   * Fields that are added for the compensation only. Without `step` they come from this step's own
+   * action. A field is null if the action's result is not known, although it may have run.
+   */
+  readonly compensateInputs?: Readonly<Record<string, Partial<StepResult>>>;
+}
+
+export const STEP_OPTIONS = { name: true, headers: true, outcome: true } as const;
+
+export function stepOptionsOnWire(
+  step: SagaStepOptions,
+  transaction: TransactionOptions,
+): Readonly<Record<string, unknown>> {
+  const { name, headers, outcome = transaction.outcome, compensateOutcome } = step;
+  if (name !== undefined) checkText(name, 'name');
+  checkTexts(headers, 'headers');
+  if (outcome !== undefined) checkObject(outcome, 'outcome');
+  if (compensateOutcome !== undefined) checkObject(compensateOutcome, 'compensateOutcome');
+  const fields = {
+    name,
+    headers,
+    outcome: outcomeOnWire(outcome),
+    compensate_outcome: outcomeOnWire(compensateOutcome),
+    inputs: references(step.inputs, 'inputs'),
+    compensate_inputs: references(step.compensateInputs, 'compensateInputs'),
+  };
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+}
+
+function references(
+  inputs: SagaStepOptions['compensateInputs'],
+  option: string,
+): object | undefined {
+  if (inputs === undefined) return undefined;
+  checkObject(inputs, option);
+  return Object.fromEntries(
+    Object.entries(inputs).map(([field, result]) => {
+      const what = `${option}.${field}`;
+      checkStep(result, what, { step: true, path: true });
+      const { step = '', path = '' } = result;
+      checkText(step, `${what}.step`);
+      checkText(path, `${what}.path`);
+      if (step.includes('/') || !/^(?:$|\/)/.test(path)) {
+        throw new UsageError(
+          `${what} must be like { step: 'charge', path: '/id' }, with no / in the step`,
+        );
+      }
+      return [field, step + path];
+    }),
+  );
+}

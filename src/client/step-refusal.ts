@@ -1,0 +1,38 @@
+// The refusal that made a saga roll back. Pure.
+
+import type { TransactionRecord } from './transaction-record.ts';
+
+export interface StepRefusal {
+  /** The name of the step, if it has one. Like `branchId` and `status`, it needs an HTTP client. */
+  readonly step: string | undefined;
+  readonly branchId: string | undefined;
+  readonly url: string;
+  /** Undefined for a gRPC service, and with a dtm server. */
+  readonly status: number | undefined;
+  /** The first KiB of the response. Empty without the permission to read payloads. */
+  readonly body: string;
+}
+
+/** docs/protocol.md §5.12. */
+const REASON =
+  /^(?:current status '\w+', cannot \w+\. )?url:(\S*) return failed: ?(.*?)(?: FAILURE)?$/s;
+
+/** Undefined: no service has refused. Without a record, the rollback reason in `message` is read. */
+export function refusalOf(
+  record: TransactionRecord | undefined,
+  message = '',
+): StepRefusal | undefined {
+  const [, url, body = ''] = REASON.exec(record?.rollbackReason ?? message) ?? [];
+  const failed = record?.branches.filter(
+    ({ op, status }) => op === 'action' && status === 'failed',
+  );
+  // Several steps of a concurrent saga can refuse. The reason names the one that decided.
+  const branch = failed?.find((one) => one.url === url) ?? failed?.[0];
+  if (branch === undefined) {
+    return url === undefined
+      ? undefined
+      : { step: undefined, branchId: undefined, url, status: undefined, body };
+  }
+  const { name: step, branchId, responseStatus: status, responseBody = body } = branch;
+  return { step, branchId, url: branch.url, status, body: responseBody };
+}
