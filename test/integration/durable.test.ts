@@ -32,7 +32,7 @@ const server = createServer(async (request, response) => {
     response.writeHead(answer.status, answer.headers).end(answer.body);
     return;
   }
-  const [gid, step, op] = ['gid', 'branch_id', 'op'].map(
+  const [gid = '', step, op] = ['gid', 'branch_id', 'op'].map(
     (name) => url.searchParams.get(name) ?? '',
   );
   if (failing.has(`${gid} ${step}`))

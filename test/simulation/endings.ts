@@ -44,6 +44,7 @@ export function checkSucceeded(ended: Ended): void {
     case 'workflow':
       requireOnce(ended, 'action');
       requireNone(ended, 'rollback');
+      requireNone(ended, 'compensate');
       break;
   }
   requireNothingHeld(ended, 'succeeded');

@@ -1,5 +1,6 @@
 // The levels of the simulator (docs/testing.md): its own, and those of the features.
 
+import { drawDurableOptions } from './durable/scenario.ts';
 import type { LevelDefinition } from './feature.ts';
 import { FEATURES } from './features.ts';
 import { drawHistoryOptions } from './history-options.ts';
@@ -56,6 +57,12 @@ const DEFINITIONS: readonly LevelDefinition[] = [
     summary: 'whole nodes whose leader adds, replaces and removes members to match a declared list',
     ciSeeds: 100,
     drawOptions: drawManagedOptions,
+  },
+  {
+    name: 'durable',
+    summary: 'whole nodes with typed workflows, whose programs crash and freeze',
+    ciSeeds: 100,
+    drawOptions: drawDurableOptions,
   },
 ];
 

@@ -8,6 +8,7 @@
 // Sources: docs/architecture.md §Promises; docs/protocol.md §5, §10.1.
 
 import type { AppliedEntry, TransactionChange } from '../../src/engine/machine/index.ts';
+import { isDurable } from '../../src/engine/patterns/index.ts';
 import type { BranchCall } from '../../src/engine/targets/index.ts';
 import {
   type Payload,
@@ -123,7 +124,8 @@ export class Oracle {
       this.#transactions.delete(gid);
       return;
     }
-    const { status, type } = after.state;
+    const { status } = after.state;
+    const type = isDurable(after) ? 'durable' : after.state.type;
     const forced = after.state.forced !== undefined;
     if (known !== undefined) {
       require(mayBecome(type, known.status, status, forced), 'P3', () =>
@@ -212,7 +214,7 @@ export class Oracle {
     if (known === undefined) return;
     require(mayCall(call, known.status, known.forced), 'P2', () =>
       `n${nodeId} calls ${name}, which is ${known.status}`);
-    if (call.type === 'workflow') {
+    if (call.type === 'workflow' && !isDurable(known.transaction)) {
       this.#workflows.called(call.gid, caller);
     }
     if (call.type === 'msg' && call.op === 'action') {

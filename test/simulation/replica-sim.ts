@@ -14,6 +14,7 @@ import { OPENING_BALANCE } from './bank.ts';
 import { DAY_MS } from './client.ts';
 import { ClusterOperator, type Operator, type OperatorWorld } from './cluster-operator.ts';
 import { describeMessage } from './describe-message.ts';
+import { DurableWorkflows } from './durable/scenario.ts';
 import { compareStates } from './equal-states.ts';
 import type { LevelDefinition } from './feature.ts';
 import { FEATURES } from './features.ts';
@@ -242,6 +243,7 @@ class ReplicaSimulation {
       alerts && new RivalRuns(world, random('rival runs')),
       alerts && new Pauses(world, random('paused targets')),
       alerts && new DeadService(world, random('dead service'), scheduler?.unfinishedMax ?? 0),
+      level === 'durable' && new DurableWorkflows(world, random('durable')),
       ...FEATURES.map((one) => one.scenario({ level, world, random, repairer: this.#repairer })),
     ].filter((scenario) => typeof scenario === 'object');
   }

@@ -10,6 +10,7 @@ export type Level =
   | 'targets'
   | 'history'
   | 'managed'
+  | 'durable'
   | FeatureLevel;
 type FeatureLevel = 'archive' | 'webhook';
 

@@ -212,7 +212,7 @@ export class Participants {
       case 'xa':
         return this.xa.settle(call);
       case 'workflow':
-        return this.onCallback(call);
+        return call.op === 'compensate' ? this.bank.serve(call) : this.onCallback(call);
       case 'msg':
         return call.op === 'msg' ? this.local.checkBack(call.gid) : this.#receive(call);
       case 'saga':

@@ -16,7 +16,7 @@ const TWO_PHASE: Steps = {
   failed: [],
 };
 
-const STEPS: Readonly<Record<TransactionType, Steps>> = {
+const STEPS: Readonly<Record<TransactionType | 'durable', Steps>> = {
   saga: {
     prepared: ['submitted', 'failed'],
     submitted: ['aborting', 'succeed'],
@@ -30,6 +30,13 @@ const STEPS: Readonly<Record<TransactionType, Steps>> = {
     prepared: ['submitted', 'failed'],
     submitted: ['succeed'],
     aborting: [],
+    succeed: [],
+    failed: [],
+  },
+  durable: {
+    prepared: ['succeed', 'aborting'],
+    submitted: [],
+    aborting: ['failed'],
     succeed: [],
     failed: [],
   },
@@ -47,7 +54,7 @@ export function isFinal(status: TransactionStatus | undefined): boolean {
 }
 
 export function mayBecome(
-  type: TransactionType,
+  type: TransactionType | 'durable',
   from: TransactionStatus,
   to: TransactionStatus,
   forced: boolean,
@@ -65,7 +72,7 @@ export function mayCall(
   forced: boolean,
 ): boolean {
   const back = ['compensate', 'cancel', 'rollback'].includes(op);
-  if (type === 'workflow' || op === 'msg') {
+  if ((type === 'workflow' && !back) || op === 'msg') {
     return true;
   }
   if (back) {

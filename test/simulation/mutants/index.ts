@@ -5,6 +5,7 @@
 
 import { FEATURES } from '../features.ts';
 import { CONSENSUS_MUTANTS } from './consensus.ts';
+import { DURABLE_MUTANTS } from './durable.ts';
 import { GUARD_MUTANTS } from './guards.ts';
 import { HISTORY_MUTANTS } from './history.ts';
 import { INTEGRITY_MUTANTS } from './integrity.ts';
@@ -31,6 +32,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...INTEGRITY_MUTANTS,
   ...TARGET_MUTANTS,
   ...HISTORY_MUTANTS,
+  ...DURABLE_MUTANTS,
   ...FEATURES.flatMap(({ mutants }) => mutants),
 ];
 

@@ -1,9 +1,12 @@
 // An operator's signal for a durable workflow, which is audited.
 
 import { isDurable, openTimers } from '../../patterns/index.ts';
+import { originOf } from '../../state/index.ts';
 import { withoutFailure } from '../../transaction/index.ts';
-import { type AdminContext, load } from '../creation.ts';
-import { changeDurable, NOT_DURABLE } from '../durable/operations.ts';
+import { type AdminContext, carryOut, load } from '../creation.ts';
+import { NOT_DURABLE } from '../durable/operations.ts';
+import { recordSignal } from '../durable/signal.ts';
+import { isUncertain } from '../uncertain.ts';
 import { adminCommand } from './command.ts';
 import { type AdminOutcome, AUTHORING_VERSION, refuse } from './types.ts';
 
@@ -26,10 +29,12 @@ export const signalWorkflow = adminCommand({
     if (stored === undefined)
       return refuse('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
     if (!isDurable(stored)) return refuse('NOT_POSSIBLE', NOT_DURABLE);
-    const change = { signal: { name, data } };
-    const result = changeDurable(context, { kind: 'changeWorkflow', gid, change, rowsMax });
+    const { state, timeMs, term } = context;
+    const isRescue = isUncertain(originOf(state), stored);
+    const recorded = recordSignal(stored, { name, data }, { timeMs, term, rowsMax, isRescue });
+    const result = carryOut(context, stored, recorded);
     if (result.kind !== 'success') return refuse('NOT_POSSIBLE', withoutFailure(result.message));
-    const changed = load(context, gid)?.state.branches.length !== stored.state.branches.length;
+    const changed = recorded.after !== undefined;
     const awaited = openTimers(stored).some((timer) => timer.op === 'wait' && timer.name === name);
     const answer = { changed, awaited };
     if (!changed) return { kind: 'done', answer };

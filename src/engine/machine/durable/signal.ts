@@ -26,10 +26,15 @@ import { type Moment, WorkflowDraft } from './draft.ts';
 
 const encoder = new TextEncoder();
 
+/** `isRescue`: it comes from restored data, and the old cluster may have got the signal in time. */
 export function recordSignal(
   stored: Transaction,
   signal: Signal,
-  { rowsMax, ...at }: Moment & { readonly rowsMax: number },
+  {
+    rowsMax,
+    isRescue = false,
+    ...at
+  }: Moment & { readonly rowsMax: number; readonly isRescue?: boolean },
 ): Answer {
   const { name, data, run, workflow } = signal;
   const { op: ownName } = callbackOf(stored.definition);
@@ -44,7 +49,10 @@ export function recordSignal(
     return { result: isRepeat ? success(stored) : failure(other) };
   }
   const wait = draft.find(name, 'wait');
-  const refusal = isRepeat ? rejectionOf(draft, earlier) : latenessOf(draft, wait, name);
+  const isInTime =
+    isRescue && stored.state.status === 'prepared' && draft.progressOf(wait)?.status !== 'failed';
+  const lateness = isInTime ? undefined : latenessOf(draft, wait, name);
+  const refusal = isRepeat ? rejectionOf(draft, earlier) : lateness;
   if (refusal !== undefined) return { result: failure(refusal) };
   draft.add({ op: 'signal', name, data, status: 'succeed' });
   const excess = draft.excess(rowsMax);

@@ -1,0 +1,206 @@
+// Typed workflows with random plans, run by programs that crash and freeze. Their clients signal
+// and cancel them, and hold the cluster to what it has told them.
+
+import { RefusedError, type WorkflowHandle } from '../../../src/client/index.ts';
+import type { AppliedEntry } from '../../../src/engine/machine/index.ts';
+import type { BranchCall } from '../../../src/engine/targets/index.ts';
+import { drawPlan, type Part } from '../../helpers/planned-workflow.ts';
+import { drawReplicaOptions, type ReplicaOptions } from '../options.ts';
+import type { Prng } from '../prng.ts';
+import type { ReplicaHost } from '../replica-host.ts';
+import { repeatWhileFaulty, type Scenario, type ScenarioWorld } from '../scenario.ts';
+import { InvariantViolated } from '../violation.ts';
+import { Program } from './program.ts';
+import { DurableWatch } from './watch.ts';
+
+const PROGRAMS = 3;
+const WAIT_MS_MAX = 3_000;
+/** Longer than a client's request may take, unless its program has crashed. */
+const PATIENCE_MS = 30_000;
+
+export function drawDurableOptions(random: Prng, nodes: number | undefined): ReplicaOptions {
+  const options = drawReplicaOptions(random, nodes);
+  return {
+    ...options,
+    hasNewestVersion: true,
+    durationMs: Math.round(options.durationMs / 2),
+    workload: { ...options.workload, sagaMeanMs: 2_000 },
+  };
+}
+
+export class DurableWorkflows implements Scenario {
+  readonly #world: ScenarioWorld;
+  readonly #random: Prng;
+  readonly #watch = new DurableWatch();
+  readonly #programs: Program[] = [];
+  /** By gid and part: whether its signal was accepted. */
+  readonly #signals = new Map<string, Map<number, boolean>>();
+  readonly #counts = {
+    'durable.started': 0,
+    'durable.signals': 0,
+    'durable.refused': 0,
+    'durable.cancels': 0,
+  };
+  #made = 0;
+
+  constructor(world: ScenarioWorld, random: Prng) {
+    this.#world = world;
+    this.#random = random;
+  }
+
+  get stats(): Record<string, number> {
+    return { ...this.#counts, ...this.#watch.stats };
+  }
+
+  start(): void {
+    const world = this.#world;
+    const random = this.#random;
+    for (let at = 0; at < PROGRAMS; at++) this.#deploy(at);
+    const { participants } = world;
+    const others = participants.onCallback;
+    participants.onCallback = (call) =>
+      call.op.startsWith('planned')
+        ? random.pick(this.#programs).serve(call.gid, call.op)
+        : others(call);
+    repeatWhileFaulty(world, random.split('starts'), random.pick([150, 400]), () => {
+      const gid = `d${++this.#made}`;
+      world.client.launch(() => this.#live(gid, random.split(gid)));
+    });
+    repeatWhileFaulty(world, random.split('faults'), random.pick([1_500, 5_000]), () =>
+      this.#harm(),
+    );
+  }
+
+  applied(entry: AppliedEntry): void {
+    this.#watch.applied(entry);
+  }
+
+  called({ replica }: ReplicaHost, call: BranchCall): void {
+    if (replica !== undefined)
+      this.#watch.called(call, replica.store.appliedIndex, replica.raft.logTimeNowMs());
+  }
+
+  /** A workflow that has succeeded got exactly the signals that were accepted. */
+  missingAtEnd(): undefined {
+    for (const [gid, told] of this.#signals) {
+      const { status, result } = this.#world.oracle.transaction(gid)!.state;
+      if (status !== 'succeed') continue;
+      const got = JSON.parse(Buffer.from(result, 'base64').toString()) as number[];
+      for (const [part, isAccepted] of told) {
+        if (got.includes(part) === isAccepted) continue;
+        const what = isAccepted
+          ? 'was accepted, and never delivered'
+          : 'was refused, and delivered';
+        throw new InvariantViolated('DURABLE', `the signal ${part} of ${gid} ${what}`);
+      }
+    }
+    return undefined;
+  }
+
+  #deploy(at: number): void {
+    this.#programs[at] = new Program(
+      this.#world,
+      this.#random.split(`program ${at} ${this.#world.time.nowMs}`),
+    );
+  }
+
+  #harm(): void {
+    const random = this.#random;
+    const at = random.int(PROGRAMS);
+    const program = this.#programs[at]!;
+    const harm = random.pick(['crash', 'freeze', 'close']);
+    if (program.isDead) return;
+    this.#world.note(0, 'program', `${at} ${harm}`);
+    if (harm === 'freeze') {
+      program.freeze(random.between(100, 14_000));
+      return;
+    }
+    if (harm === 'crash') program.crash();
+    else void program.worker.close();
+    this.#world.time.after(
+      random.between(0, 4_000),
+      () => this.#programs[at] === program && this.#deploy(at),
+    );
+  }
+
+  async #live(gid: string, random: Prng): Promise<void> {
+    const { client, participants } = this.#world;
+    const plan = drawPlan(random, participants.bank.balances.length, WAIT_MS_MAX);
+    const which = random.chance(0.2) ? 1 : 0;
+    await this.#insist(random, ({ worker, workflows }) =>
+      worker.start(workflows[which]!, plan, { gid }),
+    );
+    client.accepted(gid);
+    this.#counts['durable.started']++;
+    const handleAt = ({ client: own, worker, workflows }: Program) =>
+      random.chance(0.5)
+        ? worker.handle(workflows[which]!, gid)
+        : own.workflow(workflows[which]!, gid);
+    const ask = async (request: (handle: WorkflowHandle<unknown, never>) => Promise<void>) => {
+      await client.pause(
+        random.chance(0.4) ? random.exponential(20) : random.between(0, WAIT_MS_MAX),
+      );
+      return this.#insist(random, (program) => request(handleAt(program) as never));
+    };
+    for (const [at, part] of plan.entries()) {
+      if (wantsSignal(part, random)) client.launch(() => this.#signal(gid, at, random, ask));
+    }
+    if (random.chance(0.15)) await this.#cancel(gid, await ask((handle) => handle.cancel()));
+  }
+
+  async #signal(
+    gid: string,
+    part: number,
+    random: Prng,
+    ask: (request: (handle: WorkflowHandle<unknown, never>) => Promise<void>) => Promise<boolean>,
+  ): Promise<void> {
+    const approved = random.chance(0.9);
+    const key = String(part);
+    const send = () => ask((handle) => handle.signal('approval', approved as never, { key }));
+    const isAccepted = await send();
+    this.#counts[isAccepted ? 'durable.signals' : 'durable.refused']++;
+    this.#signals.set(
+      gid,
+      (this.#signals.get(gid) ?? new Map<number, boolean>()).set(part, isAccepted),
+    );
+    if (random.chance(0.3) && (await send()) !== isAccepted)
+      throw new InvariantViolated(
+        'P6',
+        `a repeat of the signal ${part} of ${gid} gets another answer`,
+      );
+  }
+
+  async #cancel(gid: string, isAccepted: boolean): Promise<void> {
+    this.#counts['durable.cancels']++;
+    const status = this.#world.oracle.status(gid);
+    if (isAccepted ? status !== 'aborting' && status !== 'failed' : status !== 'succeed')
+      throw new InvariantViolated(
+        'P6',
+        `a cancel of ${gid}, which is ${status}, is ${isAccepted ? 'accepted' : 'refused'}`,
+      );
+  }
+
+  /** Repeats it in any program until the cluster answers. False: it was refused. */
+  async #insist(random: Prng, request: (program: Program) => Promise<unknown>): Promise<boolean> {
+    const { client } = this.#world;
+    for (;;) {
+      const program = random.pick(this.#programs);
+      const asked = program.isDead
+        ? Promise.resolve(undefined)
+        : request(program).then(() => true, answerOf);
+      const isAccepted = await Promise.race([asked, client.pause(PATIENCE_MS)]);
+      if (isAccepted !== undefined) return isAccepted;
+      await client.pause(random.between(100, 1_000));
+    }
+  }
+}
+
+function wantsSignal({ kind, ms }: Part, random: Prng): boolean {
+  return kind === 'wait' && (ms === 0 || random.chance(0.8));
+}
+
+function answerOf(error: Error & { code?: string }): false | undefined {
+  if (error instanceof RefusedError) return false;
+  if (error.code === 'UNAVAILABLE' || error.message === 'this worker is closed') return undefined;
+  throw error;
+}

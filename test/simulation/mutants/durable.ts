@@ -1,0 +1,95 @@
+// Mutants of typed workflows: their timers, signals, rollbacks, leases and replays.
+
+import type { Mutant } from './types.ts';
+
+const CHECKPOINT = 'engine/machine/durable/checkpoint.ts';
+const SIGNAL = 'engine/machine/durable/signal.ts';
+const PATTERN = 'engine/patterns/durable.ts';
+const JOURNAL = 'engine/patterns/journal.ts';
+
+function mutant(
+  name: string,
+  knownSeed: number,
+  what: string,
+  [file, replace, by]: [string, string, string],
+): Mutant {
+  return { name, level: 'durable', what, knownSeed, edits: [{ file, replace, by }] };
+}
+
+export const DURABLE_MUTANTS: readonly Mutant[] = [
+  mutant('sleepEndsEarly', 1, 'any checkpoint ends a sleep', [
+    CHECKPOINT,
+    ' || endMs > draft.at.timeMs) break;',
+    ') break;',
+  ]),
+  mutant('pollWhileAsleep', 1, 'a sleeping workflow is called back again and again', [
+    CHECKPOINT,
+    'openTimers(draft.transaction).length > 0 ? undefined : timeMs',
+    'timeMs + 100',
+  ]),
+  mutant('signalWakesNobody', 1, 'a signal does not make its workflow due', [
+    SIGNAL,
+    'if (wakes && !isProgramFailing(stored)) draft.planCallback(at.timeMs);',
+    '',
+  ]),
+  mutant('suspendOverSignal', 1, 'a run is suspended although a signal came during its last step', [
+    CHECKPOINT,
+    "=== 'prepared') return !hasNews;",
+    "=== 'prepared') return true;",
+  ]),
+  mutant('timeoutBeatsSignal', 1, 'a wait times out although its signal was accepted', [
+    JOURNAL,
+    "op === 'wait' && isSignalled(branchId) ? undefined : timerEndMs(progress)",
+    'timerEndMs(progress)',
+  ]),
+  mutant('acceptLateSignal', 1, 'a signal is accepted after its wait has timed out', [
+    SIGNAL,
+    'endMs !== undefined && endMs <= timeMs',
+    'false',
+  ]),
+  mutant(
+    'cancelSkipsRunningStep',
+    1,
+    'a rollback compensates only the steps whose success is recorded',
+    [
+      PATTERN,
+      'isCompensation(definition.branches[row]?.op) ?',
+      "isCompensation(definition.branches[row]?.op) && state.branches[row + 1]?.status === 'succeed' ?",
+    ],
+  ),
+  mutant('stepAfterCancel', 1, 'a step is recorded after the rollback has begun', [
+    CHECKPOINT,
+    'isRunning ? begin(draft, event) : undefined',
+    'begin(draft, event)',
+  ]),
+  mutant('compensateForwards', 1, 'the first step is compensated first', [
+    JOURNAL,
+    'state.branches.findLastIndex(',
+    'state.branches.findIndex(',
+  ]),
+  mutant('compensateUnderLease', 1, 'the cluster compensates while the run is live', [
+    PATTERN,
+    'Math.max(retryMs, leasedMs, ',
+    'Math.max(retryMs, ',
+  ]),
+  mutant('staleRunRecords', 1, 'a run that has lost its lease still records checkpoints', [
+    CHECKPOINT,
+    'leaseHolder(stored) !== run || seq <=',
+    'seq <=',
+  ]),
+  mutant('stealLiveLease', 1, 'a callback takes the lease of a live run', [
+    CHECKPOINT,
+    'const isFree = leaseHolder(stored) === undefined;',
+    'const isFree = true;',
+  ]),
+  mutant('checkpointTwice', 1, 'a repeated checkpoint is recorded again', [
+    CHECKPOINT,
+    ' || seq <= (stored.state.lease?.seq ?? 0)',
+    '',
+  ]),
+  mutant('replayBackwards', 1, 'a replay delivers the recorded results in another order', [
+    'client/durable/execution.ts',
+    'this.#undelivered.findIndex(',
+    'this.#undelivered.findLastIndex(',
+  ]),
+];
