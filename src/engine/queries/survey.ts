@@ -7,6 +7,8 @@
 //        complete only if nothing is unread and nothing was dropped.
 //   SU2. Memory and the time of one count are bounded. A count whose time is up is continued by the
 //        next one.
+//   SU3. Transactions that only wait, such as sleeping workflows, have a bound of their own. So
+//        however many there are, they hide no stuck one.
 
 import type { Clock } from '../../base/ports.ts';
 import { TimeSlice } from '../../base/time-slice.ts';
@@ -39,6 +41,9 @@ export interface Count extends Tally {
 }
 
 const WEIGHT_MAX = 100_000;
+/** Of those that wait for longer than `ASLEEP_MS_MIN`, as a multiple of the other bound. */
+const ASLEEP_FACTOR = 5;
+const ASLEEP_MS_MIN = 60_000;
 const COUNT_MS_MAX = 4_000;
 const KEYS_AT_ONCE = 1_000;
 const PACE = { workMs: 4, restMs: 2 };
@@ -48,7 +53,10 @@ export class Survey {
   readonly #weightMax: number;
   readonly #sketches = new Map<string, Sketch>();
   readonly #unread = new Set<string>();
-  /** Of all sketches. */
+  /** Those of the sketches that SU3 is about. */
+  readonly #asleep = new Set<string>();
+  #hasDroppedAsleep = false;
+  /** Of the other sketches. */
   #weight = 0;
   /** Where the walk through the index goes on. Undefined: it has ended. */
   #walkFrom: Key | undefined = activeRange().gte;
@@ -92,6 +100,10 @@ export class Survey {
       this.#hasDropped = false;
       this.#walkFrom = activeRange().gte;
     }
+    if (this.#hasDroppedAsleep && this.#asleep.size < (ASLEEP_FACTOR * this.#weightMax) / 2) {
+      this.#hasDroppedAsleep = false;
+      this.#walkFrom = activeRange().gte;
+    }
     for (const [gid, { validUntilMs }] of this.#sketches)
       if (validUntilMs <= nowMs) this.changed(gid);
     const timeSlice = new TimeSlice(clock, PACE);
@@ -101,7 +113,11 @@ export class Survey {
       else if (this.#walkFrom === undefined || this.#hasDropped) break;
       else await this.#walk(this.#walkFrom);
     }
-    const isComplete = this.#unread.size === 0 && this.#walkFrom === undefined && !this.#hasDropped;
+    const isComplete =
+      this.#unread.size === 0 &&
+      this.#walkFrom === undefined &&
+      !this.#hasDropped &&
+      !this.#hasDroppedAsleep;
     return {
       ...tallyOf(this.#sketches, circumstances().isHeld),
       isComplete,
@@ -131,12 +147,21 @@ export class Survey {
       const transaction = readAtOnce(store.apply, gid);
       const sketch = transaction && sketchOf(transaction, nowMs);
       this.#unread.delete(gid);
-      if (sketch !== undefined) this.#keep(gid, sketch);
+      if (sketch !== undefined) this.#keep(gid, sketch, nowMs);
       if (timeSlice.isOver) return;
     }
   }
 
-  #keep(gid: string, sketch: Sketch): void {
+  #keep(gid: string, sketch: Sketch, nowMs: number): void {
+    const { obstacles, ifHeld, validUntilMs } = sketch;
+    if (obstacles.length + ifHeld.length === 0 && validUntilMs > nowMs + ASLEEP_MS_MIN) {
+      if (this.#asleep.size >= ASLEEP_FACTOR * this.#weightMax) this.#hasDroppedAsleep = true;
+      else {
+        this.#sketches.set(gid, sketch);
+        this.#asleep.add(gid);
+      }
+      return;
+    }
     if (this.#weight + weightOf(sketch) > this.#weightMax) {
       this.#hasDropped = true;
       return;
@@ -149,7 +174,7 @@ export class Survey {
     const sketch = this.#sketches.get(gid);
     if (sketch === undefined) return;
     this.#sketches.delete(gid);
-    this.#weight -= weightOf(sketch);
+    if (!this.#asleep.delete(gid)) this.#weight -= weightOf(sketch);
   }
 
   #room(): number {

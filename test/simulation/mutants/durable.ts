@@ -32,12 +32,12 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'if (wakes && !isProgramFailing(stored)) draft.planCallback(at.timeMs);',
     '',
   ]),
-  mutant('suspendOverSignal', 1, 'a run is suspended although a signal came during its last step', [
+  mutant('suspendOverSignal', 5, 'a run is suspended although a signal came during its last step', [
     CHECKPOINT,
     "=== 'prepared') return !hasNews;",
     "=== 'prepared') return true;",
   ]),
-  mutant('timeoutBeatsSignal', 1, 'a wait times out although its signal was accepted', [
+  mutant('timeoutBeatsSignal', 6, 'a wait times out although its signal was accepted', [
     JOURNAL,
     "op === 'wait' && isSignalled(branchId) ? undefined : timerEndMs(progress)",
     'timerEndMs(progress)',

@@ -1,0 +1,162 @@
+// Typed workflows with sleeps, signals and cancellations, while real leaders are killed and frozen,
+// and their workers stop dead. In the end every cent is accounted for.
+
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
+import { setTimeout as pause } from 'node:timers/promises';
+import { expect, it, onTestFinished } from 'vitest';
+import {
+  type Branch,
+  branchFromQuery,
+  DtmClient,
+  FailureError,
+  RefusedError,
+  UnavailableError,
+  WorkflowFailedError,
+} from '../../src/client/index.ts';
+import { LocalCluster, until } from '../helpers/local-cluster.ts';
+import { drawPlan, type Movement, plannedWorkflow } from '../helpers/planned-workflow.ts';
+import { Bank, encodeMovement, type LedgerEntry } from '../simulation/bank.ts';
+import { Prng } from '../simulation/prng.ts';
+
+const ACCOUNTS = 10;
+const CLIENTS = 48;
+const ROUNDS = 8;
+
+/** False: the cluster refused it. */
+async function insist(request: () => Promise<unknown>): Promise<boolean> {
+  for (;;) {
+    try {
+      await request();
+      return true;
+    } catch (error) {
+      if (error instanceof RefusedError) return false;
+      if (!(error instanceof UnavailableError) && !/worker is closed/.test(String(error)))
+        throw error;
+    }
+  }
+}
+
+it('ends every workflow once, with the signals that were accepted', async () => {
+  const cluster = await LocalCluster.create({ nodes: 3 });
+  onTestFinished(() => cluster.destroy());
+  await cluster.startAll();
+  const random = new Prng('workflows');
+  const ledger = new Map<string, LedgerEntry[]>();
+  const bank = new Bank(random, { accounts: ACCOUNTS, refuseProbability: 0.03 }, (entry) =>
+    ledger.set(entry.gid, [...(ledger.get(entry.gid) ?? []), entry]),
+  );
+  const opening = bank.total;
+  const serve = async ({ gid, branchId, op }: Branch, movement: Movement) => {
+    await pause(random.exponential(10));
+    return bank.serve({ gid, branchId, op, payload: encodeMovement(movement) }).kind === 'success';
+  };
+  const server = createServer(async (request, response) => {
+    const url = request.url ?? '';
+    if (url.startsWith('/assent')) {
+      const { status, body } = await worker.serveCallback(url);
+      return void response.writeHead(status).end(body);
+    }
+    const isDone = await serve(branchFromQuery(url), (await json(request)) as Movement);
+    // Some responses are lost after the effect.
+    response.writeHead(random.chance(0.03) ? 503 : isDone ? 200 : 409).end();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const workflow = plannedWorkflow({
+    url: `${origin}/move`,
+    async move(branch, movement) {
+      if (!(await serve(branch, movement))) throw new FailureError();
+    },
+  });
+  const client = new DtmClient({ endpoints: cluster.nodes.map(({ url }) => url) });
+  const errors: unknown[] = [];
+  const deploy = () =>
+    client.worker({
+      callback: `${origin}/assent`,
+      workflows: [workflow],
+      verifyCallback: false,
+      onError: (error) => error instanceof UnavailableError || errors.push(error),
+    });
+  let worker = deploy();
+  const ends = { succeeded: 0, failed: 0, cancelled: 0, signals: 0 };
+
+  async function live(gid: string, own: Prng) {
+    const plan = drawPlan(own, ACCOUNTS, 600);
+    await insist(() => worker.start(workflow, plan, { gid }));
+    const handle = () =>
+      own.chance(0.5) ? worker.handle(workflow, gid) : client.workflow(workflow, gid);
+    const later = async (request: () => Promise<void>) => {
+      await pause(own.between(0, 600));
+      return insist(request);
+    };
+    const [isCancelled, ...accepted] = await Promise.all([
+      own.chance(0.15) && later(() => handle().cancel()),
+      ...plan.map(
+        ({ kind }, at) =>
+          kind === 'wait' && later(() => handle().signal('approval', true, { key: String(at) })),
+      ),
+    ]);
+    const result = await client
+      .workflow(workflow, gid)
+      .result()
+      .catch((error: unknown) => {
+        if (!(error instanceof WorkflowFailedError)) throw error;
+      });
+    if (result === undefined) ends[isCancelled ? 'cancelled' : 'failed']++;
+    else {
+      expect(isCancelled).toBe(false);
+      expect(result).toEqual(accepted.flatMap((isAccepted, at) => (isAccepted ? [at] : [])));
+      ends.succeeded++;
+      ends.signals += result.length;
+    }
+    const moves = plan.filter(({ kind }) => kind !== 'sleep' && kind !== 'wait').length;
+    return { gid, effects: result === undefined ? undefined : 2 * moves };
+  }
+
+  const lived: Awaited<ReturnType<typeof live>>[] = [];
+  let isOver = false;
+  const clients = Promise.all(
+    Array.from({ length: CLIENTS }, async (_, number) => {
+      for (let at = 0; !isOver; at++)
+        lived.push(await live(`w-${number}-${at}`, random.split(`${number}-${at}`)));
+    }),
+  );
+  const progress = () => {
+    const wanted = lived.length + 60;
+    return Promise.race([
+      clients,
+      until('progress', 60_000, async () => lived.length >= wanted || undefined),
+    ]);
+  };
+  for (let round = 0; round < ROUNDS; round++) {
+    await progress();
+    const { id } = await cluster.leader();
+    const freezes = round % 4 === 3;
+    cluster.signal(id, freezes ? 'SIGSTOP' : 'SIGKILL');
+    if (round % 2 === 0) {
+      worker.halt();
+      worker = deploy();
+    }
+    await progress();
+    if (freezes) cluster.signal(id, 'SIGCONT');
+    else await cluster.start(id);
+  }
+  isOver = true;
+  await clients;
+
+  console.log(JSON.stringify(ends));
+  expect(errors).toEqual([]);
+  expect(bank.total).toBe(opening);
+  for (const { gid, effects } of lived) {
+    const ops = (ledger.get(gid) ?? []).map(({ op }) => op);
+    const done = ops.filter((op) => op === 'action').length;
+    expect([gid, done, ops.length - done]).toEqual(
+      effects === undefined ? [gid, done, done] : [gid, effects, 0],
+    );
+  }
+  for (const count of Object.values(ends)) expect(count).toBeGreaterThan(0);
+}, 300_000);
