@@ -28,6 +28,7 @@ export interface BranchCall {
   readonly payload?: Uint8Array | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly signal?: AbortSignal | undefined;
+  readonly avoidsFetch?: true;
   /**
    * Workflow steps are judged by status alone, other calls also by FAILURE or ONGOING in the body.
    */
@@ -109,7 +110,14 @@ export class BranchCaller {
   send(call: BranchCall): Promise<HttpAnswer> {
     const { method = 'POST', payload, headers, signal } = call;
     return sendHttp(
-      { method, url: branchUrl(call), body: payload, headers, signal },
+      {
+        method,
+        url: branchUrl(call),
+        body: payload,
+        headers,
+        signal,
+        avoidsFetch: call.avoidsFetch,
+      },
       this.#ports.transport,
     );
   }

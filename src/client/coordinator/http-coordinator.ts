@@ -41,6 +41,7 @@ interface RouteCall extends AttemptOptions {
   readonly body?: JsonObject | undefined;
   /** Stored values in the response may contain FAILURE or ONGOING, so only the status counts. */
   readonly hasStoredTexts?: boolean;
+  readonly avoidsFetch?: true;
 }
 
 /** `http://host:36789`, with or without dtm's prefix. */
@@ -144,7 +145,15 @@ export class HttpCoordinator implements Coordinator {
   send(route: string, body: JsonObject | undefined, options: AttemptOptions): Promise<JsonObject> {
     const { signal, attemptTimeoutMs = Number.POSITIVE_INFINITY } = options;
     const method = body === undefined ? 'GET' : 'POST';
-    return this.#json({ method, route, body, hasStoredTexts: true, signal, attemptTimeoutMs });
+    return this.#json({
+      method,
+      route,
+      body,
+      hasStoredTexts: true,
+      avoidsFetch: true,
+      signal,
+      attemptTimeoutMs,
+    });
   }
 
   close(): void {
@@ -221,6 +230,7 @@ export class HttpCoordinator implements Coordinator {
             body: body === undefined ? undefined : JSON.stringify(body),
             headers,
             agent: this.#agent,
+            avoidsFetch: call.avoidsFetch,
             signal,
           },
           this.#transport,

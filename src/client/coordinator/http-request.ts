@@ -1,9 +1,8 @@
-// Sends one HTTP request and buffers the response. It uses fetch, or node:https if the client has
-// its own certificates, which fetch does not accept.
+// Sends one HTTP request and buffers the response. It uses fetch, or node:http for typed workflows
+// and if the client has its own certificates, which fetch does not accept.
 
-import type { IncomingMessage } from 'node:http';
+import { request as requestHttp } from 'node:http';
 import { type Agent, request as requestHttps } from 'node:https';
-import { buffer } from 'node:stream/consumers';
 import { messageOf, type Outcome } from '../errors.ts';
 import { AttemptError } from './failover.ts';
 import type { HttpAnswer } from './http-answer.ts';
@@ -16,7 +15,12 @@ export interface HttpRequest {
   readonly signal?: AbortSignal | undefined;
   /** Holds the TLS options. */
   readonly agent?: Agent | undefined;
+  /** fetch costs several times as much. The older APIs keep it, because programs may configure it. */
+  readonly avoidsFetch?: boolean | undefined;
 }
+
+/** Above the coordinator's largest response. */
+const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 
 /** Rejects unless a complete response arrives. */
 export type Transport = (request: HttpRequest) => Promise<HttpAnswer>;
@@ -83,19 +87,65 @@ export function headersWith(given: Readonly<Record<string, string>> = {}): Heade
   return headers;
 }
 
-async function sendBy(agent: Agent, request: HttpRequest): Promise<HttpAnswer> {
-  const { method, url, body, signal } = request;
-  const headers = Object.fromEntries(headersWith(request.headers));
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    requestHttps(url, { agent, method, headers, signal }, resolve).on('error', reject).end(body);
+/** Without an agent it uses Node's global ones, which keep connections alive. */
+function sendByNode({
+  method,
+  url,
+  body,
+  signal,
+  agent,
+  headers,
+}: HttpRequest): Promise<HttpAnswer> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const send = url.startsWith('https:') ? requestHttps : requestHttp;
+    const request = send(url, { agent, method });
+    // Cheaper than the option `signal`, which also watches the stream.
+    const stop = (): void => void request.destroy(signal?.reason as Error);
+    const fail = (error: Error): void => {
+      signal?.removeEventListener('abort', stop);
+      reject(error);
+      request.destroy();
+    };
+    signal?.addEventListener('abort', stop);
+    request.on('error', fail).on('response', (response) => {
+      const chunks: Buffer[] = [];
+      let length = 0;
+      response.on('error', fail).on('data', (chunk: Buffer) => {
+        chunks.push(chunk);
+        length += chunk.length;
+        if (length > RESPONSE_BYTES_MAX)
+          fail(new Error(`the response has more than ${RESPONSE_BYTES_MAX} bytes`));
+      });
+      response.on('end', () => {
+        signal?.removeEventListener('abort', stop);
+        const bytes = Buffer.concat(chunks);
+        const coding = `${response.headers['content-encoding'] ?? ''}${response.headers['transfer-encoding'] ?? ''}`;
+        // It was not asked for, and such a body may say FAILURE.
+        if (isCompressed(coding))
+          fail(new Error(`answered in a form that cannot be read: ${coding}`));
+        const assentCode = response.headers['assent-code']?.toString();
+        resolve({ status: response.statusCode ?? 0, assentCode, bytes, text: bytes.toString() });
+      });
+    });
+    try {
+      request.setHeader('content-type', 'application/json').setHeader('accept', 'application/json');
+      for (const name in headers) request.setHeader(name, headers[name] ?? '');
+      // A DELETE would be sent without it.
+      if (body !== undefined) request.setHeader('content-length', Buffer.byteLength(body));
+      request.end(body);
+    } catch (error) {
+      fail(error as Error);
+    }
   });
-  const bytes = await buffer(response);
-  const assentCode = response.headers['assent-code']?.toString();
-  return { status: response.statusCode ?? 0, assentCode, bytes, text: bytes.toString() };
+}
+
+function isCompressed(coding: string): boolean {
+  return coding !== '' && coding.replaceAll(/chunked|identity|[\s,]/gi, '') !== '';
 }
 
 export async function sendOverNetwork(request: HttpRequest): Promise<HttpAnswer> {
-  if (request.agent !== undefined) return await sendBy(request.agent, request);
+  if (request.agent !== undefined || request.avoidsFetch === true) return await sendByNode(request);
   const { method, url, body, headers, signal } = request;
   const response = await fetch(url, {
     method,
@@ -108,7 +158,7 @@ export async function sendOverNetwork(request: HttpRequest): Promise<HttpAnswer>
   const bytes = Buffer.from(await response.arrayBuffer());
   const coding = response.headers.get('transfer-encoding') ?? '';
   // fetch does not decompress such a body, and it may contain FAILURE.
-  if (response.status === 200 && coding.replaceAll(/chunked|identity|[\s,]/gi, '') !== '') {
+  if (response.status === 200 && isCompressed(coding)) {
     throw new Error(`answered 200 in a form that cannot be read: Transfer-Encoding: ${coding}`);
   }
   const assentCode = response.headers.get('assent-code') ?? undefined;

@@ -129,7 +129,8 @@ async function call(
       transactionType: 'workflow',
       branchId,
       op,
-    };
+      avoidsFetch: true,
+    } as const;
     return outcomeOf(await caller.send(request), http, task.keepsBody);
   } catch (error) {
     // Without the URL, whose query may hold a secret.

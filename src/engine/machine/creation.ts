@@ -103,7 +103,7 @@ export function uncallable(
     const transport = url === '' ? undefined : transportOf(protocol, url);
     if (transport === 'grpc' && ofHeaders !== undefined) return error(ofHeaders);
     if (transport !== 'json-rpc') continue;
-    const payload = pattern.callOf?.(transaction, row)?.payload ?? payloads[at];
+    const payload = pattern.callOf?.(transaction, row).payload ?? payloads[at];
     // One that is stored apart was checked when it came.
     if (!(payload instanceof Uint8Array) || parsed.has(payload)) continue;
     if (!isJsonPayload(payload))

@@ -41,6 +41,8 @@ import { leasedUntilMs } from './workflow-lease.ts';
 const NEVER_MS = UNTIL_RETRIED_MS - 1;
 /** Frameworks reject an empty JSON body. The program reads the input from the cluster instead. */
 const CALLBACK_BODY = new TextEncoder().encode('{}');
+/** Any 2xx is a success, as for the steps. */
+const COMPENSATION = { outcomeRule: { success: ['2xx'] } };
 const NOT_RESUMED = 'answered 200, but did not resume the workflow. Is this the callback URL?';
 
 export const DURABLE = {
@@ -49,7 +51,7 @@ export const DURABLE = {
   dueMs,
   abort: cancel,
   callOf: ({ definition }, row) =>
-    row === OWN_CALL_ROW ? { op: callbackOf(definition).op, payload: CALLBACK_BODY } : undefined,
+    row === OWN_CALL_ROW ? { op: callbackOf(definition).op, payload: CALLBACK_BODY } : COMPENSATION,
 } satisfies Partial<Pattern>;
 
 /** Turns a new workflow into a durable one. */

@@ -7,6 +7,7 @@ import type {
   BranchResult,
   Decision,
   OperationResult,
+  OutcomeRule,
   RegisterRequest,
   Transaction,
   TransactionDefaults,
@@ -74,7 +75,7 @@ export interface Pattern {
   callOf?(
     transaction: Transaction,
     row: number,
-  ): { readonly op: string; readonly payload: Uint8Array } | undefined;
+  ): { readonly op?: string; readonly payload?: Uint8Array; readonly outcomeRule?: OutcomeRule };
   /** Handles a client's abort. Absent or undefined: it cannot be aborted (now). */
   abort?(stored: Transaction, request: AbortRequest, timeMs: number): Answer | undefined;
   /** Handles a branch registration. Absent or undefined: it takes no branches (now). */

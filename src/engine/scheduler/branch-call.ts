@@ -60,7 +60,7 @@ function extended(call: BranchCall, transaction: Transaction, row: number): Bran
     payload: withInputs(transaction, row, call.payload),
     headers: sentHeadersOf(definition, row),
     timeoutMs: call.timeoutMs,
-    outcomeRule: outcomeRuleOf(definition, row),
+    outcomeRule: outcomeRuleOf(definition, row) ?? call.outcomeRule,
   };
 }
 

@@ -143,6 +143,20 @@ describe('a survey', () => {
     expect(await survey.count()).toMatchObject({ groups });
   });
 
+  it('sees a stuck one among more sleeping ones than it can count', async () => {
+    const stored = new Stored();
+    const survey = stored.survey(2);
+    const delayed = { type: 'msg', customData: '{"delay":3600}' } as const;
+    for (let at = 0; at < 12; at++) {
+      stored.submit({ ...sagaInput(`m${at}`, 1), ...delayed });
+      survey.changed(`m${at}`);
+      expect((await survey.count()).isComplete).toBe(at < 10);
+    }
+    stored.add('g').advance('g', 'submitted', [result(1, 'unknown', DOWN)]);
+    survey.changed('g');
+    expect(await survey.count()).toMatchObject({ stuckCount: 1, isComplete: false });
+  });
+
   it('says that it is incomplete while there are too many, and becomes exact again', async () => {
     const stored = new Stored().add('a', 'b', 'c', 'd');
     const survey = stored.survey(3);
