@@ -21,6 +21,8 @@ export const FAILURE: Answer = { kind: 'failure', detail: 'FAILURE' };
 
 /** What a payload says. */
 export interface Movement {
+  /** The action then answers with a receipt, which is another one each time, and sometimes missing. */
+  readonly wantsReceipt?: boolean;
   readonly account: number;
   readonly amount: number;
 }
@@ -54,6 +56,7 @@ export class Bank {
   readonly #effect: (entry: LedgerEntry) => void;
   readonly #barrier = new Set<string>();
   readonly #reserved = new Map<string, Set<string>>();
+  #receipts = 0;
 
   /** `effect`: told of every effect behind the barrier. */
   constructor(
@@ -124,7 +127,10 @@ export class Bank {
     if (this.insert(call.gid, call.branchId, call.op)) {
       this.#move(call, 1);
     }
-    return SUCCESS;
+    if (decodeMovement(call.payload).wantsReceipt !== true) return SUCCESS;
+    this.#receipts += 1;
+    const receipt = this.#receipts % 20 === 0 ? undefined : this.#receipts;
+    return { kind: 'success', detail: JSON.stringify({ receipt }) };
   }
 
   #undo(call: BranchWork): Answer {

@@ -13,6 +13,7 @@ import {
   drawTargetOptions,
 } from './options.ts';
 import type { Level } from './run-result.ts';
+import { drawResultsOptions } from './scenarios/saga-results.ts';
 
 const BASIC: readonly LevelDefinition[] = [
   { name: 'raft', summary: 'cores of consensus alone', ciSeeds: 500 },
@@ -51,6 +52,12 @@ const DEFINITIONS: readonly LevelDefinition[] = [
     summary: 'any of these with history files, which are merged, migrated, dropped and damaged',
     ciSeeds: 120,
     drawOptions: (random, nodes) => drawHistoryOptions(BASIC, random, nodes),
+  },
+  {
+    name: 'results',
+    summary: 'whole nodes with sagas that put the result of a step into later payloads',
+    ciSeeds: 24,
+    drawOptions: drawResultsOptions,
   },
   {
     name: 'managed',

@@ -136,9 +136,10 @@ export class Repairer {
       };
     }
     const isByHand = choice === 3 && (type === 'saga' || type === 'tcc');
-    return isByHand && this.#world.participants.bank.serve(call).kind === 'success'
-      ? { action: 'resolve-branch', branchId, op }
-      : { action: 'retry' };
+    const answer = isByHand ? this.#world.participants.bank.serve(call) : undefined;
+    if (answer?.kind !== 'success') return { action: 'retry' };
+    const response = answer.detail.startsWith('{') ? answer.detail : undefined;
+    return { action: 'resolve-branch', branchId, op, response };
   }
 
   propose<Input, Answer>(command: AdminCommand<Input, Answer>, input: Input): void {

@@ -35,6 +35,7 @@ import { HistoryWatch } from './scenarios/history-watch.ts';
 import { Pauses } from './scenarios/pauses.ts';
 import { Restores } from './scenarios/restores.ts';
 import { RivalRuns } from './scenarios/rival-runs.ts';
+import { SagaResults } from './scenarios/saga-results.ts';
 import { StaleReads } from './scenarios/stale-reads.ts';
 import { WrongClocks } from './scenarios/wrong-clocks.ts';
 import { SimProcess } from './sim-clock.ts';
@@ -244,6 +245,7 @@ class ReplicaSimulation {
       alerts && new Pauses(world, random('paused targets')),
       alerts && new DeadService(world, random('dead service'), scheduler?.unfinishedMax ?? 0),
       level === 'durable' && new DurableWorkflows(world, random('durable')),
+      level === 'results' && new SagaResults(world, random('results')),
       ...FEATURES.map((one) => one.scenario({ level, world, random, repairer: this.#repairer })),
     ].filter((scenario) => typeof scenario === 'object');
   }

@@ -6,6 +6,7 @@ export type Level =
   | 'replica'
   | 'cluster'
   | 'repair'
+  | 'results'
   | 'integrity'
   | 'targets'
   | 'history'

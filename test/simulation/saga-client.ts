@@ -56,7 +56,7 @@ export async function runSaga(
 }
 
 /** Any graph without cycles: each step waits for each earlier one, or not. Dense, sparse or empty. */
-function drawOrders(steps: number, random: Prng): Record<string, number[]> {
+export function drawOrders(steps: number, random: Prng): Record<string, number[]> {
   const density = random.pick([0, 0.3, 0.6, 1]);
   const orders: Record<string, number[]> = {};
   for (let step = 1; step < steps; step++) {

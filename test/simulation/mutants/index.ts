@@ -13,6 +13,7 @@ import { MANAGED_MUTANTS } from './managed.ts';
 import { MEMBER_MUTANTS } from './members.ts';
 import { OPERATING_MUTANTS } from './operating.ts';
 import { REPAIR_MUTANTS } from './repairs.ts';
+import { RESULT_MUTANTS } from './results.ts';
 import { STORAGE_MUTANTS } from './storage.ts';
 import { TARGET_MUTANTS } from './targets.ts';
 import { TRANSACTION_MUTANTS } from './transactions.ts';
@@ -29,6 +30,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TRANSACTION_MUTANTS,
   ...OPERATING_MUTANTS,
   ...REPAIR_MUTANTS,
+  ...RESULT_MUTANTS,
   ...INTEGRITY_MUTANTS,
   ...TARGET_MUTANTS,
   ...HISTORY_MUTANTS,
