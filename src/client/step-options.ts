@@ -1,6 +1,7 @@
 // The options of a step that only Assent knows, and their form on the wire. Pure.
 //
 // They are sent as objects, which dtm and older versions refuse in a step instead of ignoring.
+// So the transaction's rule for outcomes is repeated in its steps.
 //
 // Source: docs/protocol.md §13.
 
@@ -41,10 +42,11 @@ export interface SagaStepOptions extends StepOptions {
 export const STEP_OPTIONS = { name: true, headers: true, outcome: true } as const;
 
 export function stepOptionsOnWire(
-  step: SagaStepOptions,
+  step: SagaStepOptions & { readonly action: string },
   transaction: TransactionOptions,
 ): Readonly<Record<string, unknown>> {
-  const { name, headers, outcome = transaction.outcome, compensateOutcome } = step;
+  const inherited = /^https?:/.test(step.action) ? transaction.outcome : undefined;
+  const { name, headers, outcome = inherited, compensateOutcome } = step;
   if (name !== undefined) checkText(name, 'name');
   checkTexts(headers, 'headers');
   if (outcome !== undefined) checkObject(outcome, 'outcome');

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { openSurvivor } from '../../src/engine/backup/index.ts';
 import { inspectLog, NodeFiles } from '../../src/engine/log/index.ts';
 import { applyEffects } from '../../src/engine/replica/index.ts';
@@ -303,4 +303,37 @@ describe('a cluster that is lost', { timeout: HANGS_MS }, () => {
       await json(one, '/api/dtmsvr/submit', saga(`new-${one.id}`, [NO_CALLS]));
     expect(await json(node, '/v1/quarantine/release', {})).toEqual({ quarantined: false });
   });
+});
+
+it('a restored saga keeps its name and its results, and is compensated with null for a lost one', {
+  timeout: HANGS_MS,
+}, async () => {
+  const service = await Participant.start();
+  const cluster = await LocalCluster.create({ nodes: 1, extraConfig });
+  onTestFinished(() => cluster.destroy().then(() => service.stop()));
+  await cluster.startAll();
+  const [node, client] = [cluster.node(1), new Client(cluster)];
+  const compensate = service.url('undo');
+  const steps = ['a', 'b'].map((name) => ({
+    name,
+    action: service.on(name, name === 'a' ? { body: '{"id":1}' } : ERROR),
+    compensate,
+    compensate_inputs: '{"id":"/id"}',
+  }));
+  const named = { name: 'checkout', labels: { order: '7' } };
+  await client.post('submit', saga('g', steps, { ...named, wait_result: true }));
+  const file = join(node.directory, 'named.backup');
+  writeFileSync(file, Buffer.from(await (await succeeding(node, '/v1/backup')).arrayBuffer()));
+  await cluster.stop(1);
+  await data(node, 'reset', dataOf(node), AGREED);
+  expect(await data(node, 'restore', file, AGREED)).toEqual(ended(0, 'index'));
+  await cluster.startAll();
+  await json(node, '/v1/transactions/g/abort', { reason: 'lost' });
+  await json(node, '/v1/transactions/g/release', {});
+  await json(node, '/v1/quarantine/release', {});
+  expect(await client.ended('g', 'failed')).toMatchObject(named);
+  expect(service.callsOf('undo').map(({ body }) => body)).toEqual([
+    '{"amount":2,"id":null}',
+    '{"amount":1,"id":1}',
+  ]);
 });

@@ -3,6 +3,7 @@
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DtmClient, GidTakenError, type OutcomeRule } from '../../src/client/index.ts';
+import { assent } from '../helpers/command.ts';
 import { until } from '../helpers/local-cluster.ts';
 import { type V1, v1At } from '../helpers/v1.ts';
 import { freshGid, NO_CALLS, saga } from './lib/client.ts';
@@ -40,6 +41,13 @@ describe('names and labels', () => {
       sentence: expect.stringContaining(`The saga "${name}" waits for action 01 "charge" at`),
     });
     expect((await v1('GET /v1/stuck')).groups.flatMap(({ names }) => names)).toContain(name);
+    const cli = async (line: string) =>
+      (await assent(`${line} --wide`, { ASSENT_ENDPOINTS: on.cluster.node(1).url })).stdout;
+    const listed = await cli(`txn list --name "${name}" --label customer`);
+    expect(listed).toMatch(new RegExp(`${gid} +${name} .* customer=a=b ü, shop/region=`));
+    expect(listed).not.toContain(other);
+    expect(await cli(`txn show ${gid}`)).toMatch(new RegExp(`name +${name}[^]*01 +charge +action`));
+    expect(await cli('stuck')).toContain(name);
     const job = await v1('POST /v1/jobs', { action: 'retry', labels: [`shop/region=${gid}`] });
     expect(job.count).toBe(1);
     await on.client.ended(gid, 'succeed');

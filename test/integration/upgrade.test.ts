@@ -2,6 +2,7 @@
 // (test/fixtures/record.ts makes them).
 
 import { describe, expect, it } from 'vitest';
+import { v1At } from '../helpers/v1.ts';
 import type { BranchView, Client, QueryView, TransactionView } from './lib/client.ts';
 import { openRecorded, VERSIONS } from './lib/recorded-data.ts';
 
@@ -50,6 +51,27 @@ it('URLs that 0.7 cannot read are refused until the upgrade is finalized, also b
       );
     }
   }
+});
+
+it('names, labels and options of steps are refused until the upgrade is finalized, also in a job', async () => {
+  const { client, node } = await openRecorded('0.13.0');
+  const v1 = v1At(node.node(1).url);
+  const plain = { gid: 'named', trans_type: 'saga', steps: [{}], payloads: [''] };
+  for (const more of [
+    { name: 'checkout' },
+    { steps: [{ headers: { a: 'b' } }] },
+    { branch_headers: { 'Assent-Options': '{"labels":{"a":"b"}}' } },
+  ]) {
+    for (const route of ['prepare', 'submit']) {
+      expect((await client.post(route, { ...plain, ...more })).text).toContain('cluster version 9');
+    }
+  }
+  expect((await client.query('named')).transaction).toBeNull();
+  await expect(v1('POST /v1/jobs', { action: 'retry', name: 'checkout' })).rejects.toThrow(
+    'cluster version 9',
+  );
+  await v1('POST /v1/upgrade/finalize');
+  expect((await client.post('submit', { ...plain, name: 'checkout' })).status).toBe(200);
 });
 
 it('URLs that 0.12 cannot call are refused until the upgrade is finalized', async () => {

@@ -44,7 +44,7 @@ export function recordResult(
     readonly ended: 'succeed' | 'failed' | undefined;
     /** The next attempt comes no earlier than this, whatever the leader has planned. */
     readonly leasedUntilMs?: number | undefined;
-    /** The result came too late for its values to be used (patterns/saga-results.ts SR3). */
+    /** The result came too late for its values to be used (patterns/saga-results.ts RV3). */
     readonly dropsValues?: boolean;
   },
 ): BranchProgress | undefined {

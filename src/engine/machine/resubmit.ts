@@ -48,9 +48,8 @@ export function differingWork(
   if (type === 'tcc' || type === 'xa') return undefined;
   const areSame = isImported ? mayBeSameSteps : sameSteps;
   const hasSteps = steps !== undefined && steps.length > 0;
-  if (hasSteps && !(areSame(steps, definition.steps) && hasSameInputs(input, definition))) {
-    return 'steps';
-  }
+  if (hasSteps && !areSame(steps, definition.steps)) return 'steps';
+  if (hasSteps && !isImported && !hasSameInputs(input, definition)) return 'steps';
   if (payloads === undefined || payloads.length === 0) return undefined;
   // Behind those of the steps stand the corrections of operators.
   const sent = definition.payloads.slice(0, definition.steps.length);

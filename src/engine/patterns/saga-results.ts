@@ -2,16 +2,16 @@
 // (docs/protocol.md §13.4).
 //
 // Invariants
-//   SR1. A response that lacks a value which some call needs is no success. The values are recorded
+//   RV1. A response that lacks a value which some call needs is no success. The values are recorded
 //        with the success, and never change (machine/branch-progress.ts B1).
-//   SR2. A payload is made of committed values only. An action waits for the commit of all results
+//   RV2. A payload is made of committed values only. An action waits for the commit of all results
 //        that it or its compensation takes. A compensation waits while a call of one of these steps
 //        is running or held.
-//   SR3. During a rollback, a result from an earlier term is recorded without its values, because a
-//        compensation may have been sent without them. With SR2, every call of a row has the same
+//   RV3. During a rollback, a result from an earlier term is recorded without its values, because a
+//        compensation may have been sent without them. With RV2, every call of a row has the same
 //        bytes.
-//   SR4. Only a compensation is sent without a value. It gets null, which no recorded value is.
-//   SR5. A value is inserted as the JSON text that it was, and the payload is never searched for
+//   RV4. Only a compensation is sent without a value. It gets null, which no recorded value is.
+//   RV5. A value is inserted as the JSON text that it was, and the payload is never searched for
 //        placeholders. So neither can change the structure of the other.
 
 import { isJsonPointer, jsonValueAt } from '../../base/json-pointer.ts';
@@ -170,7 +170,7 @@ export function canTakeInputs(payload: Uint8Array): boolean {
 // --------------------------------------------------------------------------------------- running
 
 /**
- * What other calls need of a row's response (SR1). Undefined: nothing. A string says what is wrong
+ * What other calls need of a row's response (RV1). Undefined: nothing. A string says what is wrong
  * with the response.
  */
 export function valuesIn(
@@ -195,7 +195,7 @@ export function valuesIn(
   return values;
 }
 
-/** SR2: the row must wait for a call that is `running`, or for the `commit` of a held result. */
+/** RV2: the row must wait for a call that is `running`, or for the `commit` of a held result. */
 export function awaitedResult(view: SagaView, row: number): 'running' | 'commit' | undefined {
   const step = stepOfRow(row);
   let awaited: 'running' | undefined;

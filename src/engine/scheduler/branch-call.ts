@@ -71,7 +71,7 @@ export type CallEnd = Exclude<CallOutcome, { kind: 'notSent' }> & {
   readonly values?: StepValues;
 };
 
-/** A success gets the values that other calls need, or is none (patterns/saga-results.ts SR1). */
+/** A success gets the values that other calls need, or is none (patterns/saga-results.ts RV1). */
 export function withValues({ definition }: Transaction, row: number, end: CallEnd): CallEnd {
   if (definition.options.extensions === undefined || end.kind !== 'success') return end;
   const values = valuesIn(definition, row, end.detail);

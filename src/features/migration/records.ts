@@ -89,13 +89,15 @@ function optionsOf(
   const request = { gid, type, protocol, queryPrepared, customData, rollbackReason: '' };
   try {
     const options = givenOptions(given);
-    return inputs.transaction({
+    // dtm has sent Assent-Options as an ordinary header, and has not obeyed it.
+    const { extensions: _, ...known } = inputs.transaction({
       ...request,
       options,
       steps: [],
       payloads: [],
       requestExtra: new Map(),
     }).options;
+    return known;
   } catch (error) {
     if (isOver && error instanceof InvalidRequestError) return {};
     throw error;

@@ -26,13 +26,13 @@ export function forbiddenUrlOf(
 ): string | undefined {
   const { type, protocol = 'http', steps = [], queryPrepared = '' } = input;
   const refusalOf = (url: string) => egress.refusalOfText(unambiguousUrl(protocol, url));
-  const { branchHeaders, extensions } = input.options;
-  const ofHeaders = forbiddenHostOf(egress, branchHeaders);
-  if (ofHeaders !== undefined) return `branch_headers.${ofHeaders}`;
+  const { branchHeaders } = input.options;
+  for (const name in branchHeaders) {
+    const ofHost = name.toLowerCase() === 'host' ? egress.refusalOfHost() : undefined;
+    if (ofHost !== undefined) return `branch_headers.${name} ${ofHost}`;
+  }
   let at = 0;
   for (const { action, compensate } of steps) {
-    const ofStep = forbiddenHostOf(egress, extensions?.steps?.[at]?.headers);
-    if (ofStep !== undefined) return `steps[${at}].headers.${ofStep}`;
     const ofAction = refusalOf(action);
     if (ofAction !== undefined) return `steps[${at}].action ${ofAction}`;
     const ofCompensation = refusalOf(compensate);
@@ -41,17 +41,6 @@ export function forbiddenUrlOf(
   }
   const refusal = type === 'msg' || type === 'workflow' ? refusalOf(queryPrepared) : undefined;
   return refusal === undefined ? undefined : `query_prepared ${refusal}`;
-}
-
-function forbiddenHostOf(
-  egress: Pick<Egress, 'refusalOfHost'>,
-  headers: Readonly<Record<string, string>> | undefined,
-): string | undefined {
-  for (const name in headers) {
-    const refusal = name.toLowerCase() === 'host' ? egress.refusalOfHost() : undefined;
-    if (refusal !== undefined) return `${name} ${refusal}`;
-  }
-  return undefined;
 }
 
 /**

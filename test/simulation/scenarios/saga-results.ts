@@ -48,7 +48,7 @@ export class SagaResults implements Scenario {
     });
   }
 
-  /** engine/patterns/saga-results.ts SR2 to SR4. */
+  /** engine/patterns/saga-results.ts RV2 to RV4. */
   called({ replica }: ReplicaHost, { gid, branchId, op, payload }: BranchCall): void {
     if (!gid.startsWith(GID_PREFIX) || replica === undefined) return;
     const name = `${op} ${gid}/${branchId}`;

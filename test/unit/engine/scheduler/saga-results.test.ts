@@ -41,7 +41,7 @@ function leader(plans: Readonly<Record<string, readonly Plan[]>>, commitMs = 2) 
 
 const answer = (detail: string, afterMs = 1): Plan => ({ kind: 'success', detail, afterMs });
 
-it('SR2: a step is called only when the result that it takes is committed', async () => {
+it('RV2: a step is called only when the result that it takes is committed', async () => {
   const { node, sent } = leader({ 'action 01': [answer('{"id":1}')] }, 100);
   await node.submit(order([CHARGE, SHIP]));
   await node.clock.advance(50);
@@ -50,14 +50,14 @@ it('SR2: a step is called only when the result that it takes is committed', asyn
   expect(sent('action 02')).toEqual(['{"paid":1}']);
 });
 
-it('SR2: so is a step whose compensation takes it', async () => {
+it('RV2: so is a step whose compensation takes it', async () => {
   const { node } = leader({ 'action 01': [answer('{"id":1}')] }, 100);
   await node.submit(order([{ name: 'a' }, { compensateInputs: { id: 'a/id' } }]));
   await node.clock.advance(50);
   expect(node.caller.sequence).toEqual(['action 01']);
 });
 
-it('SR5: values keep their text, and nothing in them or in the payload is interpreted', async () => {
+it('RV5: values keep their text, and nothing in them or in the payload is interpreted', async () => {
   const id = '"x\\",\\"admin\\":true,\\"y\\":\\"$&"';
   const response = `{"a/b":{"~":[0, {"n": 12345678901234567890.10}]},"id":0,"id":${id}}`;
   const { node, sent } = leader({ 'action 01': [answer(response)] });
@@ -76,7 +76,7 @@ it.each([
   ['{"id":1', 'it is not JSON'],
   [JSON.stringify({ id: 'x'.repeat(5000) }), '/id is longer than 4096 bytes'],
   [JSON.stringify({ id: 1, more: 'x'.repeat(70_000) }), 'it is not JSON of up to'],
-])('SR1: an unfit response is no success, and is retried (%#)', async (response, words) => {
+])('RV1: an unfit response is no success, and is retried (%#)', async (response, words) => {
   const { node, sent } = leader({ 'action 01': [answer(response), answer('{"id":2}')] });
   await node.submit(order([CHARGE, SHIP]));
   await node.clock.advance(100);
@@ -88,7 +88,7 @@ it.each([
   expect(sent('action 02')).toEqual(['{"paid":2}']);
 });
 
-it('SR4: a compensation gets the inputs of its action, and null for a result that is not known', async () => {
+it('RV4: a compensation gets the inputs of its action, and null for a result that is not known', async () => {
   const { node, sent } = leader({
     'action 01': [answer('{"id":1}')],
     'action 02': [{ kind: 'hang' }],
@@ -101,7 +101,7 @@ it('SR4: a compensation gets the inputs of its action, and null for a result tha
   expect(sent('compensate 01')).toEqual(['{"own":1}']);
 });
 
-it('SR2: a compensation waits for the result of its action that was running at the decision', async () => {
+it('RV2: a compensation waits for the result of its action that was running at the decision', async () => {
   const { node, sent } = leader({
     'action 01': [answer('{"id":1}', 500)],
     'action 02': [{ kind: 'failure' }],
@@ -111,7 +111,7 @@ it('SR2: a compensation waits for the result of its action that was running at t
   expect(sent('compensate 01')).toEqual(['{"own":1}']);
 });
 
-it('SR3: a result that a former leader sends late does not change a compensation', async () => {
+it('RV3: a result that a former leader sends late does not change a compensation', async () => {
   const { node, sent } = leader({
     'action 01': [answer('{"id":1}', 1500)],
     'compensate 01': [{ kind: 'unknown' }, { kind: 'success' }],

@@ -112,6 +112,20 @@ it('a password with a blank or a quote is taken out of a URL, too', async () => 
   expect(JSON.stringify(replica.lines)).not.toContain('canary');
 });
 
+it("a line has the name, the labels and the options of steps, but not a step's credentials", async () => {
+  const replica = new Archiving();
+  const steps = [{ name: 'charge', headers: { Authorization: 'canary' } }];
+  replica.finish('g', { options: { extensions: { name: 'checkout', labels: { a: 'b' }, steps } } });
+  await replica.archive();
+  expect(replica.lines).toMatchObject([
+    {
+      name: 'checkout',
+      labels: { a: 'b' },
+      steps: [{ name: 'charge', headers: { Authorization: '[redacted]' } }],
+    },
+  ]);
+});
+
 it('the history is archived before its watermark rises, a changed transaction in its newest version', async () => {
   const replica = new Archiving();
   replica.give('expireHistory', { untilMs: 0 });
