@@ -63,7 +63,7 @@ module.exports = {
     {
       name: 'every-folder-has-its-place-in-the-order',
       severity: 'error',
-      from: { path: '^src/', pathNot: [anyOf([...ORDER, 'cli', 'client']), '^src/server/[^/]+$'] },
+      from: { path: '^src/', pathNot: [anyOf([...ORDER, 'cli', 'client', 'testing']), '^src/server/[^/]+$'] },
       to: {},
     },
     {
@@ -101,7 +101,7 @@ module.exports = {
     {
       name: 'raft-through-its-index',
       severity: 'error',
-      from: { path: '^src/(engine|server|features)/' },
+      from: { path: '^src/(engine|server|features|testing)/' },
       to: { path: '^src/raft/', pathNot: '^src/raft/index[.]ts$' },
     },
     {
@@ -147,8 +147,14 @@ module.exports = {
     {
       name: 'nobody-needs-the-client',
       severity: 'error',
-      from: { path: '^src/', pathNot: '^src/client/' },
+      from: { path: '^src/', pathNot: '^src/(client|testing)/' },
       to: { path: '^src/client/' },
+    },
+    {
+      name: 'nobody-needs-the-test-kit',
+      severity: 'error',
+      from: { path: '^src/', pathNot: '^src/testing/' },
+      to: { path: '^src/testing/' },
     },
     {
       name: 'command-talks-over-the-wire',

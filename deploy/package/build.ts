@@ -7,8 +7,8 @@ import { bundlePrograms, ROOT } from './bundle.ts';
 import { BUNDLED_LICENSES, licensesText } from './licenses.ts';
 
 const DIST = join(ROOT, 'dist');
-/** Other steps of the build own these. */
-const KEPT: ReadonlySet<string> = new Set(['client', 'console']);
+/** Other steps of the build own these, or a part of them. */
+const KEPT: ReadonlySet<string> = new Set(['client', 'console', 'testing']);
 
 for (const name of readdirSync(ROOT).includes('dist') ? readdirSync(DIST) : []) {
   if (!KEPT.has(name)) rmSync(join(DIST, name), { recursive: true });

@@ -155,10 +155,63 @@ async function buildNodeCommand(): Promise<void> {
   await build({ ...COMMON, entryPoints, outfile, format: 'cjs', plugins: [main] });
 }
 
+/** Leaves out every module whose exports are unused, though an index file names it. */
+const withoutSideEffects: Plugin = {
+  name: 'without-side-effects',
+  setup(bundler) {
+    bundler.onResolve({ filter: /./ }, async ({ path, kind, resolveDir, importer, pluginData }) => {
+      if (pluginData !== undefined || !importer.endsWith('.ts')) return undefined;
+      const found = await bundler.resolve(path, { kind, resolveDir, pluginData: 'resolving' });
+      return { ...found, sideEffects: false };
+    });
+  },
+};
+
+/** The test kit imports the client, so that the application's classes are also its own. */
+async function bundleTestKit(): Promise<readonly string[]> {
+  const client: Plugin = {
+    name: 'client',
+    setup: (bundler) =>
+      bundler.onResolve({ filter: /^(\.\.\/)+client\/[\w/-]+\.ts$/ }, ({ path }) => ({
+        path: path.replace(/^(\.\.\/)+/, '../').replace(/ts$/, 'js'),
+        external: true,
+      })),
+  };
+  // It opens no connections, so it needs only undici's error classes.
+  const undiciErrors: Plugin = {
+    name: 'undici-errors',
+    setup(bundler) {
+      bundler.onResolve({ filter: /^undici$/ }, () => ({ path: 'undici', namespace: 'errors' }));
+      bundler.onLoad({ filter: /^undici$/, namespace: 'errors' }, () => ({
+        contents: `exports.errors = require('undici/lib/core/errors.js');`,
+        resolveDir: ROOT,
+      }));
+    },
+  };
+  const { metafile } = await build({
+    ...COMMON,
+    entryPoints: ['src/testing/index.ts'],
+    outfile: 'dist/testing/index.js',
+    format: 'esm',
+    banner: {
+      js: `import { createRequire as __createRequire } from 'node:module'; const require = __createRequire(import.meta.url);`,
+    },
+    external: ['msgpackr-extract', '@grpc/grpc-js'],
+    plugins: [client, withoutSideEffects, levelBinding, undiciErrors],
+    minifyWhitespace: true,
+    lineLimit: 200,
+    metafile: true,
+  });
+  return Object.keys(metafile.inputs);
+}
+
 /** Returns the folders of the packages that are in the bundles. */
 export async function bundlePrograms(): Promise<readonly string[]> {
   const [inputs] = await Promise.all([
-    Promise.all(Object.entries(PROGRAMS).map(([source, entry]) => bundleProgram(source, entry))),
+    Promise.all([
+      ...Object.entries(PROGRAMS).map(([source, entry]) => bundleProgram(source, entry)),
+      bundleTestKit(),
+    ]),
     buildNodeCommand(),
     buildScript('deploy/package/precompile.ts', 'precompile.js'),
   ]);

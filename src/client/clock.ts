@@ -2,9 +2,10 @@
 
 /**
  * `timeout` only guards a request to the coordinator. `heartbeat` repeats in the background, and
- * keeps no process alive. Without a kind, the caller waits for the timer.
+ * keeps no process alive. `poll` is a pause that may also be longer. Without a kind, the caller
+ * waits for exactly this time.
  */
-export type TimerKind = 'timeout' | 'heartbeat';
+export type TimerKind = 'timeout' | 'heartbeat' | 'poll';
 
 /** A step of a workflow that is code, or its compensation. */
 export interface CodeStep {
@@ -36,7 +37,12 @@ export const SYSTEM_CLOCK: Clock = {
 };
 
 /** Resolves early if the signal fires. The caller checks the signal. */
-export async function pause(clock: Clock, durationMs: number, signal?: AbortSignal): Promise<void> {
+export async function pause(
+  clock: Clock,
+  durationMs: number,
+  signal?: AbortSignal,
+  kind?: 'poll',
+): Promise<void> {
   if (durationMs === 0 || signal?.aborted === true) return;
   await new Promise<void>((resolve) => {
     const end = () => {
@@ -44,7 +50,7 @@ export async function pause(clock: Clock, durationMs: number, signal?: AbortSign
       signal?.removeEventListener('abort', end);
       resolve();
     };
-    const cancel = clock.after(durationMs, end);
+    const cancel = clock.after(durationMs, end, kind);
     signal?.addEventListener('abort', end, { once: true });
   });
 }

@@ -59,11 +59,7 @@ export async function attempt(
     });
     const running =
       typeof action === 'function'
-        ? clock.working(() => runCode(action, task, abort.signal), {
-            gid: task.gid,
-            branchId: name,
-            op,
-          })
+        ? runCode(context, action, task, abort.signal)
         : call(context, action, task, abort.signal);
     void running.then((ended) => {
       cancel();
@@ -87,13 +83,17 @@ export async function attempt(
   };
 }
 
-async function runCode(code: Code, task: Task, signal: AbortSignal): Promise<Outcome> {
+async function runCode(
+  { clock }: Context,
+  code: Code,
+  task: Task,
+  signal: AbortSignal,
+): Promise<Outcome> {
   const { gid, name: branchId, op, number } = task;
   try {
     const branch = new Branch({ gid, transactionType: 'workflow', branchId, op });
-    const value = await branch.calls.within(
-      async () => await code(branch, { attempt: number, signal }),
-    );
+    const execute = async (): Promise<unknown> => await code(branch, { attempt: number, signal });
+    const value = await clock.working(() => branch.calls.within(execute), branch);
     return { kind: 'done', data: op === 'action' ? toJson(value) : '' };
   } catch (error) {
     const message = messageOf(error);

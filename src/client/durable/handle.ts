@@ -113,7 +113,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
       const ageMs = clock.nowMs() - startedMs;
       const pauseMs =
         ageMs < PAUSE_AFTER_MS ? PAUSE_MS_MIN : Math.min(PAUSE_MS_MAX, ageMs * PAUSE_SHARE);
-      if (polls > 0) await pause(clock, pauseMs, options.signal);
+      if (polls > 0) await pause(clock, pauseMs, options.signal, 'poll');
       view = await this.#query(true, options);
     }
     return fromJson(view.result) as Result;

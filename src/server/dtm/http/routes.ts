@@ -25,7 +25,11 @@ export interface DtmRoutes {
   readonly topics: TopicRequests;
 }
 
-export function dtmRoutes(config: Config, parts: DtmRoutesParts, clock: Clock): DtmRoutes {
+export function dtmRoutes(
+  config: Config,
+  parts: DtmRoutesParts,
+  clock: Pick<Clock, 'wallMs'>,
+): DtmRoutes {
   const { api } = config;
   const { authorizer, version } = parts;
   const requestsOptions = parts.settings.track(requestsOptionsOf);

@@ -1,0 +1,77 @@
+// dtm's routes of a real node, served without an HTTP server.
+
+import { Socket } from 'node:net';
+import { parse } from 'node:querystring';
+import type { Clock } from '../base/ports.ts';
+import type { Actor } from '../engine/machine/index.ts';
+import type { Coordinator } from '../engine/operations/index.ts';
+import { LiveSettings } from '../server/config/index.ts';
+import { dtmRoutes } from '../server/dtm/http/routes.ts';
+import { type Answer, errorAnswer, invalidAnswer } from '../server/http/answer.ts';
+import { Parameters } from '../server/http/request-body.ts';
+import type { Route } from '../server/http/route.ts';
+import { InvalidRequestError } from '../server/listener/errors.ts';
+import { bodyText } from '../server/listener/text.ts';
+import { type Received, type Sent, textReceived } from './messages.ts';
+import type { Settings } from './settings.ts';
+
+const TEST: Actor = { method: 'local', name: 'test', roles: ['admin'], address: '' };
+const SEGMENT = ':segment';
+const UNCONNECTED = new Socket();
+
+const ignore = (): undefined => undefined;
+
+export class MemoryApi {
+  readonly #routes: readonly Route[];
+  readonly #bodyBytesMax: number;
+
+  constructor({ config, egress }: Settings, clock: Pick<Clock, 'wallMs'>) {
+    const parts = {
+      settings: new LiveSettings(config),
+      egress,
+      authorizer: { auditThrottle: { saw: ignore } },
+      version: 'test',
+    };
+    this.#routes = dtmRoutes(config, parts, clock).routes;
+    this.#bodyBytesMax = config.api.bodyBytesMax;
+  }
+
+  async serve(request: Sent, coordinator: Coordinator): Promise<Received> {
+    const { pathname } = request.url;
+    const general = pathname.slice(0, pathname.lastIndexOf('/') + 1) + SEGMENT;
+    const route = this.#routes.find(
+      ({ method, path }) => method === request.method && (path === pathname || path === general),
+    );
+    if (route === undefined) return textReceived(404, `a test cluster does not serve ${pathname}`);
+    const { status, body, code } = await this.#answer(route, request, coordinator);
+    return {
+      status,
+      headers: code === undefined ? {} : { 'assent-code': code },
+      body: Buffer.from(typeof body === 'string' ? body : body.parts.join('')),
+    };
+  }
+
+  async #answer(route: Route, request: Sent, coordinator: Coordinator): Promise<Answer> {
+    const { url, headers, body } = request;
+    if (body !== undefined && body.length > this.#bodyBytesMax) {
+      return errorAnswer('BODY_TOO_LARGE', `the body must be at most ${this.#bodyBytesMax} bytes`);
+    }
+    const segment = route.path.endsWith(SEGMENT) ? url.pathname.split('/').at(-1) : undefined;
+    try {
+      return await route.handle({
+        coordinator,
+        parameters: new Parameters(parse(url.search.slice(1))),
+        segment: decodeURIComponent(segment ?? ''),
+        text: () => bodyText(body),
+        actor: TEST,
+        arrival: { socket: UNCONNECTED, headers: Object.fromEntries(headers) },
+        isCrowded: false,
+        isGone: () => false,
+        hold: ignore,
+      });
+    } catch (error) {
+      if (error instanceof InvalidRequestError) return invalidAnswer(error.message);
+      return errorAnswer('INTERNAL', `internal error: ${String(error)}`);
+    }
+  }
+}

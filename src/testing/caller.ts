@@ -1,0 +1,87 @@
+// The node's own HTTP caller, with the test's network in place of sockets. So requests, redirects,
+// timeouts and the meaning of responses are those of a real node.
+
+import { asError } from '../base/errors.ts';
+import type { Clock, Random } from '../base/ports.ts';
+import type { ParticipantCaller } from '../engine/targets/index.ts';
+import type { Config } from '../server/config/index.ts';
+import { unknownOutcome } from '../server/participants/call-error.ts';
+import type { DispatchedCall } from '../server/participants/http/call.ts';
+import {
+  DEFAULT_PARTICIPANTS_CONFIG,
+  HttpCaller,
+  JsonRpcCaller,
+  ProtocolCaller,
+} from '../server/participants/index.ts';
+import type { Received, Sent } from './messages.ts';
+import { NO_LOOKUP } from './settings.ts';
+
+export interface CallerParts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly clusterId: string;
+  readonly send: (request: Sent) => Promise<Received>;
+  /** The node has crashed. */
+  readonly isOver: () => boolean;
+}
+
+const allow = (): undefined => undefined;
+const close = (): Promise<void> => Promise.resolve();
+
+export function memoryCaller(config: Config, parts: CallerParts): ParticipantCaller {
+  const { clock, random, clusterId } = parts;
+  const http = new HttpCaller(
+    {
+      clock,
+      random,
+      lookup: NO_LOOKUP,
+      egress: { refusal: allow, refusalToDial: allow },
+      connectionsTo: (origin) => ({
+        dispatch: (call) => clock.defer(() => exchange(origin, call, parts)),
+        close,
+      }),
+    },
+    {
+      ...DEFAULT_PARTICIPANTS_CONFIG,
+      answerBytesMax: config.participants.answerBytesMax,
+      trustAnyPage: config.compat.trustAnyPage,
+      clusterId: () => clusterId,
+    },
+  );
+  const grpc: ParticipantCaller = {
+    call: (_call, _mayWrite, done) =>
+      clock.defer(() => done(unknownOutcome('gRPC is not available in a test cluster', '', 0))),
+    targets: () => [],
+    close,
+  };
+  return new ProtocolCaller({ http, grpc, 'json-rpc': new JsonRpcCaller(http, random) });
+}
+
+function exchange(origin: string, call: DispatchedCall, { send, isOver }: CallerParts): void {
+  const state = { isEnded: false };
+  const isOpen = (): boolean => !state.isEnded && !isOver();
+  const controller = {
+    abort(error: Error): void {
+      if (!isOpen()) return;
+      state.isEnded = true;
+      call.onResponseError(controller, error);
+    },
+  };
+  const answered = ({ status, headers, body }: Received): void => {
+    if (isOpen()) call.onResponseStart(controller, status, headers);
+    if (isOpen() && body.length > 0) call.onResponseData(controller, body);
+    if (!isOpen()) return;
+    state.isEnded = true;
+    call.onResponseEnd();
+  };
+  call.onRequestStart(controller);
+  if (!isOpen()) return;
+  const { method, path, headers, body } = call;
+  send({
+    from: 'cluster',
+    method,
+    url: new URL(origin + path),
+    headers: headers.flatMap((name, at) => (at % 2 === 0 ? [[name, headers[at + 1] ?? '']] : [])),
+    body: body === null ? undefined : Buffer.concat([body].flat()),
+  }).then(answered, (error: unknown) => controller.abort(asError(error)));
+}

@@ -1,0 +1,114 @@
+// The client's ports in a test cluster: the virtual clock, and the test's network.
+
+import type { Clock, CodeStep } from '../client/clock.ts';
+import type { HttpAnswer } from '../client/coordinator/http-answer.ts';
+import { type HttpRequest, headersWith } from '../client/coordinator/http-request.ts';
+import type { Ports } from '../client/ports.ts';
+import type { Network } from './network.ts';
+import { NO_JITTER } from './node.ts';
+import type { VirtualTime } from './time.ts';
+import { never } from './work.ts';
+
+export type StepInterceptor = <T>(step: CodeStep, work: () => Promise<T>) => Promise<T>;
+
+export interface PortsParts {
+  readonly time: VirtualTime;
+  readonly network: Network;
+  /** An exploration takes every step that is code here. */
+  interceptStep?: StepInterceptor;
+}
+
+/** One process of the application. After its crash it sends, starts and hears nothing. */
+export class ProgramPorts implements Ports {
+  readonly hasGrpc = false;
+  readonly random = NO_JITTER.next;
+  readonly clock: Clock;
+  readonly #parts: PortsParts;
+  /** Each ends a wait or a timer. */
+  readonly #open = new Set<() => void>();
+  #hasCrashed = false;
+
+  constructor(parts: PortsParts) {
+    this.#parts = parts;
+    this.clock = {
+      nowMs: () => parts.time.nowMs,
+      wallMs: () => parts.time.wallMs,
+      after: (delayMs, fire, kind) => this.#after(delayMs, fire, kind),
+      working: (work, step) => this.#working(work, step),
+    };
+  }
+
+  crash(): void {
+    this.#hasCrashed = true;
+    for (const end of this.#open) end();
+  }
+
+  readonly transport = (request: HttpRequest): Promise<HttpAnswer> => {
+    const { method, url, body, signal } = request;
+    const isGone = this.#goneCheck();
+    return new Promise((resolve, reject) => {
+      if (isGone()) return;
+      signal?.throwIfAborted();
+      const sent = {
+        from: 'program',
+        method,
+        url: new URL(url),
+        headers: [...headersWith(request.headers)],
+        body: body === undefined ? undefined : Buffer.from(body),
+      } as const;
+      const endWait = this.#parts.time.beginWait();
+      const end = (): void => {
+        this.#open.delete(end);
+        signal?.removeEventListener('abort', aborted);
+        endWait();
+      };
+      const failed = (error: unknown): void => {
+        end();
+        if (!isGone()) reject(error instanceof Error ? error : new Error(String(error)));
+      };
+      const aborted = (): void => failed(signal?.reason);
+      this.#open.add(end);
+      signal?.addEventListener('abort', aborted);
+      this.#parts.network.send(sent).then(({ status, headers, body: bytes }) => {
+        end();
+        if (isGone()) return;
+        resolve({ status, assentCode: headers['assent-code'], bytes, text: bytes.toString() });
+      }, failed);
+    });
+  };
+
+  /** Whether the code that runs now has crashed by the time of asking. */
+  #goneCheck(): () => boolean {
+    const activity = this.#parts.time.work.current;
+    return () => this.#hasCrashed || activity?.isDead === true;
+  }
+
+  #after(...[delayMs, fire, kind]: Parameters<Clock['after']>): () => void {
+    const { time } = this.#parts;
+    const isGone = this.#goneCheck();
+    if (isGone()) return () => undefined;
+    const endWait = kind === undefined || kind === 'poll' ? time.beginWait() : undefined;
+    const end = (): void => {
+      this.#open.delete(end);
+      cancel();
+      endWait?.();
+    };
+    const due = time.work.bind(() => {
+      end();
+      if (!isGone()) fire();
+    });
+    const cancel = time.after(delayMs, due, kind === undefined || kind === 'heartbeat');
+    this.#open.add(end);
+    return end;
+  }
+
+  #working<T>(work: () => Promise<T>, step: CodeStep | undefined): Promise<T> {
+    const { time, interceptStep } = this.#parts;
+    const isGone = this.#goneCheck();
+    if (isGone()) return never();
+    const name = step === undefined ? 'the function of a transaction' : `step ${step.branchId}`;
+    const run = (): Promise<T> => time.work.run(name, work, { isGone });
+    if (step === undefined || interceptStep === undefined) return run();
+    return time.work.waitFor(interceptStep(step, time.work.bind(run)));
+  }
+}

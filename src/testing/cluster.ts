@@ -1,0 +1,158 @@
+// A test cluster: composes the node, the network, the clock and the clients.
+
+import { type Duration, durationMs } from '../client/duration.ts';
+import { BranchError, DtmClient, FailureError, type TransactionRecord } from '../client/index.ts';
+import { MemoryApi } from './api.ts';
+import { type PortsParts, ProgramPorts } from './client-ports.ts';
+import { CLUSTER_URL } from './messages.ts';
+import { Network } from './network.ts';
+import { MemoryNode } from './node.ts';
+import { checkOptions } from './options.ts';
+import { settingsOf } from './settings.ts';
+import { type Goal, VirtualTime } from './time.ts';
+import type {
+  ClientLibrary,
+  ClusterOptions,
+  RunOptions,
+  Service,
+  ServiceCall,
+  TestClientOptions,
+  TestCluster,
+} from './types.ts';
+
+const WITHIN = '90d';
+const PATIENCE = '20s';
+
+export const CLUSTER_OPTIONS = ['services', 'settings', 'library', 'patience'];
+
+export class MemoryCluster implements TestCluster, PortsParts {
+  readonly time: VirtualTime;
+  readonly network: Network;
+  readonly node: MemoryNode;
+  interceptStep?: NonNullable<PortsParts['interceptStep']>;
+  client: DtmClient;
+  readonly library: ClientLibrary;
+  #isClosed = false;
+
+  constructor(options: ClusterOptions) {
+    const settings = settingsOf(options.settings);
+    const patienceMs = durationMs(options.patience ?? PATIENCE, 'patience');
+    const time = new VirtualTime({ nextDueMs: () => this.node.nextDueMs, patienceMs });
+    const api = new MemoryApi(settings, { wallMs: () => time.wallMs });
+    this.time = time;
+    this.network = new Network(time, (sent) => {
+      if (this.#isClosed) return Promise.resolve(CLOSED);
+      return this.node.serve((coordinator) => api.serve(sent, coordinator));
+    });
+    for (const [url, service] of Object.entries(options.services ?? {})) this.serve(url, service);
+    this.library = options.library ?? { DtmClient, FailureError, BranchError };
+    this.client = this.newClient();
+    this.node = new MemoryNode(time, this.network, settings);
+  }
+
+  get calls(): readonly ServiceCall[] {
+    return this.network.calls;
+  }
+
+  /** Resolves when the node leads, and takes requests without waiting for time. */
+  async ready(): Promise<void> {
+    await this.time.drive({
+      missing: () => 'the test cluster has no leader',
+      isReached: () => this.node.isReady,
+      untilMs: Number.POSITIVE_INFINITY,
+      needs: 'cluster',
+    });
+  }
+
+  newClient(options: TestClientOptions = {}, ports = new ProgramPorts(this)): DtmClient {
+    return new this.library.DtmClient({ ...options, endpoints: [CLUSTER_URL] }, ports as never);
+  }
+
+  serve(url: string, service: Service): () => void {
+    return this.network.serve(url, service);
+  }
+
+  now(): Date {
+    return new Date(this.time.wallMs);
+  }
+
+  async skip(duration: Duration): Promise<void> {
+    const untilMs = this.time.nowMs + durationMs(duration, 'the time to skip');
+    const isReached = (): boolean => this.time.nowMs >= untilMs;
+    await this.time.drive({
+      missing: () => 'time has not passed',
+      isReached,
+      untilMs,
+      needs: 'time',
+    });
+  }
+
+  async run<T>(
+    what: PromiseLike<T> | (() => PromiseLike<T>),
+    options: RunOptions = {},
+  ): Promise<T> {
+    const untilMs = this.#limitOf(options);
+    const isFunction = typeof what === 'function';
+    const promise = isFunction ? this.time.work.run('the function given to run', what) : what;
+    const goal: Goal = {
+      missing: () => 'the promise has not settled',
+      isReached: () => false,
+      untilMs,
+      needs: isFunction ? 'cluster' : 'unknown',
+    };
+    await this.time.drive(goal, promise);
+    return await promise;
+  }
+
+  async ended(gid: string, options: RunOptions = {}): Promise<TransactionRecord> {
+    const { transactions } = this.node;
+    await this.time.drive({
+      missing: () => `transaction ${gid} has not ${transactions.has(gid) ? 'ended' : 'begun'}`,
+      isReached: () => transactions.get(gid) === true,
+      untilMs: this.#limitOf(options),
+      needs: 'cluster',
+    });
+    const record = await this.run(this.client.query(gid));
+    if (record === undefined)
+      throw new Error(`transaction ${gid} has ended, and was deleted since`);
+    return record;
+  }
+
+  async sleep(duration: Duration): Promise<void> {
+    const delayMs = durationMs(duration, 'the time to sleep');
+    const endWait = this.time.beginWait();
+    await new Promise<void>((resolve) => this.time.after(delayMs, resolve, true));
+    endWait();
+  }
+
+  waitFor<T>(promise: PromiseLike<T>): Promise<T> {
+    return this.time.work.waitFor(promise);
+  }
+
+  async crashLeader(): Promise<void> {
+    this.node.crash();
+    await this.ready();
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    this.node.stop();
+    this.time.stop(new Error('the test cluster is closed'));
+    return Promise.resolve();
+  }
+
+  #limitOf(options: RunOptions): number {
+    checkOptions(options, ['within']);
+    return this.time.nowMs + durationMs(options.within ?? WITHIN, 'within');
+  }
+}
+
+/** A status that no client retries. */
+const CLOSED = { status: 400, headers: {}, body: Buffer.from('the test cluster is closed') };
+
+export async function startMemoryCluster(options: ClusterOptions = {}): Promise<MemoryCluster> {
+  checkOptions(options, CLUSTER_OPTIONS);
+  const cluster = new MemoryCluster(options);
+  await cluster.ready();
+  return cluster;
+}

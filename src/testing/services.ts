@@ -1,0 +1,93 @@
+// Turns each kind of service into one function from a request to its response. Only a loopback URL
+// opens a socket.
+
+import { createServer, type IncomingMessage, type RequestOptions, request } from 'node:http';
+import { type Duplex, duplexPair } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import type { Received, Sent } from './messages.ts';
+import type { FetchHandler, HttpServer, Service } from './types.ts';
+
+export type Handler = (sent: Sent) => Promise<Received>;
+
+const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])$/;
+
+export function handlerOf(service: Service, name: string): Handler {
+  if (typeof service === 'string' || service instanceof URL) return overLoopback(service, name);
+  if (typeof service === 'function') {
+    return 'listen' in service ? ofServer(createServer(service as never)) : ofFetch(service, name);
+  }
+  if (typeof service === 'object' && (service as unknown) !== null) {
+    if ('fetch' in service) return ofFetch((sent) => service.fetch(sent), name);
+    if ('ready' in service) return ofFastify(service);
+    if ('closeAllConnections' in service) return ofServer(service);
+  }
+  throw new TypeError(
+    `the service at ${name} must be a Fetch handler, a Fastify or Express app, an http.Server or a loopback URL`,
+  );
+}
+
+function ofFetch(handle: FetchHandler, name: string): Handler {
+  return async ({ method, url, headers, body }) => {
+    const init = { method, headers: [...headers], body: body ?? null };
+    const response: Partial<Response> | undefined = await handle(new Request(url, init));
+    if (typeof response?.arrayBuffer !== 'function') {
+      throw new TypeError(`the service at ${name} returned no Response`);
+    }
+    return {
+      status: response.status ?? 0,
+      headers: Object.fromEntries(response.headers ?? []),
+      body: Buffer.from(await response.arrayBuffer()),
+    };
+  };
+}
+
+function ofFastify(app: Extract<Service, { readonly server: HttpServer }>): Handler {
+  const handle = ofServer(app.server);
+  return async (sent) => {
+    await app.ready();
+    return handle(sent);
+  };
+}
+
+/** Real HTTP over a pair of streams, so that body parsers and hooks run as in production. */
+function ofServer(server: HttpServer): Handler {
+  return async (sent) => {
+    const [near, far] = duplexPair();
+    // Unlike a socket, one side does not notice that the other was destroyed.
+    far.on('close', () => near.push(null));
+    server.emit('connection', far);
+    try {
+      return await exchange(sent, { createConnection: (): Duplex => near });
+    } finally {
+      near.destroy();
+      far.destroy();
+    }
+  };
+}
+
+function overLoopback(given: string | URL, name: string): Handler {
+  const to = URL.canParse(String(given)) ? new URL(given) : undefined;
+  if (to?.protocol !== 'http:' || !LOOPBACK.test(to.hostname) || to.href !== `${to.origin}/`) {
+    throw new TypeError(
+      `the service at ${name} must be on loopback and have no path, such as http://127.0.0.1:3000, got ${String(given)}`,
+    );
+  }
+  const host = to.hostname.replace(/^\[|\]$/g, '');
+  return (sent) => exchange(sent, { host, port: to.port, agent: false });
+}
+
+async function exchange(sent: Sent, options: RequestOptions): Promise<Received> {
+  const { method, url, body } = sent;
+  const headers = { host: url.host, ...Object.fromEntries(sent.headers) };
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    request({ ...options, method, path: url.pathname + url.search, headers }, resolve)
+      .on('error', reject)
+      .end(body);
+  });
+  const texts = Object.entries(response.headers).map(([name, value]) => [name, String(value)]);
+  return {
+    status: response.statusCode ?? 0,
+    headers: Object.fromEntries(texts) as Received['headers'],
+    body: await buffer(response),
+  };
+}

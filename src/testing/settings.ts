@@ -1,0 +1,74 @@
+// The settings of a test cluster: a node's defaults, but for what only a real disk or a long life
+// needs.
+
+import type { LookupFunction } from 'node:net';
+import type { Clock, Logger } from '../base/ports.ts';
+import type { ReplicaConfig } from '../engine/replica/index.ts';
+import { type Config, LiveSettings, loadConfig } from '../server/config/index.ts';
+import { KIB, type SettingValue, YEAR_MS } from '../server/config/values.ts';
+import { Egress } from '../server/egress/index.ts';
+import { replicaConfig } from '../server/node/engine-config.ts';
+import type { ClusterOptions } from './types.ts';
+
+const DEFAULTS = new Map<string, SettingValue>([
+  ['node.dataDir', '/memory'],
+  ['log.ballastBytes', 0],
+  ['store.scrubBytesPerSecond', 0],
+  // A test that skips a week still finds its transactions.
+  ['retention.finishedMs', 10 * YEAR_MS],
+]);
+
+export const SEGMENT_BYTES = 64 * KIB;
+
+const ignore = (): undefined => undefined;
+
+export const SILENT: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
+
+/** No name server is asked. The address is never dialled. */
+export const NO_LOOKUP: LookupFunction = (_name, _options, done) =>
+  done(null, [{ address: '127.0.0.1', family: 4 }]);
+
+const STOPPED: Clock = {
+  monotonicMs: () => 0,
+  wallMs: () => 0,
+  after: () => ignore,
+  defer: ignore,
+};
+
+export interface Settings {
+  readonly config: Config;
+  readonly replica: ReplicaConfig;
+  /** It checks the URLs of new transactions as a node does. */
+  readonly egress: Egress;
+}
+
+/** An exploration starts thousands of clusters with the same settings. */
+let last: { readonly key: string; readonly settings: Settings } | undefined;
+
+/** @throws ConfigError */
+export function settingsOf(given: ClusterOptions['settings'] = {}): Settings {
+  const key = JSON.stringify(given);
+  if (last?.key !== key) last = { key, settings: load(given) };
+  return last.settings;
+}
+
+function load(given: NonNullable<ClusterOptions['settings']>): Settings {
+  const flags = new Map(Object.entries(given).map(([path, value]) => [path, String(value)]));
+  const { config } = loadConfig({ file: undefined, environment: {}, flags, defaults: DEFAULTS });
+  const usual = replicaConfig(config);
+  const replica = {
+    ...usual,
+    log: { ...usual.log, segmentBytes: SEGMENT_BYTES },
+    // So the scheduler knows every due time, and time can leap to the next one.
+    scheduler: { ...usual.scheduler, dueHorizonMs: 100 * YEAR_MS },
+  };
+  const egress = new Egress({
+    settings: new LiveSettings(config),
+    lookup: NO_LOOKUP,
+    dockerHost: false,
+    clock: STOPPED,
+    metrics: { egressRefused: ignore },
+    logger: SILENT,
+  });
+  return { config, replica, egress };
+}

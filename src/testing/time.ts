@@ -1,0 +1,248 @@
+// Virtual time. It advances only while no code of the application works (work.ts).
+//
+// Invariants
+//   VT1. Timers fire in the order of their due times, and the cluster comes to rest between two.
+//   VT2. An exact timer, and the scheduler's next due time, are never passed.
+//   VT3. A lazy timer may be late, as in a process that was paused, but by no more than the time
+//        for which nothing has happened. So three idle days take some twenty heartbeats.
+
+import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
+import type { Cancel } from '../base/ports.ts';
+import { durationText } from './durations.ts';
+import { Work } from './work.ts';
+
+/** A node needs less to open its session. The test's time begins after that, at 0. */
+export const START_MS = 50;
+/** When nothing is scheduled, lazy timers get this long to change that. */
+const IDLE_MS_MAX = 3_600_000;
+
+/** Why time cannot bring what was waited for. */
+export class StandstillError extends Error {
+  override readonly name = 'StandstillError';
+  readonly reason: 'working' | 'idle' | 'limit';
+
+  constructor(reason: StandstillError['reason'], message: string) {
+    super(message);
+    this.reason = reason;
+  }
+}
+
+export interface Goal {
+  /** Such as "the promise has not settled". */
+  readonly missing: () => string;
+  /** Asked when everything is at rest. */
+  readonly isReached: () => boolean;
+  /** Time does not pass this. */
+  readonly untilMs: number;
+  /** `time`: it needs nothing else. `unknown`: code that is no activity may still bring it. */
+  readonly needs: 'time' | 'cluster' | 'unknown';
+}
+
+interface Driver extends Goal {
+  readonly end: (error?: Error) => void;
+}
+
+interface Timer {
+  readonly atMs: number;
+  readonly isExact: boolean;
+  readonly fire: () => void;
+}
+
+export interface TimeParts {
+  /** When the cluster next has work on a transaction. */
+  readonly nextDueMs: () => number;
+  /** Real time for which time may stand still while somebody waits for it. */
+  readonly patienceMs: number;
+}
+
+export class VirtualTime {
+  readonly work = new Work(() => this.#stir());
+  /** Called when everything is at rest. True: it has started something. */
+  onRest: (() => boolean) | undefined;
+  readonly #parts: TimeParts;
+  readonly #startMs = Date.now();
+  #nowMs = -START_MS;
+  #eventfulAtMs = -START_MS;
+  /** In the order of their creation. */
+  readonly #timers = new Set<Timer>();
+  readonly #drivers = new Set<Driver>();
+  /** Requests and timers that the application awaits. */
+  #awaitedCount = 0;
+  #deferredCount = 0;
+  #isStirred = false;
+  #isTurnPlanned = false;
+  #realTimer: NodeJS.Timeout | undefined;
+  #failure: Error | undefined;
+
+  constructor(parts: TimeParts) {
+    this.#parts = parts;
+  }
+
+  get nowMs(): number {
+    return this.#nowMs;
+  }
+
+  get wallMs(): number {
+    return this.#startMs + this.#nowMs;
+  }
+
+  after(delayMs: number, fire: () => void, isExact: boolean): Cancel {
+    const timer = { atMs: this.#nowMs + Math.max(0, Math.ceil(delayMs)), isExact, fire };
+    this.#timers.add(timer);
+    this.#stir();
+    return () => void this.#timers.delete(timer);
+  }
+
+  defer(run: () => void): void {
+    this.#deferredCount += 1;
+    setImmediate(() => {
+      this.#deferredCount -= 1;
+      this.#stir();
+      run();
+    });
+  }
+
+  /** The application waits for something that may need time, until the function is called. */
+  beginWait(): () => void {
+    let endWait: (() => void) | undefined = this.work.beginWait();
+    this.#awaitedCount += 1;
+    return () => {
+      if (endWait !== undefined) this.#awaitedCount -= 1;
+      endWait?.();
+      endWait = undefined;
+    };
+  }
+
+  /** What follows may depend on short timers, so they are on time again (VT3). */
+  noteEvent(): void {
+    this.#eventfulAtMs = this.#nowMs;
+  }
+
+  /** Lets time pass until the goal is reached, or `early` settles. @throws StandstillError */
+  drive(goal: Goal, early?: PromiseLike<unknown>): Promise<void> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    return new Promise((resolve, reject) => {
+      const endWait = this.work.beginWait();
+      const end = (error?: Error): void => {
+        this.#drivers.delete(driver);
+        endWait();
+        if (error === undefined) resolve();
+        else reject(error);
+      };
+      const driver = { ...goal, end };
+      this.#drivers.add(driver);
+      const settled = (): void => end();
+      early?.then(settled, settled);
+    });
+  }
+
+  /** No timer fires any more, and whoever waits for time gets the error. */
+  stop(error: Error): void {
+    this.#failure ??= error;
+    this.#timers.clear();
+    clearTimeout(this.#realTimer);
+    for (const driver of this.#drivers) driver.end(this.#failure);
+  }
+
+  #stir(): void {
+    this.#isStirred = true;
+    if (this.#isTurnPlanned || this.#failure !== undefined) return;
+    this.#isTurnPlanned = true;
+    clearTimeout(this.#realTimer);
+    this.work.outside(() => setImmediate(() => this.#turn()));
+  }
+
+  /** Acts only after a whole turn of the event loop in which nothing happened. */
+  #turn(): void {
+    if (this.#isStirred || this.#deferredCount > 0) {
+      this.#isStirred = false;
+      setImmediate(() => this.#turn());
+      return;
+    }
+    this.#isTurnPlanned = false;
+    if (this.#failure === undefined && this.#act()) this.#stir();
+  }
+
+  /** False: only the application or real time can change anything. */
+  #act(): boolean {
+    const first = this.#firstTimer(false);
+    if (first !== undefined && first.atMs <= this.#nowMs) {
+      this.#timers.delete(first);
+      if (first.isExact) this.noteEvent();
+      first.fire();
+      return true;
+    }
+    const { working } = this.work;
+    if (working !== undefined) {
+      const hint = 'If it waits for the test or for time, use cluster.waitFor or cluster.sleep';
+      const still = `${working.name} has worked for ${durationText(this.#parts.patienceMs)} of real time`;
+      return this.#giveUpLater('working', `${still}, and time stands still meanwhile. ${hint}`);
+    }
+    if (this.onRest?.() === true) return true;
+    const nextMs = first?.atMs ?? Number.POSITIVE_INFINITY;
+    return this.#drivers.size > 0 ? this.#skip(nextMs) : this.#flow(nextMs);
+  }
+
+  #skip(nextMs: number): boolean {
+    const drivers = [...this.#drivers];
+    const reached = drivers.find((driver) => driver.isReached());
+    const late = drivers.find(({ untilMs }) => untilMs <= this.#nowMs);
+    if (reached !== undefined) reached.end();
+    else if (late !== undefined) {
+      late.end(
+        new StandstillError('limit', `${late.missing()} in the time that \`within\` allows`),
+      );
+    } else return this.#leap(drivers, nextMs);
+    return true;
+  }
+
+  #leap(drivers: readonly Driver[], nextMs: number): boolean {
+    const exactMs = this.#firstTimer(true)?.atMs ?? Number.POSITIVE_INFINITY;
+    const dueMs = Math.min(exactMs, this.#parts.nextDueMs());
+    const idleMs = this.#nowMs - this.#eventfulAtMs;
+    if (dueMs === Number.POSITIVE_INFINITY && drivers.every(({ needs }) => needs !== 'time')) {
+      const isKnown = drivers.every(({ needs }) => needs === 'cluster');
+      const isOver = idleMs >= IDLE_MS_MAX || !(isKnown || this.#awaitedCount > 0);
+      const why = 'and nothing is scheduled that could change that';
+      const newest = drivers.at(-1);
+      if (isOver && !isKnown) return this.#giveUpLater('idle', `${newest?.missing()}, ${why}`);
+      if (isOver) {
+        newest?.end(new StandstillError('idle', `${newest.missing()}, ${why}`));
+        return true;
+      }
+    }
+    const limitMs = Math.min(...drivers.map(({ untilMs }) => untilMs));
+    // A due time that has come is left to the scheduler's own timer.
+    const stopMs = dueMs > this.#nowMs ? dueMs : nextMs;
+    this.#nowMs = Math.min(limitMs, stopMs, nextMs + idleMs);
+    if (this.#nowMs === dueMs) this.noteEvent();
+    return true;
+  }
+
+  /** Nobody skips time. It passes at its real speed while the application waits for it. */
+  #flow(nextMs: number): boolean {
+    if (this.#awaitedCount === 0 || nextMs === Number.POSITIVE_INFINITY) return false;
+    this.#realTimer = setTimeout(() => {
+      this.#nowMs = nextMs;
+      this.#stir();
+    }, nextMs - this.#nowMs);
+    return false;
+  }
+
+  #giveUpLater(reason: StandstillError['reason'], message: string): boolean {
+    if (this.#drivers.size === 0) return false;
+    this.#realTimer = setTimeout(() => {
+      for (const driver of this.#drivers) driver.end(new StandstillError(reason, message));
+    }, this.#parts.patienceMs);
+    return false;
+  }
+
+  #firstTimer(onlyExact: boolean): Timer | undefined {
+    let first: Timer | undefined;
+    for (const timer of this.#timers) {
+      if (onlyExact && !timer.isExact) continue;
+      if (first === undefined || timer.atMs < first.atMs) first = timer;
+    }
+    return first;
+  }
+}

@@ -1,0 +1,98 @@
+// The public types of `assent/testing`. They name nothing of the server.
+
+import type { Duration } from '../client/duration.ts';
+import type { ClientOptions, DtmClient, TransactionRecord } from '../client/index.ts';
+
+export type FetchHandler = (request: Request) => Response | Promise<Response>;
+
+/** Node's. It need not listen. */
+export interface HttpServer {
+  emit(event: 'connection', socket: unknown): unknown;
+  closeAllConnections(): void;
+}
+
+export type Service =
+  | FetchHandler
+  /** Hono and the like. */
+  | { fetch(request: Request): Response | Promise<Response> }
+  /** Fastify. */
+  | { ready(): PromiseLike<unknown>; readonly server: HttpServer }
+  /** Express. */
+  | { readonly listen: unknown; readonly engine: unknown }
+  | HttpServer
+  /** The origin of a server on loopback. */
+  | string
+  | URL;
+
+/** What `import * as library from 'assent-client'` gives. */
+export interface ClientLibrary<Client = DtmClient> {
+  readonly DtmClient: new (options: ClientOptions, ports: never) => Client;
+  readonly FailureError: new (reason: string) => Error;
+  readonly BranchError: new (message: string) => Error;
+}
+
+export interface ClusterOptions<Client = DtmClient> {
+  /** By origin or URL prefix, as for `serve`. */
+  readonly services?: Readonly<Record<string, Service>>;
+  /** A node's settings by path, such as `{ 'transactions.timeoutToFailMs': 60_000 }`. */
+  readonly settings?: Readonly<Record<string, string | number | boolean>>;
+  /** For an application that imports `assent-client`. Default: `assent/client`. */
+  readonly library?: ClientLibrary<Client>;
+  /** The real time for which a handler or a step may hold up a skip. Default: '20s'. */
+  readonly patience?: Duration;
+}
+
+export type TestClientOptions = Omit<
+  ClientOptions,
+  'endpoints' | 'protocol' | 'tls' | 'credentials'
+>;
+
+export interface RunOptions {
+  /** The most time to skip. Default: '90d'. */
+  readonly within?: Duration;
+}
+
+export interface ServiceCall {
+  readonly from: 'cluster' | 'program';
+  /** Without its query. */
+  readonly url: string;
+  readonly gid: string;
+  readonly branchId: string;
+  readonly op: string;
+  readonly body: string;
+  /** Virtual time since the cluster's start. */
+  readonly atMs: number;
+  /** Undefined while there is no response. */
+  readonly status: number | undefined;
+  readonly response: string;
+  /** What the handler threw, or why there was no response. */
+  readonly error?: unknown;
+}
+
+export interface TestCluster<Client = DtmClient> {
+  readonly client: Client;
+  /** The last 10,000 calls of services, in the order of their arrival. */
+  readonly calls: readonly ServiceCall[];
+  /** Another client, as a second process would have. */
+  newClient(options?: TestClientOptions): Client;
+  /** Gives calls under this origin or URL to the service. The result takes it down again. */
+  serve(url: string, service: Service): () => void;
+  /** The date in the cluster. */
+  now(): Date;
+  /** Lets the time pass, with all that is due in it. `skip(0)` waits until everything is idle. */
+  skip(duration: Duration): Promise<void>;
+  /**
+   * Skips time whenever everything is idle, until the promise settles. Time also stands still
+   * while a given function does I/O of its own.
+   */
+  run<T>(what: PromiseLike<T> | (() => PromiseLike<T>), options?: RunOptions): Promise<T>;
+  /** Skips time until the transaction has succeeded or failed. */
+  ended(gid: string, options?: RunOptions): Promise<TransactionRecord>;
+  /** For a slow handler or step: waits for virtual time, without skipping any. */
+  sleep(duration: Duration): Promise<void>;
+  /** For a handler or step that waits for the test: time may pass until the promise settles. */
+  waitFor<T>(promise: PromiseLike<T>): Promise<T>;
+  /** Loses what the leader had in memory, and resolves when the next one has taken over. */
+  crashLeader(): Promise<void>;
+  close(): Promise<void>;
+}

@@ -1,0 +1,128 @@
+// Knows whether the application's code is working, so that virtual time can stand still meanwhile.
+//
+// An activity is a handler, a step, or the function given to `run`. Nothing shows that code awaits
+// a database. So an activity counts as working unless it is known to wait: for the cluster, for a
+// service, for a virtual timer, or for an activity of its own.
+
+import { AsyncLocalStorage } from 'node:async_hooks';
+
+const CURRENT = new AsyncLocalStorage<Activity | undefined>();
+
+export class Activity {
+  readonly work: Work;
+  /** Such as "the handler of POST http://bank/debit". */
+  readonly name: string;
+  readonly parent: Activity | undefined;
+  waitCount = 0;
+  /** Its process has crashed, so nothing that it begins has an effect. */
+  isKilled = false;
+  /** For whoever awaits it. */
+  onKilled: (() => void) | undefined;
+
+  constructor(work: Work, name: string, parent: Activity | undefined) {
+    this.work = work;
+    this.name = name;
+    this.parent = parent;
+  }
+
+  get root(): Activity {
+    return this.parent?.root ?? this;
+  }
+
+  get isDead(): boolean {
+    return this.isKilled || this.parent?.isDead === true;
+  }
+}
+
+export interface ActivityOptions {
+  /** The current activity does not wait for it, and does not take it along in a crash. */
+  readonly isDetached?: boolean;
+  readonly onKilled?: () => void;
+  /** Whether its program has crashed. */
+  readonly isGone?: () => boolean;
+}
+
+export class Work {
+  readonly #live = new Map<Activity, ActivityOptions>();
+  readonly #changed: () => void;
+
+  constructor(changed: () => void) {
+    this.#changed = changed;
+  }
+
+  get current(): Activity | undefined {
+    const activity = CURRENT.getStore();
+    return activity?.work === this ? activity : undefined;
+  }
+
+  /** One of the activities that work. */
+  get working(): Activity | undefined {
+    for (const [activity, { isGone }] of this.#live) {
+      if (activity.waitCount === 0 && !activity.isDead && isGone?.() !== true) return activity;
+    }
+    return undefined;
+  }
+
+  async run<T>(
+    name: string,
+    work: () => T | PromiseLike<T>,
+    options: ActivityOptions = {},
+  ): Promise<T> {
+    const parent = options.isDetached === true ? undefined : this.current;
+    const activity = new Activity(this, name, parent);
+    activity.onKilled = options.onKilled;
+    const endWait = parent === undefined ? undefined : this.beginWait();
+    this.#live.set(activity, options);
+    try {
+      return await CURRENT.run(activity, work);
+    } finally {
+      this.#live.delete(activity);
+      endWait?.();
+      this.#changed();
+    }
+  }
+
+  /** The current activity waits, until the returned function is called. */
+  beginWait(): () => void {
+    let activity = this.current;
+    if (activity !== undefined) activity.waitCount += 1;
+    this.#changed();
+    return () => {
+      if (activity !== undefined) activity.waitCount -= 1;
+      activity = undefined;
+      this.#changed();
+    };
+  }
+
+  async waitFor<T>(promise: PromiseLike<T>): Promise<T> {
+    const endWait = this.beginWait();
+    try {
+      return await promise;
+    } finally {
+      endWait();
+    }
+  }
+
+  /** Ends the handler or the function that `activity` is a part of, as a crash does. */
+  kill({ root }: Activity): void {
+    root.isKilled = true;
+    root.onKilled?.();
+    this.#changed();
+  }
+
+  /** `run` will belong to the activity that is current now. */
+  bind<T>(run: () => T): () => T {
+    const activity = this.current;
+    return () => CURRENT.run(activity, run);
+  }
+
+  /** For the cluster's own code, which outlives the request that wakes it. */
+  outside<T>(run: () => T): T {
+    return CURRENT.run(undefined, run);
+  }
+}
+
+/** What a crashed process gets for an answer. */
+export function never(): Promise<never> {
+  return new Promise(() => undefined);
+}
