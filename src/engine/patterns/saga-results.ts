@@ -14,11 +14,11 @@
 //   RV5. A value is inserted as the JSON text that it was, and the payload is never searched for
 //        placeholders. So neither can change the structure of the other.
 
-import { isJsonPointer, jsonValueAt } from '../../base/json-pointer.ts';
-import { topLevelMembers } from '../../base/json-scan.ts';
 import {
   isJsonPayload,
+  isJsonPointer,
   isReadableJson,
+  jsonValueAt,
   lastAttempt,
   READ_RESPONSE_LENGTH_MAX,
   type StepOptions,
@@ -27,6 +27,7 @@ import {
   type TransactionDefinition,
   type TransactionInput,
   textProblem,
+  topLevelMembers,
   transportOf,
 } from '../transaction/index.ts';
 import {

@@ -2,6 +2,8 @@ export * from './calls.ts';
 export type * from './durable.ts';
 export * from './extensions.ts';
 export * from './header-options.ts';
+export * from './json-pointer.ts';
+export * from './json-scan.ts';
 export * from './outcome-rule.ts';
 export * from './payloads.ts';
 export * from './service-url.ts';

@@ -1,6 +1,6 @@
 // A client's rule for what a response over HTTP means (docs/protocol.md §13.3).
 
-import { jsonValueAt } from '../../base/json-pointer.ts';
+import { jsonValueAt } from './json-pointer.ts';
 import type { Attempt, OutcomeRule } from './types.ts';
 
 type Verdict = Exclude<Attempt['outcome'], 'unknown'>;

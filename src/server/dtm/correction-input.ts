@@ -1,11 +1,11 @@
 // The URL and the payload with which an operator corrects or adds a branch, checked as those of a
 // new transaction are.
 
-import { scanJson } from '../../base/json-scan.ts';
 import type { Correction } from '../../engine/machine/index.ts';
 import {
   isJsonPayload,
   type Registration,
+  scanJson,
   type Transaction,
 } from '../../engine/transaction/index.ts';
 import type { Egress } from '../egress/index.ts';

@@ -1,7 +1,7 @@
 // Validates what a transaction says beyond dtm's protocol (docs/protocol.md §13). It comes in
 // fields of the request, or in one branch header for clients that cannot add fields.
 
-import type { JsonLimits } from '../../base/json-scan.ts';
+import type { JsonLimits } from '../../engine/transaction/index.ts';
 import {
   type Extensions,
   extensionsText,

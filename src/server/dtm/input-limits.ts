@@ -1,11 +1,12 @@
 // How much a client may ask for in one transaction. The same for every protocol, checked before
 // anything is replicated, and each by one look at the value (P8).
 
-import { type JsonLimits, scanJson } from '../../base/json-scan.ts';
 import { workflowDataOf } from '../../engine/patterns/index.ts';
 import {
   isJsonPayload,
+  type JsonLimits,
   type StepInput,
+  scanJson,
   type TransactionInput,
   transportOf,
 } from '../../engine/transaction/index.ts';

@@ -7,7 +7,7 @@
 // Source: docs/protocol.md §1.1.
 
 import { messageOf } from '../../base/errors.ts';
-import { type JsonLimits, scanJson, topLevelMembers } from '../../base/json-scan.ts';
+import { type JsonLimits, scanJson, topLevelMembers } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { wellFormed } from '../listener/text.ts';
 import { shownValue } from './validation.ts';

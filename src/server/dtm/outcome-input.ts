@@ -1,8 +1,8 @@
 // Validates a rule for outcomes (docs/protocol.md §13.3). Unknown keys are refused, because a
 // misspelt one would turn a refusal into a retry, or into a success.
 
-import { isJsonPointer } from '../../base/json-pointer.ts';
 import type { FieldValue, OutcomeRule } from '../../engine/transaction/index.ts';
+import { isJsonPointer } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
 import { type JsonObject, objectOf, wrongType } from './json-body.ts';
 import { shownValue } from './validation.ts';

@@ -1,7 +1,6 @@
 // Converts between proto/dtmgimp.proto and the engine's types (docs/protocol.md §3.2).
 
-import type { JsonLimits } from '../../../base/json-scan.ts';
-import type { Transaction } from '../../../engine/transaction/index.ts';
+import type { JsonLimits, Transaction } from '../../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
 import { wellFormed } from '../../listener/text.ts';
 import {

@@ -12,9 +12,9 @@
 //
 // Source: docs/protocol.md §2.
 
-import { type JsonLimits, topLevelMembers } from '../../../base/json-scan.ts';
 import type { Actor } from '../../../engine/machine/index.ts';
 import type { Coordinator } from '../../../engine/operations/index.ts';
+import { type JsonLimits, topLevelMembers } from '../../../engine/transaction/index.ts';
 import { type Authorizer, newGidFor, ruleOf } from '../../access/index.ts';
 import { type Answer, overloadedAnswer } from '../../http/answer.ts';
 import { jsonText, jsonTextWithoutReservedWords } from '../../http/json-text.ts';

@@ -2,9 +2,9 @@
 // (docs/protocol.md §4.3). The payload is scanned once, shared and never re-serialized: parsed
 // numbers may lose digits, and deep nesting would overflow the stack.
 
-import { topLevelMembers } from '../../../base/json-scan.ts';
 import { isObject, jsonOrUndefined } from '../../../base/parse.ts';
 import type { BranchCall } from '../../../engine/targets/index.ts';
+import { topLevelMembers } from '../../../engine/transaction/index.ts';
 
 const OUR_KEYS: ReadonlySet<string> = new Set(['gid', 'trans_type', 'branch_id', 'op']);
 const OPENING_BRACE = 0x7b;

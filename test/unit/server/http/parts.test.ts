@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { base57, newGid } from '../../../../src/base/gid.ts';
-import { scanJson, topLevelMembers } from '../../../../src/base/json-scan.ts';
+import { scanJson, topLevelMembers } from '../../../../src/engine/transaction/index.ts';
 import { timeFormatOf } from '../../../../src/server/dtm/http/transaction-view.ts';
 import { jsonText, jsonTextWithoutReservedWords } from '../../../../src/server/http/json-text.ts';
 import { ERROR_CODES, errorsTable } from '../../../../src/server/listener/errors.ts';
