@@ -90,8 +90,9 @@ export class Saga {
       const unwaited = { ...request, options: { ...request.options, waitResult: false } };
       await coordinator.submit(unwaited, { signal: options.signal });
     } catch (error) {
-      if (!(error instanceof RefusedError) || error.transaction === undefined) throw error;
-      known = error.transaction;
+      known = error instanceof RefusedError ? error.transaction : undefined;
+      // With any other status, the record may be that of another saga.
+      if (known?.status !== 'aborting' && known?.status !== 'failed') throw error;
     }
     return await awaitSaga(
       this.#context,

@@ -38,7 +38,9 @@ describe('names and labels', () => {
       name,
       labels,
       obstacle: { stepName: 'charge' },
-      sentence: expect.stringContaining(`The saga "${name}" waits for action 01 "charge" at`),
+      sentence: expect.stringContaining(
+        `The saga "${name}" waits for action 01 "charge" at`,
+      ) as unknown,
     });
     expect((await v1('GET /v1/stuck')).groups.flatMap(({ names }) => names)).toContain(name);
     const cli = async (line: string) =>

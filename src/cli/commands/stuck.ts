@@ -6,6 +6,11 @@ import { integer, orElse } from '../parameters.ts';
 import { counted, durationText, operand, shellWord } from '../text.ts';
 import { columnIfUsed, type View } from '../view.ts';
 
+/** An older node sends none. */
+function namesOf({ names = [] }: { readonly names?: readonly string[] }): string {
+  return names.join(', ');
+}
+
 export function stuckTable(
   groups: AnswerOf<'GET /v1/stuck'>['groups'],
   nowMs: number,
@@ -21,7 +26,7 @@ export function stuckTable(
       hold === null
         ? view.when(nextTryMs && Math.max(nextTryMs, nowMs), nowMs)
         : view.colors.yellow(hold.replace('_', ' ')),
-    ...columnIfUsed(groups, 'names', ({ names = [] }) => names.join(', ')),
+    ...columnIfUsed(groups, 'names', namesOf),
   });
 }
 

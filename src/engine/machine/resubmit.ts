@@ -135,9 +135,9 @@ function withExtensions(
   if (given === undefined)
     return stored === undefined ? options : { extensions: stored, ...options };
   // With `strictResubmit` a submit may have other steps, which are ignored with their options.
-  const { steps: _, ...ofTransaction } = given;
   const fits = differingWork(submit, definition) === undefined;
-  const extensions: Extensions = { ...stored, ...(fits ? given : ofTransaction) };
+  const taken = Object.entries(given).filter(([key]) => fits || key !== 'steps');
+  const extensions: Extensions = { ...stored, ...Object.fromEntries(taken) };
   return { extensions, ...options };
 }
 

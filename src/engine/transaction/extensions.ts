@@ -1,7 +1,6 @@
 // What a transaction can say beyond dtm's protocol: its name and labels, and the options of its
 // steps (docs/protocol.md §13). Most transactions have none, and pay one property read for that.
 
-import { isObject, jsonOrUndefined } from '../../base/parse.ts';
 import { headerOptionsOf } from './header-options.ts';
 import type {
   Extensions,
@@ -38,13 +37,21 @@ export function nameOfTransaction(definition: TransactionDefinition): string | u
 
 /** Keys match in any case, as in Go. dtm does not bound a workflow's name, so it is cut. */
 export function workflowNameIn(customData: string): string | undefined {
-  const parsed = jsonOrUndefined(customData);
   const [, name] =
-    Object.entries(isObject(parsed) ? parsed : {}).findLast(
+    Object.entries(objectIn(customData)).findLast(
       ([key, value]) => value !== null && key.toLowerCase() === 'name',
     ) ?? [];
   if (typeof name !== 'string' || name === '') return undefined;
   return name.slice(0, NAME_LENGTH_MAX).replace(/[\ud800-\udbff]$/, '');
+}
+
+/** An imported workflow that has ended can have any text. */
+function objectIn(json: string): Readonly<Record<string, unknown>> {
+  try {
+    return Object(JSON.parse(json)) as Readonly<Record<string, unknown>>;
+  } catch {
+    return {};
+  }
 }
 
 export function labelsOf({ options }: TransactionDefinition): Headers {

@@ -13,6 +13,7 @@ import {
   unambiguousUrl,
 } from '../../engine/transaction/index.ts';
 import { checkAllowed } from '../../server/dtm/allowed-urls.ts';
+import { isOptionsHeader } from '../../server/dtm/extension-input.ts';
 import { type GivenOptions, shownValue, type TransactionInputs } from '../../server/dtm/index.ts';
 import { checkBranchId, checkBranchUrl, checkGid } from '../../server/dtm/validation.ts';
 import type { Egress } from '../../server/egress/index.ts';
@@ -89,15 +90,13 @@ function optionsOf(
   const request = { gid, type, protocol, queryPrepared, customData, rollbackReason: '' };
   try {
     const options = givenOptions(given);
-    // dtm has sent Assent-Options as an ordinary header, and has not obeyed it.
-    const { extensions: _, ...known } = inputs.transaction({
+    return inputs.transaction({
       ...request,
       options,
       steps: [],
       payloads: [],
       requestExtra: new Map(),
     }).options;
-    return known;
   } catch (error) {
     if (isOver && error instanceof InvalidRequestError) return {};
     throw error;
@@ -132,6 +131,11 @@ function givenOptions(given: Given): GivenOptions {
     retryIntervalS: options['retry_interval'],
     retryLimit: options['retry_limit'],
     retryCount: options['retry_count'],
-    branchHeaders: new Map(headers.map(([name, value]) => [name, String(value)])),
+    // dtm has passed Assent-Options on as an ordinary header, and has not obeyed it.
+    branchHeaders: new Map(
+      headers
+        .filter(([name]) => !isOptionsHeader(name))
+        .map(([name, value]) => [name, String(value)]),
+    ),
   };
 }

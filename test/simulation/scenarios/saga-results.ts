@@ -43,12 +43,12 @@ export class SagaResults implements Scenario {
   start(): void {
     repeatWhileFaulty(this.#world, this.#random, 120, () => {
       this.#count += 1;
-      const gid = GID_PREFIX + this.#count;
+      const gid = `${GID_PREFIX}${this.#count}`;
       this.#world.client.launch(() => this.#submit(gid, this.#random.split(gid)));
     });
   }
 
-  /** engine/patterns/saga-results.ts RV2 to RV4. */
+  /** A payload is made of committed values, and never changes (engine/patterns/saga-results.ts). */
   called({ replica }: ReplicaHost, { gid, branchId, op, payload }: BranchCall): void {
     if (!gid.startsWith(GID_PREFIX) || replica === undefined) return;
     const name = `${op} ${gid}/${branchId}`;

@@ -82,7 +82,7 @@ it.each([
   await node.clock.advance(100);
   expect(node.committedNow('g')?.state.branches[1]?.firstAttempts[0]).toMatchObject({
     outcome: 'unknown',
-    detail: expect.stringContaining(words),
+    detail: expect.stringContaining(words) as unknown,
   });
   await node.clock.advance(5000);
   expect(sent('action 02')).toEqual(['{"paid":2}']);
