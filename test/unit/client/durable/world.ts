@@ -1,0 +1,70 @@
+// The real engine in memory, one service that answers as a test says, and deploys of a workflow.
+
+import { onTestFinished } from 'vitest';
+import type { Workflow } from '../../../../src/client/index.ts';
+import { type ClusterOptions, startCluster } from '../../../../src/testing/index.ts';
+
+export const S = 'http://service';
+
+export async function world(settings: ClusterOptions['settings'] = {}) {
+  const answers = new Map<string, () => Response | Promise<Response>>();
+  const cluster = await startCluster({
+    settings,
+    services: {
+      [S]: (request) => answers.get(new URL(request.url).pathname)?.() ?? Response.json({}),
+    },
+  });
+  onTestFinished(() => cluster.close());
+  const errors: string[] = [];
+  let stop = (): void => undefined;
+  return {
+    cluster,
+    answers,
+    errors,
+    /** Replaces the running program, which stops dead. */
+    deploy(...workflows: Workflow[]) {
+      stop();
+      const worker = cluster.newClient().worker({
+        callback: 'http://program/assent',
+        workflows,
+        verifyCallback: false,
+        onError: (error) => errors.push(String(error)),
+      });
+      const takeDown = cluster.serve('http://program', async (request) => {
+        const { status, body } = await worker.serveCallback(request.url);
+        return new Response(body, { status });
+      });
+      stop = () => {
+        worker.halt();
+        takeDown();
+        stop = () => undefined;
+      };
+      return worker;
+    },
+    crash: () => stop(),
+    calls: () =>
+      cluster.calls
+        .filter(({ url }) => url.startsWith(S))
+        .map(({ op, branchId }) => `${op} ${branchId}`),
+    callbacks: () => cluster.calls.filter(({ url }) => !url.startsWith(S)).length,
+    /** The error with which it has failed. */
+    failure: (handle: { result(): Promise<unknown> }) =>
+      cluster.run(
+        handle.result().then(
+          (value) => ({ succeeded: value }),
+          (error: unknown) => error,
+        ),
+      ),
+  };
+}
+
+export const undoable = (path: string, payload: unknown = {}) => ({
+  url: `${S}/${path}`,
+  payload,
+  compensate: { url: `${S}/undo-${path}` },
+});
+
+export const status =
+  (code: number, body: string | null = null) =>
+  () =>
+    new Response(body, { status: code });
