@@ -58,6 +58,11 @@ export {
   XaOutcomeError,
 } from './errors.ts';
 export { newGid } from './gid.ts';
+export { type BranchHandler, branchHandler } from './handlers/branch-handler.ts';
+export { type ExpressMiddleware, expressMiddleware } from './handlers/express.ts';
+export { fastifyPlugin } from './handlers/fastify.ts';
+export { type FetchHandlerOptions, fetchHandler } from './handlers/fetch.ts';
+export type { CallbackServer, RouteOptions, Routes } from './handlers/routes.ts';
 export type { Msg, MsgOptions, MsgStep } from './msg.ts';
 export type { JsonPointer, OutcomeRule } from './outcome-rule.ts';
 export type { Payload } from './payload.ts';

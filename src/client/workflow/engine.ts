@@ -16,6 +16,7 @@ import type { Context } from '../context.ts';
 import type { CallOptions, WorkflowRecord } from '../coordinator/coordinator.ts';
 import { parseWorkflowData } from '../coordinator/grpc-messages.ts';
 import { jsonOf } from '../coordinator/http-answer.ts';
+import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
 import { gidTaken } from '../coordinator/refusal.ts';
 import {
   CancelledError,
@@ -33,6 +34,7 @@ import { Lease } from './lease.ts';
 import { Progress } from './progress.ts';
 import { type StepValue, stepBytes, WorkflowRun } from './run.ts';
 import { sourceHash } from './step-identity.ts';
+import { callbackProblem, PROBE } from './verify.ts';
 
 /** Must be deterministic: the same data and results lead to the same steps in the same order. */
 export type WorkflowFunction = (run: WorkflowRun, data: Uint8Array) => Promise<StepValue>;
@@ -74,6 +76,7 @@ export class WorkflowEngine {
     this.#context = context;
     const grpc = context.coordinator.protocol === 'grpc';
     this.#queryPrepared = grpc && !callback.includes('/') ? callback + EXECUTE_METHOD : callback;
+    this.register(PROBE.name, async () => NO_DATA, PROBE.options);
   }
 
   register(name: string, execute: WorkflowFunction, options: WorkflowOptions = {}): this {
@@ -108,11 +111,34 @@ export class WorkflowEngine {
     }
   }
 
-  /** Serves the coordinator's callback over HTTP. */
-  async serveCallback(query: QuerySource, body: Uint8Array): Promise<BranchHttpAnswer> {
+  /**
+   * Has the coordinator call the callback, and throws a UsageError if that does not reach an
+   * engine. Call it at startup, once the application listens.
+   */
+  async verify(): Promise<void> {
+    const { coordinator, onHiddenError } = this.#context;
+    // The coordinator's gid has the prefix that the credentials may require.
+    const gid = await coordinator.newGid();
+    const probe = this.#request(PROBE.name, gid, PROBE.data, PROBE.options);
+    const problem = await callbackProblem(this.#context, probe).finally(() =>
+      // Otherwise a wrong URL would be called for ever.
+      this.#runIfFree(PROBE.name, gid, PROBE.data, {}).catch((error: unknown) => {
+        onHiddenError(error, `ending ${gid}, which checked the callback`);
+      }),
+    );
+    if (problem === undefined) return;
+    const callback = this.#queryPrepared.replace(/\?.*/s, '');
+    throw new UsageError(`the coordinator cannot resume workflows at ${callback}: ${problem}`);
+  }
+
+  /**
+   * Serves the coordinator's callback over HTTP. If `body` is anything but the request's bytes, as
+   * behind a body parser, the workflow's input is fetched from the coordinator.
+   */
+  async serveCallback(query: QuerySource, body?: unknown): Promise<BranchHttpAnswer> {
     try {
       const { op, gid } = branchFromQuery(query);
-      await this.#resume(op, gid, body);
+      await this.#resume(op, gid, body instanceof Uint8Array ? body : await this.#inputOf(gid));
       return httpAnswerOf();
     } catch (error) {
       return httpAnswerOf(error ?? new Error('rejected without a reason'));
@@ -152,6 +178,22 @@ export class WorkflowEngine {
     const { op, gid } = branchFromMetadata(metadata);
     const data = parseWorkflowData(message);
     await this.#resume(op, gid, data);
+  }
+
+  async #inputOf(gid: string): Promise<Uint8Array> {
+    const { coordinator } = this.#context;
+    if (!(coordinator instanceof HttpCoordinator)) {
+      throw new UsageError('with a gRPC client, the callback needs the unparsed body');
+    }
+    // A prepareWorkflow would create what it does not find. A query may hide the input.
+    if ((await coordinator.query(gid))?.transactionType !== 'workflow') {
+      throw new UsageError(`the coordinator has no workflow ${gid}`);
+    }
+    const request = { gid, transactionType: 'workflow', options: {} } as const;
+    const { customData, status } = await coordinator.prepareWorkflow(request, {});
+    const data = nameAndData(customData)?.[1];
+    if (data !== undefined) return Buffer.from(data, 'base64');
+    throw new UsageError(`the coordinator has no input of workflow ${gid}, which is ${status}`);
   }
 
   /** A callback does not wait for another run, because the coordinator retries it. */

@@ -1,0 +1,58 @@
+// A branch endpoint with a typed payload, independent of any framework.
+
+import { type BranchHttpAnswer, httpAnswerOf, serveBranch } from '../answer.ts';
+import type { Branch, QuerySource } from '../branch.ts';
+import { FailureError, OngoingError, UsageError } from '../errors.ts';
+import { isSchema, type OutputOf, type Schema, typed, validate } from '../schema.ts';
+
+/** Receives what a handler threw, unless that is a refusal or "ongoing". */
+export type ErrorListener = (error: unknown) => void;
+
+export interface BranchHandler {
+  /** `payload` is the parsed JSON body, or undefined if there is none. It does not reject. */
+  serve(query: QuerySource, payload: unknown, onError?: ErrorListener): Promise<BranchHttpAnswer>;
+}
+
+/**
+ * A request that cannot be served. That is no refusal: it usually means that the two sides are of
+ * different versions, and the coordinator's retry succeeds once that is fixed.
+ */
+export function badRequest(status: number, message: string): BranchHttpAnswer {
+  return { ...httpAnswerOf(new UsageError(message)), status };
+}
+
+/** The function's result is sent as JSON. It refuses by throwing a FailureError. */
+export function branchHandler<Payload extends Schema>(
+  payload: Payload,
+  execute: (branch: Branch, payload: OutputOf<Payload>) => unknown,
+): BranchHandler;
+export function branchHandler(
+  execute: (branch: Branch, payload: unknown) => unknown,
+): BranchHandler;
+export function branchHandler(first: unknown, second?: unknown): BranchHandler {
+  const [schema, given] = second === undefined ? [typed(), first] : [first, second];
+  // ArkType's schemas are functions too.
+  if (!isSchema(schema) || typeof given !== 'function' || isSchema(given)) {
+    throw new UsageError(
+      'branchHandler takes a Standard Schema, which is optional, and a function',
+    );
+  }
+  const execute = given as (branch: Branch, payload: unknown) => unknown;
+  return {
+    async serve(query, payload, onError) {
+      const invalid: string[] = [];
+      const answer = await serveBranch(query, async (branch) => {
+        try {
+          const validated = await validate(schema, payload);
+          if ('value' in validated) return await execute(branch, validated.value);
+          invalid.push(validated.problem);
+          return undefined;
+        } catch (error) {
+          if (!(error instanceof FailureError || error instanceof OngoingError)) onError?.(error);
+          throw error;
+        }
+      });
+      return invalid.length === 0 ? answer : badRequest(400, `invalid payload: ${invalid.join()}`);
+    },
+  };
+}

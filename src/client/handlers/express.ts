@@ -1,0 +1,102 @@
+// Routes as middleware for Express 4 and 5, in front of a body parser or behind one.
+//
+// Invariant: a request is served only after it has passed all middleware in front of this one. An
+// error handler skips them, authentication included, so it never serves a request itself.
+
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { type Body, CONSUMED, NO_BODY, type RouteOptions, Router, type Routes } from './routes.ts';
+
+interface App {
+  (request: IncomingMessage, response: ServerResponse): void;
+  readonly parent?: App;
+}
+
+interface ExpressRequest extends IncomingMessage {
+  readonly body?: unknown;
+  /** NestJS and many `verify` callbacks keep the bytes here. */
+  readonly rawBody?: unknown;
+  readonly app?: App;
+  readonly originalUrl?: string;
+  baseUrl?: string;
+}
+
+type Next = (error?: unknown) => void;
+
+/** `app.use` takes the pair as it is. */
+export type ExpressMiddleware = [
+  (request: IncomingMessage, response: ServerResponse, next: Next) => void,
+  (error: unknown, request: IncomingMessage, response: ServerResponse, next: Next) => void,
+];
+
+/** The bodies of requests that a parser has rejected, while they are dispatched again. */
+const rejected = new WeakMap<IncomingMessage, Body>();
+
+/** For `app.use('/prefix', expressMiddleware(routes))`. Other requests go on to the next middleware. */
+export function expressMiddleware(routes: Routes, options: RouteOptions = {}): ExpressMiddleware {
+  const router = new Router(routes, options);
+  const routeOf = ({ method, url = '' }: IncomingMessage) =>
+    router.find(method, url.replace(/\?.*/s, ''));
+  return [
+    (request, response, next) => {
+      const route = routeOf(request);
+      if (route === undefined) return next();
+      bodyOf(request, router)
+        .then((body) => router.serve(route, request.url ?? '', body))
+        .then(({ status, headers, body }) => response.writeHead(status, headers).end(body))
+        .catch(next);
+    },
+    (error, request, response, next) => {
+      const body = rejected.has(request) ? undefined : rejectedBody(error);
+      if (body === undefined || routeOf(request) === undefined) return next(error);
+      rejected.set(request, body);
+      if (!dispatchAgain(request, response)) next(error);
+    },
+  ];
+}
+
+async function bodyOf(request: ExpressRequest, router: Router): Promise<Body> {
+  const known = rejected.get(request);
+  if (known?.kind === 'lost') return known;
+  if (!request.readableEnded) return router.read(request);
+  // A parser makes {} of an empty body.
+  if (!request.readableDidRead) return NO_BODY;
+  const length = Number(request.headers['content-length'] ?? 0);
+  return router.limited(length, known ?? parsedBody(request, length));
+}
+
+function parsedBody({ body, rawBody }: ExpressRequest, length: number): Body {
+  if (rawBody instanceof Uint8Array) return { kind: 'bytes', bytes: rawBody };
+  if (body instanceof Uint8Array) return { kind: 'bytes', bytes: body };
+  if (typeof body === 'string' && isUnparsed(body, length)) return { kind: 'text', text: body };
+  return body === undefined ? CONSUMED : { kind: 'parsed', value: body };
+}
+
+/** As express.text() leaves it, perhaps without a byte order mark. A parsed string has lost its quotes. */
+function isUnparsed(text: string, length: number): boolean {
+  const lost = length - Buffer.byteLength(text);
+  return lost <= 0 || (lost === Buffer.byteLength('\uFEFF') && /^\s*[{[]/.test(text));
+}
+
+/**
+ * express.json() rejects `null`, which is the payload of a step without one, all other JSON that is
+ * no object or array, and bodies over 100 kB. The coordinator would retry those for ever.
+ */
+function rejectedBody(error: unknown): Body | undefined {
+  const { type, body, limit } = Object(error) as Readonly<Record<string, unknown>>;
+  if (type === 'entity.parse.failed' && typeof body === 'string')
+    return { kind: 'text', text: body };
+  if (type !== 'entity.too.large') return undefined;
+  const why = `the body parser in front of the handler takes at most ${String(limit)} bytes`;
+  return { kind: 'lost', status: 413, why };
+}
+
+/** From the top of the application. The parser skips a request that it has read. */
+function dispatchAgain(request: ExpressRequest, response: ServerResponse): boolean {
+  let { app } = request;
+  while (app?.parent !== undefined) app = app.parent;
+  if (app === undefined) return false;
+  request.url = request.originalUrl;
+  request.baseUrl = '';
+  app(request, response);
+  return true;
+}

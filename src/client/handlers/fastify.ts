@@ -1,0 +1,59 @@
+// Routes as a Fastify plugin. The types name only what is used, so that Fastify is no dependency.
+
+import { METHODS, NO_BODY, type RouteOptions, Router, type Routes } from './routes.ts';
+
+interface FastifyRequest {
+  readonly url: string;
+  readonly body: unknown;
+  readonly log: { error(error: unknown): void };
+}
+
+interface FastifyReply {
+  code(status: number): FastifyReply;
+  headers(headers: Readonly<Record<string, string>>): FastifyReply;
+  send(body: string): unknown;
+}
+
+interface FastifyInstance {
+  removeAllContentTypeParsers(): void;
+  addContentTypeParser(
+    type: '*',
+    parse: (request: unknown, stream: AsyncIterable<Uint8Array>) => Promise<unknown>,
+  ): void;
+  route(options: {
+    method: string[];
+    url: string;
+    exposeHeadRoute: boolean;
+    handler: (request: FastifyRequest, reply: FastifyReply) => Promise<unknown>;
+  }): unknown;
+}
+
+/**
+ * For `app.register(fastifyPlugin(routes), { prefix })`. The application's hooks apply, and its
+ * body parsers do not. Errors go to the request's log, unless there is an `onError`.
+ */
+export function fastifyPlugin(
+  routes: Routes,
+  options: RouteOptions = {},
+): (instance: unknown) => Promise<void> {
+  const router = new Router(routes, options);
+  return async (instance) => {
+    const app = instance as FastifyInstance;
+    // Fastify confines this to the plugin's own routes.
+    app.removeAllContentTypeParsers();
+    app.addContentTypeParser('*', async (_request, stream) => router.read(stream));
+    for (const [path, route] of router.routes) {
+      app.route({
+        method: [...METHODS],
+        url: path === '' ? '/' : path,
+        exposeHeadRoute: false,
+        async handler(request, reply) {
+          const read = (request.body ?? NO_BODY) as typeof NO_BODY;
+          const log = (error: unknown): void => request.log.error(error);
+          const { status, headers, body } = await router.serve(route, request.url, read, log);
+          return reply.code(status).headers(headers).send(body);
+        },
+      });
+    }
+  };
+}

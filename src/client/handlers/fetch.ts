@@ -1,0 +1,42 @@
+// Routes as a Fetch handler, for Hono, Next.js, Bun, Deno and the like.
+
+import { badRequest } from './branch-handler.ts';
+import {
+  type Body,
+  CONSUMED,
+  checkPath,
+  NO_BODY,
+  type RouteOptions,
+  Router,
+  type Routes,
+} from './routes.ts';
+
+export interface FetchHandlerOptions extends RouteOptions {
+  /** The path in front of all routes, such as '/api/assent'. */
+  readonly prefix?: string;
+}
+
+/** Responds with 404 to a request for anything else. */
+export function fetchHandler(
+  routes: Routes,
+  options: FetchHandlerOptions = {},
+): (request: Request) => Promise<Response> {
+  const router = new Router(routes, options, { prefix: true });
+  const prefix = checkPath(options.prefix ?? '/', 'prefix');
+  const bodyOf = async ({ body, bodyUsed }: Request): Promise<Body> => {
+    if (body === null) return NO_BODY;
+    return bodyUsed ? CONSUMED : router.read(body);
+  };
+  return async (request) => {
+    const { method, url } = request;
+    const { pathname, search } = new URL(url);
+    const route = pathname.startsWith(prefix)
+      ? router.find(method, pathname.slice(prefix.length))
+      : undefined;
+    const { status, headers, body } =
+      route === undefined
+        ? badRequest(404, `no route for ${method} ${pathname}`)
+        : await router.serve(route, search, await bodyOf(request));
+    return new Response(body, { status, headers });
+  };
+}

@@ -1,0 +1,147 @@
+// What the adapters for frameworks share: finding a route, reading the body, and serving it.
+//
+// Invariant: a callback is served whatever has become of its body, because the coordinator has the
+// workflow's input too.
+
+import type { BranchHttpAnswer } from '../answer.ts';
+import type { QuerySource } from '../branch.ts';
+import { messageOf, UsageError } from '../errors.ts';
+import { checkFields, checkObject, refused } from '../given.ts';
+import { type BranchHandler, badRequest, type ErrorListener } from './branch-handler.ts';
+
+/** A worker, or a WorkflowEngine. */
+export interface CallbackServer {
+  serveCallback(query: QuerySource, body: unknown): Promise<BranchHttpAnswer>;
+}
+
+export type Route = BranchHandler | CallbackServer;
+
+/** By path, such as `{ '/reserve': reserve, '/callback': worker }`. */
+export type Routes = Readonly<Record<string, Route>>;
+
+export interface RouteOptions {
+  /** The largest payload of a branch. Default: 4 MiB, the cluster's limit for a transaction. */
+  readonly bodyBytesMax?: number;
+  /** Receives what a branch handler threw, unless that is a FailureError or an OngoingError. */
+  readonly onError?: ErrorListener;
+}
+
+export type Body =
+  | { readonly kind: 'bytes'; readonly bytes: Uint8Array }
+  /** Decoded by a parser, so possibly not the exact bytes. */
+  | { readonly kind: 'text'; readonly text: string }
+  | { readonly kind: 'parsed'; readonly value: unknown }
+  | { readonly kind: 'lost'; readonly status: number; readonly why: string };
+
+/** The coordinator sends a GET if there is no payload. */
+export const METHODS = ['GET', 'POST'];
+export const NO_BODY: Body = { kind: 'bytes', bytes: new Uint8Array() };
+export const CONSUMED: Body = {
+  kind: 'lost',
+  status: 500,
+  why: 'something in front of the handler has consumed the body',
+};
+
+const BODY_BYTES_MAX = 4 * 1024 * 1024;
+/** Without the characters that frameworks read as patterns. */
+const PATH = /^\/[\w.~/-]*$/;
+/** It drops a byte order mark. */
+const UTF8 = new TextDecoder('utf-8', { fatal: true });
+
+export function checkPath(path: string, what: string): string {
+  if (PATH.test(path)) return withoutEndSlash(path);
+  throw refused(what, "a path of letters, digits and _.~-/, such as '/reserve'", path);
+}
+
+function withoutEndSlash(path: string): string {
+  return path.endsWith('/') ? path.slice(0, -1) : path;
+}
+
+function isRoute(value: Partial<BranchHandler & CallbackServer> | undefined): boolean {
+  return typeof (value?.serveCallback ?? value?.serve) === 'function';
+}
+
+export class Router {
+  readonly routes = new Map<string, Route>();
+  readonly #bodyBytesMax: number;
+  readonly #onError: ErrorListener | undefined;
+
+  /** `own`: further options, which the adapter reads itself. */
+  constructor(routes: Routes, options: RouteOptions, own: Readonly<Record<string, true>> = {}) {
+    const known = { bodyBytesMax: true, onError: true, ...own } as const;
+    checkFields(checkObject(options, 'options'), 'the options of the routes', known);
+    const { bodyBytesMax = BODY_BYTES_MAX, onError } = options;
+    if (!Number.isSafeInteger(bodyBytesMax) || bodyBytesMax < 1) {
+      throw refused('bodyBytesMax', 'a positive integer', bodyBytesMax);
+    }
+    this.#bodyBytesMax = bodyBytesMax;
+    this.#onError = onError;
+    checkObject(routes, 'routes');
+    for (const [given, route] of Object.entries(routes)) {
+      const path = checkPath(given, 'a route');
+      if (!isRoute(route)) {
+        throw refused(
+          `the route ${given}`,
+          'a branchHandler, a worker or a workflow engine',
+          route,
+        );
+      }
+      if (this.routes.has(path)) throw new UsageError(`the route ${given} is given twice`);
+      this.routes.set(path, route);
+    }
+  }
+
+  find(method: string | undefined, path: string): Route | undefined {
+    return METHODS.includes(method ?? '') ? this.routes.get(withoutEndSlash(path)) : undefined;
+  }
+
+  /** Discards what is over the limit: breaking off would close the connection before the response. */
+  async read(stream: AsyncIterable<Uint8Array | string>): Promise<Body> {
+    const chunks: Uint8Array[] = [];
+    let length = 0;
+    try {
+      for await (const chunk of stream) {
+        const bytes = typeof chunk === 'string' ? Buffer.from(chunk) : chunk;
+        length += bytes.length;
+        if (length <= this.#bodyBytesMax) chunks.push(bytes);
+      }
+    } catch (error) {
+      return { kind: 'lost', status: 400, why: `the body broke off: ${messageOf(error)}` };
+    }
+    return this.limited(length, { kind: 'bytes', bytes: Buffer.concat(chunks) });
+  }
+
+  limited(length: number, body: Body): Body {
+    if (length <= this.#bodyBytesMax) return body;
+    const why = `the body has ${length} bytes, and bodyBytesMax is ${this.#bodyBytesMax}`;
+    return { kind: 'lost', status: 413, why };
+  }
+
+  async serve(
+    route: Route,
+    url: string,
+    body: Body,
+    log?: ErrorListener,
+  ): Promise<BranchHttpAnswer> {
+    if ('serveCallback' in route) {
+      return route.serveCallback(url, body.kind === 'bytes' ? body.bytes : undefined);
+    }
+    if (body.kind === 'lost') return badRequest(body.status, body.why);
+    let payload: unknown;
+    try {
+      if (body.kind === 'parsed') payload = body.value;
+      else payload = jsonOf(body.kind === 'text' ? body.text : UTF8.decode(body.bytes));
+    } catch (error) {
+      // The parser's message would quote the payload, which operators may not be allowed to see.
+      return badRequest(
+        400,
+        `the payload is not ${error instanceof SyntaxError ? 'JSON' : 'UTF-8'}`,
+      );
+    }
+    return route.serve(url, payload, this.#onError ?? log);
+  }
+}
+
+function jsonOf(text: string): unknown {
+  return text === '' ? undefined : JSON.parse(text);
+}
