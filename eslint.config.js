@@ -51,6 +51,8 @@ export default tseslint.config(
       '**/*.config.*',
       '.dependency-cruiser.cjs',
       'test/fixtures',
+      // Its packages are installed on demand.
+      'bench/workflows/peers',
     ],
   },
   {

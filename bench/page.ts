@@ -4,7 +4,8 @@
 //   npm run bench:compare -- --json comparison.json
 //   npm run --silent bench:patterns > PATTERNS
 //   npm run --silent bench:failover > FAILOVER
-//   npm run bench:page -- --comparison comparison.json --patterns PATTERNS --failover FAILOVER
+//   npm run --silent bench:workflows > WORKFLOWS
+//   npm run bench:page -- --comparison comparison.json --patterns PATTERNS --failover FAILOVER --workflows WORKFLOWS
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,6 +18,7 @@ const { values } = parseArgs({
     comparison: { type: 'string' },
     patterns: { type: 'string' },
     failover: { type: 'string' },
+    workflows: { type: 'string' },
   },
 });
 const DOCS = join(import.meta.dirname, '../docs');
@@ -36,7 +38,7 @@ function comparisonSection(file: string): string {
 let page = readFileSync(PAGE, 'utf8');
 if (values.comparison !== undefined)
   page = withSection(page, 'comparison', comparisonSection(values.comparison));
-for (const name of ['patterns', 'failover'] as const) {
+for (const name of ['patterns', 'failover', 'workflows'] as const) {
   const printed = values[name];
   if (printed !== undefined) page = withSection(page, name, readFileSync(printed, 'utf8'));
 }

@@ -135,11 +135,11 @@ function whole(value: number): string {
 }
 
 /** Three digits, which is more than the noise leaves. */
-function short(value: number): string {
+export function short(value: number): string {
   return value >= 100 ? whole(value) : value.toPrecision(value >= 1 ? 3 : 2);
 }
 
-function cell(spread: Spread): string {
+export function cell(spread: Spread): string {
   const { median, min, max } = spread;
   return min === max ? short(median) : `${short(median)} (${short(min)}–${short(max)})`;
 }

@@ -1,17 +1,13 @@
 // dtm itself, built from the version that bench/dtm/go.mod pins, on a store of its own on this machine.
 
-import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { promisify } from 'node:util';
 import { findBinary, ServerProcess, temporaryFolder } from '../../test/databases/server-process.ts';
 import { freePort } from '../../test/helpers/free-ports.ts';
+import { buildGo } from './go.ts';
 
 const MODULE = join(import.meta.dirname, '../dtm');
-const BINARY = join(import.meta.dirname, '../../node_modules/.cache/assent-bench/dtm');
-/** The first build also downloads dtm's dependencies. */
-const BUILD_TIMEOUT_MS = 600_000;
 
 /** A dtm program to measure instead. */
 const GIVEN_BINARY = process.env['ASSENT_BENCH_DTM'];
@@ -27,26 +23,8 @@ export interface RunningDtm {
   readonly store: ServerProcess | undefined;
 }
 
-/** The path of the program; Go itself knows what has to be built again. Fails with what Go says. */
-async function buildDtm(): Promise<string> {
-  const go = findBinary(['go']);
-  if (go === undefined) throw new Error('no go');
-  const build = ['build', '-C', MODULE, '-o', BINARY, '.'];
-  await promisify(execFile)(go, build, {
-    timeout: BUILD_TIMEOUT_MS,
-    maxBuffer: 64 * 1024 * 1024,
-    env: {
-      ...process.env,
-      GOFLAGS: '-mod=readonly -buildvcs=false',
-      GOTOOLCHAIN: 'local',
-      GOWORK: 'off',
-    },
-  });
-  return BINARY;
-}
-
 export async function dtmBinary(): Promise<string> {
-  return GIVEN_BINARY ?? (await buildDtm());
+  return GIVEN_BINARY ?? (await buildGo(MODULE, '.', 'dtm'));
 }
 
 /** Appends every change to a file. With `everysec`, up to a second of them can be lost. */

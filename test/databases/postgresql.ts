@@ -41,10 +41,60 @@ async function answers(url: string): Promise<void> {
   await client.end();
 }
 
-export async function startPostgreSql(): Promise<SqlServer | Skipped> {
+function findProgram(name: string): string | undefined {
   const folders = versionFolders(PACKAGES).map((version) => join(PACKAGES, version, 'bin'));
-  const binary = findBinary(['postgres'], ...folders);
-  const initdb = findBinary(['initdb'], ...folders);
+  return findBinary([name], ...folders);
+}
+
+async function serve(
+  binary: string,
+  directory: string,
+  account: Account | undefined,
+  overrides: readonly string[],
+) {
+  const port = await freePort();
+  const settings = [
+    `port=${port}`,
+    'listen_addresses=127.0.0.1',
+    'unix_socket_directories=',
+    `max_prepared_transactions=${PREPARED_TRANSACTIONS_MAX}`,
+    // A kill of the process loses nothing that was written; only a power loss would.
+    'fsync=off',
+    'shared_buffers=16MB',
+    ...overrides,
+  ];
+  const url = `postgres://${USER}:${PASSWORD}@127.0.0.1:${port}/${DATABASE}`;
+  const server = await ServerProcess.start({
+    binary,
+    parameters: ['-D', join(directory, 'data'), ...settings.flatMap((setting) => ['-c', setting])],
+    port,
+    directory,
+    stopSignal: 'SIGINT',
+    account,
+    // It accepts, and refuses, while it recovers.
+    probe: () => answers(url),
+  });
+  return { port, url, server };
+}
+
+/** A streaming replica of a server that was started with the same `settings`. */
+export async function startStandby(
+  primary: SqlServer,
+  settings: readonly string[],
+): Promise<ServerProcess> {
+  const account = serverAccount() as Account | undefined;
+  const directory = await temporaryFolder('postgresql', account);
+  const copy = ['-d', primary.url, '-D', join(directory, 'data'), '-R', '-N', '-c', 'fast'];
+  await runToEnd(findProgram('pg_basebackup') ?? 'pg_basebackup', copy, account);
+  return (await serve(findProgram('postgres') ?? 'postgres', directory, account, settings)).server;
+}
+
+/** `settings`, such as `fsync=on`, override those that suit tests. */
+export async function startPostgreSql(
+  settings: readonly string[] = [],
+): Promise<SqlServer | Skipped> {
+  const binary = findProgram('postgres');
+  const initdb = findProgram('initdb');
   if (binary === undefined) return { kind: 'skipped', reason: 'no postgres' };
   if (initdb === undefined) return { kind: 'skipped', reason: 'no initdb' };
   const account = serverAccount();
@@ -63,27 +113,7 @@ export async function startPostgreSql(): Promise<SqlServer | Skipped> {
     'scram-sha-256',
   ];
   await runToEnd(initdb, [...initParameters, '-E', 'UTF8', '--locale=C', '--no-sync'], account);
-  const port = await freePort();
-  const settings = [
-    `port=${port}`,
-    'listen_addresses=127.0.0.1',
-    'unix_socket_directories=',
-    `max_prepared_transactions=${PREPARED_TRANSACTIONS_MAX}`,
-    // A kill of the process loses nothing that was written; only a power loss would.
-    'fsync=off',
-    'shared_buffers=16MB',
-  ];
-  const url = `postgres://${USER}:${PASSWORD}@127.0.0.1:${port}/${DATABASE}`;
-  const server = await ServerProcess.start({
-    binary,
-    parameters: ['-D', data, ...settings.flatMap((setting) => ['-c', setting])],
-    port,
-    directory,
-    stopSignal: 'SIGINT',
-    account,
-    // It accepts, and refuses, while it recovers.
-    probe: () => answers(url),
-  });
+  const { port, url, server } = await serve(binary, directory, account, settings);
   return {
     kind: 'postgresql',
     host: '127.0.0.1',

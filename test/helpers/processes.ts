@@ -3,7 +3,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 
 const CLOCK_TICKS_PER_SECOND = 100;
@@ -44,6 +44,18 @@ export function mainThreadCpuMicros(pid: number): number {
 /** The same for its children that have ended. */
 export function endedChildrenCpuMicros(pid: number): number {
   return statMicros(`${pid}`, 13);
+}
+
+/** The same for a process and all its descendants, running or ended. */
+export function treeCpuMicros(pid: number): number {
+  try {
+    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? [];
+    const own = cpuMicros(pid) + endedChildrenCpuMicros(pid);
+    return children.reduce((sum, child) => sum + treeCpuMicros(Number(child)), own);
+  } catch (error) {
+    if (existsSync(`/proc/${pid}`)) throw error;
+    return 0;
+  }
 }
 
 function statMicros(folder: string, at: number): number {

@@ -1,0 +1,128 @@
+// One system under load: its servers, and its application in a process of its own.
+
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { freePort } from '../../test/helpers/free-ports.ts';
+import { cpuMicros, pidOf, treeCpuMicros } from '../../test/helpers/processes.ts';
+import { startAssent } from '../lib/systems.ts';
+import type { Driven, Load } from './driver.ts';
+import { startRestate } from './restate.ts';
+import type { Defer, Servers, StartServers } from './servers.ts';
+import { linesOfCode, type Measurement } from './table.ts';
+import { startTemporal } from './temporal.ts';
+
+/** A load that takes so much longer than it starts orders has lost one. */
+const HANGS_AFTER_MS = 60_000;
+
+export interface System {
+  readonly name: string;
+  readonly startServers: StartServers;
+  /** Holds connect.ts, and the `workflowFiles`. */
+  readonly folder: string;
+  readonly workflowFiles: readonly string[];
+}
+
+const startAssentServers: StartServers = async (nodes, defer) => {
+  const cluster = await startAssent({ nodes });
+  defer(() => cluster.stop());
+  const { urls, workers } = await cluster.target();
+  return { version: '', addresses: urls, pids: workers.map(({ pid }) => pid) };
+};
+
+export const SYSTEMS: readonly System[] = [
+  {
+    name: 'Assent',
+    startServers: startAssentServers,
+    folder: 'assent',
+    workflowFiles: ['order.ts'],
+  },
+  {
+    name: 'Restate',
+    startServers: startRestate,
+    folder: 'peers/restate',
+    workflowFiles: ['order.ts'],
+  },
+  {
+    name: 'Temporal',
+    startServers: startTemporal,
+    folder: 'peers/temporal',
+    workflowFiles: ['order.ts', 'activities.ts'],
+  },
+];
+
+export function workflowLines({ folder, workflowFiles }: System): number {
+  const read = (file: string) => readFileSync(join(import.meta.dirname, folder, file), 'utf8');
+  return linesOfCode(workflowFiles.map(read).join('\n'));
+}
+
+export class RunningSystem {
+  readonly name: string;
+  readonly servers: Servers;
+  readonly #application: ChildProcess;
+  readonly #exited: Promise<unknown>;
+
+  private constructor(name: string, servers: Servers, application: ChildProcess) {
+    this.name = name;
+    this.servers = servers;
+    this.#application = application;
+    this.#exited = once(application, 'exit');
+  }
+
+  static async start(system: System, nodes: number, defer: Defer): Promise<RunningSystem> {
+    const servers = await system.startServers(nodes, defer);
+    const path = (...parts: string[]) => join(import.meta.dirname, ...parts);
+    const parameters = [path(system.folder, 'connect.ts'), ...servers.addresses];
+    const application = fork(path('application.ts'), parameters, {
+      // Standard output is for the tables.
+      stdio: ['ignore', 2, 2, 'ipc'],
+      env: {
+        ...process.env,
+        NODE_ENV: 'production',
+        RESTATE_LOGGING: process.env['RESTATE_LOGGING'] ?? 'ERROR',
+        SERVICES_PORT: String(await freePort()),
+        TSX_TSCONFIG_PATH: path('peers/tsconfig.json'),
+      },
+    });
+    const running = new RunningSystem(system.name, servers, application);
+    defer(() => {
+      application.kill('SIGKILL');
+      return running.#exited;
+    });
+    await running.#message(2 * HANGS_AFTER_MS);
+    return running;
+  }
+
+  serverMicros(): number {
+    return this.servers.pids.reduce((sum, pid) => sum + treeCpuMicros(pid), 0);
+  }
+
+  async measure(load: Load): Promise<Omit<Measurement, 'nodes' | 'round'>> {
+    const pid = pidOf(this.#application);
+    const [serverBefore, applicationBefore] = [this.serverMicros(), cpuMicros(pid)];
+    this.#application.send(load);
+    const driven = (await this.#message(load.startingMs + HANGS_AFTER_MS)) as Driven;
+    const { mistakes, workflows } = driven;
+    if (mistakes.length > 0) {
+      const examples = mistakes.slice(0, 5).join('\n');
+      throw new Error(`${this.name}: ${mistakes.length} of ${workflows} were wrong:\n${examples}`);
+    }
+    return {
+      ...driven,
+      system: this.name,
+      signal: load.signal,
+      clients: load.clients,
+      serverMicros: (this.serverMicros() - serverBefore) / workflows,
+      applicationMicros: (cpuMicros(pid) - applicationBefore) / workflows,
+    };
+  }
+
+  async #message(withinMs: number): Promise<unknown> {
+    const signal = AbortSignal.timeout(withinMs);
+    const sent: Promise<unknown[]> = once(this.#application, 'message', { signal });
+    const [message] = await Promise.race([sent.catch(() => []), this.#exited.then(() => [])]);
+    if (message !== undefined) return message;
+    throw new Error(`the application of ${this.name} ${signal.aborted ? 'hangs' : 'has ended'}`);
+  }
+}

@@ -1,0 +1,160 @@
+// Temporal's server, built from the Go module that peers/temporal/go.mod pins, on PostgreSQL with fsync.
+// Three nodes are three servers, and a database whose commits wait for one of its two standbys.
+
+import { readFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import pg from 'pg';
+import { startPostgreSql, startStandby } from '../../test/databases/postgresql.ts';
+import { ServerProcess, temporaryFolder } from '../../test/databases/server-process.ts';
+import type { SqlServer } from '../../test/databases/types.ts';
+import { freePort } from '../../test/helpers/free-ports.ts';
+import { buildGo, goModule } from '../lib/go.ts';
+import type { Defer, StartServers } from './servers.ts';
+
+const MODULE = join(import.meta.dirname, 'peers/temporal');
+const SERVER = 'go.temporal.io/server';
+/** Enough that workflows rarely wait for a shard's lock. Idle shards cost CPU. */
+const HISTORY_SHARDS = 16;
+const SERVICES = ['frontend', 'history', 'matching', 'worker'];
+const UNLIMITED = 1_000_000;
+
+const DATABASE_SETTINGS = [
+  'fsync=on',
+  'synchronous_commit=on',
+  'shared_buffers=512MB',
+  'max_wal_size=4GB',
+  'max_connections=500',
+];
+
+const DYNAMIC_CONFIG = {
+  'frontend.enableServerVersionCheck': false,
+  'system.enableEagerWorkflowStart': true,
+  // One worker polls.
+  'matching.numTaskqueueReadPartitions': 1,
+  'matching.numTaskqueueWritePartitions': 1,
+  'frontend.rps': UNLIMITED,
+  'frontend.namespaceRPS': UNLIMITED,
+  'frontend.persistenceMaxQPS': UNLIMITED,
+  'history.rps': UNLIMITED,
+  'history.persistenceMaxQPS': UNLIMITED,
+  'matching.rps': UNLIMITED,
+  'matching.persistenceMaxQPS': UNLIMITED,
+};
+
+/** The first build takes several minutes. */
+export function buildTemporal(): Promise<string> {
+  return buildGo(MODULE, `${SERVER}/cmd/server`, 'temporal-server');
+}
+
+async function run(server: SqlServer, database: string, ...statements: string[]): Promise<void> {
+  const { host, port, user, password } = server;
+  const client = new pg.Client({ host, port, user, password, database });
+  await client.connect();
+  try {
+    for (const statement of statements) await client.query(statement);
+  } finally {
+    await client.end();
+  }
+}
+
+/** The tables of Temporal's schema files, and the record of their version, which its server checks. */
+async function createDatabase(server: SqlServer, source: string, name: string): Promise<void> {
+  const folder = join(source, 'schema/postgresql/v12');
+  const constant = name === 'visibility' ? 'VisibilityVersion' : 'Version';
+  const versions = readFileSync(join(folder, 'version.go'), 'utf8');
+  const version = new RegExp(`const ${constant} = "([\\d.]+)"`).exec(versions)?.[1] ?? '';
+  await run(server, server.database, `CREATE DATABASE ${name}`);
+  await run(
+    server,
+    name,
+    readFileSync(join(folder, name, 'schema.sql'), 'utf8'),
+    `CREATE TABLE schema_version AS
+     SELECT 0 AS version_partition, '${name}'::text AS db_name, '${version}'::text AS curr_version`,
+  );
+}
+
+async function startDatabase(nodes: number, source: string, defer: Defer) {
+  const primary = await startPostgreSql(DATABASE_SETTINGS);
+  if (primary.kind === 'skipped') throw new Error(primary.reason);
+  defer(() => primary.stop());
+  for (const name of ['temporal', 'visibility']) await createDatabase(primary, source, name);
+  const processes = [primary.process];
+  while (processes.length < nodes) {
+    const standby = await startStandby(primary, DATABASE_SETTINGS);
+    defer(() => standby.stop());
+    processes.push(standby);
+  }
+  if (nodes > 1) {
+    const quorum = `ALTER SYSTEM SET synchronous_standby_names = 'ANY ${Math.floor(nodes / 2)} (*)'`;
+    await run(primary, primary.database, quorum, 'SELECT pg_reload_conf()');
+  }
+  return { primary, processes };
+}
+
+async function configuration(database: SqlServer) {
+  const store = (databaseName: string, maxConns: number) => ({
+    sql: {
+      pluginName: 'postgres12',
+      databaseName,
+      connectAddr: `${database.host}:${database.port}`,
+      connectProtocol: 'tcp',
+      user: database.user,
+      password: database.password,
+      maxConns,
+      maxIdleConns: maxConns,
+    },
+  });
+  const services: Record<string, { readonly rpc: { readonly grpcPort: number } }> = {};
+  for (const name of SERVICES) {
+    const ports = { grpcPort: await freePort(), membershipPort: await freePort() };
+    const rpc = { ...ports, bindOnLocalHost: true };
+    services[name] = { rpc };
+  }
+  const port = services['frontend']?.rpc.grpcPort ?? 0;
+  const active = { enabled: true, initialFailoverVersion: 1, rpcAddress: `127.0.0.1:${port}` };
+  const settings = {
+    log: { stdout: true, level: 'error' },
+    persistence: {
+      defaultStore: 'default',
+      visibilityStore: 'visibility',
+      numHistoryShards: HISTORY_SHARDS,
+      datastores: { default: store('temporal', 20), visibility: store('visibility', 5) },
+    },
+    global: { membership: { broadcastAddress: '127.0.0.1' } },
+    services,
+    clusterMetadata: {
+      failoverVersionIncrement: 10,
+      masterClusterName: 'active',
+      currentClusterName: 'active',
+      clusterInformation: { active },
+    },
+    dynamicConfigClient: { filepath: 'dynamic.yaml', pollInterval: '1h' },
+  };
+  return { port, settings };
+}
+
+export const startTemporal: StartServers = async (nodes, defer) => {
+  const binary = await buildTemporal();
+  const { folder, version } = await goModule(MODULE, SERVER);
+  const { primary, processes } = await startDatabase(nodes, folder, defer);
+  const dynamic = Object.entries(DYNAMIC_CONFIG).map(([key, value]) => [key, [{ value }]]);
+  const addresses: string[] = [];
+  while (addresses.length < nodes) {
+    const directory = await temporaryFolder('bench-temporal');
+    const { port, settings } = await configuration(primary);
+    await writeFile(join(directory, 'temporal.yaml'), JSON.stringify(settings));
+    await writeFile(join(directory, 'dynamic.yaml'), JSON.stringify(Object.fromEntries(dynamic)));
+    const server = await ServerProcess.start({
+      binary,
+      parameters: ['--config-file', 'temporal.yaml', '--allow-no-auth', 'start'],
+      port,
+      directory,
+      stopSignal: 'SIGKILL',
+    });
+    defer(() => server.stop());
+    processes.push(server);
+    addresses.push(`127.0.0.1:${port}`);
+  }
+  return { version: version.slice(1), addresses, pids: processes.map(({ pid }) => pid ?? 0) };
+};
