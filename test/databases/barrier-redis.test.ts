@@ -152,6 +152,19 @@ describe('on Redis Cluster', () => {
     redisBarrier(redis).adjust(branch(op, gid), key, amount);
   const checkBack = (gid: string) => redisBarrier(redis).queryPrepared(branch('msg', gid));
 
+  it('returns the first number to a repeat, from the slot of the account', async () => {
+    await redis.set('remembered', 30);
+    const remember = () =>
+      redisBarrier(redis).remember(branch('action', 'kept'), 'remembered', -10);
+    expect(await remember()).toBe(20);
+    await adjust('action', 'kept-not', 'remembered', -5);
+    expect(await remember()).toBe(20);
+    expect(await adjust('compensate', 'kept', 'remembered', 10)).toEqual({
+      kind: 'done',
+      value: 25,
+    });
+  });
+
   it('finds the slots that the server finds', async () => {
     for (const key of ['a', 'é{x}', '{}a', 'a{}{b}', '{{a}}', '}a{', keyInSlot(16_383, '{a}')]) {
       expect(slotOf(key)).toBe(await redis.cluster('KEYSLOT', key));
