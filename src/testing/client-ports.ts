@@ -4,18 +4,19 @@ import type { Clock, CodeStep } from '../client/clock.ts';
 import type { HttpAnswer } from '../client/coordinator/http-answer.ts';
 import { type HttpRequest, headersWith } from '../client/coordinator/http-request.ts';
 import type { Ports } from '../client/ports.ts';
+import type { Sender } from './messages.ts';
 import type { Network } from './network.ts';
 import { NO_JITTER } from './node.ts';
 import type { VirtualTime } from './time.ts';
 import { never } from './work.ts';
 
-export type StepInterceptor = <T>(step: CodeStep, work: () => Promise<T>) => Promise<T>;
+type StepInterceptor = <T>(step: CodeStep, sender: Sender, work: () => Promise<T>) => Promise<T>;
 
 export interface PortsParts {
   readonly time: VirtualTime;
   readonly network: Network;
   /** An exploration takes every step that is code here. */
-  interceptStep?: StepInterceptor;
+  readonly interceptStep: StepInterceptor | undefined;
 }
 
 /** One process of the application. After its crash it sends, starts and hears nothing. */
@@ -45,12 +46,14 @@ export class ProgramPorts implements Ports {
 
   readonly transport = (request: HttpRequest): Promise<HttpAnswer> => {
     const { method, url, body, signal } = request;
-    const isGone = this.#goneCheck();
+    const sender = this.#sender();
+    const { isGone } = sender;
     return new Promise((resolve, reject) => {
       if (isGone()) return;
       signal?.throwIfAborted();
       const sent = {
         from: 'program',
+        sender,
         method,
         url: new URL(url),
         headers: [...headersWith(request.headers)],
@@ -77,15 +80,14 @@ export class ProgramPorts implements Ports {
     });
   };
 
-  /** Whether the code that runs now has crashed by the time of asking. */
-  #goneCheck(): () => boolean {
+  #sender(): Sender {
     const activity = this.#parts.time.work.current;
-    return () => this.#hasCrashed || activity?.isDead === true;
+    return { ports: this, activity, isGone: () => this.#hasCrashed || activity?.isDead === true };
   }
 
   #after(...[delayMs, fire, kind]: Parameters<Clock['after']>): () => void {
     const { time } = this.#parts;
-    const isGone = this.#goneCheck();
+    const { isGone } = this.#sender();
     if (isGone()) return () => undefined;
     const endWait = kind === undefined || kind === 'poll' ? time.beginWait() : undefined;
     const end = (): void => {
@@ -104,11 +106,12 @@ export class ProgramPorts implements Ports {
 
   #working<T>(work: () => Promise<T>, step: CodeStep | undefined): Promise<T> {
     const { time, interceptStep } = this.#parts;
-    const isGone = this.#goneCheck();
+    const sender = this.#sender();
+    const { isGone } = sender;
     if (isGone()) return never();
     const name = step === undefined ? 'the function of a transaction' : `step ${step.branchId}`;
     const run = (): Promise<T> => time.work.run(name, work, { isGone });
     if (step === undefined || interceptStep === undefined) return run();
-    return time.work.waitFor(interceptStep(step, time.work.bind(run)));
+    return time.work.waitFor(interceptStep(step, sender, time.work.bind(run)));
   }
 }

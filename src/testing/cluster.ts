@@ -9,7 +9,7 @@ import { Network } from './network.ts';
 import { MemoryNode } from './node.ts';
 import { checkOptions } from './options.ts';
 import { settingsOf } from './settings.ts';
-import { type Goal, VirtualTime } from './time.ts';
+import { type Goal, START_MS, VirtualTime } from './time.ts';
 import type {
   ClientLibrary,
   ClusterOptions,
@@ -20,7 +20,7 @@ import type {
   TestCluster,
 } from './types.ts';
 
-const WITHIN = '90d';
+export const WITHIN = '90d';
 const PATIENCE = '20s';
 
 export const CLUSTER_OPTIONS = ['services', 'settings', 'library', 'patience'];
@@ -29,7 +29,7 @@ export class MemoryCluster implements TestCluster, PortsParts {
   readonly time: VirtualTime;
   readonly network: Network;
   readonly node: MemoryNode;
-  interceptStep?: NonNullable<PortsParts['interceptStep']>;
+  interceptStep: PortsParts['interceptStep'];
   client: DtmClient;
   readonly library: ClientLibrary;
   #isClosed = false;
@@ -56,6 +56,7 @@ export class MemoryCluster implements TestCluster, PortsParts {
 
   /** Resolves when the node leads, and takes requests without waiting for time. */
   async ready(): Promise<void> {
+    await this.skip(START_MS);
     await this.time.drive({
       missing: () => 'the test cluster has no leader',
       isReached: () => this.node.isReady,
@@ -92,15 +93,18 @@ export class MemoryCluster implements TestCluster, PortsParts {
     options: RunOptions = {},
   ): Promise<T> {
     const untilMs = this.#limitOf(options);
-    const isFunction = typeof what === 'function';
-    const promise = isFunction ? this.time.work.run('the function given to run', what) : what;
-    const goal: Goal = {
-      missing: () => 'the promise has not settled',
-      isReached: () => false,
-      untilMs,
-      needs: isFunction ? 'cluster' : 'unknown',
-    };
-    await this.time.drive(goal, promise);
+    if (typeof what !== 'function') return await this.#settled(what, untilMs, 'unknown');
+    return await this.runAs('the function given to run', what, untilMs);
+  }
+
+  runAs<T>(name: string, work: () => PromiseLike<T>, untilMs = this.#limitOf({})): Promise<T> {
+    return this.#settled(this.time.work.run(name, work), untilMs, 'cluster');
+  }
+
+  async #settled<T>(given: PromiseLike<T>, untilMs: number, needs: Goal['needs']): Promise<T> {
+    const promise = Promise.resolve(given);
+    const missing = (): string => 'the promise has not settled';
+    await this.time.drive({ missing, isReached: () => false, untilMs, needs }, promise);
     return await promise;
   }
 

@@ -1,16 +1,29 @@
 // `assent/testing`: the real engine inside a test's process, with time that can be skipped.
+//
+// Another copy of the client (`library`) differs only in the identity of its classes, so the code
+// behind this file knows only one.
 
 import type { DtmClient } from '../client/index.ts';
 import { startMemoryCluster } from './cluster.ts';
-import type { ClusterOptions, TestCluster } from './types.ts';
+import { search } from './explore/search.ts';
+import type { ClusterOptions, Exploration, Scenario, TestCluster } from './types.ts';
 
+export { ExplorationError } from './exploration-error.ts';
 export type * from './types.ts';
 
-export function startCluster<Client = DtmClient>(
+export async function startCluster<Client = DtmClient>(
   options: ClusterOptions<Client> = {},
 ): Promise<TestCluster<Client>> {
-  // Another copy of the client differs only in the identity of its classes.
-  return startMemoryCluster(options as ClusterOptions) as Promise<unknown> as Promise<
-    TestCluster<Client>
-  >;
+  const cluster: TestCluster = await startMemoryCluster(options as ClusterOptions);
+  return cluster as TestCluster<Client>;
+}
+
+/**
+ * Runs the transaction under every sequence of failures, the shortest first.
+ * @throws ExplorationError with the first that breaks the invariant, or after which it never ends.
+ */
+export function explore<State, Value = unknown, Client = DtmClient>(
+  scenario: Scenario<State, Value, Client>,
+): Promise<Exploration> {
+  return search(scenario as unknown as Scenario<unknown>);
 }

@@ -2,6 +2,7 @@
 //
 // Invariant: a request to a URL that the test has not given fails here, as a refused connection.
 
+import { asError } from '../base/errors.ts';
 import {
   CLUSTER_URL,
   connectionRefused,
@@ -77,7 +78,7 @@ export class Network {
         .then(resolve, (error: unknown) => {
           // As a framework does.
           call.error = error;
-          resolve(textReceived(500, 'Internal Server Error'));
+          resolve({ ...textReceived(500, 'Internal Server Error'), thrown: asError(error) });
         });
     });
   }

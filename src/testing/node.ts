@@ -15,7 +15,7 @@ import { memoryCaller } from './caller.ts';
 import { connectionReset } from './messages.ts';
 import type { Network } from './network.ts';
 import { SEGMENT_BYTES, type Settings, SILENT } from './settings.ts';
-import { START_MS, type VirtualTime } from './time.ts';
+import type { VirtualTime } from './time.ts';
 
 const IDENTITY = soleIdentity('test');
 /** Without jitter, every run takes the same course, and retries come at round times. */
@@ -30,7 +30,6 @@ class Life {
   /** Each breaks an open request. */
   readonly connections = new Set<() => void>();
   replica: LocalReplica | undefined;
-  startedMs = 0;
   isOver = false;
 
   constructor(earlier?: Life) {
@@ -59,8 +58,7 @@ export class MemoryNode {
   }
 
   get isReady(): boolean {
-    const { replica, startedMs } = this.#life;
-    return replica?.scheduler.nextLookMs !== undefined && this.#time.nowMs >= startedMs + START_MS;
+    return this.#life.replica?.scheduler.nextLookMs !== undefined;
   }
 
   /** On the virtual clock. Now, while it is not known yet. */
@@ -99,7 +97,6 @@ export class MemoryNode {
   }
 
   #start(life: Life, prepare: () => Promise<unknown>): Promise<LocalReplica> {
-    life.startedMs = this.#time.nowMs;
     const opening = this.#time.work.outside(() => prepare().then(() => this.#open(life)));
     opening.catch((error: unknown) => this.#failed(life, error));
     return opening;

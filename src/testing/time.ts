@@ -3,8 +3,8 @@
 // Invariants
 //   VT1. Timers fire in the order of their due times, and the cluster comes to rest between two.
 //   VT2. An exact timer, and the scheduler's next due time, are never passed.
-//   VT3. A lazy timer may be late, as in a process that was paused, but by no more than the time
-//        for which nothing has happened. So three idle days take some twenty heartbeats.
+//   VT3. A lazy timer may be late, as in a process that was paused, but only in proportion to the
+//        time for which nothing has happened. So three idle days take a few heartbeats.
 
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import type { Cancel } from '../base/ports.ts';
@@ -13,6 +13,8 @@ import { Work } from './work.ts';
 
 /** A node needs less to open its session. The test's time begins after that, at 0. */
 export const START_MS = 50;
+/** No lazy timer can end a request then, so they matter less. */
+const UNAWAITED_FACTOR = 100;
 /** When nothing is scheduled, lazy timers get this long to change that. */
 const IDLE_MS_MAX = 3_600_000;
 
@@ -212,9 +214,10 @@ export class VirtualTime {
       }
     }
     const limitMs = Math.min(...drivers.map(({ untilMs }) => untilMs));
+    const lateMs = this.#awaitedCount > 0 ? idleMs : UNAWAITED_FACTOR * idleMs;
     // A due time that has come is left to the scheduler's own timer.
     const stopMs = dueMs > this.#nowMs ? dueMs : nextMs;
-    this.#nowMs = Math.min(limitMs, stopMs, nextMs + idleMs);
+    this.#nowMs = Math.min(limitMs, stopMs, nextMs + lateMs);
     if (this.#nowMs === dueMs) this.noteEvent();
     return true;
   }

@@ -96,3 +96,89 @@ export interface TestCluster<Client = DtmClient> {
   crashLeader(): Promise<void>;
   close(): Promise<void>;
 }
+
+export type FailureKind =
+  /** The service does its work, but the caller gets no response. Most callers then repeat the call. */
+  | 'lost-response'
+  /** The call does not arrive. */
+  | 'lost-request'
+  /** The step is refused without any effect, so that the transaction rolls back. */
+  | 'refusal'
+  /** The caller gives up, and the call arrives when the transaction has ended. */
+  | 'late'
+  /** The caller gives up, and the call arrives together with its repeat or its compensation. */
+  | 'concurrent'
+  /** A late call arrives before the end. */
+  | 'arrival'
+  /** Parallel calls arrive in another order. */
+  | 'overtaken'
+  /** Every attempt fails, for an hour or 20 attempts. */
+  | 'outage'
+  | 'leader-crash'
+  | 'program-crash'
+  /** Before the program sends its request to the cluster. */
+  | 'early-program-crash';
+
+export interface Failure {
+  readonly kind: FailureKind;
+  /** Without its query. Empty for a step that is code. */
+  readonly url: string;
+  /** The name of a workflow's step, or 01, 02, … Empty for a request to the cluster. */
+  readonly branchId: string;
+  readonly op: string;
+  /** In words. */
+  readonly text: string;
+}
+
+export interface Outcome<Value = unknown> {
+  /** Of the first transaction. Undefined if the program crashed before it began. */
+  readonly status: 'succeed' | 'failed' | undefined;
+  /** All that have begun since the setup, in their order. All have ended. */
+  readonly transactions: readonly TransactionRecord[];
+  /** What `transaction` returned. Undefined if it threw or crashed. */
+  readonly value: Value | undefined;
+  /** The client's error that `transaction` threw, such as a FailureError. */
+  readonly error: unknown;
+  readonly failures: readonly Failure[];
+}
+
+export interface Scenario<State, Value = unknown, Client = DtmClient>
+  extends Omit<ClusterOptions<Client>, 'services'> {
+  /** Makes fresh state for each run, and gives the services to `cluster.serve`. */
+  readonly setup: (cluster: TestCluster<Client>) => State | PromiseLike<State>;
+  /** Starts the transaction, and sends its signals. It need not wait for the end. */
+  readonly transaction: (cluster: TestCluster<Client>, state: State) => PromiseLike<Value>;
+  /** Throws or returns false if it does not hold. It runs when everything has ended. */
+  readonly invariant: (state: State, outcome: Outcome<Value>) => unknown;
+  readonly teardown?: (state: State) => unknown;
+  /** The most failures in one run. Default: 2. */
+  readonly depth?: number;
+  /** Default: 5,000. */
+  readonly runsMax?: number;
+  /** False leaves a failure out, such as the refusal of a step that never refuses. */
+  readonly allow?: (failure: Failure) => boolean;
+  /** Runs only the sequence that a report has named. */
+  readonly seed?: string;
+  /** A transaction must end in this virtual time. Default: '90d'. */
+  readonly within?: Duration;
+  /** It counts as stuck when a call is made this often, with no new one in between. Default: 100. */
+  readonly attemptsMax?: number;
+}
+
+export interface Exploration {
+  readonly runs: number;
+  /** Every sequence of up to so many failures was tried. */
+  readonly depth: number;
+  /** False: that is less than was asked for. `summary` says why, and so does a process warning. */
+  readonly isComplete: boolean;
+  readonly summary: string;
+}
+
+export interface Finding {
+  /** `error`: `transaction` threw something other than an outcome of the client. */
+  readonly problem: 'invariant' | 'never-ends' | 'error';
+  readonly failures: readonly Failure[];
+  /** Everything that happened, in words. */
+  readonly story: readonly string[];
+  readonly seed: string;
+}

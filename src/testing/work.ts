@@ -55,12 +55,16 @@ export class Work {
     return activity?.work === this ? activity : undefined;
   }
 
+  /** Those that have neither ended nor crashed. */
+  get live(): readonly Activity[] {
+    return [...this.#live].flatMap(([activity, { isGone }]) =>
+      activity.isDead || isGone?.() === true ? [] : [activity],
+    );
+  }
+
   /** One of the activities that work. */
   get working(): Activity | undefined {
-    for (const [activity, { isGone }] of this.#live) {
-      if (activity.waitCount === 0 && !activity.isDead && isGone?.() !== true) return activity;
-    }
-    return undefined;
+    return this.live.find(({ waitCount }) => waitCount === 0);
   }
 
   async run<T>(

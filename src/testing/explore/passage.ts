@@ -1,0 +1,84 @@
+// One call, step or request on its way: the few things that can be done with it.
+
+import type { CodeStep } from '../../client/clock.ts';
+import { messageOf } from '../../client/errors.ts';
+import type { MemoryCluster } from '../cluster.ts';
+import {
+  connectionReset,
+  type Received,
+  type Sender,
+  type Sent,
+  textReceived,
+} from '../messages.ts';
+import { type Place, placeOfStep } from './point.ts';
+import { shown } from './words.ts';
+
+export interface Served {
+  /** The response in words. Empty if there is nothing to say. */
+  readonly text: string;
+  /** Hands the response to the caller. */
+  readonly respond: () => void;
+}
+
+export interface Passage {
+  readonly place: Place;
+  readonly sender: Sender | undefined;
+  /** Never rejects. */
+  readonly serve: () => Promise<Served>;
+  /** The caller gets an error that leaves the outcome unknown. */
+  readonly breakOff: () => void;
+  readonly refuse: () => void;
+}
+
+export interface Caller<T> {
+  readonly resolve: (value: T) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+const REFUSED = 'refused by the test';
+const REFUSAL = textReceived(409, JSON.stringify({ dtm_result: 'FAILURE', message: REFUSED }));
+
+export function passageOfSent(
+  { network }: MemoryCluster,
+  sent: Sent,
+  place: Place,
+  { resolve, reject }: Caller<Received>,
+): Passage {
+  const textOf = ({ status, body, thrown }: Received): string => {
+    if (thrown !== undefined) return `the handler throws ${shown(String(thrown))}`;
+    if (status === 200 && place.kind !== 'call') return '';
+    return shown(`${status} ${body.toString()}`);
+  };
+  return {
+    place,
+    sender: sent.sender,
+    serve: () =>
+      network.deliver(sent).then(
+        (received) => ({ text: textOf(received), respond: () => resolve(received) }),
+        (error: unknown) => ({ text: shown(messageOf(error)), respond: () => reject(error) }),
+      ),
+    breakOff: () => reject(connectionReset()),
+    refuse: () => resolve(REFUSAL),
+  };
+}
+
+export function passageOfStep<T>(
+  { library }: MemoryCluster,
+  step: CodeStep & { readonly sender: Sender; readonly work: () => Promise<T> },
+  { resolve, reject }: Caller<T>,
+): Passage {
+  return {
+    place: placeOfStep(step),
+    sender: step.sender,
+    serve: () =>
+      step.work().then(
+        (value) => ({ text: '', respond: () => resolve(value) }),
+        (error: unknown) => ({
+          text: `it throws ${shown(String(error))}`,
+          respond: () => reject(error),
+        }),
+      ),
+    breakOff: () => reject(new library.BranchError('made to fail by the test')),
+    refuse: () => reject(new library.FailureError(REFUSED)),
+  };
+}

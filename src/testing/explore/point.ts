@@ -1,0 +1,98 @@
+// A point is where a failure can happen: a call of a service, a step that is code, or a request that
+// changes a transaction. This file says which failures a real system can have at each. Pure.
+
+import type { CodeStep } from '../../client/clock.ts';
+import { jsonOf } from '../../client/coordinator/http-answer.ts';
+import { CLUSTER_URL, type Sent } from '../messages.ts';
+import type { FailureKind } from '../types.ts';
+
+export interface Place {
+  readonly kind: 'call' | 'callback' | 'step' | 'request';
+  readonly from: Sent['from'];
+  readonly url: string;
+  readonly gid: string;
+  readonly transactionType: string;
+  readonly branchId: string;
+  /** For a request: its route. */
+  readonly op: string;
+  readonly body: string;
+}
+
+/** What has happened before. */
+export interface Circumstances {
+  /** A copy of this call has reached its service, which would answer a repeat in the same way. */
+  readonly wasServed: boolean;
+  readonly hasLateCall: boolean;
+  readonly hasRival: boolean;
+  readonly canCrash: boolean;
+}
+
+/** The branch of a workflow's callback, and of its lease. */
+const OWN_BRANCH = '00';
+
+export function placeOfStep({ gid, branchId, op }: CodeStep): Place {
+  const transactionType = 'workflow';
+  return { kind: 'step', from: 'program', url: '', gid, transactionType, branchId, op, body: '' };
+}
+
+/** Undefined for reads and heartbeats, whose failures change nothing for the application. */
+export function placeOf({ from, method, url, body: bytes }: Sent): Place | undefined {
+  const body = bytes?.toString() ?? '';
+  const shared = { from, url: url.origin + url.pathname, body };
+  if (url.origin !== CLUSTER_URL || from === 'cluster') {
+    const query = (name: string): string => url.searchParams.get(name) ?? '';
+    const [transactionType, branchId] = [query('trans_type'), query('branch_id')];
+    const isCallback =
+      from === 'cluster' && transactionType === 'workflow' && branchId === OWN_BRANCH;
+    const kind = isCallback ? 'callback' : 'call';
+    return { ...shared, kind, gid: query('gid'), transactionType, branchId, op: query('op') };
+  }
+  const fields = jsonOf(body) ?? {};
+  const text = (name: string): string => (typeof fields[name] === 'string' ? fields[name] : '');
+  const op = url.pathname.slice(url.pathname.lastIndexOf('/') + 1);
+  const { events } = fields;
+  const isHeartbeat =
+    (op === 'checkpointWorkflow' && Array.isArray(events) && events.length === 0) ||
+    (op === 'registerBranch' && text('branch_id') === OWN_BRANCH);
+  if (method !== 'POST' || isHeartbeat) return undefined;
+  const transactionType = text('trans_type');
+  return { ...shared, kind: 'request', gid: text('gid'), transactionType, branchId: '', op };
+}
+
+/** Signals and cancellations come from outside the program that runs the workflow. */
+export function isFromOutside({ kind, op, transactionType }: Place): boolean {
+  if (kind !== 'request') return false;
+  return op === 'signalWorkflow' || (op === 'abort' && transactionType === 'workflow');
+}
+
+/** A report mentions it only if it fails. */
+export function isBookkeeping({ kind, op }: Place): boolean {
+  return kind === 'request' && (op === 'checkpointWorkflow' || op === 'registerBranch');
+}
+
+/** The simplest come first. */
+export function failuresAt(place: Place, now: Circumstances): readonly FailureKind[] {
+  const { kind, from, transactionType, op } = place;
+  const isForward = op === 'action' || op === 'try';
+  const isCall = kind === 'call';
+  const isWork = isCall || kind === 'step';
+  // The initiator makes a try only once.
+  const isRetried = from === 'cluster' || transactionType === 'workflow';
+  const crashes = from === 'program' && now.canCrash && !isFromOutside(place);
+  const possible: Record<FailureKind, boolean> = {
+    // The cluster's responses are lost with the leader.
+    'lost-response': kind !== 'request',
+    'lost-request': isWork,
+    // A message cannot be refused.
+    refusal: isWork && isForward && transactionType !== 'msg' && !now.wasServed,
+    'program-crash': crashes,
+    'early-program-crash': crashes && kind === 'request' && (op === 'submit' || op === 'abort'),
+    'leader-crash': from === 'cluster' || kind === 'request',
+    late: isCall,
+    concurrent: isCall,
+    arrival: isWork && now.hasLateCall,
+    overtaken: now.hasRival,
+    outage: kind === 'callback' || (isWork && isForward && isRetried),
+  };
+  return (Object.keys(possible) as FailureKind[]).filter((failure) => possible[failure]);
+}

@@ -1,0 +1,130 @@
+// Lets the application's program crash, without the test having to start it again.
+//
+// A crash ends the function or handler in which it happens. It also replaces every worker and
+// workflow engine by a new one with the same options, as a restart does. The test holds proxies.
+
+import { type DtmClient, newGid, type Worker, type WorkflowEngine } from '../../client/index.ts';
+import { ProgramPorts } from '../client-ports.ts';
+import type { MemoryCluster } from '../cluster.ts';
+import type { Sender } from '../messages.ts';
+import type { TestClientOptions } from '../types.ts';
+import { never } from '../work.ts';
+
+type Method = (...given: unknown[]) => unknown;
+
+export class Program {
+  /** What the client reports in place of throwing it, such as the error that stops a run. */
+  lastHiddenError: unknown;
+  readonly #cluster: MemoryCluster;
+  readonly #newClient: MemoryCluster['newClient'];
+  #ports: ProgramPorts;
+  readonly #restarts: (() => void)[] = [];
+  readonly #onCrash = new Set<() => void>();
+
+  /** From now on the cluster hands out clients whose workers survive a crash. */
+  constructor(cluster: MemoryCluster) {
+    this.#cluster = cluster;
+    this.#ports = new ProgramPorts(cluster);
+    this.#newClient = cluster.newClient.bind(cluster);
+    cluster.newClient = (options) => this.#client(options);
+    cluster.client = this.#client();
+  }
+
+  canCrash({ ports, activity }: Sender): boolean {
+    return ports === this.#ports || activity !== undefined;
+  }
+
+  crash({ ports, activity }: Sender): void {
+    const { work } = this.#cluster.time;
+    // A run in the background does not take along the function that has started it.
+    if (ports !== this.#ports && activity !== undefined) work.kill(activity);
+    this.#ports.crash();
+    this.#ports = new ProgramPorts(this.#cluster);
+    for (const restart of this.#restarts) restart();
+    for (const tell of [...this.#onCrash]) tell();
+  }
+
+  #client(given: TestClientOptions = {}): DtmClient {
+    const onHiddenError = (error: unknown): void => {
+      this.lastHiddenError = error;
+    };
+    const options = { onHiddenError, ...given };
+    const client = this.#newClient(options);
+    const inProgram = (): DtmClient => this.#newClient(options, this.#ports);
+    // The check of the callback would be a second transaction in every run.
+    client.worker = (own) =>
+      this.#worker(client, () => inProgram().worker({ ...own, verifyCallback: false }));
+    client.workflows = (own) => this.#engine(() => inProgram().workflows(own));
+    return client;
+  }
+
+  /** Its handles belong to whoever uses the program, so they outlive a crash. */
+  #worker(outside: DtmClient, make: () => Worker): Worker {
+    return this.#restarting(make, (current) => ({
+      handle: (workflow, gid) => {
+        current().handle(workflow, gid);
+        return outside.workflow(workflow, gid);
+      },
+      start: async (workflow, input, options) => {
+        const own = { ...options, gid: options?.gid ?? newGid() };
+        // Its caller tries again.
+        const start = (): Promise<unknown> =>
+          this.#unlessCrashed(current().start(workflow, input, own), start);
+        await start();
+        return outside.workflow(workflow, own.gid);
+      },
+    }));
+  }
+
+  #engine(makeEmpty: () => WorkflowEngine): WorkflowEngine {
+    const registered: Parameters<WorkflowEngine['register']>[] = [];
+    const make = (): WorkflowEngine =>
+      registered.reduce((engine, given) => engine.register(...given), makeEmpty());
+    const proxy: WorkflowEngine = this.#restarting(make, (current) => ({
+      register: (...given) => {
+        current().register(...given);
+        registered.push(given);
+        return proxy;
+      },
+    }));
+    return proxy;
+  }
+
+  #restarting<T extends object>(make: () => T, special: (current: () => T) => Partial<T>): T {
+    let current = make();
+    this.#restarts.push(() => {
+      current = make();
+    });
+    const own = special(() => current);
+    return new Proxy(current, {
+      get: (_first, name) => {
+        if (Object.hasOwn(own, name)) return Reflect.get(own, name);
+        const member: unknown = Reflect.get(current, name);
+        if (typeof member !== 'function' || name === 'constructor') return member;
+        return (...given: unknown[]) =>
+          this.#endingItsCaller((member as Method).apply(current, given));
+      },
+    });
+  }
+
+  #endingItsCaller(result: unknown): unknown {
+    const { work } = this.#cluster.time;
+    const caller = work.current;
+    if (!(result instanceof Promise)) return result;
+    return this.#unlessCrashed(result, () => {
+      if (caller !== undefined) work.kill(caller);
+      return never();
+    });
+  }
+
+  #unlessCrashed(promise: Promise<unknown>, instead: () => Promise<unknown>): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const crashed = this.#cluster.time.work.bind(() => {
+        this.#onCrash.delete(crashed);
+        resolve(instead());
+      });
+      this.#onCrash.add(crashed);
+      void promise.then(resolve, reject).finally(() => this.#onCrash.delete(crashed));
+    });
+  }
+}

@@ -1,0 +1,140 @@
+// Searches breadth first, so the first sequence that is found is among the shortest.
+
+import { CLUSTER_OPTIONS } from '../cluster.ts';
+import { ExplorationError } from '../exploration-error.ts';
+import { checkOptions } from '../options.ts';
+import type { Exploration, Scenario } from '../types.ts';
+import { POINTS_MAX } from './injector.ts';
+import { type Plan, planOf, seedOf } from './seed.ts';
+import { type Problem, runTrial, type Trial } from './trial.ts';
+import { counted } from './words.ts';
+
+const DEPTH = 2;
+const RUNS_MAX = 5_000;
+const STORY_LINES_MAX = 30;
+
+const FUNCTIONS = ['setup', 'transaction', 'invariant'] as const;
+const COUNTS = ['depth', 'runsMax', 'attemptsMax'] as const;
+const OPTIONS = [
+  ...FUNCTIONS,
+  ...COUNTS,
+  ...['teardown', 'allow', 'seed', 'within'],
+  ...CLUSTER_OPTIONS.filter((name) => name !== 'services'),
+];
+
+function check(scenario: Scenario<unknown>): void {
+  checkOptions(scenario, OPTIONS);
+  const missing = FUNCTIONS.find((name) => typeof scenario[name] !== 'function');
+  if (missing !== undefined) throw new TypeError(`${missing} must be a function`);
+  for (const name of COUNTS) {
+    const least = name === 'depth' ? 0 : 1;
+    const { [name]: count = least } = scenario;
+    if (!Number.isSafeInteger(count) || count < least)
+      throw new TypeError(`${name} must be an integer from ${least}, got ${String(count)}`);
+  }
+}
+
+export async function search(scenario: Scenario<unknown>): Promise<Exploration> {
+  check(scenario);
+  if (scenario.seed !== undefined) return replay(scenario, scenario.seed);
+  const { depth = DEPTH, runsMax = RUNS_MAX } = scenario;
+  let plans: Plan[] = [[]];
+  let runs = 0;
+  let gap: { readonly depth: number; readonly why: string } | undefined;
+  for (let length = 0; length <= depth; length += 1) {
+    const longer: Plan[] = [];
+    for (const plan of plans) {
+      if (runs === runsMax) {
+        const why = `it was stopped by runsMax, among those of ${counted(length, 'failure')}`;
+        return incomplete(runs, gap ?? { depth: length - 1, why });
+      }
+      runs += 1;
+      const trial = await runTrial(scenario, plan, length < depth);
+      await judge(scenario, plan, trial);
+      const why = GAPS[trial.course];
+      if (why !== undefined) gap ??= { depth: length - 1, why: `${why} (seed '${seedOf(plan)}')` };
+      // One more than can run, so that the bound is noticed.
+      else
+        for (const next of trial.further.slice(0, runsMax + 1 - longer.length))
+          longer.push([...plan, next]);
+    }
+    // Most mistakes are in rollbacks.
+    plans = [...longer.filter(hasRefusal), ...longer.filter((plan) => !hasRefusal(plan))];
+  }
+  if (gap !== undefined) return incomplete(runs, gap);
+  const summary = `The invariant holds under every sequence of up to ${counted(depth, 'failure')} (${counted(runs, 'run')}). Longer ones were not tried.`;
+  return { runs, depth, isComplete: true, summary };
+}
+
+function hasRefusal(plan: Plan): boolean {
+  return plan.some(({ kind }) => kind === 'refusal');
+}
+
+const GAPS: Readonly<Record<Trial['course'], string | undefined>> = {
+  followed: undefined,
+  strayed: 'the scenario does not make the same calls in every run',
+  long: `a run was given up after ${counted(POINTS_MAX, 'call')}`,
+};
+
+function incomplete(
+  runs: number,
+  gap: { readonly depth: number; readonly why: string },
+): Exploration {
+  const depth = Math.max(0, gap.depth);
+  const summary = `The search is incomplete after ${counted(runs, 'run')}: ${gap.why}. Only sequences of up to ${counted(depth, 'failure')} were all tried.`;
+  process.emitWarning(summary, 'ExplorationWarning');
+  return { runs, depth, isComplete: false, summary };
+}
+
+async function judge(scenario: Scenario<unknown>, plan: Plan, trial: Trial): Promise<void> {
+  const { problem, failures } = trial;
+  if (problem === undefined) {
+    if (plan.length > 0 || trial.transactionCount > 0) return;
+    throw new TypeError('`transaction` has begun no transaction: it must use cluster.client');
+  }
+  const happened = plan.slice(0, failures.length);
+  if (plan.length > 0 && (await runTrial(scenario, [], false)).problem !== undefined) {
+    throw new TypeError(
+      `the run without failures passed at first, and fails now. \`setup\` must give each run fresh state (${problem.text})`,
+    );
+  }
+  const again = await runTrial(scenario, happened, false);
+  throw reportOf(problem, happened, trial, again.problem !== undefined);
+}
+
+async function replay(scenario: Scenario<unknown>, seed: string): Promise<Exploration> {
+  const plan = planOf(seed);
+  const trial = await runTrial(scenario, plan, false);
+  const { problem, course, failures } = trial;
+  if (problem !== undefined) throw reportOf(problem, plan.slice(0, failures.length), trial, true);
+  if (course !== 'followed') {
+    throw new TypeError(`the seed '${seed}' does not fit the calls that this scenario makes`);
+  }
+  const summary = [`The invariant holds under the seed '${seed}'. Nothing else was tried.`];
+  summary.push(...failures.map(({ text }) => text));
+  return { runs: 1, depth: 0, isComplete: true, summary: summary.join(' ') };
+}
+
+function reportOf(problem: Problem, plan: Plan, trial: Trial, repeats: boolean): ExplorationError {
+  const { failures, story } = trial;
+  const seed = seedOf(plan);
+  const when =
+    plan.length === 0 ? 'Without any failure' : `After ${counted(plan.length, 'failure')}`;
+  const lines = story.map((line, at) => `  ${String(at + 1).padStart(2)}. ${line}`);
+  const omitted = lines.length - STORY_LINES_MAX;
+  if (omitted > 1)
+    lines.splice(STORY_LINES_MAX - 5, omitted, `      (${counted(omitted, 'line')} more)`);
+  const doubt = repeats ? '' : '. A second run passed, so it depends on a race or on chance';
+  const paragraphs = [
+    `${when}, ${problem.text}`,
+    failures.map(({ text }) => `  ✗ ${text}`).join('\n'),
+    lines.length === 0 ? '' : `What happened:\n${lines.join('\n')}`,
+    `Replay it with seed: '${seed}'${doubt}.`,
+  ];
+  const message = paragraphs.filter((text) => text !== '').join('\n\n');
+  return new ExplorationError(
+    message,
+    { problem: problem.kind, failures, story, seed },
+    problem.cause,
+  );
+}

@@ -1,0 +1,47 @@
+// A plan of failures, and its short form. Pure.
+
+import type { FailureKind } from '../types.ts';
+
+/** `at` counts the points of a run from 1. */
+export interface Planned {
+  readonly at: number;
+  readonly kind: FailureKind;
+}
+
+/** Ascending by `at`. */
+export type Plan = readonly Planned[];
+
+const LETTERS: Readonly<Record<FailureKind, string>> = {
+  'lost-response': 'a',
+  'lost-request': 'q',
+  refusal: 'r',
+  late: 'l',
+  concurrent: 'c',
+  arrival: 'v',
+  overtaken: 't',
+  outage: 'o',
+  'leader-crash': 'k',
+  'program-crash': 'p',
+  'early-program-crash': 'e',
+};
+const NO_FAILURE = '0';
+
+export function seedOf(plan: Plan): string {
+  return plan.length === 0 ? NO_FAILURE : plan.map(({ at, kind }) => at + LETTERS[kind]).join('-');
+}
+
+export function planOf(seed: string): Plan {
+  if (seed === NO_FAILURE) return [];
+  let last = 0;
+  return String(seed)
+    .split('-')
+    .map((part) => {
+      const [, digits, letter] = /^(\d{1,9})([a-z])$/.exec(part) ?? [];
+      const [kind] = Object.entries(LETTERS).find(([, own]) => own === letter) ?? [];
+      if (kind === undefined || Number(digits) <= last) {
+        throw new TypeError(`seed must come from a report, such as '2l-3r', got ${seed}`);
+      }
+      last = Number(digits);
+      return { at: last, kind: kind as FailureKind };
+    });
+}

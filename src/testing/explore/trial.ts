@@ -1,0 +1,204 @@
+// One run of a scenario under one plan of failures, in a cluster of its own.
+
+import { durationMs } from '../../client/duration.ts';
+import { messageOf } from '../../client/errors.ts';
+import type { TransactionRecord } from '../../client/index.ts';
+import { MemoryCluster, WITHIN } from '../cluster.ts';
+import { durationText } from '../durations.ts';
+import { StandstillError } from '../time.ts';
+import type { Failure, Finding, Outcome, Scenario } from '../types.ts';
+import { Injector } from './injector.ts';
+import { Program } from './program.ts';
+import type { Plan, Planned } from './seed.ts';
+import { storyOf } from './story.ts';
+import { nameOf, shown } from './words.ts';
+
+const ATTEMPTS_MAX = 100;
+
+export interface Problem {
+  readonly kind: Finding['problem'];
+  /** It continues "After 1 failure, ". */
+  readonly text: string;
+  readonly cause?: unknown;
+}
+
+export interface Trial {
+  /** `strayed`: the plan did not fit the run. `long`: the run was given up. */
+  readonly course: 'followed' | 'strayed' | 'long';
+  readonly problem: Problem | undefined;
+  readonly transactionCount: number;
+  readonly failures: readonly Failure[];
+  readonly story: readonly string[];
+  readonly further: readonly Planned[];
+}
+
+export async function runTrial(
+  scenario: Scenario<unknown>,
+  plan: Plan,
+  looksFurther: boolean,
+): Promise<Trial> {
+  const cluster = new MemoryCluster(scenario);
+  try {
+    await cluster.ready();
+    const program = new Program(cluster);
+    const state = await cluster.runAs('the setup', async () => await scenario.setup(cluster));
+    try {
+      const { allow = () => true, attemptsMax = ATTEMPTS_MAX } = scenario;
+      const injector = new Injector(cluster, program, { plan, allow, looksFurther, attemptsMax });
+      return await new Run({ scenario, cluster, program, injector, state, attemptsMax }).trial();
+    } finally {
+      await scenario.teardown?.(state);
+    }
+  } finally {
+    await cluster.close();
+  }
+}
+
+interface RunParts {
+  readonly scenario: Scenario<unknown>;
+  readonly cluster: MemoryCluster;
+  readonly program: Program;
+  readonly injector: Injector;
+  readonly state: unknown;
+  readonly attemptsMax: number;
+}
+
+class Run {
+  readonly #parts: RunParts;
+  /** Those of the setup. */
+  readonly #earlier: ReadonlySet<string>;
+  readonly #startMs: number;
+  #value: unknown;
+  #thrown: { readonly error: unknown } | undefined;
+
+  constructor(parts: RunParts) {
+    this.#parts = parts;
+    this.#earlier = new Set(parts.cluster.node.transactions.keys());
+    this.#startMs = parts.cluster.time.nowMs;
+  }
+
+  async trial(): Promise<Trial> {
+    const { injector } = this.#parts;
+    const standstill = await this.#runToEnd();
+    injector.stop();
+    const story = storyOf(injector.lines, this.#startMs);
+    const { failures, further, stopped, hasFollowedPlan } = injector;
+    const records = await this.#records();
+    const course = stopped === 'long' ? 'long' : hasFollowedPlan ? 'followed' : 'strayed';
+    const problem = course === 'long' ? undefined : await this.#problem(records, standstill);
+    const ends = records.flatMap((record, at) => endText(record, records.length > 1 ? at + 1 : 0));
+    const transactionCount = records.length;
+    return { course, problem, transactionCount, failures, story: [...story, ...ends], further };
+  }
+
+  async #runToEnd(): Promise<StandstillError | undefined> {
+    const { scenario, cluster, injector, state } = this.#parts;
+    const { time, node } = cluster;
+    time.work
+      .run('the transaction', () => scenario.transaction(cluster, state), { isDetached: true })
+      .then(
+        (value) => {
+          this.#value = value;
+        },
+        (error: unknown) => {
+          this.#thrown = { error };
+        },
+      );
+    const isOver = (): boolean =>
+      time.work.live.length === 0 && this.#gids().every((gid) => node.transactions.get(gid));
+    const goal = {
+      missing: () => 'it has not ended',
+      isReached: () => injector.stopped !== undefined || this.#hasCrashedTest() || isOver(),
+      untilMs: this.#startMs + durationMs(scenario.within ?? WITHIN, 'within'),
+      needs: 'cluster',
+    } as const;
+    try {
+      do await time.drive(goal);
+      while (isOver() && injector.deliverLate());
+    } catch (error) {
+      if (!(error instanceof StandstillError)) throw error;
+      return error;
+    }
+    const error = this.#thrown?.error;
+    return error instanceof StandstillError ? error : undefined;
+  }
+
+  /** The client's errors are outcomes that a program must expect, unless it has misused the client. */
+  #hasCrashedTest(): boolean {
+    if (this.#thrown === undefined) return false;
+    const { error } = this.#thrown;
+    const isOutcome = error instanceof Error && 'outcome' in error && 'code' in error;
+    return !isOutcome || error.code === 'USAGE' || error.code === 'INVALID_REQUEST';
+  }
+
+  #gids(): readonly string[] {
+    const all = [...this.#parts.cluster.node.transactions.keys()];
+    return all.filter((gid) => !this.#earlier.has(gid));
+  }
+
+  async #records(): Promise<readonly TransactionRecord[]> {
+    const { cluster } = this.#parts;
+    const found = await Promise.all(this.#gids().map((gid) => cluster.client.query(gid)));
+    return found.filter((record) => record !== undefined);
+  }
+
+  async #problem(
+    records: readonly TransactionRecord[],
+    standstill: StandstillError | undefined,
+  ): Promise<Problem | undefined> {
+    if (standstill !== undefined || this.#parts.injector.stopped !== undefined) {
+      return this.#neverEnds(records, standstill);
+    }
+    const error = this.#thrown?.error;
+    if (!this.#hasCrashedTest()) return this.#checkInvariant(records);
+    return {
+      kind: 'error',
+      text: `the transaction's function throws ${String(error)}`,
+      cause: error,
+    };
+  }
+
+  #neverEnds(records: readonly TransactionRecord[], standstill?: StandstillError): Problem {
+    const { cluster, injector, program, attemptsMax } = this.#parts;
+    const open = records.find(({ status }) => status !== 'succeed' && status !== 'failed');
+    const age = durationText(cluster.time.nowMs - this.#startMs);
+    const why =
+      typeof injector.stopped === 'object'
+        ? `${nameOf(injector.stopped.stuck)} was tried ${attemptsMax} times (attemptsMax) in ${age}`
+        : standstill?.message;
+    const cause = program.lastHiddenError;
+    const lastError = open?.lastError ?? (cause === undefined ? '' : messageOf(cause));
+    const details = [
+      `the transaction does not end: ${why}.`,
+      ...(open?.waitingFor === undefined ? [] : [`It waits for: ${open.waitingFor}`]),
+      ...(lastError === '' ? [] : [`The last error: ${lastError}`]),
+    ];
+    return { kind: 'never-ends', text: details.join('\n'), cause };
+  }
+
+  async #checkInvariant(transactions: readonly TransactionRecord[]): Promise<Problem | undefined> {
+    const { scenario, cluster, injector, state } = this.#parts;
+    const outcome: Outcome = {
+      status: transactions[0]?.status as Outcome['status'],
+      transactions,
+      value: this.#value,
+      error: this.#thrown?.error,
+      failures: injector.failures,
+    };
+    const text = 'the invariant does not hold';
+    try {
+      const check = async (): Promise<unknown> => await scenario.invariant(state, outcome);
+      const holds = await cluster.runAs('the invariant', check);
+      return holds === false ? { kind: 'invariant', text: `${text}.` } : undefined;
+    } catch (error) {
+      return { kind: 'invariant', text: `${text}: ${messageOf(error)}`, cause: error };
+    }
+  }
+}
+
+function endText({ status, rollbackReason }: TransactionRecord, number: number): readonly string[] {
+  const name = number === 0 ? 'The transaction' : `Transaction ${number}`;
+  if (status === 'succeed') return [`${name} has succeeded.`];
+  const reason = rollbackReason === '' ? '.' : `: ${shown(rollbackReason)}`;
+  return status === 'failed' ? [`${name} is rolled back${reason}`] : [];
+}

@@ -1,0 +1,92 @@
+// Says in plain words what happened in a run. Pure.
+
+import { jsonOf } from '../../client/coordinator/http-answer.ts';
+import type { FailureKind } from '../types.ts';
+import type { Place } from './point.ts';
+
+const SHOWN_CHARS_MAX = 160;
+
+const OPS: Readonly<Record<string, string>> = {
+  compensate: 'compensation',
+  rollback: 'compensation',
+  msg: 'check-back',
+};
+
+const REQUESTS: Readonly<Record<string, string>> = {
+  prepare: 'prepare the transaction',
+  submit: 'submit the transaction',
+  abort: 'abort the transaction',
+  registerBranch: 'record a branch',
+  prepareWorkflow: 'run the workflow',
+  startWorkflow: 'start the workflow',
+  checkpointWorkflow: 'record the progress',
+  signalWorkflow: 'pass on a signal',
+};
+
+/** On one line. */
+export function shown(text: string): string {
+  const line = text.trim().replaceAll(/[\s\p{Cc}]+/gu, ' ');
+  return line.length > SHOWN_CHARS_MAX ? `${line.slice(0, SHOWN_CHARS_MAX)}…` : line;
+}
+
+function purposeOf({ op, body }: Place): string {
+  const { events, name } = jsonOf(body) ?? {};
+  if (op === 'signalWorkflow') return `pass on the signal ${String(name)}`;
+  const results = (Array.isArray(events) ? (events as Record<string, string>[]) : [])
+    .filter(({ type }) => type === 'result')
+    .map((event) => event['name']);
+  if (results.length > 0) return `record the result of ${results.join(' and ')}`;
+  return REQUESTS[op] ?? op;
+}
+
+/** Such as "the action http://bank/debit (step 01)". */
+export function nameOf(place: Place): string {
+  const { kind, url, branchId, op } = place;
+  if (kind === 'request') return `the request to ${purposeOf(place)}`;
+  if (kind === 'callback') return `the callback ${url}`;
+  const role = OPS[op] ?? (op === '' ? 'call' : op);
+  if (kind === 'step') return `the ${op === 'action' ? 'code' : role} of step ${branchId}`;
+  return `the ${role} ${url}${op === 'msg' || branchId === '' ? '' : ` (step ${branchId})`}`;
+}
+
+export function happening(place: Place, isRepeat: boolean): string {
+  const { kind, from, body } = place;
+  const again = isRepeat ? ' again' : '';
+  if (kind === 'request') return `The program asks the cluster to ${purposeOf(place)}`;
+  if (kind === 'step') return `The program runs ${nameOf(place)}${again}`;
+  const payload = body === '' || kind === 'callback' ? '' : ` with ${shown(body)}`;
+  return `The ${from} calls ${nameOf(place)}${again}${payload}`;
+}
+
+/** `late`: the call that an earlier failure has delayed. */
+export function failureText(kind: FailureKind, place: Place, late: Place | undefined): string {
+  const name = nameOf(place);
+  const isStep = place.kind === 'step';
+  const texts: Record<FailureKind, string> = {
+    'lost-response': isStep
+      ? `${name} throws after its work is done`
+      : `the response to ${name} is lost`,
+    'lost-request': isStep ? `${name} throws before its work` : `${name} does not arrive`,
+    refusal: `${name} is refused`,
+    late: `${name} is delayed in the network, and its caller gives up`,
+    concurrent: `${name} is slow to arrive, and its caller gives up`,
+    arrival: `${late && nameOf(late)} arrives late, before ${name}`,
+    overtaken: `${name} is overtaken`,
+    outage: `${name} keeps failing, for up to an hour`,
+    'leader-crash':
+      place.kind === 'request'
+        ? `the leader crashes before it responds to ${name}`
+        : `the leader crashes before it learns the result of ${name}`,
+    'program-crash': `the program crashes right after ${name}`,
+    'early-program-crash': `the program crashes before it sends ${name}`,
+  };
+  return sentence(texts[kind]);
+}
+
+export function sentence(text: string): string {
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
+}

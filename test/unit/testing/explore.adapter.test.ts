@@ -1,0 +1,299 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import Database from 'libsql';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import {
+  type Branch,
+  barrierSchema,
+  branchFromQuery,
+  defineWorkflow,
+  sqliteBarrier,
+} from '../../../src/client/index.ts';
+import {
+  type ExplorationError,
+  explore,
+  type FailureKind,
+  type Scenario,
+  type TestCluster,
+} from '../../../src/testing/index.ts';
+import { handlerOf } from './shop.ts';
+
+/** `/add?n=…` adds n to the total, once. `isGuarded` false: every time. */
+function bankOn(cluster: TestCluster, isGuarded = true) {
+  const database = new Database(':memory:');
+  database.exec(`${barrierSchema('sqlite').join(';')}; CREATE TABLE moves (amount)`);
+  const barrier = sqliteBarrier(database);
+  const insert = (amount: number) => database.prepare('INSERT INTO moves VALUES (?)').run([amount]);
+  const move = (branch: Branch, amount: number): void =>
+    void (isGuarded ? barrier.call(branch, () => insert(amount)) : insert(amount));
+  cluster.serve('http://bank/add', handlerOf(move));
+  cluster.serve(
+    'http://bank/undo',
+    handlerOf((branch, amount: number) => move(branch, -amount)),
+  );
+  cluster.serve(
+    'http://bank/confirm',
+    handlerOf(() => undefined),
+  );
+  cluster.serve(
+    'http://bank/check',
+    handlerOf((branch) => barrier.queryPrepared(branch)),
+  );
+  const amounts = () => database.prepare('SELECT amount FROM moves').pluck().all() as number[];
+  const total = () => amounts().reduce((sum, amount) => sum + amount, 0);
+  return { move, total, barrier, insert, close: () => database.close() };
+}
+
+type Bank = ReturnType<typeof bankOn>;
+type Transaction = Scenario<Bank>['transaction'];
+
+const [ADD, UNDO] = ['http://bank/add', 'http://bank/undo'];
+const saga =
+  (concurrent: boolean): Transaction =>
+  ({ client }) =>
+    client
+      .saga({ concurrent })
+      .add({ action: ADD, compensate: UNDO, payload: 1 })
+      .add({ action: ADD, compensate: UNDO, payload: 10 })
+      .submit();
+
+/** Each adds 11, or nothing. */
+const TRANSACTIONS = {
+  saga: saga(false),
+  'concurrent saga': saga(true),
+  tcc: ({ client }) =>
+    client.tcc(async (tcc) => {
+      for (const payload of [1, 10])
+        await tcc.callBranch({ try: ADD, confirm: 'http://bank/confirm', cancel: UNDO, payload });
+    }),
+  message: ({ client }, bank) =>
+    client
+      .msg()
+      .add({ action: ADD, payload: 10 })
+      .doAndSubmit('http://bank/check', (branch) => Promise.resolve(bank.move(branch, 1))),
+  "dtm's workflow": (cluster, bank) => {
+    const workflows = cluster.client.workflows({ callback: 'http://app/resume' });
+    const execute: Parameters<typeof workflows.register>[1] = async (run) => {
+      const local = (amount: number) => (branch: Branch) =>
+        Promise.resolve(bank.move(branch, amount)).then(() => undefined);
+      await run.newBranch().onRollback(local(-1)).do(local(1));
+      await run.newBranch().onRollback(local(-10)).call({ url: ADD, payload: 10 });
+      return undefined;
+    };
+    workflows.register('w', execute, { compensateFailedBranch: true });
+    cluster.serve('http://app', async ({ url }) => {
+      const answer = await workflows.serveCallback(url, new Uint8Array());
+      return new Response(answer.body, answer);
+    });
+    return workflows.execute('w', 'g');
+  },
+} satisfies Record<string, Transaction>;
+
+function scenario(transaction: Transaction, more: Partial<Scenario<Bank>> = {}): Scenario<Bank> {
+  return {
+    setup: (cluster) => bankOn(cluster),
+    transaction,
+    invariant: (bank, { status }) => bank.total() === (status === 'succeed' ? 11 : 0),
+    teardown: (bank) => bank.close(),
+    ...more,
+  };
+}
+
+const reportOf = (exploring: Promise<unknown>): Promise<ExplorationError> =>
+  exploring.then(
+    () => expect.unreachable('nothing was found'),
+    (error: unknown) => error as ExplorationError,
+  );
+const kindsOf = ({ failures }: ExplorationError) => failures.map(({ kind }) => kind);
+
+function workflowOn(cluster: TestCluster, run: Parameters<typeof defineWorkflow>[0]['run']) {
+  const workflow = defineWorkflow({ name: 'w', run });
+  const worker = cluster.client.worker({ callback: 'http://app/resume', workflows: [workflow] });
+  cluster.serve('http://app', async ({ url }) => {
+    const answer = await worker.serveCallback(url);
+    return new Response(answer.body, answer);
+  });
+  return worker.start(workflow, undefined);
+}
+
+describe.each(Object.entries(TRANSACTIONS))('a %s', (_name, transaction) => {
+  it('with barriers survives any two failures', { timeout: 600_000 }, async () => {
+    expect(await explore(scenario(transaction))).toMatchObject({ depth: 2, isComplete: true });
+  });
+
+  it('without them is caught by one', async () => {
+    const setup = (cluster: TestCluster) => bankOn(cluster, false);
+    const report = await reportOf(explore(scenario(transaction, { setup })));
+    expect(report).toMatchObject({ problem: 'invariant', failures: [expect.anything()] });
+  });
+});
+
+describe('the failures', () => {
+  const only = (kind: FailureKind, transaction: Transaction) =>
+    reportOf(
+      explore(
+        scenario(transaction, {
+          setup: (cluster) => bankOn(cluster, false),
+          allow: (failure) => failure.kind === kind,
+        }),
+      ),
+    );
+
+  it('repeat a call after a crash of the leader', async () => {
+    const { story } = await only('leader-crash', TRANSACTIONS.saga);
+    expect(story.join('\n')).toMatch(
+      /leader crashes before it learns.*\n.*calls the action.*again/,
+    );
+  });
+
+  it('repeat a step after a crash of the program', async () => {
+    const { story } = await only('program-crash', TRANSACTIONS["dtm's workflow"]);
+    expect(story.join('\n')).toContain('The program runs the code of step 01 again.');
+  });
+
+  it('never repeat a try, and never refuse a message or a call that was served', async () => {
+    const invariant: Scenario<Bank>['invariant'] = (_bank, { failures }) => {
+      const [first, second] = failures;
+      const isSame = first?.branchId === second?.branchId && first?.op === second?.op;
+      return !(isSame && first?.kind === 'lost-response' && second?.kind === 'refusal');
+    };
+    await explore(scenario(TRANSACTIONS.saga, { invariant, allow: ({ op }) => op === 'action' }));
+    const refusals = { allow: ({ kind }: { kind: FailureKind }) => kind === 'refusal' };
+    expect(await explore(scenario(TRANSACTIONS.message, refusals))).toMatchObject({ runs: 1 });
+    let tries: readonly string[] = [];
+    const setup = (cluster: TestCluster) => ({ ...bankOn(cluster), cluster });
+    await explore({
+      ...scenario(TRANSACTIONS.tcc, { depth: 1 }),
+      setup,
+      invariant({ cluster }: ReturnType<typeof setup>) {
+        tries = cluster.calls.filter(({ op }) => op === 'try').map(({ branchId }) => branchId);
+        return new Set(tries).size === tries.length;
+      },
+    });
+    expect(tries).toEqual(['01', '02']);
+  });
+
+  it('find a race between a call and its repeat', async () => {
+    const setup = (cluster: TestCluster) => {
+      const bank = bankOn(cluster);
+      const done = new Set<string>();
+      cluster.serve(ADD, async (request) => {
+        const { branchId } = branchFromQuery(request.url);
+        if (!done.has(branchId)) {
+          bank.insert(Number(await request.text()));
+          await nextTurn();
+          done.add(branchId);
+        }
+        return new Response();
+      });
+      return bank;
+    };
+    const allow = ({ kind }: { kind: FailureKind }) => kind !== 'refusal';
+    const report = await reportOf(explore(scenario(TRANSACTIONS.saga, { setup, allow })));
+    expect(kindsOf(report)).toEqual(['concurrent']);
+  });
+
+  it('find a write that a crash separates from its transaction', async () => {
+    const transaction: Transaction = ({ client }, bank) => {
+      bank.insert(1);
+      return client.msg().add({ action: ADD, payload: 10 }).submit();
+    };
+    expect(kindsOf(await reportOf(explore(scenario(transaction))))).toEqual([
+      'early-program-crash',
+    ]);
+  });
+
+  it('find a step without a compensation that an outage lets time out', async () => {
+    const transaction: Transaction = ({ client }) =>
+      client
+        .saga({ timeoutToFailSeconds: 600 })
+        .add({ action: ADD, compensate: '', payload: 1 })
+        .add({ action: ADD, compensate: UNDO, payload: 10 })
+        .submit();
+    const allow = ({ kind }: { kind: FailureKind }) => kind !== 'refusal';
+    expect(kindsOf(await reportOf(explore(scenario(transaction, { allow }))))).toEqual(['outage']);
+  });
+
+  it('find a random value that only a crash replays', async () => {
+    const transaction: Transaction = (cluster, bank) =>
+      workflowOn(cluster, async (flow) => {
+        const share = Math.floor(Math.random() * 2 ** 40);
+        await flow.step('a', (branch) => Promise.resolve(bank.move(branch, share)));
+        await flow.step('b', (branch) => Promise.resolve(bank.move(branch, 11 - share)));
+      });
+    const allow = ({ kind }: { kind: FailureKind }) => kind === 'program-crash';
+    const report = await reportOf(explore(scenario(transaction, { allow })));
+    expect(report.failures).toMatchObject([{ kind: 'program-crash', branchId: 'a' }]);
+  });
+
+  it('leave parallel steps and compensations in code intact', { timeout: 600_000 }, async () => {
+    const transaction: Transaction = async (cluster, bank) => {
+      const local = (amount: number) => (branch: Branch) =>
+        nextTurn().then(() => bank.move(branch, amount));
+      const handle = await workflowOn(cluster, async (flow) => {
+        await Promise.all([
+          flow.step('a', local(1), { compensate: local(-1) }),
+          flow.call('b', { url: ADD, payload: 10, compensate: { url: UNDO } }),
+        ]);
+      });
+      await handle.result();
+    };
+    expect(await explore(scenario(transaction))).toMatchObject({ isComplete: true });
+  });
+});
+
+describe('a search', () => {
+  function warnings() {
+    const spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    onTestFinished(() => spy.mockRestore());
+    return spy;
+  }
+
+  it('says when a bound has cut it short', async () => {
+    const warned = warnings();
+    const result = await explore(scenario(TRANSACTIONS.saga, { runsMax: 30 }));
+    expect(result).toMatchObject({ runs: 30, depth: 1, isComplete: false });
+    expect(result.summary).toContain('stopped by runsMax');
+    expect(warned).toHaveBeenCalledWith(result.summary, 'ExplorationWarning');
+  });
+
+  it('says when the runs differ', async () => {
+    warnings();
+    let runs = 0;
+    const transaction: Transaction = (cluster, bank) =>
+      ++runs === 1 ? TRANSACTIONS.saga(cluster, bank) : TRANSACTIONS.message(cluster, bank);
+    const { summary } = await explore(scenario(transaction, { depth: 1 }));
+    expect(summary).toContain('does not make the same calls in every run');
+  });
+
+  it('reports a workflow that waits for ever, and a function that throws', async () => {
+    const waiting: Transaction = (cluster) =>
+      workflowOn(cluster, (flow) => flow.sleep('long', '100d'));
+    const { problem, message } = await reportOf(explore(scenario(waiting)));
+    expect([problem, message]).toEqual(['never-ends', expect.stringContaining('`within`')]);
+    const throwing = () => Promise.reject(new RangeError('oops'));
+    await expect(explore(scenario(throwing))).rejects.toThrow('function throws RangeError: oops');
+  });
+
+  it('blames a setup that leaves old state, and not a failure', async () => {
+    let shared: Bank | undefined;
+    const setup = (cluster: TestCluster) => {
+      const bank = bankOn(cluster);
+      bank.insert(shared?.total() ?? 0);
+      shared = bank;
+      return bank;
+    };
+    const stale = scenario(TRANSACTIONS.saga, { setup, teardown: () => undefined });
+    await expect(explore(stale)).rejects.toThrow('must give each run fresh state');
+  });
+
+  it.each([
+    [{ seed: 'x' }, 'seed must come from a report'],
+    [{ seed: '99a' }, 'does not fit'],
+    [{ depth: -1 }, 'depth must be an integer from 0'],
+    [{ invariant: undefined }, 'invariant must be a function'],
+    [{ maxRuns: 1 }, 'unknown option "maxRuns"'],
+    [{ transaction: () => Promise.resolve() }, 'has begun no transaction'],
+  ])('rejects %o', async (more, words) => {
+    await expect(explore(scenario(TRANSACTIONS.saga, more as never))).rejects.toThrow(words);
+  });
+});
