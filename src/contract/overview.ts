@@ -20,6 +20,16 @@ const group = z.object({
   attemptsMax: z.int(),
   nextTryMs: z.number().nullable().describe('The earliest scheduled retry.'),
   names: z.array(z.string()).describe('Up to five names of its transactions.'),
+  step: z
+    .string()
+    .nullable()
+    .optional()
+    .describe('Only in /v1/stuck: the name of the step on which the oldest is stuck.'),
+  answer: z
+    .string()
+    .nullable()
+    .optional()
+    .describe("Only in /v1/stuck, and with payload:read: the oldest one's last response or error."),
   sampleGids: z.array(z.string()).describe('The five oldest.'),
 });
 

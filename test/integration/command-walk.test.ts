@@ -183,6 +183,22 @@ it.each(['people', 'scripts'])(
     await step('txn abort a-3 --reason cancelled --yes', /Done/);
     await becomes('a-3', 'failed');
     await step('txn force-stop a-4 --reason refunded --yes', /Done/);
+    await step('txn signal a-4 approval', /not a durable workflow/, 7);
+    const waits = [{ type: 'wait', name: 'approval' }, { type: 'suspend' }];
+    const workflow = {
+      gid: 'w-1',
+      trans_type: 'workflow',
+      query_prepared: action,
+      run: 'r',
+      events: waits,
+    };
+    await fetch(`${urlOf(node)}/api/dtmsvr/startWorkflow`, {
+      method: 'POST',
+      body: JSON.stringify(workflow),
+    });
+    await step('txn signal w-1 approval --data true', /which was waiting for it/);
+    await step('txn abort w-1 --reason withdrawn --yes', /Done/);
+    await becomes('w-1', 'failed');
     await step('txn discard a-4 --reason mistake --yes', /is intact/, 7);
     await becomes('a-4', 'failed');
     await step('txn force-stop --all --dry-run', /3 transactions match.*Nothing was changed/s);

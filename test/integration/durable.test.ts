@@ -14,6 +14,7 @@ import {
   newGid,
   type Worker,
 } from '../../src/client/index.ts';
+import { assent } from '../helpers/command.ts';
 import { until } from '../helpers/local-cluster.ts';
 import { threeNodes } from './lib/fixture.ts';
 
@@ -27,6 +28,7 @@ const clients: DtmClient[] = [];
 const server = createServer(async (request, response) => {
   const url = new URL(request.url ?? '/', origin);
   const body = await text(request);
+  if (url.pathname === '/typo') return void response.end('Welcome');
   if (url.pathname === '/assent') {
     const answer = (await serving?.serveCallback(url)) ?? { status: 502, headers: {}, body: '' };
     response.writeHead(answer.status, answer.headers).end(answer.body);
@@ -132,3 +134,57 @@ it('names a wrong callback URL at the first start', async () => {
   );
   expect(calls.has(gid)).toBe(false);
 }, 60_000);
+
+const cli = async (line: string) => {
+  const { stdout, stderr } = await assent(line, { ASSENT_ENDPOINTS: on.cluster.node(2).url });
+  return stdout + stderr;
+};
+
+it('shows an operator the wait, takes a signal, and blames the service that fails', async () => {
+  const { handle, gid } = await waiting();
+  failing.add(`${gid} charge`);
+  expect(await cli('stuck')).toContain('Nothing is stuck');
+  expect(await cli(`txn explain ${gid}`)).toMatch(
+    /waits for the signal approval; the wait times out in 10 min/,
+  );
+  expect(await cli(`txn retry ${gid} --yes`)).toContain('does not wait for a call');
+  expect(await cli(`txn signal ${gid} aproval`)).toContain('NOT waiting');
+  expect(await cli(`txn signal ${gid} approval --data yes`)).toContain('data is not valid JSON');
+  await cli(`txn signal ${gid} approval --data true`);
+  await expect
+    .poll(() => cli(`txn show ${gid}`))
+    .toMatch(/approval +signal +failed.*expected object/s);
+
+  const approve = `txn signal ${gid} approval --data {"approved":true}`;
+  expect(await cli(approve)).toContain('which was waiting for it');
+  expect(await cli(approve)).toContain('has this signal already');
+  await expect
+    .poll(() => cli('stuck'))
+    .toMatch(/http_503 +1 .*order +charge +answered 503: the ledger/s);
+  expect(await cli(`txn explain ${gid}`)).toMatch(
+    /order.*action charge at http:\S+,\s+which\s+returned\s+503/s,
+  );
+  expect(await cli(`txn show ${gid}`)).toMatch(/charge +action +awaited.*the ledger is locked/s);
+  expect(await cli(`audit list --subject ${gid}`)).toContain('txn.signal');
+  failing.clear();
+  expect(await handle.result()).toEqual({ paymentId: 'charge-1' });
+});
+
+it('lets an operator abort it, and mark a failing compensation as done', async () => {
+  const { handle, gid } = await waiting();
+  failing.add(`${gid} reserve`);
+  expect(await cli(`txn abort ${gid} --reason fraud --yes`)).toContain('undone in branch reserve');
+  await expect
+    .poll(() => cli(`txn explain ${gid}`))
+    .toMatch(/rolling back.*compensation\s+reserve.*503/s);
+  await cli(`txn resolve ${gid} reserve compensate --reason released --yes`);
+  await expect(handle.result()).rejects.toMatchObject({ kind: 'cancelled' });
+  expect(calls.get(gid)).toEqual([RESERVE]);
+});
+
+it('tells the client that a force stop has undone nothing', async () => {
+  const { handle, gid } = await waiting();
+  expect(await cli(`txn force-stop ${gid} --reason manual --yes`)).toMatch(/reserve is NOT undone/);
+  await expect(handle.result()).rejects.toMatchObject({ kind: 'stopped' });
+  await expect(handle.cancel()).rejects.toThrow('cannot abort');
+});

@@ -2,6 +2,8 @@
 // (test/fixtures/record.ts makes them).
 
 import { describe, expect, it } from 'vitest';
+import { DtmClient } from '../../src/client/index.ts';
+import { recordedWorkflow } from '../fixtures/recorded-workflow.ts';
 import { v1At } from '../helpers/v1.ts';
 import type { BranchView, Client, QueryView, TransactionView } from './lib/client.ts';
 import { openRecorded, VERSIONS } from './lib/recorded-data.ts';
@@ -73,6 +75,30 @@ it('names, labels and options of steps are refused until the upgrade is finalize
   await v1('POST /v1/upgrade/finalize');
   expect((await client.post('submit', { ...plain, name: 'checkout' })).status).toBe(200);
 });
+
+it('a typed workflow is refused until the upgrade is finalized', async () => {
+  const { node } = await openRecorded('0.13.0');
+  const { worker, workflow } = workerAt(node.node(1).url);
+  await expect(worker.start(workflow, { cents: 1 })).rejects.toThrow('needs cluster version 9');
+});
+
+it.each(VERSIONS.filter((version) => Number(version.split('.')[1]) >= 14))(
+  'the typed workflow of version %s is replayed to its end',
+  async (version) => {
+    const { node } = await openRecorded(version);
+    const { worker, workflow } = workerAt(node.node(1).url);
+    const handle = worker.handle(workflow, 'durable');
+    await handle.signal('approval', 'last');
+    expect(await handle.result()).toEqual([7, true, 'first', 'last']);
+  },
+);
+
+/** Nobody listens at its URLs, so a repeated step would never end. */
+function workerAt(url: string) {
+  const workflow = recordedWorkflow('http://127.0.0.1:9');
+  const options = { callback: 'http://127.0.0.1:9/', workflows: [workflow], verifyCallback: false };
+  return { workflow, worker: new DtmClient({ endpoints: [url] }).worker(options) };
+}
 
 it('URLs that 0.12 cannot call are refused until the upgrade is finalized', async () => {
   const { client } = await openRecorded('0.11.0');

@@ -11,6 +11,8 @@ function namesOf({ names = [] }: { readonly names?: readonly string[] }): string
   return names.join(', ');
 }
 
+const ANSWER_CHARS_MAX = 60;
+
 export function stuckTable(
   groups: AnswerOf<'GET /v1/stuck'>['groups'],
   nowMs: number,
@@ -27,6 +29,10 @@ export function stuckTable(
         ? view.when(nextTryMs && Math.max(nextTryMs, nowMs), nowMs)
         : view.colors.yellow(hold.replace('_', ' ')),
     ...columnIfUsed(groups, 'names', namesOf),
+    ...columnIfUsed(groups, 'step', ({ step }) => step),
+    ...columnIfUsed(groups, 'last answer', ({ answer }) =>
+      answer?.replace(/\s+/g, ' ').slice(0, ANSWER_CHARS_MAX),
+    ),
   });
 }
 

@@ -4,7 +4,10 @@ import type { AnswerOf } from '../../contract/index.ts';
 import { differencesOf } from '../../engine/members/index.ts';
 import type { Circumstances, Count } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
+import { readListed } from '../../engine/store/index.ts';
+import { requestSlice } from '../http/pacing.ts';
 import { ApiError, type Handlers } from './call.ts';
+import { exampleView } from './transaction-views.ts';
 
 type Overview = AnswerOf<'GET /v1/overview'>;
 
@@ -16,11 +19,20 @@ export function overviewHandlers() {
   let making: Promise<Overview> | undefined;
   return {
     'GET /v1/stuck': async ({ limit }, call) => {
-      const { monitor } = call.replica;
+      const { monitor, store } = call.replica;
       const count = await call.read(() => monitor.count());
       const now = monitor.circumstances();
+      const stuck = stuckView(count, now, limit);
+      const timeSlice = requestSlice();
+      const groups = [];
+      for (const group of stuck.groups) {
+        await timeSlice.yieldIfOver();
+        const oldest = await readListed(store.reader, group.sampleGids[0] ?? '');
+        groups.push({ ...group, ...exampleView(oldest, group, now, call.may('payload:read')) });
+      }
       return {
-        ...stuckView(count, now, limit),
+        ...stuck,
+        groups,
         complete: count.isComplete,
         nowMs: now.nowMs,
         index: count.index,

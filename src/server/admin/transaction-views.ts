@@ -15,6 +15,7 @@ import {
   isFailing,
   isRunByProgram,
   obstacleOf,
+  obstaclesOf,
   targetOfRow,
 } from '../../engine/machine/index.ts';
 import { isDurable, isTimer, rowOrderOf, timerEndMs } from '../../engine/patterns/index.ts';
@@ -89,7 +90,7 @@ function obstacleView(
   return {
     row,
     branchId,
-    stepName: stepOptionsOf(transaction.definition, row ?? -1)?.name ?? null,
+    stepName: stepNameOf(transaction, row ?? -1) ?? null,
     op,
     target: target || null,
     errorKind,
@@ -97,6 +98,31 @@ function obstacleView(
     nextTryMs: hold === null ? nextTryMs : null,
     hold,
   };
+}
+
+/** The steps of a durable workflow have their names as branch ids. */
+function stepNameOf(transaction: Transaction, row: number): string | undefined {
+  const { definition } = transaction;
+  return isDurable(transaction) && row > 0
+    ? definition.branches[row]?.branchId
+    : stepOptionsOf(definition, row)?.name;
+}
+
+/** The step and the response on which a member of a stuck group is stuck. */
+export function exampleView(
+  transaction: Transaction | undefined,
+  group: { readonly target: string | null; readonly errorKind: string },
+  { nowMs, isHeld }: Circumstances,
+  showsTexts: boolean,
+): { readonly step: string | null; readonly answer: string | null } {
+  const row = (transaction && obstaclesOf(transaction, nowMs, isHeld))?.find(
+    ({ target, errorKind }) => target === (group.target ?? '') && errorKind === group.errorKind,
+  )?.row;
+  const progress = transaction?.state.branches[row ?? -1];
+  if (transaction === undefined || row === undefined || progress === undefined)
+    return { step: null, answer: null };
+  const answer = showsTexts ? lastAttempt(progress)?.detail : undefined;
+  return { step: stepNameOf(transaction, row) ?? null, answer: answer || null };
 }
 
 export function explanationView(
