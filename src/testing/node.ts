@@ -16,6 +16,7 @@ import { connectionReset } from './messages.ts';
 import type { Network } from './network.ts';
 import { SEGMENT_BYTES, type Settings, SILENT } from './settings.ts';
 import type { VirtualTime } from './time.ts';
+import type { Work } from './work.ts';
 
 const IDENTITY = soleIdentity('test');
 /** Without jitter, every run takes the same course, and retries come at round times. */
@@ -69,16 +70,24 @@ export class MemoryNode {
     return this.#time.nowMs + lookMs - replica.raft.logTimeNowMs();
   }
 
-  /** Rejects if the node crashes first. */
+  /**
+   * Rejects if the node crashes first. A route may rest in real time while it writes a long
+   * response, so it is an activity, which waits only while it is in the engine.
+   */
   serve<T>(handle: (coordinator: Coordinator) => Promise<T>): Promise<T> {
-    const { connections } = this.#life;
+    const life = this.#life;
+    const { work } = this.#time;
+    const route = async (): Promise<T> => {
+      const { coordinator } = await work.waitFor(this.#opened);
+      return await handle(waitedFor(coordinator, work));
+    };
     return new Promise((resolve, reject) => {
       const reset = (): void => reject(connectionReset());
-      connections.add(reset);
-      const served = this.#time.work.outside(() =>
-        this.#opened.then(({ coordinator }) => handle(coordinator)),
-      );
-      void served.then(resolve, reject).finally(() => connections.delete(reset));
+      life.connections.add(reset);
+      void work
+        .run('a request to the cluster', route, { isDetached: true, isGone: () => life.isOver })
+        .then(resolve, reject)
+        .finally(() => life.connections.delete(reset));
     });
   }
 
@@ -162,4 +171,16 @@ export class MemoryNode {
       defer: (run) => time.defer(whileAlive(run)),
     };
   }
+}
+
+function waitedFor(coordinator: Coordinator, work: Work): Coordinator {
+  type Method = (...given: unknown[]) => Promise<unknown>;
+  return new Proxy(coordinator, {
+    get:
+      (target, name) =>
+      (...given: unknown[]) =>
+        work.waitFor(
+          work.outside(() => (Reflect.get(target, name) as Method).apply(target, given)),
+        ),
+  });
 }

@@ -130,6 +130,17 @@ describe('time', () => {
     expect(status).toBe('submitted');
   });
 
+  it('stands still while the cluster writes a long response', async () => {
+    const { cluster, client } = await started();
+    const msg = client.msg({ gid: 'g', delaySeconds: 60 });
+    for (let count = 0; count < 1_000; count += 1)
+      msg.add({ action: 'http://bank/a', payload: count });
+    await msg.submit();
+    const before = cluster.now();
+    expect((await cluster.run(() => client.query('g')))?.branches).toHaveLength(1_000);
+    expect(cluster.now()).toEqual(before);
+  });
+
   it('times a call out whose handler sleeps, and keeps the lease of a slow step', async () => {
     const { cluster, client, paths } = await started();
     cluster.serve('http://bank/a', () => cluster.sleep('5s').then(ok));

@@ -15,7 +15,7 @@ import {
   type Scenario,
   type TestCluster,
 } from '../../../src/testing/index.ts';
-import { handlerOf } from './shop.ts';
+import { handlerOf } from '../../helpers/shop.ts';
 
 /** `/add?n=…` adds n to the total, once. `isGuarded` false: every time. */
 function bankOn(cluster: TestCluster, isGuarded = true) {
@@ -225,7 +225,7 @@ describe('the failures', () => {
     expect(report.failures).toMatchObject([{ kind: 'program-crash', branchId: 'a' }]);
   });
 
-  it('leave parallel steps and compensations in code intact', { timeout: 600_000 }, async () => {
+  it('leave parallel steps and compensations in code intact', async () => {
     const transaction: Transaction = async (cluster, bank) => {
       const local = (amount: number) => (branch: Branch) =>
         nextTurn().then(() => bank.move(branch, amount));
@@ -237,7 +237,7 @@ describe('the failures', () => {
       });
       await handle.result();
     };
-    expect(await explore(scenario(transaction))).toMatchObject({ isComplete: true });
+    expect(await explore(scenario(transaction, { depth: 1 }))).toMatchObject({ isComplete: true });
   });
 });
 

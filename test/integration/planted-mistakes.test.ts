@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { ExplorationError, explore } from '../../../src/testing/index.ts';
-import { type Mistake, orderScenario } from './shop.ts';
+import { ExplorationError, explore } from '../../src/testing/index.ts';
+import { type Mistake, orderScenario } from '../helpers/shop.ts';
 
 const CHARGE = 'the action http://payments/charge (step charge)';
 
@@ -40,7 +40,7 @@ async function reportOf(exploring: Promise<unknown>): Promise<ExplorationError> 
 /** Without the ids that differ from run to run. */
 const general = (story: readonly string[]) => story.map((line) => line.replace(/[\w-]{36}/g, 'ID'));
 
-describe('an order service', () => {
+describe('an order service', { timeout: 600_000 }, () => {
   it.each(Object.keys(REPORTS) as Mistake[])('is caught with: %s', async (mistake) => {
     const [headline, ...failures] = REPORTS[mistake];
     const report = await reportOf(explore(orderScenario(mistake)));
@@ -53,7 +53,7 @@ describe('an order service', () => {
     expect(await explore({ ...orderScenario(), seed })).toMatchObject({ runs: 1 });
   });
 
-  it('passes without a mistake', { timeout: 600_000 }, async () => {
+  it('passes without a mistake', async () => {
     expect(await explore(orderScenario())).toMatchObject({ depth: 2, isComplete: true });
   });
 });

@@ -11,8 +11,8 @@ import {
   serveBranch,
   sqliteBarrier,
   typed,
-} from '../../../src/client/index.ts';
-import type { FetchHandler, Scenario } from '../../../src/testing/index.ts';
+} from '../../src/client/index.ts';
+import type { FetchHandler, Scenario } from '../../src/testing/index.ts';
 
 export type Mistake =
   | 'no barrier'
