@@ -98,8 +98,12 @@ function sendByNode({
 }: HttpRequest): Promise<HttpAnswer> {
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
-    const send = url.startsWith('https:') ? requestHttps : requestHttp;
-    const request = send(url, { agent, method });
+    // Node is much slower with a URL, from which it makes a large object of options.
+    const { protocol, hostname, port, pathname, search, username, password } = new URL(url);
+    const auth = username + password === '' ? null : decodeURIComponent(`${username}:${password}`);
+    const host = hostname.startsWith('[') ? hostname.slice(1, -1) : hostname;
+    const send = protocol === 'https:' ? requestHttps : requestHttp;
+    const request = send({ host, port, path: pathname + search, method, auth, agent });
     // Cheaper than the option `signal`, which also watches the stream.
     const stop = (): void => void request.destroy(signal?.reason as Error);
     const fail = (error: Error): void => {

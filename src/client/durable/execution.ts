@@ -122,6 +122,10 @@ export class Execution {
     this.#fresh.push(result);
   }
 
+  acceptSignal(name: string, data: string): void {
+    this.#signals.set(name, data);
+  }
+
   /** Lets the function run as far as the known results take it. Returns the events to record. */
   async advance(): Promise<readonly WorkflowEvent[]> {
     this.#isAdvancing = true;

@@ -8,6 +8,7 @@ import { type InputOf, validate } from '../schema.ts';
 import { checkGid } from '../transaction.ts';
 import { type SignalKey, type Signals, signalOf, type Workflow } from './definition.ts';
 import { WorkflowFailedError } from './errors.ts';
+import type { Run } from './run.ts';
 import { fromJson, toJson, type WorkflowView, type WorkflowWire } from './wire.ts';
 
 export interface WorkflowStatus {
@@ -30,8 +31,7 @@ export interface Host {
     gid: string,
     send: (run: string | undefined) => Promise<WorkflowView>,
   ): Promise<{ readonly ended: LocalRun } | undefined>;
-  /** Tells the live run of the gid, if it is here, that the cluster has news. */
-  refresh(gid: string): void;
+  liveRun(gid: string): Pick<Run, 'refresh' | 'signalled'> | undefined;
 }
 
 interface Parts {
@@ -81,7 +81,11 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
         { signal: options.signal },
       );
     if (host === undefined) await send(undefined);
-    else this.#run = (await host.resumeBy(this.gid, send))?.ended ?? this.#run;
+    else {
+      const resumed = await host.resumeBy(this.gid, send);
+      if (resumed === undefined) host.liveRun(this.gid)?.signalled(name, json);
+      else this.#run = resumed.ended;
+    }
   }
 
   /** Resolves when the rollback is decided. Throws a RefusedError if the workflow has succeeded. */
@@ -89,7 +93,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
     checkText(reason, 'reason');
     await this.#query(false, options);
     await this.#parts.wire.cancel(this.gid, reason, options);
-    this.#parts.host?.refresh(this.gid);
+    this.#parts.host?.liveRun(this.gid)?.refresh();
   }
 
   async status(options: CallOptions = {}): Promise<WorkflowStatus> {

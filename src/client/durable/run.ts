@@ -105,6 +105,12 @@ export class Run {
     this.#notify();
   }
 
+  /** The cluster has accepted this signal, so the run need not ask for it. */
+  signalled(name: string, data: string): void {
+    this.#execution.acceptSignal(name, data);
+    this.#notify();
+  }
+
   /** Starts no further attempt, and suspends when the running ones have ended. */
   close(): void {
     this.#isClosing = true;

@@ -71,7 +71,8 @@ export interface RunView {
 }
 
 export interface WorkflowView {
-  readonly workflow: string;
+  /** Not in the responses to a run that knows it. */
+  readonly workflow?: string;
   readonly status: 'prepared' | 'aborting' | 'succeed' | 'failed';
   readonly result?: string;
   readonly reason?: string;
@@ -163,7 +164,7 @@ export class WorkflowWire {
       const message = `typed workflows need Assent 0.14 or later (${error.message})`;
       throw new CoordinatorError(message, error.status, error.outcome);
     });
-    if (typeof reply['workflow'] === 'string') return reply as unknown as WorkflowView;
+    if (typeof reply['status'] === 'string') return reply as unknown as WorkflowView;
     throw new CoordinatorError(`no workflow in the response to ${route}`, 200, 'unknown');
   }
 }

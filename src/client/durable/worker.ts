@@ -54,7 +54,7 @@ export class Worker {
   readonly #byGid = new Map<string, Run>();
   readonly #host: Host = {
     resumeBy: (gid, send) => this.#resumeBy(gid, send),
-    refresh: (gid) => this.#byGid.get(gid)?.refresh(),
+    liveRun: (gid) => this.#byGid.get(gid),
   };
   #verified: Promise<void> | undefined;
   #state: 'open' | 'closed' | 'halted' = 'open';
@@ -201,11 +201,8 @@ export class Worker {
     const id = hasRoom ? randomUUID() : undefined;
     const askedMs = this.#context.clock.nowMs();
     const view = await send(id);
-    const workflow = this.#workflows.get(view.workflow);
-    if (id === undefined || view.run === undefined || workflow === undefined) {
-      this.#host.refresh(gid);
-      return undefined;
-    }
+    const workflow = this.#workflows.get(view.workflow ?? '');
+    if (id === undefined || view.run === undefined || workflow === undefined) return undefined;
     const run = this.#newRun(workflow, gid, id);
     return { ended: this.#drive(gid, run, run.resume(view, askedMs)) };
   }

@@ -5,17 +5,12 @@
 //   SG2. A signal that can no longer be delivered is refused, so its sender never takes a timeout
 //        for an approval.
 
-import {
-  type Answer,
-  callbackOf,
-  isProgramFailing,
-  leaseHolder,
-  timerEndMs,
-} from '../../patterns/index.ts';
+import { type Answer, isProgramFailing, leaseHolder, timerEndMs } from '../../patterns/index.ts';
 import {
   error,
   failure,
   lastAttempt,
+  nameOfTransaction,
   type Signal,
   samePayload,
   success,
@@ -37,7 +32,7 @@ export function recordSignal(
   }: Moment & { readonly rowsMax: number; readonly isRescue?: boolean },
 ): Answer {
   const { name, data, run, workflow } = signal;
-  const { op: ownName } = callbackOf(stored.definition);
+  const ownName = nameOfTransaction(stored.definition) ?? '';
   if (workflow !== undefined && workflow !== ownName)
     return { result: failure(`this workflow is ${ownName}, and not ${workflow}`) };
   const draft = new WorkflowDraft(stored, at);

@@ -11,15 +11,19 @@ import {
   nextCompensation,
   openTimers,
 } from '../../../engine/patterns/index.ts';
-import { isFinal, payloadBytes, type Transaction } from '../../../engine/transaction/index.ts';
+import {
+  isFinal,
+  nameOfTransaction,
+  payloadBytes,
+  type Transaction,
+} from '../../../engine/transaction/index.ts';
 import { textOf } from '../input-limits.ts';
 
 type View = Record<string, unknown>;
 
-export function statusView(transaction: Transaction): View {
-  const { definition, state } = transaction;
+function statusView({ definition, state }: Transaction, isNamed: boolean): View {
   const { status } = state;
-  const view: View = { workflow: callbackOf(definition).op, status };
+  const view: View = { workflow: isNamed ? nameOfTransaction(definition) : undefined, status };
   if (status === 'succeed') view['result'] = Buffer.from(state.result, 'base64').toString();
   if (status === 'aborting' || status === 'failed') view['reason'] = state.rollbackReason;
   if (state.forced !== undefined) view['forced'] = true;
@@ -28,7 +32,7 @@ export function statusView(transaction: Transaction): View {
 
 /** For a client that only watches. */
 export function progressView(transaction: Transaction): View {
-  const view = statusView(transaction);
+  const view = statusView(transaction, true);
   const { status, updateTimeMs } = transaction.state;
   if (isFinal(status)) return view;
   view['waiting_for'] = describeTransaction(transaction, updateTimeMs).waitingFor;
@@ -39,7 +43,7 @@ export function progressView(transaction: Transaction): View {
 /** Only the holder of the lease gets the journal, from the row `known` on. */
 export function runView(transaction: Transaction, run: string | undefined, known: number): View {
   const { definition, state } = transaction;
-  const view = statusView(transaction);
+  const view = statusView(transaction, known === 0);
   if (run === undefined || isFinal(state.status) || leaseHolder(transaction) !== run) return view;
   const inMs = (atMs: number | undefined): number | undefined =>
     atMs === undefined ? undefined : Math.max(0, atMs - state.updateTimeMs);
