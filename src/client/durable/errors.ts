@@ -1,5 +1,6 @@
 // The errors of typed workflows.
 
+import { jsonOf } from '../coordinator/http-answer.ts';
 import { FailureError } from '../errors.ts';
 
 /** What is recorded of a refusal. */
@@ -10,6 +11,12 @@ export interface Refusal {
   readonly body: string;
 }
 
+/** The message of a participant that responds in dtm's form, or else the whole response. */
+function reasonIn(body: string): string {
+  const { dtm_result: result, message } = jsonOf(body) ?? {};
+  return result === 'FAILURE' && typeof message === 'string' ? message : body;
+}
+
 /** A step was refused. Unless the function catches this, the workflow is rolled back. */
 export class StepRefusedError extends FailureError {
   readonly step: string;
@@ -17,7 +24,8 @@ export class StepRefusedError extends FailureError {
   readonly body: string;
 
   constructor(step: string, { status, body }: Refusal) {
-    super(`step ${step} was refused${body === '' ? '' : `: ${body}`}`);
+    const reason = reasonIn(body);
+    super(`step ${step} was refused${reason === '' ? '' : `: ${reason}`}`);
     this.step = step;
     this.status = status;
     this.body = body;
