@@ -23,7 +23,7 @@ const { values } = parseArgs({
   options: {
     systems: { type: 'string', default: 'assent,restate,temporal' },
     nodes: { type: 'string', default: '1,3' },
-    clients: { type: 'string', default: '16,64,256' },
+    clients: { type: 'string', default: '16,64,256,512' },
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '1.5' },
     warmup: { type: 'string', default: '6' },
@@ -38,6 +38,8 @@ const WARMUP_CLIENTS = 32;
 /** Of `--seconds`: for a trial of a number of clients, and for the latency of one client. */
 const TRIAL_SHARE = 0.5;
 const ONE_CLIENT_SHARE = 0.4;
+/** At this median latency, more clients only make the queue longer. */
+const SATURATED_MS = 700;
 /** Servers are at rest when they use less than this share of a core. */
 const REST = { share: 0.15, sampleMs: 200, samplesMax: 15 };
 
@@ -134,6 +136,7 @@ async function bestClients(system: RunningSystem): Promise<number> {
     const load = { signal: 'at once', clients } as const;
     const trial = await measure(system, 'trial', load, seconds * TRIAL_SHARE);
     if (trial.perSecond > best.perSecond) best = trial;
+    if (trial.p50Ms > SATURATED_MS) break;
   }
   await atRest(system);
   return best.clients;
