@@ -51,8 +51,9 @@ export default tseslint.config(
       '**/*.config.*',
       '.dependency-cruiser.cjs',
       'test/fixtures',
-      // Its packages are installed on demand.
+      // Their packages are installed on demand.
       'bench/workflows/peers',
+      'examples/nestjs',
     ],
   },
   {

@@ -45,6 +45,16 @@ export function excerptOf(file: string, name: string): string {
   return lines.map((line) => line.slice(margin)).join('\n');
 }
 
+/** The files of a reader who pastes every excerpt of docs/tutorial.md, by their names. */
+export function tutorialFiles(): ReadonlyMap<string, string> {
+  const files = new Map<string, string>();
+  for (const { comment, text } of blocksOf('../tutorial.md')) {
+    const name = /^excerpt: examples\/orders\/(\S+)/.exec(comment)?.[1];
+    if (name !== undefined) files.set(name, (files.get(name) ?? '') + text);
+  }
+  return files;
+}
+
 /** Ports and times differ from run to run. */
 export function withoutPortsAndTimes(text: string): string {
   return text

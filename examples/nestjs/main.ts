@@ -1,0 +1,99 @@
+// A NestJS application that serves a branch and runs a typed workflow.
+//
+// Run: npm install && npm install PATH/assent-client-VERSION.tgz && npx tsc && node dist/main.js
+//      curl -X PUT 127.0.0.1:3000/bookings/7 -H 'content-type: application/json' -d '{"seat":"12A"}'
+
+import 'reflect-metadata';
+import {
+  BadRequestException,
+  type BeforeApplicationShutdown,
+  Body,
+  ConflictException,
+  Controller,
+  Injectable,
+  Module,
+  Param,
+  Put,
+} from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import {
+  branchHandler,
+  DtmClient,
+  defineWorkflow,
+  expressMiddleware,
+  FailureError,
+  WorkflowFailedError,
+} from 'assent-client';
+import { z } from 'zod';
+
+const PORT = Number(process.env['PORT'] ?? 3000);
+const INTERNAL = `http://127.0.0.1:${PORT}/internal`;
+const endpoints = [process.env['ASSENT_URL'] ?? 'http://127.0.0.1:36789'];
+
+const Booking = z.object({ seat: z.string() });
+
+const booking = defineWorkflow({
+  name: 'booking',
+  input: Booking,
+  async run(flow, payload) {
+    // The workflow is suspended here, and the cluster's callback resumes it.
+    await flow.sleep('fraud-check', '1s');
+    return flow.call('take', { url: `${INTERNAL}/take`, payload, result: Booking });
+  },
+});
+
+@Injectable()
+class SeatService {
+  /** The gid that holds each seat, which makes `take` idempotent. With a database, use a barrier. */
+  readonly #holders = new Map<string, string>();
+
+  readonly take = branchHandler(Booking, ({ gid }, { seat }) => {
+    if ((this.#holders.get(seat) ?? gid) !== gid) throw new FailureError(`${seat} is taken`);
+    this.#holders.set(seat, gid);
+    return { seat };
+  });
+}
+
+@Injectable()
+class WorkflowService implements BeforeApplicationShutdown {
+  readonly worker = new DtmClient({ endpoints }).worker({
+    callback: `${INTERNAL}/callback`,
+    workflows: [booking],
+  });
+
+  beforeApplicationShutdown(): Promise<void> {
+    return this.worker.close();
+  }
+}
+
+@Controller('bookings')
+class BookingController {
+  constructor(private readonly workflows: WorkflowService) {}
+
+  @Put(':id')
+  async book(@Param('id') id: string, @Body() body: unknown) {
+    const { data, error } = Booking.safeParse(body);
+    if (error) throw new BadRequestException(error.issues);
+    const handle = await this.workflows.worker.start(booking, data, { gid: `booking-${id}` });
+    return handle.result().catch((failure: unknown) => {
+      throw failure instanceof WorkflowFailedError
+        ? new ConflictException(failure.reason)
+        : failure;
+    });
+  }
+}
+
+@Module({ controllers: [BookingController], providers: [SeatService, WorkflowService] })
+class AppModule {}
+
+// excerpt: nestjs
+const app = await NestFactory.create(AppModule, { logger: ['error'] });
+const { worker } = app.get(WorkflowService);
+app.use(
+  '/internal',
+  expressMiddleware({ '/take': app.get(SeatService).take, '/callback': worker }),
+);
+await app.enableShutdownHooks().listen(PORT, '127.0.0.1');
+await worker.verify();
+// excerpt end
+console.log(`ready at http://127.0.0.1:${PORT}`);

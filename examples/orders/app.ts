@@ -1,0 +1,37 @@
+// The order service's HTTP API.
+
+// excerpt: app
+import { type DtmClient, fastifyPlugin, WorkflowFailedError } from 'assent/client';
+import fastify from 'fastify';
+import type pg from 'pg';
+import { Approval, Order, SELF } from './model.ts';
+import { services } from './services.ts';
+import { order } from './workflow.ts';
+
+export function createApp(client: DtmClient, pool: pg.Pool) {
+  const app = fastify({ logger: { level: 'error' } });
+  const worker = client.worker({ callback: `${SELF}/internal/callback`, workflows: [order] });
+  app.register(fastifyPlugin({ ...services(pool), '/callback': worker }), { prefix: '/internal' });
+  app.addHook('preClose', () => worker.close());
+
+  app.put<{ Params: { id: string } }>('/orders/:id', async ({ params, body }, reply) => {
+    const { data, error } = Order.safeParse(body);
+    if (error) return reply.code(400).send(error.issues);
+    const handle = await worker.start(order, data, { gid: `order-${params.id}` });
+    return reply.code(202).send({ gid: handle.gid });
+  });
+
+  app.put<{ Params: { id: string } }>('/orders/:id/approval', async ({ params, body }, reply) => {
+    const { data, error } = Approval.safeParse(body);
+    if (error) return reply.code(400).send(error.issues);
+    const handle = worker.handle(order, `order-${params.id}`);
+    await handle.signal('approval', data);
+    return handle.result().catch((failure: unknown) => {
+      if (!(failure instanceof WorkflowFailedError)) throw failure;
+      return reply.code(409).send({ rolledBack: failure.reason });
+    });
+  });
+
+  return { app, worker };
+}
+// excerpt end

@@ -1,0 +1,18 @@
+// Runs the order service of docs/tutorial.md.
+
+// excerpt: main
+import { DtmClient } from 'assent/client';
+import pg from 'pg';
+import { createApp } from './app.ts';
+import { createTables } from './database.ts';
+import { PORT, SELF } from './model.ts';
+
+const pool = new pg.Pool({ connectionString: process.env['DATABASE_URL'] });
+await createTables(pool);
+const endpoints = [process.env['ASSENT_URL'] ?? 'http://127.0.0.1:36789'];
+const { app, worker } = createApp(new DtmClient({ endpoints }), pool);
+await app.listen({ host: '127.0.0.1', port: PORT });
+await worker.verify();
+process.once('SIGTERM', () => void app.close().then(() => pool.end()));
+console.log(`ready at ${SELF}`);
+// excerpt end

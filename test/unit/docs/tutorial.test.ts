@@ -1,0 +1,41 @@
+// The tutorial and the page on handlers quote the examples; what they quote is what is there.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import ts from 'typescript';
+import { expect, it } from 'vitest';
+import { blocksOf, excerptOf, ROOT, tutorialFiles } from '../../helpers/pattern-pages.ts';
+
+const FOLDER = join(ROOT, 'examples/orders');
+
+it.each(['../tutorial.md', '../handlers.md'])('%s quotes the examples word for word', (page) => {
+  const excerpts = blocksOf(page).filter(({ comment }) => comment.startsWith('excerpt: '));
+  expect(excerpts).not.toEqual([]);
+  for (const { comment, text } of excerpts) {
+    const [, file = '', name = ''] = comment.split(' ');
+    expect(text).toBe(excerptOf(file, name));
+  }
+});
+
+it('the tutorial shows all code of examples/orders', () => {
+  const code = (text: string) => text.split('\n').filter((line) => !/^(\/\/|$)/.test(line));
+  const files = tutorialFiles();
+  expect([...files.keys()].sort()).toEqual(readdirSync(FOLDER).sort());
+  for (const [name, text] of files) {
+    expect(code(text), name).toEqual(code(readFileSync(join(FOLDER, name), 'utf8')));
+  }
+});
+
+it("the tutorial's workflow has under 30 lines, and no casts", () => {
+  const source = tutorialFiles().get('workflow.ts') ?? '';
+  expect(source).toContain('defineWorkflow');
+  expect(source.trimEnd().split('\n').length).toBeLessThan(30);
+  expect(source).not.toContain('@ts-');
+  const { AsExpression, TypeAssertionExpression, NonNullExpression, AnyKeyword } = ts.SyntaxKind;
+  const escapes = [AsExpression, TypeAssertionExpression, NonNullExpression, AnyKeyword];
+  const visit = (node: ts.Node): void => {
+    expect(escapes).not.toContain(node.kind);
+    node.forEachChild(visit);
+  };
+  visit(ts.createSourceFile('workflow.ts', source, ts.ScriptTarget.Latest));
+});
