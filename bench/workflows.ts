@@ -26,7 +26,7 @@ const { values } = parseArgs({
     clients: { type: 'string', default: '16,64,256,512' },
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '1.5' },
-    warmup: { type: 'string', default: '6' },
+    warmup: { type: 'string', default: '14' },
     install: { type: 'boolean', default: false },
     isolated: { type: 'boolean', default: false },
   },
@@ -34,7 +34,8 @@ const { values } = parseArgs({
 
 const PEERS = join(import.meta.dirname, 'workflows/peers');
 const SIGNAL_TIMES: readonly SignalTime[] = ['at once', 'asleep'];
-const WARMUP_CLIENTS = 32;
+const WARMUP_CLIENTS = 64;
+const WARMUP_SHARES = { 'at once': 0.7, asleep: 0.3 };
 /** Of `--seconds`: for a trial of a number of clients, and for the latency of one client. */
 const TRIAL_SHARE = 0.5;
 const ONE_CLIENT_SHARE = 0.4;
@@ -129,7 +130,12 @@ async function measure(
 /** Warms the system up, and finds the number of clients with which it is fastest. */
 async function bestClients(system: RunningSystem): Promise<number> {
   for (const signal of SIGNAL_TIMES) {
-    await measure(system, 'warm-up', { signal, clients: WARMUP_CLIENTS }, warmupSeconds / 2);
+    await measure(
+      system,
+      'warm-up',
+      { signal, clients: WARMUP_CLIENTS },
+      warmupSeconds * WARMUP_SHARES[signal],
+    );
   }
   let best = { clients: clientCounts[0] ?? 0, perSecond: 0 };
   for (const clients of clientCounts.length > 1 ? clientCounts : []) {

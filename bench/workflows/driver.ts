@@ -3,7 +3,6 @@
 
 import { randomUUID } from 'node:crypto';
 import { createHistogram } from 'node:perf_hooks';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Order, StartedOrder, StartOrder } from './orders.ts';
 import type { Effect } from './services.ts';
 
@@ -29,8 +28,11 @@ export interface Driven {
 
 /** Of every so many orders, one is not approved, and the card of another is declined. */
 const REFUSED_ONE_IN = 20;
-/** Between the last reservation and the first signal, for the last workflows to fall asleep. Not counted. */
-const FALLING_ASLEEP_MS = 200;
+/**
+ * With so many orders for each client, a whole order passes between a reservation and its signal. A
+ * pause instead would let a system do work that is not timed.
+ */
+const ASLEEP_ORDERS_MIN = 2;
 
 interface Placed {
   readonly order: Order;
@@ -95,7 +97,7 @@ export class Driver {
     const endAt = performance.now() + startingMs;
     const waiting: (readonly [Placed, StartedOrder])[] = [];
     const startMs = await inParallel(clients, async () => {
-      while (performance.now() < endAt) {
+      for (let count = 0; count < ASLEEP_ORDERS_MIN || performance.now() < endAt; count += 1) {
         const placed = this.#place();
         const reserved = new Promise<void>((resolve) => {
           placed.onReserved = resolve;
@@ -104,7 +106,6 @@ export class Driver {
         await reserved;
       }
     });
-    await sleep(FALLING_ASLEEP_MS);
     const oldestFirst = waiting.values();
     const finishMs = await inParallel(clients, async () => {
       for (const [placed, started] of oldestFirst) {
