@@ -1,7 +1,13 @@
 // The order service's HTTP API.
 
 // excerpt: app
-import { type DtmClient, fastifyPlugin, WorkflowFailedError } from 'assent/client';
+import {
+  type DtmClient,
+  fastifyPlugin,
+  GidTakenError,
+  RefusedError,
+  WorkflowFailedError,
+} from 'assent/client';
 import fastify from 'fastify';
 import type pg from 'pg';
 import { Approval, Order, SELF } from './model.ts';
@@ -26,10 +32,14 @@ export function createApp(client: DtmClient, pool: pg.Pool) {
     if (error) return reply.code(400).send(error.issues);
     const handle = worker.handle(order, `order-${params.id}`);
     await handle.signal('approval', data);
-    return handle.result().catch((failure: unknown) => {
-      if (!(failure instanceof WorkflowFailedError)) throw failure;
-      return reply.code(409).send({ rolledBack: failure.reason });
-    });
+    return handle.result();
+  });
+
+  app.setErrorHandler((error, _request, reply) => {
+    if (error instanceof WorkflowFailedError) return reply.code(409).send({ failed: error.reason });
+    // An approval that comes too late, or an id that another order has.
+    if (!(error instanceof RefusedError || error instanceof GidTakenError)) throw error;
+    return reply.code(409).send({ refused: error.message });
   });
 
   return { app, worker };

@@ -2,7 +2,7 @@
 
 // excerpt: setup
 import assert from 'node:assert/strict';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import { explore, startCluster, type TestCluster } from 'assent/testing';
 import pg from 'pg';
 import { createApp } from './app.ts';
@@ -12,9 +12,8 @@ import { order } from './workflow.ts';
 
 const connectionString = process.env['TEST_DATABASE_URL'];
 assert.ok(connectionString, 'TEST_DATABASE_URL must name a database that may be emptied');
-const pool = new pg.Pool({ connectionString });
+const pool = new pg.Pool({ connectionString, allowExitOnIdle: true });
 await createTables(pool);
-after(() => pool.end());
 
 const BOOK = { customer: 'ada', item: 'book', cents: 1200 };
 const UNTOUCHED = { count: 10, cents: 5000, payments: 0 };
@@ -36,7 +35,7 @@ async function totals(): Promise<unknown> {
 // excerpt end
 
 // excerpt: time
-test('an order that is approved on the third day is charged', async (t) => {
+await test('an order that is approved on the third day is charged', async (t) => {
   const cluster = await startCluster();
   t.after(() => cluster.close());
   const worker = await setup(cluster);
@@ -47,7 +46,7 @@ test('an order that is approved on the third day is charged', async (t) => {
   assert.deepEqual(await totals(), SOLD);
 });
 
-test('a reservation is released after three days without an approval', async (t) => {
+await test('a reservation is released after three days without an approval', async (t) => {
   const cluster = await startCluster();
   t.after(() => cluster.close());
   const worker = await setup(cluster);
@@ -61,7 +60,7 @@ test('a reservation is released after three days without an approval', async (t)
 // excerpt end
 
 // excerpt: failures
-test('whatever fails, an order is sold and paid once, or not at all', async (t) => {
+await test('whatever fails, an order is sold and paid once, or not at all', async (t) => {
   const { summary } = await explore({
     setup,
     async transaction(_cluster, worker) {

@@ -40,7 +40,7 @@ async function start(script: string): Promise<ChildProcess> {
     detached: true,
   });
   onTestFinished(() => kill(child));
-  const first = await Promise.race([once(child.stdout!, 'data'), once(child, 'exit')]);
+  const first = await Promise.race([once(child.stdout, 'data'), once(child, 'exit')]);
   expect(String(first[0])).toContain('ready');
   return child;
 }
@@ -95,7 +95,6 @@ it('the commands print what the page shows, and the orders survive a kill', asyn
 
 it('its tests pass', async () => {
   const output = await shell(block('test'));
-  console.log(output);
   expect(output).toMatch(/pass 3\n. fail 0\n/);
 });
 
@@ -104,6 +103,6 @@ it('its tests find the mistake that it suggests', async () => {
   const changed = services.replace(/^ {4}'\/release'.*?^ {4}\}\),\n/ms, () => block('mistake'));
   writeFileSync(join(project, 'services.ts'), changed);
   const report = await shell(block('test')).catch(String);
-  console.log(report);
-  expect(report).toMatch(/ExplorationError.*count: 11.*pass 2\n. fail 1\n/s);
+  expect(report).toMatch(/invariant does not hold.*count: 11/s);
+  expect(report).toMatch(/pass 2\n. fail 1\n/);
 });

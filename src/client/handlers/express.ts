@@ -39,17 +39,19 @@ export function expressMiddleware(routes: Routes, options: RouteOptions = {}): E
   return [
     (request, response, next) => {
       const route = routeOf(request);
-      if (route === undefined) return next();
+      if (route === undefined) {
+        next();
+        return;
+      }
       bodyOf(request, router)
         .then((body) => router.serve(route, request.url ?? '', body))
         .then(({ status, headers, body }) => response.writeHead(status, headers).end(body))
         .catch(next);
     },
     (error, request, response, next) => {
-      const body = rejected.has(request) ? undefined : rejectedBody(error);
-      if (body === undefined || routeOf(request) === undefined) return next(error);
-      rejected.set(request, body);
-      if (!dispatchAgain(request, response)) next(error);
+      const isOwn = !rejected.has(request) && routeOf(request) !== undefined;
+      const body = isOwn ? rejectedBody(error) : undefined;
+      if (body === undefined || !dispatchAgain(request, response, body)) next(error);
     },
   ];
 }
@@ -91,10 +93,11 @@ function rejectedBody(error: unknown): Body | undefined {
 }
 
 /** From the top of the application. The parser skips a request that it has read. */
-function dispatchAgain(request: ExpressRequest, response: ServerResponse): boolean {
+function dispatchAgain(request: ExpressRequest, response: ServerResponse, body: Body): boolean {
   let { app } = request;
   while (app?.parent !== undefined) app = app.parent;
   if (app === undefined) return false;
+  rejected.set(request, body);
   request.url = request.originalUrl;
   request.baseUrl = '';
   app(request, response);
