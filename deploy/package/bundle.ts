@@ -194,10 +194,16 @@ async function bundleTestKit(): Promise<readonly string[]> {
     outfile: 'dist/testing/index.js',
     format: 'esm',
     banner: {
-      js: `import { createRequire as __createRequire } from 'node:module'; const require = __createRequire(import.meta.url);`,
+      js: `import { createRequire as __createRequire } from 'node:module'; const __bundleUrl = import.meta.url; const require = __createRequire(__bundleUrl);`,
     },
     external: ['msgpackr-extract', '@grpc/grpc-js'],
-    plugins: [client, withoutSideEffects, levelBinding, undiciErrors],
+    plugins: [
+      client,
+      ownPlaces('testing/index.js'),
+      withoutSideEffects,
+      levelBinding,
+      undiciErrors,
+    ],
     minifyWhitespace: true,
     lineLimit: 200,
     metafile: true,

@@ -29,7 +29,7 @@ export function handlerOf(service: Service, name: string): Handler {
 function ofFetch(handle: FetchHandler, name: string): Handler {
   return async ({ method, url, headers, body }) => {
     const init = { method, headers: [...headers], body: body ?? null };
-    const response: Partial<Response> | undefined = await handle(new Request(url, init));
+    const response = (await handle(new Request(url, init))) as Partial<Response> | undefined;
     if (typeof response?.arrayBuffer !== 'function') {
       throw new TypeError(`the service at ${name} returned no Response`);
     }

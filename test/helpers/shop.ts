@@ -130,7 +130,9 @@ function orderWorkflow(shop: Shop, mistake: Mistake | undefined) {
         result: typed<{ id?: string }>(),
         compensate: { url: 'http://payments/refund' },
       });
-      await flow.step('confirm', (branch) => Promise.resolve(shop.confirm(branch, payment.id)));
+      await flow.step('confirm', (branch) =>
+        Promise.resolve().then(() => shop.confirm(branch, payment.id)),
+      );
     },
   });
 }

@@ -25,6 +25,8 @@ const OPTIONS = [
 function check(scenario: Scenario<unknown>): void {
   checkOptions(scenario, OPTIONS);
   const missing = FUNCTIONS.find((name) => typeof scenario[name] !== 'function');
+  if (!['string', 'undefined'].includes(typeof scenario.seed))
+    throw new TypeError("seed must be a text from a report, such as '2l-3r'");
   if (missing !== undefined) throw new TypeError(`${missing} must be a function`);
   for (const name of COUNTS) {
     const least = name === 'depth' ? 0 : 1;
@@ -58,16 +60,16 @@ export async function search(scenario: Scenario<unknown>): Promise<Exploration> 
         for (const next of trial.further.slice(0, runsMax + 1 - longer.length))
           longer.push([...plan, next]);
     }
-    // Most mistakes are in rollbacks.
-    plans = [...longer.filter(hasRefusal), ...longer.filter((plan) => !hasRefusal(plan))];
+    // Most mistakes that need several failures are in rollbacks.
+    plans = length === 0 ? longer : longer.toSorted((a, b) => refusalsIn(b) - refusalsIn(a));
   }
   if (gap !== undefined) return incomplete(runs, gap);
   const summary = `The invariant holds under every sequence of up to ${counted(depth, 'failure')} (${counted(runs, 'run')}). Longer ones were not tried.`;
   return { runs, depth, isComplete: true, summary };
 }
 
-function hasRefusal(plan: Plan): boolean {
-  return plan.some(({ kind }) => kind === 'refusal');
+function refusalsIn(plan: Plan): number {
+  return plan.filter(({ kind }) => kind === 'refusal').length;
 }
 
 const GAPS: Readonly<Record<Trial['course'], string | undefined>> = {

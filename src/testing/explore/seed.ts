@@ -27,21 +27,21 @@ const LETTERS: Readonly<Record<FailureKind, string>> = {
 const NO_FAILURE = '0';
 
 export function seedOf(plan: Plan): string {
-  return plan.length === 0 ? NO_FAILURE : plan.map(({ at, kind }) => at + LETTERS[kind]).join('-');
+  return plan.length === 0
+    ? NO_FAILURE
+    : plan.map(({ at, kind }) => `${at}${LETTERS[kind]}`).join('-');
 }
 
 export function planOf(seed: string): Plan {
   if (seed === NO_FAILURE) return [];
   let last = 0;
-  return String(seed)
-    .split('-')
-    .map((part) => {
-      const [, digits, letter] = /^(\d{1,9})([a-z])$/.exec(part) ?? [];
-      const [kind] = Object.entries(LETTERS).find(([, own]) => own === letter) ?? [];
-      if (kind === undefined || Number(digits) <= last) {
-        throw new TypeError(`seed must come from a report, such as '2l-3r', got ${seed}`);
-      }
-      last = Number(digits);
-      return { at: last, kind: kind as FailureKind };
-    });
+  return seed.split('-').map((part) => {
+    const [, digits, letter] = /^(\d{1,9})([a-z])$/.exec(part) ?? [];
+    const [kind] = Object.entries(LETTERS).find(([, own]) => own === letter) ?? [];
+    if (kind === undefined || Number(digits) <= last) {
+      throw new TypeError(`seed must come from a report, such as '2l-3r', got ${seed}`);
+    }
+    last = Number(digits);
+    return { at: last, kind: kind as FailureKind };
+  });
 }

@@ -23,8 +23,10 @@ function bankOn(cluster: TestCluster, isGuarded = true) {
   database.exec(`${barrierSchema('sqlite').join(';')}; CREATE TABLE moves (amount)`);
   const barrier = sqliteBarrier(database);
   const insert = (amount: number) => database.prepare('INSERT INTO moves VALUES (?)').run([amount]);
-  const move = (branch: Branch, amount: number): void =>
-    void (isGuarded ? barrier.call(branch, () => insert(amount)) : insert(amount));
+  const move = (branch: Branch, amount: number): void => {
+    if (isGuarded) barrier.call(branch, () => insert(amount));
+    else insert(amount);
+  };
   cluster.serve('http://bank/add', handlerOf(move));
   cluster.serve(
     'http://bank/undo',
@@ -69,12 +71,16 @@ const TRANSACTIONS = {
     client
       .msg()
       .add({ action: ADD, payload: 10 })
-      .doAndSubmit('http://bank/check', (branch) => Promise.resolve(bank.move(branch, 1))),
+      .doAndSubmit('http://bank/check', (branch) =>
+        Promise.resolve().then(() => bank.move(branch, 1)),
+      ),
   "dtm's workflow": (cluster, bank) => {
     const workflows = cluster.client.workflows({ callback: 'http://app/resume' });
     const execute: Parameters<typeof workflows.register>[1] = async (run) => {
       const local = (amount: number) => (branch: Branch) =>
-        Promise.resolve(bank.move(branch, amount)).then(() => undefined);
+        Promise.resolve()
+          .then(() => bank.move(branch, amount))
+          .then(() => undefined);
       await run.newBranch().onRollback(local(-1)).do(local(1));
       await run.newBranch().onRollback(local(-10)).call({ url: ADD, payload: 10 });
       return undefined;
@@ -217,8 +223,10 @@ describe('the failures', () => {
     const transaction: Transaction = (cluster, bank) =>
       workflowOn(cluster, async (flow) => {
         const share = Math.floor(Math.random() * 2 ** 40);
-        await flow.step('a', (branch) => Promise.resolve(bank.move(branch, share)));
-        await flow.step('b', (branch) => Promise.resolve(bank.move(branch, 11 - share)));
+        await flow.step('a', (branch) => Promise.resolve().then(() => bank.move(branch, share)));
+        await flow.step('b', (branch) =>
+          Promise.resolve().then(() => bank.move(branch, 11 - share)),
+        );
       });
     const allow = ({ kind }: { kind: FailureKind }) => kind === 'program-crash';
     const report = await reportOf(explore(scenario(transaction, { allow })));
