@@ -2,7 +2,7 @@
 // and their workers stop dead. In the end every cent is accounted for.
 
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -53,7 +53,7 @@ it('ends every workflow once, with the signals that were accepted', async () => 
     await pause(random.exponential(10));
     return bank.serve({ gid, branchId, op, payload: encodeMovement(movement) }).kind === 'success';
   };
-  const server = createServer(async (request, response) => {
+  async function respond(request: IncomingMessage, response: ServerResponse) {
     const url = request.url ?? '';
     if (url.startsWith('/assent')) {
       const { status, body } = await worker.serveCallback(url);
@@ -62,7 +62,8 @@ it('ends every workflow once, with the signals that were accepted', async () => 
     const isDone = await serve(branchFromQuery(url), (await json(request)) as Movement);
     // Some responses are lost after the effect.
     response.writeHead(random.chance(0.03) ? 503 : isDone ? 200 : 409).end();
-  });
+  }
+  const server = createServer((request, response) => void respond(request, response));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;

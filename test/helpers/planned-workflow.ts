@@ -77,13 +77,16 @@ export function plannedWorkflow(services: Services, timeout?: number) {
       case 'calls':
       case 'limited':
         await call('out', out);
-        return await call('in', into, kind === 'limited' ? 2 : undefined);
+        await call('in', into, kind === 'limited' ? 2 : undefined);
+        return undefined;
       case 'parallel':
-        return void (await Promise.all([call('out', out), call('in', into)]));
+        await Promise.all([call('out', out), call('in', into)]);
+        return undefined;
       case 'code': {
         const move = (branch: Branch) => services.move(branch, out);
         await flow.step(`out-${at}`, move, { compensate: move, retry });
-        return await call('in', into);
+        await call('in', into);
+        return undefined;
       }
       case 'race': {
         // A replay that picks another winner misses a recorded step.
@@ -91,10 +94,12 @@ export function plannedWorkflow(services: Services, timeout?: number) {
         const slept = flow.sleep(`sleep-${at}`, ms);
         const winner = await Promise.race([sent.then(() => 'fast'), slept.then(() => 'slow')]);
         await call(winner, into);
-        return await sent;
+        await sent;
+        return undefined;
       }
       case 'sleep':
-        return await flow.sleep(`sleep-${at}`, ms);
+        await flow.sleep(`sleep-${at}`, ms);
+        return undefined;
       case 'wait': {
         const key = String(at);
         return await (ms === 0

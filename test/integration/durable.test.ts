@@ -2,7 +2,7 @@
 // and what an operator sees of them. test/unit/client/durable has the cases that need no processes.
 
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
@@ -25,7 +25,7 @@ let origin = '';
 let serving: Worker | undefined;
 const clients: DtmClient[] = [];
 
-const server = createServer(async (request, response) => {
+async function respond(request: IncomingMessage, response: ServerResponse) {
   const url = new URL(request.url ?? '/', origin);
   const body = await text(request);
   if (url.pathname === '/typo') return void response.end('Welcome');
@@ -41,7 +41,8 @@ const server = createServer(async (request, response) => {
     return void response.writeHead(503).end('the ledger is locked');
   calls.set(gid, [...(calls.get(gid) ?? []), `${op} ${step} ${body}`]);
   response.end(JSON.stringify({ id: `${step}-1` }));
-});
+}
+const server = createServer((request, response) => void respond(request, response));
 
 const order = defineWorkflow({
   name: 'order',

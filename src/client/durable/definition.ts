@@ -56,6 +56,9 @@ export interface StepOptions<Result> {
 
 export type Signals = Readonly<Record<string, Schema>>;
 
+/** It has no string keys, so no name compiles. */
+type NoSignals = Readonly<Record<symbol, never>>;
+
 export interface SignalKey {
   /** Tells several signals of one kind apart, such as the approvals of two people. */
   readonly key?: string;
@@ -131,7 +134,7 @@ const FIELDS: FieldsOf<WorkflowDefinition<Schema, Signals, unknown>> = {
 export function defineWorkflow<
   Result,
   Input extends Schema = Schema<undefined>,
-  Declared extends Signals = Record<never, never>,
+  Declared extends Signals = NoSignals,
 >(
   definition: WorkflowDefinition<Input, Declared, Result>,
 ): Workflow<InputOf<Input>, Serialized<Result>, Declared> {

@@ -273,10 +273,17 @@ export class Execution {
       taken.reject(taken.refusal);
       return;
     }
-    if (status === 'failed') return taken.resolve(undefined);
+    // A wait has timed out.
+    if (status === 'failed') {
+      taken.resolve(undefined);
+      return;
+    }
     const value = bodyValue(begin.type === 'wait' ? this.#signals.get(name) : data);
     const checked = schema === undefined ? { value } : await checkedBy(schema, value);
-    if ('value' in checked) return taken.resolve(checked.value);
+    if ('value' in checked) {
+      taken.resolve(checked.value);
+      return;
+    }
     const message = `the recorded result of step ${name} does not fit its schema: ${checked.problem}`;
     this.end({ kind: 'broken', error: new UsageError(message) });
   }

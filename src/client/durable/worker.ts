@@ -71,7 +71,7 @@ export class Worker {
     this.#options = options;
     this.#wire = new WorkflowWire(context.coordinator);
     for (const workflow of [PROBE, ...options.workflows]) {
-      if (typeof workflow?.run !== 'function')
+      if (typeof checkObject(workflow, 'a workflow')['run'] !== 'function')
         throw refused('a workflow', 'the result of defineWorkflow', workflow);
       if (this.#workflows.has(workflow.name))
         throw new UsageError(`two workflows are named ${workflow.name}`);
@@ -159,9 +159,10 @@ export class Worker {
   }
 
   #checkRegistered(workflow: Workflow): void {
-    if (this.#workflows.get(workflow?.name) !== workflow)
+    checkObject(workflow, 'a workflow');
+    if (this.#workflows.get(workflow.name) !== workflow)
       throw new UsageError(
-        `the workflow ${workflow?.name} is not among the workflows of this worker`,
+        `the workflow ${workflow.name} is not among the workflows of this worker`,
       );
   }
 

@@ -23,11 +23,11 @@ import {
   type Registration,
   TRANSACTION_STATUSES,
   valuesLength,
-  type WorkflowEvent,
 } from '../transaction/index.ts';
 import type { Actor, Asker } from './admin/types.ts';
 import { packComparison, unpackComparison } from './comparison-codec.ts';
-import type { ChangeWorkflow, Command, OperationRequest } from './types.ts';
+import { packDurable, sizeOfDurable, unpackDurable } from './durable/request-codec.ts';
+import type { Command, OperationRequest } from './types.ts';
 
 const COMMAND_VERSION = 1;
 
@@ -140,13 +140,8 @@ function sizeOfRequest(request: OperationRequest): number {
       return size;
     }
     case 'startWorkflow':
-      return (request.transaction.customData ?? '').length + sizeOfEvents(request.events);
-    case 'changeWorkflow': {
-      const { change } = request;
-      return 'signal' in change
-        ? change.signal.data.length
-        : sizeOfEvents(change.checkpoint.events);
-    }
+    case 'changeWorkflow':
+      return sizeOfDurable(request);
     case 'registerBranch':
       return request.payload.length + request.branchId.length;
     case 'resetNextCronTime':
@@ -161,17 +156,6 @@ function sizeOfRequest(request: OperationRequest): number {
     case 'releaseQuarantine':
       return 0;
   }
-}
-
-function sizeOfEvents(events: readonly WorkflowEvent[]): number {
-  let size = 0;
-  for (const event of events) {
-    size += COMMAND_BYTES;
-    for (const value of Object.values(event)) if (typeof value === 'string') size += value.length;
-    const undo = event.type === 'step' ? event.compensation : undefined;
-    if (undo !== undefined) size += undo.url.length + undo.payload.length;
-  }
-  return size;
 }
 
 /** @throws {FormatError} The command is of another version of Assent, or damaged. */
@@ -253,12 +237,9 @@ function packRequest(request: OperationRequest): readonly unknown[] {
       const fields = [kind, packInput(request.transaction), packDefaults(request.defaults)];
       return workflowRun === undefined ? fields : [...fields, workflowRun];
     }
-    case 'startWorkflow': {
-      const { transaction, defaults, run, events } = request;
-      return [kind, packInput(transaction), packDefaults(defaults), run, JSON.stringify(events)];
-    }
+    case 'startWorkflow':
     case 'changeWorkflow':
-      return [kind, request.gid, JSON.stringify(request.change), request.rowsMax];
+      return [kind, ...packDurable(request)];
     case 'abort':
       return [kind, request.gid, request.type, request.rollbackReason, request.strict];
     case 'forceStop':
@@ -284,7 +265,6 @@ function packRequest(request: OperationRequest): readonly unknown[] {
 }
 
 type InputFields = readonly [number, unknown[], unknown[], string?];
-type StartFields = readonly [number, unknown[], unknown[], string, string];
 type RegisterFields = readonly [number, string, string, readonly unknown[], Uint8Array, number?];
 type TextFields = readonly [number, string, string, string, boolean | null];
 
@@ -299,21 +279,9 @@ function unpackRequest(fields: readonly unknown[]): OperationRequest {
       const transaction = workflowRun === undefined ? given : { workflowRun, ...given };
       return { kind, transaction, defaults: unpackDefaults(defaults) };
     }
-    case 'startWorkflow': {
-      const [, input, defaults, run, events] = fields as StartFields;
-      return {
-        kind,
-        transaction: unpackInput(input),
-        defaults: unpackDefaults(defaults),
-        run,
-        events: JSON.parse(events) as WorkflowEvent[],
-      };
-    }
-    case 'changeWorkflow': {
-      const [, gid, json, rowsMax] = fields as readonly [number, string, string, number | null];
-      const change = JSON.parse(json) as ChangeWorkflow['change'];
-      return { kind, gid, change, rowsMax: absent(rowsMax) };
-    }
+    case 'startWorkflow':
+    case 'changeWorkflow':
+      return unpackDurable(kind, fields.slice(1));
     case 'abort': {
       const [, gid, type, rollbackReason, strict] = fields as TextFields;
       return { kind, gid, type, rollbackReason, ...(strict === null ? {} : { strict }) };

@@ -134,7 +134,7 @@ export class Program {
 
   #send(request: HttpRequest): Promise<HttpAnswer> {
     return new Promise((resolve, reject) => {
-      request.signal?.addEventListener('abort', () => reject(request.signal?.reason), {
+      request.signal?.addEventListener('abort', () => reject(request.signal?.reason as Error), {
         once: true,
       });
       const sent = request.url.startsWith(BANK) ? this.#toBank(request) : this.#toNode(request);

@@ -140,7 +140,7 @@ export class DurableWorkflows implements Scenario {
       await client.pause(
         random.chance(0.4) ? random.exponential(20) : random.between(0, WAIT_MS_MAX),
       );
-      return this.#insist(random, (program) => request(handleAt(program) as never));
+      return this.#insist(random, (program) => request(handleAt(program)));
     };
     for (const [at, part] of plan.entries()) {
       if (wantsSignal(part, random)) client.launch(() => this.#signal(gid, at, random, ask));

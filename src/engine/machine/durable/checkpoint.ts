@@ -88,7 +88,8 @@ function record(draft: WorkflowDraft, event: WorkflowEvent): string | undefined 
     case 'reject':
       return rejectSignal(draft, event);
     case 'complete':
-      return isRunning ? complete(draft, event.result) : undefined;
+      if (isRunning) complete(draft, event.result);
+      return undefined;
     case 'fail':
       if (isRunning) draft.rollBack(event.reason);
       return undefined;
@@ -154,11 +155,10 @@ function rejectSignal(draft: WorkflowDraft, { name, detail }: Event<'reject'>): 
   return undefined;
 }
 
-function complete(draft: WorkflowDraft, result: string): undefined {
+function complete(draft: WorkflowDraft, result: string): void {
   draft.state.status = 'succeed';
   draft.state.finishTimeMs = draft.at.timeMs;
   draft.state.result = result;
-  return undefined;
 }
 
 /** CP5. Their results are not bounded by `rowsMax`: each has a timer that was. */

@@ -44,10 +44,7 @@ export function recordSignal(
     return { result: isRepeat ? success(stored) : failure(other) };
   }
   const wait = draft.find(name, 'wait');
-  const isInTime =
-    isRescue && stored.state.status === 'prepared' && draft.progressOf(wait)?.status !== 'failed';
-  const lateness = isInTime ? undefined : latenessOf(draft, wait, name);
-  const refusal = isRepeat ? rejectionOf(draft, earlier) : lateness;
+  const refusal = isRepeat ? rejectionOf(draft, earlier) : latenessOf(draft, wait, name, isRescue);
   if (refusal !== undefined) return { result: failure(refusal) };
   draft.add({ op: 'signal', name, data, status: 'succeed' });
   const excess = draft.excess(rowsMax);
@@ -66,10 +63,16 @@ function rejectionOf(draft: WorkflowDraft, row: number): string {
 }
 
 /** SG2. */
-function latenessOf(draft: WorkflowDraft, wait: number, name: string): string | undefined {
+function latenessOf(
+  draft: WorkflowDraft,
+  wait: number,
+  name: string,
+  isRescue: boolean,
+): string | undefined {
   const { status, createTimeMs } = draft.state;
   if (status === 'aborting') return 'the workflow is being rolled back';
   if (status !== 'prepared') return `the workflow has ended with the status ${status}`;
+  if (isRescue && draft.progressOf(wait)?.status !== 'failed') return undefined;
   const { timeMs } = draft.at;
   const { timeoutMs = Number.POSITIVE_INFINITY } = draft.transaction.definition;
   if (timeMs >= createTimeMs + timeoutMs) return 'the workflow has timed out';

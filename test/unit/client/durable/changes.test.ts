@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { defineWorkflow, type Flow, typed } from '../../../../src/client/index.ts';
 import { S, undoable, world } from './world.ts';
 
-type Run = (flow: Flow<Record<never, never>>) => Promise<unknown>;
+type Run = (flow: Flow) => Promise<unknown>;
 
 const first: Run = async (flow) => {
   await flow.call('reserve', undoable('reserve'));
@@ -95,7 +95,7 @@ it.each<[string, Run]>([
   const { after, deploy, old } = await deployed(run);
   expect(await after()).toMatchObject({
     status: 'running',
-    error: expect.stringContaining(error),
+    error: expect.stringContaining(error) as string,
     calls: [],
   });
   deploy(old);
@@ -111,7 +111,7 @@ it('recognises a renamed step by its content, if its name is computed', async ()
     };
   const { after } = await deployed(named('pay'), [], named('charge'));
   expect(await after()).toMatchObject({
-    error: expect.stringContaining('pay does the same as the recorded step charge'),
+    error: expect.stringContaining('pay does the same as the recorded step charge') as string,
     calls: [],
   });
 });

@@ -11,7 +11,7 @@ import {
 import { S, status, undoable, world } from './world.ts';
 
 async function running<Result>(
-  run: (flow: Flow<Record<never, never>>) => Promise<Result>,
+  run: (flow: Flow) => Promise<Result>,
   prepare?: (at: Awaited<ReturnType<typeof world>>) => void,
 ) {
   const at = await world();
@@ -130,7 +130,7 @@ describe('a workflow', () => {
 });
 
 describe('the response to a call', () => {
-  const pay = (flow: Flow<Record<never, never>>) =>
+  const pay = (flow: Flow) =>
     flow.call('pay', { ...undoable('pay'), refusedBy: [402], retry: { maxAttempts: 2 } });
 
   it.each([
@@ -289,7 +289,7 @@ describe('a step in code', () => {
   });
 });
 
-it.each<[string, (flow: Flow<Record<never, never>>) => Promise<unknown>]>([
+it.each<[string, (flow: Flow) => Promise<unknown>]>([
   ['another step has this name', (flow) => flow.sleep('FIRST', 1)],
   ['its name must be a letter, then', (flow) => flow.sleep('two words', 1)],
   ['its duration must be', (flow) => flow.sleep('s', '3 days' as never)],
@@ -320,4 +320,46 @@ it.each<[string, (flow: Flow<Record<never, never>>) => Promise<unknown>]>([
   await cluster.skip('65s');
   expect((await cluster.run(handle.status())).error).toContain(message);
   expect(calls()).toEqual(['action first']);
+});
+
+it('does not compile with a signal that the workflow has not declared, or with other data', () => {
+  // @ts-expect-error It declares none.
+  defineWorkflow({ name: 'w', run: (flow) => flow.waitFor('approval') });
+  const signals = { approval: typed<boolean>() };
+  const timed = defineWorkflow({
+    name: 'w',
+    signals,
+    run: (flow) => flow.waitFor('approval', { timeout: '1d' }),
+  });
+  expectTypeOf(timed.types?.result).toEqualTypeOf<boolean | undefined>();
+  expect(() =>
+    defineWorkflow({ name: 'w', signals: { approval: Boolean as never }, run: async () => 0 }),
+  ).toThrow('signals.approval must be a Standard Schema');
+});
+
+it('a workflow that is stored in parts is replayed and rolled back like a small one', async () => {
+  const text = (at: number) => String(at).repeat(400);
+  const seen: string[][] = [];
+  const { cluster, handle, failure } = await running(async (flow) => {
+    const results: string[] = [];
+    for (let at = 0; at < 40; at++)
+      results.push(
+        await flow.step(`s${at}`, () => text(at), {
+          compensate: { url: `${S}/undo`, payload: text(at) },
+        }),
+      );
+    await flow.sleep('nap', '1h');
+    seen.push(results);
+    throw new FailureError('no');
+  });
+  await cluster.skip('1m');
+  await cluster.crashLeader();
+  expect(await failure(handle)).toMatchObject({ kind: 'failed' });
+  const all = Array.from({ length: 40 }, (_, at) => text(at));
+  expect(seen).toEqual([all]);
+  expect(
+    cluster.calls
+      .filter(({ op }) => op === 'compensate')
+      .map(({ body }) => JSON.parse(body) as string),
+  ).toEqual(all.toReversed());
 });

@@ -175,7 +175,7 @@ describe('a rollback', () => {
     await cluster.skip('1h');
     expect(await cluster.run(handle.status())).toMatchObject({
       status: 'aborting',
-      error: expect.stringMatching(/^compensate of branch reserve/),
+      error: expect.stringMatching(/^compensate of branch reserve/) as string,
     });
     answers.clear();
     expect(await failure(handle)).toMatchObject({ kind: 'failed', reason: 'declined' });

@@ -22,7 +22,7 @@ export async function world(settings: ClusterOptions['settings'] = {}) {
     answers,
     errors,
     /** Replaces the running program, which stops dead. */
-    deploy(...workflows: Workflow[]) {
+    deploy: (...workflows: Workflow[]) => {
       stop();
       const worker = cluster.newClient().worker({
         callback: 'http://program/assent',

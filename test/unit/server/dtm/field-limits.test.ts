@@ -307,6 +307,8 @@ function reasonOf(request: OperationRequest): string | undefined {
     case 'deleteTopic':
     case 'prepare':
     case 'prepareWorkflow':
+    case 'startWorkflow':
+    case 'changeWorkflow':
     case 'registerBranch':
     case 'releaseQuarantine':
     case 'directive':

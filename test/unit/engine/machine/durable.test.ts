@@ -1,0 +1,137 @@
+// What the real client never sends, or only in a race. test/unit/client/durable has the rest.
+
+import { expect, it } from 'vitest';
+import { CLUSTER_ACTOR, obstacleOf } from '../../../../src/engine/machine/index.ts';
+import { encodeOrigin, ORIGIN_KEY } from '../../../../src/engine/state/index.ts';
+import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
+import { bareInput, DAY_MS, DEFAULTS, Replica, result, START_MS } from './fixtures.ts';
+
+const step = (name: string): WorkflowEvent => ({
+  type: 'step',
+  name,
+  url: 'http://s/do',
+  fingerprint: 'f',
+  compensation: { url: 'http://s/undo', payload: '{}' },
+});
+const done = (name: string): WorkflowEvent => ({
+  type: 'result',
+  name,
+  status: 'succeed',
+  data: '',
+});
+const WAIT: WorkflowEvent = { type: 'wait', name: 'approval', durationMs: DAY_MS };
+const SUSPEND: WorkflowEvent = { type: 'suspend', retries: [] };
+
+function started(events: readonly WorkflowEvent[], options = {}) {
+  const node = new Replica();
+  const transaction = bareInput('g', { type: 'workflow', queryPrepared: 'http://app/', options });
+  node.operate({ kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: 'a', events });
+  const send = (run: string, seq: number, ...more: WorkflowEvent[]) => {
+    const checkpoint = { run, seq, known: 99, events: more };
+    return node.operate({ kind: 'changeWorkflow', gid: 'g', change: { checkpoint }, rowsMax: 99 });
+  };
+  const admin = (name: string, input: object) =>
+    node.operate({
+      kind: 'directive',
+      name,
+      input: JSON.stringify(input),
+      actor: CLUSTER_ACTOR,
+      reason: '',
+    });
+  return { node, send, admin, transaction, state: () => node.get('g').state };
+}
+
+it.each<[WorkflowEvent[], string]>([
+  [[step('a')], 'step a is recorded already'],
+  [[done('a'), done('a')], 'step a is not open'],
+  [[WAIT, done('approval')], 'the signal approval has not arrived'],
+  [[{ type: 'compensated', name: 'a' }], 'the rollback of step a was not due'],
+])('a checkpoint with a wrong event records nothing: %j', (events, message) => {
+  const { node, send } = started([step('a')]);
+  const before = node.get('g');
+  expect(send('a', 2, step('b'), ...events)).toEqual({ kind: 'error', message });
+  expect(node.get('g')).toEqual(before);
+});
+
+it('a run that has suspended cannot go on, nor get the lease back by a late duplicate', () => {
+  const { node, send } = started([WAIT, SUSPEND]);
+  const before = node.get('g');
+  send('a', 2, step('b'));
+  send('a', 0);
+  expect(node.get('g')).toEqual(before);
+});
+
+it('a lease outlives a failover by one period, and keeps its place in the checkpoints', () => {
+  const { node, send, state } = started([step('a')]);
+  send('a', 2, done('a'));
+  node.term += 1;
+  node.nowMs += 60_000;
+  send('b', 0);
+  expect(state().lease).toMatchObject({ run: 'a', seq: 2, untilMs: node.nowMs + 15_000 });
+  node.nowMs += 15_000;
+  send('b', 0);
+  expect(state().lease).toMatchObject({ run: 'b', seq: 0 });
+});
+
+it('the late error of a callback that has resumed the workflow neither delays it nor shows it as stuck', () => {
+  const { node, send, state } = started([WAIT, SUSPEND]);
+  send('b', 0);
+  send('b', 1, SUSPEND);
+  node.advance('g', 'prepared', [result(0, 'unknown')]);
+  expect(obstacleOf(node.get('g'), node.nowMs)).toBeUndefined();
+  expect(state().dueMs).toBe(START_MS + DAY_MS);
+  node.advance('g', 'prepared', [result(0, 'unknown', { attempt: 2 })]);
+  expect(obstacleOf(node.get('g'), node.nowMs)).toMatchObject({ target: 'http://app:80' });
+});
+
+it('a timeout compensates a step that was recorded after the leader proposed it', () => {
+  const { node, send, state } = started([step('a')], { timeoutToFailS: 5 });
+  const decision = { to: 'aborting', reason: 'x', compensate: [1] } as const;
+  node.advance('g', 'prepared', [], decision);
+  expect(state().status).toBe('prepared');
+  node.nowMs += 5_000;
+  send('a', 2, done('a'), step('b'));
+  node.advance('g', 'prepared', [], decision);
+  expect(state().branches.flatMap(({ wanted }, row) => (wanted ? [row] : []))).toEqual([1, 4]);
+});
+
+it('a hanging step does not keep the lease of a rollback alive', () => {
+  const { node, send, state } = started([step('a')]);
+  node.operate({ kind: 'abort', gid: 'g', type: 'workflow', rollbackReason: '' });
+  node.nowMs += 10_000;
+  send('a', 2);
+  send('a', 3, { type: 'complete', result: '' });
+  expect(state()).toMatchObject({ status: 'aborting', dueMs: START_MS + 15_000 });
+});
+
+it('dtm’s requests neither add steps to it nor end it', () => {
+  const { node, transaction } = started([step('a')]);
+  const before = node.get('g');
+  const registration = { kind: 'workflow', op: 'action', status: 'succeed' } as const;
+  const workflowEnd = { status: 'succeed', rollbackReason: '', result: '' } as const;
+  const payload = new Uint8Array();
+  expect(
+    node.operate({ kind: 'registerBranch', gid: 'g', branchId: '01', registration, payload }).kind,
+  ).toBe('failure');
+  expect(node.submit({ ...transaction, workflowEnd }).kind).toBe('failure');
+  expect(node.get('g')).toEqual(before);
+});
+
+it('after a restore, only an operator can repeat a signal whose wait has timed out meanwhile', () => {
+  const { node, send, admin, state } = started([WAIT, SUSPEND]);
+  const signal = () =>
+    admin('signalWorkflow', { gid: 'g', name: 'approval', data: 'true', rowsMax: 99 });
+  node.nowMs += 2 * DAY_MS;
+  expect(signal()).toMatchObject({ message: 'the wait for the signal approval has timed out' });
+  node.state.put(
+    ORIGIN_KEY,
+    encodeOrigin({ clusterId: 'c', index: 9, timeMs: node.nowMs, isQuarantined: true }),
+  );
+  admin('holdInherited', { gids: ['g'] });
+  expect(send('b', 0)).toMatchObject({ code: 'QUARANTINED' });
+  expect(signal().kind).toBe('success');
+  expect(state().parked).toBeDefined();
+  admin('repairTransaction', { gid: 'g', action: 'release' });
+  send('b', 0);
+  expect(send('b', 1, done('approval')).kind).toBe('success');
+});
