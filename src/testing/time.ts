@@ -2,7 +2,7 @@
 //
 // Invariants
 //   VT1. Timers fire in the order of their due times, and the cluster comes to rest between two.
-//   VT2. An exact timer, and the scheduler's next due time, are never passed.
+//   VT2. An exact or short timer, and the scheduler's next due time, are never passed.
 //   VT3. A lazy timer may be late, as in a process that was paused, but only in proportion to the
 //        time for which nothing has happened. So three idle days take a few heartbeats.
 
@@ -15,6 +15,11 @@ import { Work } from './work.ts';
 export const START_MS = 50;
 /** No lazy timer can end a request then, so they matter less. */
 const UNAWAITED_FACTOR = 100;
+/**
+ * With such timers the engine polls for its lease. Every leap ends that lease, so a call would never
+ * be made if they were late.
+ */
+const SHORT_MS_MAX = 20;
 /** When nothing is scheduled, lazy timers get this long to change that. */
 const IDLE_MS_MAX = 3_600_000;
 
@@ -47,6 +52,7 @@ interface Driver extends Goal {
 interface Timer {
   readonly atMs: number;
   readonly isExact: boolean;
+  readonly isShort: boolean;
   readonly fire: () => void;
 }
 
@@ -89,7 +95,8 @@ export class VirtualTime {
   }
 
   after(delayMs: number, fire: () => void, isExact: boolean): Cancel {
-    const timer = { atMs: this.#nowMs + Math.max(0, Math.ceil(delayMs)), isExact, fire };
+    const atMs = this.#nowMs + Math.max(0, Math.ceil(delayMs));
+    const timer = { atMs, isExact, isShort: delayMs <= SHORT_MS_MAX, fire };
     this.#timers.add(timer);
     this.#stir();
     return () => void this.#timers.delete(timer);
@@ -167,7 +174,7 @@ export class VirtualTime {
 
   /** False: only the application or real time can change anything. */
   #act(): boolean {
-    const first = this.#firstTimer(false);
+    const first = this.#firstTimer(() => true);
     if (first !== undefined && first.atMs <= this.#nowMs) {
       this.#timers.delete(first);
       if (first.isExact) this.noteEvent();
@@ -199,7 +206,7 @@ export class VirtualTime {
   }
 
   #leap(drivers: readonly Driver[], nextMs: number): boolean {
-    const exactMs = this.#firstTimer(true)?.atMs ?? Number.POSITIVE_INFINITY;
+    const exactMs = this.#firstTimer(({ isExact }) => isExact)?.atMs ?? Number.POSITIVE_INFINITY;
     const dueMs = Math.min(exactMs, this.#parts.nextDueMs());
     const idleMs = this.#nowMs - this.#eventfulAtMs;
     if (dueMs === Number.POSITIVE_INFINITY && drivers.every(({ needs }) => needs !== 'time')) {
@@ -215,10 +222,11 @@ export class VirtualTime {
     }
     const limitMs = Math.min(...drivers.map(({ untilMs }) => untilMs));
     const lateMs = this.#awaitedCount > 0 ? idleMs : UNAWAITED_FACTOR * idleMs;
+    const shortMs = this.#firstTimer(({ isShort }) => isShort)?.atMs ?? Number.POSITIVE_INFINITY;
     // A due time that has come is left to the scheduler's own timer.
     const stopMs = dueMs > this.#nowMs ? dueMs : nextMs;
-    this.#nowMs = Math.min(limitMs, stopMs, nextMs + lateMs);
-    if (this.#nowMs === dueMs) this.noteEvent();
+    this.#nowMs = Math.min(limitMs, stopMs, shortMs, nextMs + lateMs);
+    if (this.#nowMs >= dueMs) this.noteEvent();
     return true;
   }
 
@@ -240,10 +248,10 @@ export class VirtualTime {
     return false;
   }
 
-  #firstTimer(onlyExact: boolean): Timer | undefined {
+  #firstTimer(counts: (timer: Timer) => boolean): Timer | undefined {
     let first: Timer | undefined;
     for (const timer of this.#timers) {
-      if (onlyExact && !timer.isExact) continue;
+      if (!counts(timer)) continue;
       if (first === undefined || timer.atMs < first.atMs) first = timer;
     }
     return first;
