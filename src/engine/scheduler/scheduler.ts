@@ -127,9 +127,13 @@ export class Scheduler {
     return ![...this.#loading.values()].some(({ resumed }) => resumed);
   }
 
-  /** When the next transaction in the due window is looked at. Undefined before the takeover ends. */
+  /**
+   * When the next transaction in the due window is looked at. Undefined before the takeover
+   * ends, and while a call waits for the lease.
+   */
   get nextLookMs(): number | undefined {
-    return this.#leading && this.#takeover === undefined ? this.#window.nextLookMs : undefined;
+    const isKnown = this.#takeover === undefined && this.#driver.leaseWaitingCount === 0;
+    return this.#leading && isKnown ? this.#window.nextLookMs : undefined;
   }
 
   /** To be called when the first entry of this node's own term (the no-op) has been applied. */
