@@ -36,9 +36,10 @@ const PEERS = join(import.meta.dirname, 'workflows/peers');
 const SIGNAL_TIMES: readonly SignalTime[] = ['at once', 'asleep'];
 const WARMUP_CLIENTS = 64;
 const WARMUP_SHARES = { 'at once': 0.7, asleep: 0.3 };
-/** Of `--seconds`: for a trial of a number of clients, and for the latency of one client. */
+/** Of `--seconds`: for a trial of a number of clients, the latency of one client, and the start of a turn. */
 const TRIAL_SHARE = 0.5;
 const ONE_CLIENT_SHARE = 0.4;
+const RECONNECT_SHARE = 0.3;
 /** At this median latency, more clients only make the queue longer. */
 const SATURATED_MS = 700;
 /** Servers are at rest when they use less than this share of a core. */
@@ -165,6 +166,13 @@ async function compare(nodes: number, versions: Set<string>): Promise<Measuremen
     const measurements: Measurement[] = [];
     for (let round = 1; round <= rounds; round += 1) {
       for (const [system, clients] of tuned) {
+        // Its connections have closed while the others had their turn.
+        await measure(
+          system,
+          'reconnecting',
+          { signal: 'at once', clients },
+          seconds * RECONNECT_SHARE,
+        );
         for (const [count, share] of [
           [1, ONE_CLIENT_SHARE],
           [clients, 1],
