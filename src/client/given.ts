@@ -134,7 +134,8 @@ function checkDeliverAt({ deliverAt, delaySeconds }: Readonly<Record<string, unk
   if (deliverAt === undefined) return;
   if (!(deliverAt instanceof Date) || Number.isNaN(deliverAt.getTime()))
     throw refused('deliverAt', 'a valid Date', deliverAt);
-  if (delaySeconds !== undefined) throw new UsageError('give delaySeconds or deliverAt, but not both');
+  if (delaySeconds !== undefined)
+    throw new UsageError('give delaySeconds or deliverAt, but not both');
 }
 
 export function checkSteps(value: unknown, option: string): void {

@@ -16,8 +16,10 @@ import {
   type Routes,
 } from '../../src/client/index.ts';
 
+const require = createRequire(import.meta.url);
+
 export const EXPRESS_VERSIONS = [
-  ['Express 4', createRequire(import.meta.url)('express4') as typeof express],
+  ['Express 4', require('express4') as typeof express],
   ['Express 5', express],
 ] as const;
 
