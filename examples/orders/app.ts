@@ -7,6 +7,7 @@ import {
   GidTakenError,
   RefusedError,
   WorkflowFailedError,
+  WorkflowNotFoundError,
 } from 'assent/client';
 import fastify from 'fastify';
 import type pg from 'pg';
@@ -37,6 +38,7 @@ export function createApp(client: DtmClient, pool: pg.Pool) {
 
   app.setErrorHandler((error, _request, reply) => {
     if (error instanceof WorkflowFailedError) return reply.code(409).send({ failed: error.reason });
+    if (error instanceof WorkflowNotFoundError) return reply.code(404).send();
     // An approval that comes too late, or an id that another order has.
     if (!(error instanceof RefusedError || error instanceof GidTakenError)) throw error;
     return reply.code(409).send({ refused: error.message });

@@ -33,7 +33,12 @@ export {
   type Workflow,
   type WorkflowDefinition,
 } from './durable/definition.ts';
-export { StepRefusedError, WorkflowFailedError, type WorkflowFailure } from './durable/errors.ts';
+export {
+  StepRefusedError,
+  WorkflowFailedError,
+  type WorkflowFailure,
+  WorkflowNotFoundError,
+} from './durable/errors.ts';
 export type { WorkflowHandle, WorkflowStatus } from './durable/handle.ts';
 export type { Worker, WorkerOptions, WorkflowStartOptions } from './durable/worker.ts';
 export type { Duration } from './duration.ts';

@@ -17,7 +17,7 @@ export interface Movement {
 }
 
 export interface Part {
-  readonly kind: 'calls' | 'parallel' | 'code' | 'race' | 'sleep' | 'wait' | 'limited';
+  readonly kind: 'calls' | 'parallel' | 'code' | 'race' | 'sleep' | 'wait' | 'limited' | 'fallback';
   readonly from: number;
   readonly to: number;
   readonly amount: number;
@@ -31,7 +31,17 @@ export interface Services {
   move(branch: Branch, movement: Movement): Promise<void>;
 }
 
-const KINDS = ['calls', 'parallel', 'code', 'race', 'sleep', 'wait', 'wait', 'limited'] as const;
+const KINDS = [
+  'calls',
+  'parallel',
+  'code',
+  'race',
+  'sleep',
+  'wait',
+  'wait',
+  'limited',
+  'fallback',
+] as const;
 
 export function drawPlan(random: Prng, accounts: number, waitMsMax: number): Part[] {
   return Array.from({ length: 1 + random.int(4) }, () => {
@@ -78,6 +88,10 @@ export function plannedWorkflow(services: Services, timeout?: number) {
       case 'limited':
         await call('out', out);
         await call('in', into, kind === 'limited' ? 2 : undefined);
+        return undefined;
+      case 'fallback':
+        await call('card', out).catch(() => call('wallet', out));
+        await call('in', into);
         return undefined;
       case 'parallel':
         await Promise.all([call('out', out), call('in', into)]);

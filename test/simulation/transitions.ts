@@ -34,8 +34,8 @@ const STEPS: Readonly<Record<TransactionType | 'durable', Steps>> = {
     failed: [],
   },
   durable: {
-    prepared: ['succeed', 'aborting'],
-    submitted: [],
+    prepared: ['succeed', 'submitted', 'aborting'],
+    submitted: ['succeed'],
     aborting: ['failed'],
     succeed: [],
     failed: [],
@@ -76,6 +76,8 @@ export function mayCall(
     return true;
   }
   if (back) {
+    // A durable workflow that succeeds compensates its refused steps.
+    if (type === 'workflow') return status !== 'prepared';
     return status === 'aborting' || status === 'failed';
   }
   // An action of a saga may be on its way while it is decided to undo it.

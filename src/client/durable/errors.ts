@@ -1,7 +1,7 @@
 // The errors of typed workflows.
 
 import { jsonOf } from '../coordinator/http-answer.ts';
-import { FailureError } from '../errors.ts';
+import { FailureError, InvalidRequestError } from '../errors.ts';
 
 /** What is recorded of a refusal. */
 export interface Refusal {
@@ -29,6 +29,13 @@ export class StepRefusedError extends FailureError {
     this.step = step;
     this.status = status;
     this.body = body;
+  }
+}
+
+/** It was never started, or its retention is over. */
+export class WorkflowNotFoundError extends InvalidRequestError {
+  constructor(gid: string, cause: InvalidRequestError) {
+    super(`there is no workflow with the gid ${gid}`, cause.outcome, cause);
   }
 }
 

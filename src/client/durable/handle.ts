@@ -99,7 +99,7 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
   async status(options: CallOptions = {}): Promise<WorkflowStatus> {
     const { status, waiting_for: waitingFor, error, reason } = await this.#query(false, options);
     return {
-      status: status === 'prepared' ? 'running' : status,
+      status: status === 'prepared' || status === 'submitted' ? 'running' : status,
       waitingFor,
       error,
       rollbackReason: reason,

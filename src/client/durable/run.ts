@@ -171,7 +171,8 @@ export class Run {
 
   /** What ends this run, if nothing is left to start (RU3). */
   async #lastEvents(hasEnded: boolean): Promise<readonly WorkflowEvent[]> {
-    if (this.#view?.status === 'aborting') return this.#lastEventsOfRollback(hasEnded);
+    if ((this.#view?.status ?? 'prepared') !== 'prepared')
+      return this.#lastEventsOfCompensation(hasEnded);
     const open = this.#execution.openSteps();
     const steps = open.filter(({ work }) => work !== undefined);
     for (const step of steps) this.#failIfExhausted(step);
@@ -190,7 +191,7 @@ export class Run {
   }
 
   /** The cluster declines the suspension while a compensation in code is due. */
-  async #lastEventsOfRollback(hasEnded: boolean): Promise<readonly WorkflowEvent[]> {
+  async #lastEventsOfCompensation(hasEnded: boolean): Promise<readonly WorkflowEvent[]> {
     const due = this.#view?.run?.compensation;
     if (this.#isClosing) return [{ type: 'suspend', retries: [], force: true }];
     if (hasEnded || due === undefined || due.retry_in_ms > 0)
@@ -311,7 +312,7 @@ export class Run {
     this.#answeredMs = this.#now();
     if (run === undefined) return;
     this.#open = new Map(run.open.map((open) => [open.name, open]));
-    this.#execution.merge(run.journal, status === 'aborting');
+    this.#execution.merge(run.journal, status !== 'prepared');
     if (status !== 'aborting') return;
     // A call is left to finish, so that it does not arrive after its compensation.
     for (const { abort, isCode } of this.#running.values())

@@ -3,9 +3,18 @@
 import type { AttemptOptions, Coordinator } from '../coordinator/coordinator.ts';
 import { transactionBody } from '../coordinator/http-body.ts';
 import { HttpCoordinator } from '../coordinator/http-coordinator.ts';
-import { CoordinatorError, GidTakenError, RefusedError, UsageError } from '../errors.ts';
+import {
+  CoordinatorError,
+  GidTakenError,
+  InvalidRequestError,
+  RefusedError,
+  UsageError,
+} from '../errors.ts';
 import { payloadBytes, payloadText } from '../payload.ts';
 import type { TransactionRequest } from '../transaction.ts';
+import { WorkflowNotFoundError } from './errors.ts';
+
+const UNKNOWN_GID = /^no TransGlobal with gid: (.*) found$/s;
 
 export type BeginEvent =
   | {
@@ -73,7 +82,7 @@ export interface RunView {
 export interface WorkflowView {
   /** Not in the responses to a run that knows it. */
   readonly workflow?: string;
-  readonly status: 'prepared' | 'aborting' | 'succeed' | 'failed';
+  readonly status: 'prepared' | 'submitted' | 'aborting' | 'succeed' | 'failed';
   readonly result?: string;
   readonly reason?: string;
   readonly forced?: true;
@@ -160,6 +169,9 @@ export class WorkflowWire {
     options: AttemptOptions,
   ): Promise<WorkflowView> {
     const reply = await this.#coordinator.send(route, body, options).catch((error: unknown) => {
+      const gid =
+        error instanceof InvalidRequestError ? UNKNOWN_GID.exec(error.message)?.[1] : undefined;
+      if (gid !== undefined) throw new WorkflowNotFoundError(gid, error as InvalidRequestError);
       if (!(error instanceof CoordinatorError) || error.status !== 404) throw error;
       const message = `typed workflows need Assent 0.14 or later (${error.message})`;
       throw new CoordinatorError(message, error.status, error.outcome);

@@ -13,6 +13,9 @@ export type StepResult =
   | { readonly kind: 'succeed'; readonly data: Uint8Array }
   | { readonly kind: 'failed'; readonly error: FailureError };
 
+/** Ends the branch id of the row that marks a branch as doubted. */
+export const DOUBTED = '-doubted';
+
 /** As the Go client writes a gRPC error. */
 const GRPC_FAILURE = 'rpc error: code = Aborted desc = ';
 
@@ -33,11 +36,18 @@ export class Progress {
   /** The ops of the second phase, if it has started. */
   readonly phases = new Set<string>();
 
+  /** The branches that were refused on a retry, so that an earlier attempt may still arrive. */
+  readonly doubted = new Set<string>();
+
   constructor(progresses: readonly WorkflowProgress[]) {
+    for (const { branchId } of progresses)
+      if (branchId.endsWith(DOUBTED)) this.doubted.add(branchId.slice(0, -DOUBTED.length));
     for (const { branchId, op, status, data } of progresses) {
+      if (branchId.endsWith(DOUBTED)) continue;
       if (op === 'business') this.started.set(branchId, parseIdentity(data));
-      else if (op !== 'action') this.phases.add(op);
-      else if (!this.started.has(branchId)) this.started.set(branchId, undefined);
+      else if (op === 'action') this.started.set(branchId, this.started.get(branchId));
+      // A doubted branch is rolled back in either phase.
+      else if (!this.doubted.has(branchId)) this.phases.add(op);
       const failed = status === 'failed';
       this.#steps.set(
         `${branchId}-${op}`,

@@ -19,7 +19,7 @@ import { checkText } from '../given.ts';
 import { type Payload, payloadBytes } from '../payload.ts';
 import type { XaResource } from '../xa/resource.ts';
 import type { Lease } from './lease.ts';
-import { type Progress, resultData, type StepOp, type StepResult } from './progress.ts';
+import { DOUBTED, type Progress, resultData, type StepOp, type StepResult } from './progress.ts';
 import { Replay } from './replay.ts';
 import { callIdentity, codeIdentity, identityBytes, type StepIdentity } from './step-identity.ts';
 
@@ -182,6 +182,14 @@ export class WorkflowRun {
       if (op !== 'action') throw new UsageError(`the ${op} of branch ${branchId} failed`, error);
       result = { kind: 'failed', error };
     }
+    const { progress } = this.context;
+    if (result.kind === 'failed' && progress.hasStarted(branchId)) {
+      progress.doubted.add(branchId);
+      await this.#register(branchId + DOUBTED, 'business', {
+        kind: 'succeed',
+        data: new Uint8Array(),
+      });
+    }
     await this.#register(branchId, op, result);
     return result;
   }
@@ -204,9 +212,27 @@ export class WorkflowRun {
   async finish(phase: Phase2): Promise<void> {
     this.#stopOn(this.#replay.leftOver(phase));
     this.#phase = phase;
-    for (const { branchId, execute, always } of this.#items[phase].toReversed()) {
-      const skipped = phase === 'rollback' && !always && this.#failedBranches.has(branchId);
-      if (skipped && !this.context.options.compensateFailedBranch) continue;
+    const { progress, options } = this.context;
+    const hasFailed = ({ branchId, always }: Phase2Item): boolean =>
+      !always && this.#failedBranches.has(branchId);
+    // Only its rollback keeps a late attempt of such a branch from taking effect.
+    const doubted = this.#items.rollback.filter(
+      (item) => hasFailed(item) && progress.doubted.has(item.branchId),
+    );
+    if (phase === 'rollback') {
+      const isUndone = (item: Phase2Item): boolean =>
+        options.compensateFailedBranch || !hasFailed(item) || doubted.includes(item);
+      await this.#runPhase2('rollback', this.#items.rollback.filter(isUndone));
+      return;
+    }
+    await this.#runPhase2('rollback', doubted);
+    const isKept = ({ branchId }: Phase2Item): boolean =>
+      !doubted.some((item) => item.branchId === branchId);
+    await this.#runPhase2('commit', this.#items.commit.filter(isKept));
+  }
+
+  async #runPhase2(phase: Phase2, items: readonly Phase2Item[]): Promise<void> {
+    for (const { branchId, execute } of items.toReversed()) {
       await this.recorded(branchId, phase, async (branch) => {
         await this.context.clock.working(async () => await execute(branch), branch);
         return new Uint8Array();

@@ -7,7 +7,9 @@
 //   DW2. While a lease is live, the cluster calls nothing. So a compensation does not overtake a
 //        running step, unless that outlasts the lease.
 //   DW3. A rollback compensates every step that was recorded, whatever its result, the last first.
-//   DW4. It fails only when all compensations have succeeded.
+//   DW4. A refused step is compensated also if the workflow succeeds. An earlier attempt of it may
+//        still arrive, and only the compensation closes its barrier.
+//   DW5. It ends only when all these compensations have succeeded.
 
 import {
   type AbortRequest,
@@ -26,6 +28,7 @@ import {
 import { earliest, heldResults, OWN_CALL_ROW, recordedResults } from './attempts.ts';
 import {
   compensationRows,
+  isCompensating,
   isCompensation,
   isProgramFailing,
   needsProgram,
@@ -108,10 +111,10 @@ function waitText(transaction: Transaction, nowMs: number): string {
 
 /** When its next call is due (DW1, DW2). Undefined: only a signal wakes it. */
 function callAtMs(transaction: Transaction): number | undefined {
-  const { status, branches } = transaction.state;
+  const { branches } = transaction.state;
   const plannedMs = branches[OWN_CALL_ROW]?.retryAtMs;
   const leasedMs = leasedUntilMs(transaction);
-  if (status === 'aborting') {
+  if (isCompensating(transaction.state)) {
     const retryMs = branches[nextCompensation(transaction) ?? -1]?.retryAtMs ?? 0;
     return Math.max(retryMs, leasedMs, (needsProgram(transaction) && plannedMs) || 0);
   }
@@ -132,8 +135,9 @@ function decisionOf(transaction: Transaction, nowMs: number): Decision | undefin
     const reason = timeoutReason(definition.timeoutMs ?? 0);
     return { to: 'aborting', reason, compensate: compensationRows(transaction) };
   }
-  if (state.status !== 'aborting' || nextCompensation(transaction) !== undefined) return undefined;
-  return nowMs < leasedUntilMs(transaction) ? undefined : { to: 'failed', reason: '' };
+  if (!isCompensating(state) || nextCompensation(transaction) !== undefined) return undefined;
+  if (nowMs < leasedUntilMs(transaction)) return undefined;
+  return state.status === 'aborting' ? { to: 'failed', reason: '' } : { to: 'succeed' };
 }
 
 /** Derived anew, because a checkpoint may have added a step since the proposal (DW3). */
@@ -154,7 +158,7 @@ function dueMs(transaction: Transaction, nowMs: number): number | undefined {
 
 function cancel(stored: Transaction, request: AbortRequest, timeMs: number): Answer | undefined {
   const { status, forced } = stored.state;
-  if (status === 'succeed' || forced !== undefined) return undefined;
+  if (status === 'succeed' || status === 'submitted' || forced !== undefined) return undefined;
   if (status !== 'prepared') return { result: success(stored) };
   const after = rollingBack(stored, request.rollbackReason || 'cancelled', timeMs);
   return { result: success(after), after };

@@ -19,6 +19,7 @@ export {
 export { asDurable, rollingBack } from './durable.ts';
 export { type ImportedRecord, type ImportTerms, importedTransaction } from './imported.ts';
 export {
+  isCompensating,
   isCompensation,
   isDurable,
   isProgramFailing,

@@ -13,6 +13,7 @@ import {
   type BranchProgress,
   lastAttempt,
   type Transaction,
+  type TransactionState,
 } from '../transaction/index.ts';
 import { OWN_CALL_ROW } from './attempts.ts';
 
@@ -69,10 +70,15 @@ export function nextCompensation({ state }: Transaction): number | undefined {
   return row < 0 ? undefined : row;
 }
 
+/** In a rollback, or `submitted`: the function has returned, after some steps were refused. */
+export function isCompensating({ status }: TransactionState): boolean {
+  return status === 'aborting' || status === 'submitted';
+}
+
 /** Whether nothing more can happen without a run of the program. */
 export function needsProgram(transaction: Transaction): boolean {
   const { definition, state } = transaction;
-  if (state.status !== 'aborting') return state.status === 'prepared';
+  if (!isCompensating(state)) return state.status === 'prepared';
   return definition.branches[nextCompensation(transaction) ?? -1]?.op === 'rollback';
 }
 

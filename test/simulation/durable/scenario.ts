@@ -173,7 +173,11 @@ export class DurableWorkflows implements Scenario {
   async #cancel(gid: string, isAccepted: boolean): Promise<void> {
     this.#counts['durable.cancels']++;
     const status = this.#world.oracle.status(gid);
-    if (isAccepted ? status !== 'aborting' && status !== 'failed' : status !== 'succeed')
+    if (
+      isAccepted
+        ? status !== 'aborting' && status !== 'failed'
+        : status !== 'succeed' && status !== 'submitted'
+    )
       throw new InvariantViolated(
         'P6',
         `a cancel of ${gid}, which is ${status}, is ${isAccepted ? 'accepted' : 'refused'}`,

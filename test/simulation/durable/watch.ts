@@ -66,7 +66,10 @@ export class DurableWatch {
       const at = rows.findIndex((row) => row.op === op && row.branchId === branchId);
       const later = rows
         .slice(at + 1)
-        .find((row) => ['compensate', 'rollback'].includes(row.op) && row.status !== 'succeed');
+        .find(
+          (row) =>
+            ['compensate', 'rollback'].includes(row.op) && row.wanted && row.status !== 'succeed',
+        );
       demand(later === undefined, `${gid}/${branchId} is compensated before ${later?.branchId}`);
       const leasedMs = (transaction.state.lease?.untilMs ?? 0) - timeMs;
       demand(

@@ -12,6 +12,7 @@ import { backoffMs } from '../../../base/backoff.ts';
 import {
   type Answer,
   acquireLease,
+  isCompensation,
   leaseHolder,
   leaseMsOf,
   needsProgram,
@@ -155,10 +156,16 @@ function rejectSignal(draft: WorkflowDraft, { name, detail }: Event<'reject'>): 
   return undefined;
 }
 
+/** It is `submitted` until its refused steps are compensated (patterns/durable.ts DW4). */
 function complete(draft: WorkflowDraft, result: string): void {
-  draft.state.status = 'succeed';
-  draft.state.finishTimeMs = draft.at.timeMs;
   draft.state.result = result;
+  for (const [row, { op }] of draft.rows.entries()) {
+    if (isCompensation(op) && draft.progressOf(row + 1)?.status === 'failed')
+      draft.change(row, { wanted: true });
+  }
+  const isOver = nextCompensation(draft.transaction) === undefined;
+  draft.state.status = isOver ? 'succeed' : 'submitted';
+  if (isOver) draft.state.finishTimeMs = draft.at.timeMs;
 }
 
 /** CP5. Their results are not bounded by `rowsMax`: each has a timer that was. */

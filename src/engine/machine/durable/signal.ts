@@ -71,7 +71,8 @@ function latenessOf(
 ): string | undefined {
   const { status, createTimeMs } = draft.state;
   if (status === 'aborting') return 'the workflow is being rolled back';
-  if (status !== 'prepared') return `the workflow has ended with the status ${status}`;
+  if (status !== 'prepared')
+    return `the workflow has ended as ${status === 'failed' ? 'failed' : 'a success'}`;
   if (isRescue && draft.progressOf(wait)?.status !== 'failed') return undefined;
   const { timeMs } = draft.at;
   const { timeoutMs = Number.POSITIVE_INFINITY } = draft.transaction.definition;

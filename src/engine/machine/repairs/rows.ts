@@ -86,7 +86,7 @@ export function editableRows(transaction: Transaction): readonly number[] {
     if (isFinal(status) || progress?.status !== 'prepared' || branch.url === '') return [];
     if (status === 'prepared') return isOwnCall(branch) ? [row] : [];
     if (branch.op === 'resume') return [row];
-    if (status === 'aborting')
+    if (status === 'aborting' || type === 'workflow')
       return progress.wanted && !isRunByProgram(transaction, row) ? [row] : [];
     return isOwnCall(branch) || branch.op === twoPhaseOf(type)?.backward ? [] : [row];
   });

@@ -4,6 +4,7 @@
 import { describeTransaction, lastError } from '../../../engine/machine/index.ts';
 import {
   callbackOf,
+  isCompensating,
   isCompensation,
   leaseHolder,
   leaseMsOf,
@@ -61,7 +62,7 @@ export function runView(transaction: Transaction, run: string | undefined, known
     const payload = definition.payloads[at ?? -1];
     journal.push({ op, name, status, data: payload && textOf(payloadBytes(payload)) });
   }
-  const isUndoing = state.status === 'aborting' && needsProgram(transaction);
+  const isUndoing = isCompensating(state) && needsProgram(transaction);
   view['run'] = {
     lease_ms: leaseMsOf(definition),
     input: known === 0 ? textOf(callbackOf(definition).payload) : undefined,

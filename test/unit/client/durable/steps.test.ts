@@ -162,7 +162,7 @@ describe('the response to a call', () => {
       ({ answers }) => answers.set('/pay', status(402, 'no funds')),
     );
     expect(await cluster.run(handle.result())).toEqual(['pay', 402, 'no funds']);
-    expect(calls()).toEqual(['action pay']);
+    expect(calls()).toEqual(['action pay', 'compensate pay']);
   });
 
   it('is retried by its policy across a crash, and exhaustion cannot be caught', async () => {
@@ -362,4 +362,24 @@ it('a workflow that is stored in parts is replayed and rolled back like a small 
       .filter(({ op }) => op === 'compensate')
       .map(({ body }) => JSON.parse(body) as string),
   ).toEqual(all.toReversed());
+});
+
+it('a refusal that is caught has its compensation in code run before the success, which cannot be cancelled', async () => {
+  const undone: unknown[] = [];
+  const { cluster, handle, calls } = await running(async (flow) => {
+    const refuse = () => Promise.reject(new FailureError('declined'));
+    const compensate = (_branch: unknown, result: unknown) => {
+      if (undone.push(result) === 1) throw new Error('not now');
+    };
+    await flow
+      .step('card', refuse, { compensate, retry: { initialInterval: '1h' } })
+      .catch(() => undefined);
+    await flow.call('wallet', undoable('wallet'));
+    return 'paid';
+  });
+  await cluster.skip('1m');
+  expect(await cluster.run(handle.status())).toMatchObject({ status: 'running' });
+  await expect(cluster.run(handle.cancel())).rejects.toThrow('cannot abort');
+  expect(await cluster.run(handle.result())).toBe('paid');
+  expect([undone, calls()]).toEqual([[undefined, undefined], ['action wallet']]);
 });

@@ -1,6 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { defineWorkflow, FailureError, RefusedError, typed } from '../../../../src/client/index.ts';
+import {
+  defineWorkflow,
+  FailureError,
+  RefusedError,
+  typed,
+  WorkflowNotFoundError,
+} from '../../../../src/client/index.ts';
 import { status, undoable, world } from './world.ts';
 
 const definition = {
@@ -115,7 +121,7 @@ describe('a signal', () => {
     await expect(cluster.run(other.cancel())).rejects.toThrow('belongs to the workflow order');
     await expect(
       cluster.run(cluster.client.workflow(order, 'h').signal('approval', YES)),
-    ).rejects.toThrow('with gid: h');
+    ).rejects.toThrow(WorkflowNotFoundError);
   });
 
   it('with a key is one of several, and may race with a reminder', async () => {
