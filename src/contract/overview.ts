@@ -41,6 +41,7 @@ const stuck = z.object({
 });
 
 const flow = z.object({ begun: z.number(), succeeded: z.number(), failed: z.number() });
+const rate = z.number().nullable().describe('The mean per second. Null if it was not counted.');
 const index = z.int().describe('Raft index, which is also the event id.');
 
 export const OVERVIEW_ENDPOINTS = {
@@ -89,6 +90,31 @@ export const OVERVIEW_ENDPOINTS = {
       history: z
         .array(flow.extend({ timeMs: z.int() }))
         .describe('One sample per second for up to two minutes, oldest first.'),
+    }),
+  },
+  'GET /v1/history': {
+    needs: 'txn:read',
+    summary: "Get the rates and the stuck count over time, from this node's memory.",
+    input: z.strictObject({
+      spanMs: z.int().min(60_000).max(86_400_000).default(3_600_000).describe('How far back.'),
+    }),
+    answer: z.object({
+      nodeId: z.int(),
+      nowMs: z.number(),
+      sinceMs: z.number().describe('When this node started. It knows nothing earlier.'),
+      stepMs: z.int(),
+      points: z
+        .array(
+          z.object({
+            timeMs: z.int().describe('The start of its step.'),
+            begun: rate,
+            succeeded: rate,
+            failed: rate,
+            stuck: z.int().nullable().describe('The highest sample. Null if there was none.'),
+            complete,
+          }),
+        )
+        .describe('At most 360, oldest first.'),
     }),
   },
   'GET /v1/openapi.json': {

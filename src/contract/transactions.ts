@@ -105,6 +105,10 @@ const row = z.object({
   payload: z.object({ encoding: z.enum(['utf8', 'base64']), data: z.string() }).nullable(),
   headers: texts.optional().describe("The step's own headers. Shown with the payloads."),
   inputs: texts.optional().describe('Fields that are added to the payload, and their sources.'),
+  needsResponse: z
+    .literal(true)
+    .optional()
+    .describe('Other calls take inputs from its response, so resolve-branch needs one.'),
   values: texts
     .optional()
     .describe('What other calls take from its response, by JSON Pointer. Shown with the payloads.'),
@@ -122,6 +126,15 @@ export const TRANSACTION_ENDPOINTS = {
       scanned: z.int().describe('Transactions scanned for this page.'),
       nowMs: time,
       index: z.int().describe('Events after this index report later changes.'),
+    }),
+  },
+  'GET /v1/count': {
+    needs: 'txn:read',
+    summary: 'Count the transactions that match a filter.',
+    input: z.strictObject(filterFields),
+    answer: z.object({
+      count: z.int(),
+      complete: z.boolean().describe('False if there were too many to scan, so more may match.'),
     }),
   },
   'GET /v1/transactions/{gid}': {

@@ -9,6 +9,7 @@ export { type Circumstances, explain } from './explanation.ts';
 export { StateQueries } from './lists.ts';
 export { Monitor } from './monitor.ts';
 export { findRemains } from './remains.ts';
-export { searchTransactions } from './search.ts';
+export { countTransactions, searchTransactions } from './search.ts';
+export { sampleStuck } from './stuck-sample.ts';
 export type { Count } from './survey.ts';
 export { rollbackWords, spanText } from './words.ts';

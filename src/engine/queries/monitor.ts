@@ -2,8 +2,8 @@
 // on leader and followers.
 //
 // Invariants
-//   I1. While nobody asks, no transaction is decoded or remembered for this. Only the flow is
-//       counted, from the index keys.
+//   I1. While nobody asks, applying an entry decodes and remembers no transaction for this. Only
+//       the flow is counted, from the index keys.
 
 import type { AppliedEntry, TargetRecord } from '../machine/index.ts';
 import { gidOfBytes, statusOfIndexes } from '../state/index.ts';
@@ -11,6 +11,7 @@ import type { Store } from '../store/index.ts';
 import { isFinal } from '../transaction/index.ts';
 import type { Circumstances, Hold } from './explanation.ts';
 import { Flow } from './flow.ts';
+import { History } from './history.ts';
 import { type Count, Survey, type SurveyDeps } from './survey.ts';
 
 interface MonitorDeps {
@@ -25,6 +26,8 @@ interface MonitorDeps {
 const IDLE_MS = 120_000;
 
 export class Monitor {
+  /** Empty unless the node records it. */
+  readonly longHistory = new History();
   readonly #deps: MonitorDeps;
   #flow: Flow;
   #survey: Survey | undefined;

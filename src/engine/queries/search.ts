@@ -86,6 +86,44 @@ export async function searchTransactions(
   return { transactions, cursor, scanned };
 }
 
+const COUNT_BOUNDS = { keysMax: 50_000, scannedMax: 5_000 };
+
+/** How many match. If it is not complete, a bound was reached, and at least so many match. */
+export async function countTransactions(
+  reader: () => StateReader,
+  search: Omit<Search, 'cursor' | 'limit'>,
+  { keysMax, scannedMax } = COUNT_BOUNDS,
+): Promise<{ readonly count: number; readonly isComplete: boolean }> {
+  const needsNoReads = isDecidedByKeys(search.filter);
+  let count = 0;
+  let cursor: string | undefined = '';
+  // SE2 bounds each page.
+  const pagesMax = needsNoReads ? keysMax / PLACES_AT_ONCE : scannedMax / SCANNED_MAX;
+  for (let pages = 0; pages < pagesMax && cursor !== undefined; pages += 1) {
+    await search.timeSlice?.yieldIfOver();
+    if (needsNoReads) {
+      const places: readonly Place[] =
+        (await placesAfter(reader(), search.filter, cursor, PLACES_AT_ONCE)) ?? [];
+      count += places.filter(({ gid }) => gid.startsWith(search.filter.gidPrefix ?? '')).length;
+      cursor = places.at(-1)?.position;
+    } else {
+      const page = await searchTransactions(reader, { ...search, cursor, limit: SCANNED_MAX });
+      count += page?.transactions.length ?? 0;
+      cursor = page?.cursor;
+    }
+  }
+  return { count, isComplete: cursor === undefined };
+}
+
+/** The keys by time have status, type and time. Those by gid have nothing else. */
+function isDecidedByKeys(filter: TransactionFilter): boolean {
+  const isByGid = filter.gidPrefix !== undefined && (filter.statuses?.some(isFinal) ?? true);
+  const known = isByGid ? [] : ['statuses', 'type', 'createdFromMs', 'createdToMs'];
+  return Object.entries(filter).every(
+    ([field, value]) => value === undefined || field === 'gidPrefix' || known.includes(field),
+  );
+}
+
 /** At most `limit`, and none only at the end. */
 async function placesAfter(
   reader: StateReader,

@@ -87,6 +87,8 @@ export {
   stateKey,
   statusOfIndexes,
   stuckIndex,
+  stuckOfKey,
+  stuckRange,
   targetOf,
   timeOfExpiryKey,
   topicKey,

@@ -39,6 +39,11 @@ export function overviewHandlers() {
       };
     },
 
+    'GET /v1/history': ({ spanMs }, { replica: { monitor, raft, identity } }) => {
+      const nowMs = raft.logTimeNowMs();
+      return { nodeId: identity.nodeId, nowMs, ...monitor.longHistory.read(nowMs, spanMs) };
+    },
+
     'GET /v1/overview': (_input, { replica, parts }) => {
       making ??= overview(replica, parts.settings.current.raft.electionTimeoutMs).finally(() => {
         making = undefined;

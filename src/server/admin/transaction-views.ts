@@ -18,7 +18,13 @@ import {
   obstaclesOf,
   targetOfRow,
 } from '../../engine/machine/index.ts';
-import { isDurable, isTimer, rowOrderOf, timerEndMs } from '../../engine/patterns/index.ts';
+import {
+  isDurable,
+  isTimer,
+  rowOrderOf,
+  timerEndMs,
+  valuesIn,
+} from '../../engine/patterns/index.ts';
 import { type Circumstances, explain, rollbackWords } from '../../engine/queries/index.ts';
 import {
   awaitsOperator,
@@ -228,13 +234,14 @@ function stepView(
   { definition, state }: Transaction,
   row: number,
   shown: Shown,
-): Pick<Row, 'stepName' | 'headers' | 'inputs' | 'values'> {
+): Pick<Row, 'stepName' | 'headers' | 'inputs' | 'needsResponse' | 'values'> {
   const { name = null, headers, inputs, compensateInputs } = stepOptionsOf(definition, row) ?? {};
   const more = definition.branches[row]?.op === 'compensate' ? compensateInputs : undefined;
   const progress = state.branches[row];
   return {
     stepName: name,
     inputs: more === undefined ? inputs : { ...inputs, ...more },
+    needsResponse: valuesIn(definition, row, '') === undefined ? undefined : true,
     ...(shown.payloads ? { headers, values: progress && lastAttempt(progress)?.values } : {}),
   };
 }

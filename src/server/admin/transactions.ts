@@ -1,6 +1,6 @@
 // Lists transactions, shows one, and explains it.
 
-import { searchTransactions } from '../../engine/queries/index.ts';
+import { countTransactions, searchTransactions } from '../../engine/queries/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
 import { shownUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { shownValue } from '../dtm/index.ts';
@@ -11,6 +11,7 @@ import { detailView, explanationView, summaryView } from './transaction-views.ts
 
 export function transactionHandlers() {
   const lists = new FewAtATime({ atOnceMax: 2, waitingMax: 64 });
+  const counts = new FewAtATime({ atOnceMax: 2, waitingMax: 16 });
   const details = new FewAtATime({ atOnceMax: 4, waitingMax: 256 });
   // The quorum is consulted first, so that requests waiting for it do not block the queue.
   const inLine = <T>(line: FewAtATime, call: Call, work: () => Promise<T>): Promise<T> =>
@@ -44,6 +45,17 @@ export function transactionHandlers() {
           transactions.push(summaryView(transaction, circumstances));
         }
         return { transactions, next: page.cursor ?? null, scanned: page.scanned, nowMs, index };
+      });
+    },
+
+    'GET /v1/count': async (given, call) => {
+      const filter = await withTargetName(given, call);
+      return inLine(counts, call, async () => {
+        const { store, monitor } = call.replica;
+        const { nowMs, isHeld } = monitor.circumstances();
+        const search = { filter, nowMs, isHeld, timeSlice: requestSlice() };
+        const { count, isComplete } = await countTransactions(() => store.reader, search);
+        return { count, complete: isComplete };
       });
     },
 

@@ -57,6 +57,7 @@ import {
 import { toldPeers } from '../peer/logged-observer.ts';
 import { liveReplicaConfig, participantsConfig } from './engine-config.ts';
 import { withFlushDelay } from './flush-delay.ts';
+import { recordHistory } from './history.ts';
 import type { Replica, ReplicaFactory, ReplicaPorts } from './replica-port.ts';
 import { ReplicaStatus } from './status.ts';
 
@@ -75,6 +76,7 @@ class ProcessReplica implements Replica {
   #claim: DataDirectoryClaim | undefined;
   #joining: Joining | undefined;
   #cancelDoubt: Cancel | undefined;
+  #stopHistory: Cancel | undefined;
 
   constructor(ports: ReplicaPorts) {
     this.#ports = ports;
@@ -164,6 +166,7 @@ class ProcessReplica implements Replica {
       if (leaderId !== undefined) systemClock.defer(() => replica.startCheck.hasten());
     });
     replica.start();
+    this.#stopHistory = recordHistory(replica, systemClock, logger);
     this.#started(replica);
     this.status.phase('running');
     return transactionLog.ofRequests(replica.coordinator);
@@ -177,6 +180,7 @@ class ProcessReplica implements Replica {
 
   async stop(timeoutMs: number): Promise<void> {
     this.#joining?.stop();
+    this.#stopHistory?.();
     await within(
       timeoutMs,
       (async () => {

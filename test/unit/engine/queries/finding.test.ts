@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { TransactionFilter } from '../../../../src/engine/machine/index.ts';
 import { Flow } from '../../../../src/engine/queries/flow.ts';
-import { searchTransactions } from '../../../../src/engine/queries/index.ts';
+import {
+  countTransactions,
+  sampleStuck,
+  searchTransactions,
+} from '../../../../src/engine/queries/index.ts';
 import { Survey } from '../../../../src/engine/queries/survey.ts';
 import type { StateReader } from '../../../../src/engine/state/index.ts';
 import { Replica, result, START_MS, sagaInput } from '../machine/fixtures.ts';
@@ -44,6 +48,30 @@ class Stored extends Replica {
       cursor = page!.cursor;
     }
     return gids.join(' ');
+  }
+
+  total(filter: TransactionFilter, bounds?: Parameters<typeof countTransactions>[2]) {
+    return countTransactions(() => this.reader, { filter, nowMs: this.nowMs }, bounds);
+  }
+
+  sample(bounds?: Parameters<typeof sampleStuck>[1]) {
+    const get = (key: string) => {
+      this.readCount += 1;
+      return this.reader.get(key);
+    };
+    return sampleStuck(
+      {
+        reader: () => ({ ...this.reader, get }),
+        clock: { monotonicMs: () => 0, after: () => expect.unreachable() },
+        circumstances: () => ({
+          nowMs: this.nowMs,
+          isQuarantined: false,
+          holdOf: () => undefined,
+          isHeld: (target) => target === this.held,
+        }),
+      },
+      bounds,
+    );
   }
 
   survey(weightMax?: number): Survey {
@@ -95,6 +123,10 @@ describe('a search', () => {
     [{ gidPrefix: 'b', createdToMs: START_MS + 2 }, 'b1'],
   ])('for %j finds "%s"', async (filter, gids) => {
     expect(await mixed().search(filter)).toBe(gids);
+    expect(await mixed().total(filter)).toEqual({
+      count: gids.split(' ').filter(Boolean).length,
+      isComplete: true,
+    });
   });
 
   it('meets each transaction once while their statuses change', async () => {
@@ -166,6 +198,47 @@ describe('a survey', () => {
       survey.ended(gid);
     }
     expect(await survey.count()).toMatchObject({ byStatus: { submitted: 2 }, isComplete: true });
+  });
+});
+
+it.each<TransactionFilter>([{}, { gidPrefix: 'g' }, { stuck: false }])(
+  'a total of %j is exact over several pages, or says that it is a lower bound',
+  async (filter) => {
+    const stored = many();
+    expect(await stored.total(filter)).toEqual({ count: 1_010, isComplete: true });
+    expect(await stored.total(filter, { keysMax: 500, scannedMax: 500 })).toEqual({
+      count: 500,
+      isComplete: false,
+    });
+  },
+);
+
+describe('a sample of the stuck count', () => {
+  const bounds = { keysMax: 10_000, checkedMax: 1, dueMax: 2_000, soonMax: 5 };
+
+  it('agrees with the survey on what fails, is held back or is overdue', async () => {
+    const stored = mixed();
+    const both = async () => [
+      (await stored.sample()).count,
+      (await stored.sample(bounds)).count,
+      (await stored.survey().count()).stuckCount,
+    ];
+    expect(await both()).toEqual([2, 2, 2]);
+    stored.held = 'http://s0:80';
+    expect(await both()).toEqual([3, 3, 3]);
+    stored.held = '';
+    stored.nowMs += 3_600_000;
+    expect(await both()).toEqual([3, 3, 3]);
+  });
+
+  it('reads only a few of those that wait, and says when it leaves out some that are due', async () => {
+    const stored = many();
+    stored.advance('g1009', 'submitted', [result(1, 'unknown', DOWN)]);
+    expect(await stored.sample(bounds)).toEqual({ count: 1, isComplete: true });
+    expect(stored.readCount).toBeLessThan(30);
+    stored.nowMs += 3_600_000;
+    expect(await stored.sample(bounds)).toEqual({ count: 1_010, isComplete: true });
+    expect(await stored.sample({ ...bounds, dueMax: 9 })).toEqual({ count: 10, isComplete: false });
   });
 });
 

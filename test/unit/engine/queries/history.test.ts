@@ -1,84 +1,90 @@
-// Lists and searches show each transaction once, whether it is live, in the history, or in both.
-
 import { expect, it } from 'vitest';
-import { CLUSTER_ACTOR } from '../../../../src/engine/machine/index.ts';
-import { StateQueries, searchTransactions } from '../../../../src/engine/queries/index.ts';
-import { LIVE_END } from '../../../../src/engine/state/index.ts';
-import type { Store } from '../../../../src/engine/store/index.ts';
-import { Replica, result, sagaInput } from '../machine/fixtures.ts';
-import { StoreFixture } from '../store/harness.ts';
+import { Flow } from '../../../../src/engine/queries/flow.ts';
+import { History } from '../../../../src/engine/queries/history.ts';
 
-/** Created in this order. `x1` and `x5` are in the history, and `x2` has a live copy besides. */
-async function mixed(): Promise<{ readonly store: Store; readonly node: StoreFixture }> {
-  const replica = new Replica();
-  const input = JSON.stringify({ untilMs: 0 });
-  replica.operate({
-    kind: 'directive',
-    name: 'expireHistory',
-    input,
-    actor: CLUSTER_ACTOR,
-    reason: '',
-  });
-  for (const gid of ['x0', 'x1', 'x2', 'x3', 'x4', 'x5']) {
-    replica.submit(sagaInput(gid, 1));
-    replica.nowMs += 1;
-  }
-  for (const gid of ['x1', 'x2', 'x5'])
-    replica.operate({ kind: 'forceStop', gid, by: 'operator', reason: 'test' });
-  replica.advance('x2', 'submitted', [result(1, 'success')]);
-  const node = new StoreFixture(1);
-  const store = await node.open();
-  for (const [key, value] of replica.state.values) store.apply.put(key, value);
-  store.apply.commitBatch({ index: 1, term: 1, timeMs: replica.nowMs });
-  await store.flush();
-  return { store, node };
-}
+const START_MS = 1_000 * 86_400_000;
 
-async function searched(reader: Store['reader'], gidPrefix: string): Promise<string> {
-  const gids: string[] = [];
-  for (let cursor: string | undefined = ''; cursor !== undefined; ) {
-    const search = { filter: { gidPrefix }, cursor, limit: 10, nowMs: 0 };
-    const page = await searchTransactions(() => reader, search);
-    gids.push(...page!.transactions.map(({ state }) => state.gid));
-    cursor = page!.cursor;
-  }
-  return gids.join(' ');
-}
-
-it.each([1, 2, 9])('a list in pages of %i', async (limit) => {
-  const { store, node } = await mixed();
-  const queries = new StateQueries(() => store.reader, node.clock);
-  const all = {
-    status: undefined,
-    type: undefined,
-    createdFromMs: undefined,
-    createdToMs: undefined,
-  };
-  const gids: string[] = [];
-  let position = '';
-  do {
-    const page = await queries.list({ ...all, position, limit, bytesMax: 1_000_000 });
-    gids.push(...page!.transactions.map(({ state }) => state.gid));
-    position = page!.nextPosition;
-  } while (position !== '');
-  expect(gids.join(' ')).toBe('x5 x4 x3 x2 x1 x0');
-});
-
-it('a search, by time and by gid', async () => {
-  const { reader } = (await mixed()).store;
-  expect(await searched(reader, '')).toBe('x5 x4 x3 x2 x1 x0');
-  expect(await searched(reader, 'x')).toBe('x0 x1 x2 x3 x4 x5');
-});
-
-it('a search by gid skips no live transaction when their states fill a page', async () => {
-  const { reader } = (await mixed()).store;
-  const withLargeStates: Store['reader'] = {
-    get: (key) => reader.get(key),
-    async range(range) {
-      const pairs = await reader.range(range);
-      if (range.gte >= LIVE_END) return pairs;
-      return pairs.slice(0, 1).map(([key]) => [key, new Uint8Array(range.bytesMax ?? 0)]);
+/** A node at which `perSecond` transactions start. */
+function recording() {
+  const node = { nowMs: START_MS, isCurrent: true, perSecond: 2, stuck: 0, sampleMs: 0 };
+  const [flow, history] = [new Flow(0), new History()];
+  let timer: { atMs: number; run: () => void } | undefined;
+  let spentMs = 0;
+  const stop = history.record({
+    clock: {
+      monotonicMs: () => node.nowMs + spentMs,
+      after(ms, run) {
+        timer = { atMs: node.nowMs + ms, run };
+        return () => {
+          timer = undefined;
+        };
+      },
     },
-  };
-  expect(await searched(withLargeStates, 'x')).toBe('x0 x1 x2 x3 x4 x5');
+    // As at a real node, which has not heard of a leader yet.
+    nowMs: () => (node.nowMs === START_MS ? 0 : node.nowMs),
+    seconds: (nowMs) => flow.history(nowMs),
+    isCurrent: async () => node.isCurrent,
+    async sampleStuck() {
+      spentMs += node.sampleMs;
+      return { count: node.stuck, isComplete: node.stuck < 1_000 };
+    },
+  });
+  async function pass(seconds: number): Promise<void> {
+    for (let second = 0; second < seconds; second += 1) {
+      for (let one = 0; one < node.perSecond; one += 1)
+        flow.count(undefined, 'submitted', node.nowMs);
+      node.nowMs += 1_000;
+      if (timer === undefined || timer.atMs > node.nowMs) continue;
+      timer.run();
+      await new Promise(setImmediate);
+    }
+  }
+  const column = (name: 'begun' | 'stuck' | 'complete', spanMs: number) =>
+    history.read(node.nowMs, spanMs).points.map((point) => point[name]);
+  return { node, pass, stop, column };
+}
+
+it('has nothing from before the start, and zero only where it has counted', async () => {
+  const { node, pass, column } = recording();
+  await pass(20);
+  Object.assign(node, { perSecond: 0, stuck: 7 });
+  await pass(16);
+  expect(column('begun', 60_000)).toEqual([null, null, 2, 2, 0, 0]);
+  expect(column('stuck', 60_000)).toEqual([null, null, null, 0, 7, 7]);
+});
+
+it('leaves a gap while the node is cut off, and after it is stopped', async () => {
+  const { node, pass, stop, column } = recording();
+  await pass(20);
+  Object.assign(node, { isCurrent: false, perSecond: 0 });
+  await pass(40);
+  expect(column('begun', 60_000)).toEqual([2, null, null, null, null, null]);
+  node.isCurrent = true;
+  await pass(10);
+  stop();
+  await pass(19);
+  expect(column('stuck', 80_000)).toEqual([0, null, null, null, null, 0, null, null]);
+});
+
+it('keeps a short peak in the chart of a day, and forgets it after the day', async () => {
+  const { node, pass, column } = recording();
+  await pass(3_600);
+  node.stuck = 5_000;
+  await pass(10);
+  node.stuck = 0;
+  await pass(3_600);
+  expect(column('stuck', 86_400_000)).toHaveLength(360);
+  expect(column('stuck', 86_400_000).filter(Boolean)).toEqual([5_000]);
+  expect(column('complete', 86_400_000).filter((is) => !is)).toHaveLength(1);
+  expect(new Set(column('begun', 86_400_000))).toEqual(new Set([null, 2]));
+  node.perSecond = 0;
+  await pass(86_400);
+  expect(new Set(column('stuck', 2 * 86_400_000))).toEqual(new Set([null, 0]));
+});
+
+it('samples less often when that is slow', async () => {
+  const { node, pass, column } = recording();
+  node.sampleMs = 3_000;
+  await pass(56);
+  expect(column('stuck', 60_000)).toEqual([null, 0, null, null, 0, null]);
 });

@@ -1,0 +1,139 @@
+// The rates and the stuck count of the last day, in this node's memory. A timer fills it, so it adds
+// nothing to the hot path.
+//
+// Invariants
+//   HI1. What was not counted is null, never zero: the time before the node's start, and any in which
+//        no quorum confirmed that its state was current.
+//   HI2. It holds a day of steps at most, and at most one sample of the stuck count runs.
+
+import type { Cancel, Clock } from '../../base/ports.ts';
+import type { Flow } from './flow.ts';
+import type { StuckSample } from './stuck-sample.ts';
+
+export interface HistoryDeps {
+  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
+  readonly nowMs: () => number;
+  readonly seconds: Flow['history'];
+  /** Whether this node has applied all that was committed at the call. Neither of them rejects. */
+  readonly isCurrent: () => Promise<boolean>;
+  readonly sampleStuck: () => Promise<StuckSample | undefined>;
+}
+
+interface Step {
+  /** How many of its seconds were counted. */
+  seconds: number;
+  begun: number;
+  succeeded: number;
+  failed: number;
+  stuck: StuckSample | undefined;
+}
+
+const STEP_MS = 10_000;
+const SPAN_MS_MAX = 86_400_000;
+const POINTS_MAX = 360;
+/** An entry gets its time before it is committed, so the last seconds may still grow. */
+const UNSETTLED_SECONDS = 3;
+/** After a sample, the next one waits this many times as long as it took. */
+const REST_FACTOR = 9;
+
+export class History {
+  /** By their start. */
+  readonly #steps = new Map<number, Step>();
+  /** A node does not know the cluster's time when it starts. */
+  #uptimeMs = (): number => 0;
+  #countedMs = 0;
+  #nextSampleMs = Number.NEGATIVE_INFINITY;
+
+  record(deps: HistoryDeps): Cancel {
+    let isStopped = false;
+    // In the middle of each step, so that a late timer skips none.
+    const plan = (): Cancel =>
+      deps.clock.after(1.5 * STEP_MS - (deps.nowMs() % STEP_MS), () => {
+        cancel = plan();
+        void tick();
+      });
+    const tick = async (): Promise<void> => {
+      const nowMs = deps.nowMs();
+      if (!(await deps.isCurrent()) || isStopped) return;
+      this.#countedMs = Math.max(this.#countedMs, deps.nowMs() - this.#uptimeMs());
+      this.#addFlow(deps.seconds(nowMs).slice(0, -UNSETTLED_SECONDS));
+      await this.#sample(deps);
+    };
+    const startedMs = deps.clock.monotonicMs();
+    this.#uptimeMs = () => deps.clock.monotonicMs() - startedMs;
+    let cancel = plan();
+    return () => {
+      isStopped = true;
+      cancel();
+    };
+  }
+
+  /** Points at equal distances, the oldest first. Each has the mean rates, and the most stuck. */
+  read(nowMs: number, spanMs: number) {
+    const stepMs = Math.ceil(spanMs / POINTS_MAX / STEP_MS) * STEP_MS;
+    const length = Math.ceil(spanMs / stepMs);
+    const points = Array.from({ length }, (_, at) => {
+      const timeMs = (Math.floor(nowMs / stepMs) - (length - 1 - at)) * stepMs;
+      const steps = Array.from({ length: stepMs / STEP_MS }, (_unused, part) =>
+        this.#steps.get(timeMs + part * STEP_MS),
+      );
+      return pointOf(
+        timeMs,
+        steps.filter((step) => step !== undefined),
+      );
+    });
+    return { sinceMs: Math.round(nowMs - this.#uptimeMs()), stepMs, points };
+  }
+
+  #addFlow(seconds: ReturnType<Flow['history']>): void {
+    for (const { timeMs, begun, succeeded, failed } of seconds) {
+      if (timeMs <= this.#countedMs) continue;
+      this.#countedMs = timeMs;
+      const step = this.#stepAt(timeMs);
+      step.seconds += 1;
+      step.begun += begun;
+      step.succeeded += succeeded;
+      step.failed += failed;
+    }
+  }
+
+  async #sample({ clock, nowMs, sampleStuck }: HistoryDeps): Promise<void> {
+    const beganMs = clock.monotonicMs();
+    if (beganMs < this.#nextSampleMs) return;
+    this.#nextSampleMs = Number.POSITIVE_INFINITY;
+    const step = this.#stepAt(nowMs());
+    step.stuck = (await sampleStuck()) ?? step.stuck;
+    const endMs = clock.monotonicMs();
+    this.#nextSampleMs = endMs + REST_FACTOR * (endMs - beganMs);
+  }
+
+  #stepAt(timeMs: number): Step {
+    const startMs = Math.floor(timeMs / STEP_MS) * STEP_MS;
+    const known = this.#steps.get(startMs);
+    if (known !== undefined) return known;
+    const step = { seconds: 0, begun: 0, succeeded: 0, failed: 0, stuck: undefined };
+    this.#steps.set(startMs, step);
+    for (const oldest of this.#steps.keys()) {
+      if (this.#steps.size <= SPAN_MS_MAX / STEP_MS) break;
+      this.#steps.delete(oldest);
+    }
+    return step;
+  }
+}
+
+function pointOf(timeMs: number, steps: readonly Step[]) {
+  const sum = (name: Exclude<keyof Step, 'stuck'>): number =>
+    steps.reduce((total, step) => total + step[name], 0);
+  const seconds = sum('seconds');
+  const rate = (name: 'begun' | 'succeeded' | 'failed'): number | null =>
+    seconds === 0 ? null : Math.round((1_000 * sum(name)) / seconds) / 1_000;
+  const samples = steps.flatMap(({ stuck }) => stuck ?? []);
+  return {
+    timeMs,
+    begun: rate('begun'),
+    succeeded: rate('succeeded'),
+    failed: rate('failed'),
+    stuck: samples.length === 0 ? null : Math.max(...samples.map(({ count }) => count)),
+    complete: samples.every(({ isComplete }) => isComplete),
+  };
+}

@@ -1,0 +1,81 @@
+// Counts the stuck transactions for the history. It runs whether or not anybody looks, so unlike
+// survey.ts it follows no changes, and unlike backlog.ts it does not read all that are unfinished.
+//
+// Invariants
+//   SS1. It looks only at those in the stuck index, those that are due, and a few that are due
+//        next. So the number of sleeping workflows does not affect its cost.
+//   SS2. Its reads are bounded. If a bound cuts it short, the count is called incomplete.
+
+import { TimeSlice } from '../../base/time-slice.ts';
+import { obstacleOf } from '../machine/index.ts';
+import { dueOfKey, dueRange, type Key, stuckOfKey, stuckRange } from '../state/index.ts';
+import { readListed } from '../store/index.ts';
+import type { BacklogSource } from './backlog.ts';
+
+export interface StuckSample {
+  readonly count: number;
+  readonly isComplete: boolean;
+}
+
+const BOUNDS = {
+  keysMax: 200_000,
+  /** The stuck index can have a workflow that has moved on. Beyond these, it is taken on trust. */
+  checkedMax: 1_000,
+  dueMax: 20_000,
+  /** A first call that is held back has no failed attempt, and is due only after a retry interval. */
+  soonMax: 200,
+};
+const SOON_MS = 3_600_000;
+const KEYS_AT_ONCE = 1_000;
+const READS_AT_ONCE = 16;
+const PACE = { workMs: 4, restMs: 16 };
+
+export async function sampleStuck(source: BacklogSource, bounds = BOUNDS): Promise<StuckSample> {
+  const timeSlice = new TimeSlice(source.clock, PACE);
+  const nowMs = Math.floor(source.circumstances().nowMs);
+  const failed = new Set<string>();
+  /** False: `max` has cut it short. */
+  const collect = async (
+    gids: Set<string>,
+    range: { readonly gte: Key; readonly lt: Key },
+    gidOf: (key: Key) => { readonly gid: string },
+    max: number,
+  ): Promise<boolean> => {
+    for (let { gte } = range, keyCount = 0; keyCount < bounds.keysMax; keyCount += KEYS_AT_ONCE) {
+      const pairs = await source.reader().range({ gte, lt: range.lt, limit: KEYS_AT_ONCE });
+      for (const { gid } of pairs.map(([key]) => gidOf(key))) {
+        if (failed.has(gid)) continue;
+        if (gids.size >= max) return false;
+        gids.add(gid);
+      }
+      const last = pairs[KEYS_AT_ONCE - 1];
+      if (last === undefined) return true;
+      gte = `${last[0]}\x00`;
+      await timeSlice.yieldIfOver();
+    }
+    return false;
+  };
+  const others = new Set<string>();
+  const hasAllFailed = await collect(failed, stuckRange(), stuckOfKey, bounds.keysMax);
+  const hasAllDue = await collect(others, dueRange(0, nowMs), dueOfKey, bounds.dueMax);
+  await collect(others, dueRange(nowMs, nowMs + SOON_MS), dueOfKey, others.size + bounds.soonMax);
+  const checked = [...failed].slice(0, bounds.checkedMax);
+  const found = await countStuck([...checked, ...others], source, timeSlice);
+  return { count: found + failed.size - checked.length, isComplete: hasAllFailed && hasAllDue };
+}
+
+async function countStuck(
+  gids: readonly string[],
+  source: BacklogSource,
+  timeSlice: TimeSlice,
+): Promise<number> {
+  let count = 0;
+  for (let at = 0; at < gids.length; at += READS_AT_ONCE) {
+    const slice = gids.slice(at, at + READS_AT_ONCE);
+    const read = await Promise.all(slice.map((gid) => readListed(source.reader(), gid)));
+    const { nowMs, isHeld } = source.circumstances();
+    count += read.filter((one) => one && obstacleOf(one, nowMs, isHeld)).length;
+    await timeSlice.yieldIfOver();
+  }
+  return count;
+}

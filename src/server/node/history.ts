@@ -1,0 +1,29 @@
+// Records the history that the console's charts show, for as long as the node runs.
+
+import type { Cancel, Clock, Logger } from '../../base/ports.ts';
+import { sampleStuck } from '../../engine/queries/index.ts';
+import type { LocalReplica } from '../../engine/replica/index.ts';
+
+export function recordHistory(replica: LocalReplica, clock: Clock, logger: Logger): Cancel {
+  const { store, monitor, coordinator, raft } = replica;
+  const source = {
+    reader: () => store.reader,
+    clock,
+    circumstances: () => monitor.circumstances(),
+  };
+  return monitor.longHistory.record({
+    clock,
+    nowMs: () => raft.logTimeNowMs(),
+    seconds: (nowMs) => monitor.history(nowMs),
+    isCurrent: async () => (await coordinator.readNewest(() => Promise.resolve())).kind === 'value',
+    async sampleStuck() {
+      try {
+        const read = await coordinator.readHere(() => sampleStuck(source));
+        return read.kind === 'refused' ? undefined : read.value;
+      } catch (error) {
+        logger.warn({ error }, 'the stuck transactions could not be counted for the history');
+        return undefined;
+      }
+    },
+  });
+}
