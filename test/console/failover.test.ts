@@ -39,7 +39,7 @@ function viewsOf(name: string, target: string): Record<(typeof PATHS)[number], V
     },
     '/transactions': {
       query: `gidPrefix=${gidPrefix}`,
-      selector: 'tr[data-gid] td:first-child',
+      selector: 'tr[data-gid] td:nth-child(2)',
       truth: async () =>
         (await v1('GET /v1/transactions', { gidPrefix })).transactions.map(({ obstacle, status }) =>
           word(obstacle === null ? status : 'stuck'),

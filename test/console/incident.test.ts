@@ -19,7 +19,7 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
       group.getByRole('button', { name }),
       dialog.getByRole('button', { name: confirmation, exact: true }),
     );
-  const close = () => operator.click(dialog.getByRole('button', { name: 'Close' }));
+  const closed = () => dialog.waitFor({ state: 'detached' });
 
   await group.filter({ hasText: 'HTTP 503' }).getByText(`${STUCK_ORDERS} stuck`).waitFor();
   operator.has('how many are stuck, on which service, with which error');
@@ -30,7 +30,7 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
 
   await operator.click(menu('Overview'));
   await act('Pause');
-  await close();
+  await closed();
   expect(await stage.v1('GET /v1/targets/{target}', { target: payments.url })).toMatchObject({
     health: 'paused',
   });
@@ -38,9 +38,9 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
 
   payments.heal();
   await act('Resume');
-  await close();
+  await closed();
   await act('Retry all', 'Start the job');
-  await dialog.getByText('The job has finished.').waitFor();
+  await page.locator('.toast').getByText('The job has finished.').waitFor();
   await expect
     .poll(() =>
       [...new Set(shipping.calls.map(({ gid }) => gid))].filter((gid) => gids.includes(gid)),
@@ -48,7 +48,6 @@ it('an operator finds why 412 orders are stuck, repairs them all, and sees the r
     .toHaveLength(STUCK_ORDERS);
   operator.has('all 412 are repaired');
 
-  await close();
   await page.mouse.move(0, 0);
   await group.waitFor({ state: 'detached' });
   await operator.click(menu('Audit'));

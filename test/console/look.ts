@@ -2,9 +2,10 @@
 //
 //   node --import tsx test/console/look.ts FOLDER / /stuck,360,dark '/transaction?gid=order-1,zh,viewer' '/stuck,click=Retry'
 //
-// TARGET in an address stands for the service that fails.
+// TARGET in an address stands for the service that fails. The typed workflow flow-1 waits for a signal, and flow-2 is stuck.
 
 import { join } from 'node:path';
+import { startProgram } from './lib/program.ts';
 import { seedShop } from './lib/shop.ts';
 import { startStage } from './lib/stage.ts';
 
@@ -12,7 +13,16 @@ const DRAWN_AFTER_MS = 2_000;
 
 const [folder = '.', ...wishes] = process.argv.slice(2);
 const stage = await startStage();
+const program = await startProgram(stage);
 try {
+  program.payments.fail({ status: 503, body: 'the ledger is locked' });
+  await program.start('flow-1', 'lamp', { customer: '4711' });
+  await stage.v1('POST /v1/transactions/{gid}/signal', {
+    gid: 'flow-1',
+    name: 'approval',
+    data: 'true',
+  });
+  await (await program.start('flow-2')).signal('approval', { approved: true });
   const { payments } = await seedShop(stage, '', 40);
   for (const [at, wish] of wishes.entries()) {
     const [address = '/', ...words] = wish.split(',');
@@ -26,6 +36,7 @@ try {
         ...(as && { as }),
       },
     );
+    if (words.includes('select')) await page.locator('th input').press('Space');
     for (const word of words.filter((one) => one.startsWith('click='))) {
       await page
         .getByRole('button', { name: word.slice('click='.length) })
@@ -39,5 +50,6 @@ try {
     await page.context().close();
   }
 } finally {
+  await program.close();
   await stage.close();
 }

@@ -4,6 +4,7 @@ import { readdirSync } from 'node:fs';
 import type { Route } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
 import { startCluster } from '../unit/server/real-nodes.ts';
+import { shows } from './lib/changes.ts';
 import { open, stage } from './lib/harness.ts';
 import { seedsAt } from './lib/seed.ts';
 
@@ -35,10 +36,10 @@ it('the cluster is not shown as healthy while backups fail or a webhook drops ev
 it('an incident appears by itself with its cause, and is ended by keyboard', async () => {
   const { node, base, service, jam } = await startAlone();
   const page = await open('/', { base });
-  await page.getByText('The cluster is healthy. Nothing is stuck.').waitFor();
+  await page.getByText('The cluster is healthy.').waitFor();
 
   const [gid] = await jam(3);
-  await page.getByText('3 transactions are stuck.').waitFor();
+  await shows(page.locator('main .notice strong').first(), /^3 transactions are stuck.$/);
   const cause = page.getByRole('region', { name: 'What is stuck' });
   await cause.getByText('HTTP 503').waitFor();
   const list = new URL(
@@ -58,7 +59,8 @@ it('an incident appears by itself with its cause, and is ended by keyboard', asy
   await actions.getByText(`${MARKUP}‹U+202E›`).waitFor();
   await actions.getByRole('link', { name: gid! }).waitFor();
 
-  await page.getByRole('button', { name: 'Show as table' }).press('Enter');
+  await page.getByRole('radio', { name: '2 min' }).press('Enter');
+  await page.getByRole('button', { name: 'Show as table' }).last().press('Enter');
   await page.getByRole('columnheader', { name: 'Succeeded' }).waitFor();
   await cause.getByRole('button', { name: 'Retry all' }).press('Enter');
   const start = (disabled: boolean) =>
@@ -74,8 +76,27 @@ it('an incident appears by itself with its cause, and is ended by keyboard', asy
   await rate.fill('88');
   await start(false).press('Enter');
   await page.getByText('Nothing is stuck.').waitFor();
-  await page.getByRole('button', { name: 'Close' }).press('Enter');
   await page.locator('h1:focus').waitFor();
+});
+
+it('the charts have an incident that began while nobody looked, and nothing from before the node', async () => {
+  const startedMs = Date.now();
+  const { node, base, jam } = await startAlone();
+  await jam(3);
+  const history = () => node.v1('GET /v1/history', { spanMs: 86_400_000 });
+  await expect.poll(async () => (await history()).points.map(({ stuck }) => stuck)).toContain(3);
+  const { points, sinceMs, stepMs } = await history();
+  expect(sinceMs).toBeGreaterThan(startedMs - 60_000);
+  const earlier = points.filter(({ timeMs }) => timeMs + stepMs <= sinceMs);
+  expect(new Set(earlier.flatMap(({ stuck, begun }) => [stuck, begun]))).toEqual(new Set([null]));
+
+  const page = await open('/', { base });
+  const asked = page.waitForResponse(/history\?spanMs=21600000$/);
+  await page.getByRole('radio', { name: '6 h' }).click();
+  await asked;
+  expect(page.url()).toContain('range=6h');
+  await page.getByRole('button', { name: 'Show as table' }).first().click();
+  await shows(page.getByRole('table', { name: 'Stuck transactions' }), /\d\d:\d\d:00\s+3/);
 });
 
 it('a viewer learns why a button is disabled, and a page outlives its node', async () => {

@@ -23,6 +23,11 @@ const steps = [
   `${payments.url}/payments/charge`,
   `${shipping.url}/shipping/book`,
 ];
+const namedSteps = steps.map((url) => ({
+  name: url.split('/').at(-1),
+  action: url,
+  compensate: `${url}-undo`,
+}));
 const counts = { seconds: 0, orders: 0 };
 
 async function tradeForASecond(ordersMax: number): Promise<void> {
@@ -31,7 +36,7 @@ async function tradeForASecond(ordersMax: number): Promise<void> {
   const begun = Array.from({ length: orders }, () => {
     counts.orders += 1;
     return stage.seed.saga(`order-${70_000 + counts.orders}`, steps, {
-      fields: { retry_interval: 3 },
+      fields: { retry_interval: 3, name: 'checkout', labels: { region: 'eu' }, steps: namedSteps },
     });
   });
   await Promise.all([
@@ -61,7 +66,7 @@ try {
   const good = counts.orders;
   while (shipping.calls.length < good) await sleep(20);
   payments.fail({ status: 503, body: CAUSE });
-  const opening = visit('/');
+  const opening = visit('/?range=2m');
   while (counts.orders < good + STUCK_ORDERS)
     await tradeForASecond(good + STUCK_ORDERS - counts.orders);
   const overview = await opening;

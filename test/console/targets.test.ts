@@ -49,8 +49,7 @@ describe('the pages of targets and alerts', () => {
     await tabTo(dialog.getByLabel('Reason'));
     await page.keyboard.insertText(HOSTILE);
     await page.keyboard.press('Enter');
-    await shows(dialog, 'Done.');
-    await page.keyboard.press('Enter');
+    await shows(page.locator('.toast'), 'Done.');
     await shows(main.locator('dl', { hasText: 'Paused by' }), HOSTILE_SHOWN);
     await shows(page.getByRole('table', { name: 'History' }), HOSTILE_SHOWN);
 
@@ -83,7 +82,7 @@ describe('the pages of targets and alerts', () => {
     await shows(member, /\d+\.\d+\.\d+.*iB free/s);
     await button(member, 'Make leader').click();
     await confirm(page, 'Make leader');
-    await shows(page.getByRole('dialog'), new RegExp(`Leader\\s+Node ${next}`));
+    await shows(page.locator('.toast'), new RegExp(`Leader\\s+Node ${next}`));
 
     await page.goto(`/targets?show=trouble&q=${target}`);
     await page.getByRole('link', { name: target, exact: true }).click();

@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import type { Locator, Page } from 'playwright-core';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { open, stage } from './lib/harness.ts';
+import { barriers } from './lib/inspection.ts';
 
 const { seed, v1 } = stage;
 const MARKUP = '<img src=x onerror=alert(1)>';
@@ -14,11 +15,11 @@ const button = (within: Page | Locator, name: string) =>
 const sees = (within: Page | Locator, text: string | RegExp) =>
   within.getByText(text).first().waitFor();
 const detailOf = (gid: string) => v1('GET /v1/transactions/{gid}', { gid });
-const gidsOn = (page: Page) => page.locator('tbody td:nth-child(2)').allTextContents();
+const gidsOn = (page: Page) => page.locator('tbody td:nth-child(3)').allTextContents();
 const hasNoMarkup = async (page: Page) => expect(await page.locator('img[src=x]').count()).toBe(0);
 
 async function run(line: string): Promise<string> {
-  const assent = `assent() { "${process.execPath}" dist/cli/main.js "$@" --endpoints ${stage.url}; }`;
+  const assent = `assent() { ASSENT_ENDPOINTS=${stage.url} "${process.execPath}" dist/cli/main.js "$@"; }`;
   return (await promisify(execFile)('bash', ['-c', `${assent}; ${line}`])).stdout;
 }
 
@@ -58,7 +59,7 @@ async function carryOut(page: Page, label: string, typed?: string): Promise<void
   await agree(page, label, typed);
   await page.getByText('Done.', { exact: true }).waitFor();
   await hasNoMarkup(page);
-  await button(page, 'Close').click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
 }
 
 describe('the list of transactions', () => {
@@ -104,6 +105,7 @@ describe('the list of transactions', () => {
     await sees(page, 'No transaction matches');
     await button(page, 'Views').click();
     await button(page, MARKUP).click();
+    await sees(page, /^230 in total/);
     await expect
       .poll(async () => {
         await page.locator('.txn-scroller').evaluate((box) => box.scrollBy(0, 9_000));
@@ -143,6 +145,92 @@ describe('the list of transactions', () => {
     await sees(page, 'The job has finished.');
     const ends = await Promise.all(['bound-1', 'bound-late', 'bound-new'].map(detailOf));
     expect(ends.map(({ status }) => status)).toEqual(['failed', 'failed', 'submitted']);
+  });
+});
+
+describe('bulk repairs', () => {
+  const statusesOf = async (gids: readonly string[]) =>
+    (await Promise.all(gids.map(detailOf))).map(({ status }) => status);
+
+  it('narrows by a click on a name or a label, and repairs only the selected rows', async () => {
+    const { urls, untilStuck } = await failing();
+    const gids = ['pick-1', 'pick-2', `pick-3'$(id)`, 'pick-4'];
+    for (const [at, gid] of gids.entries()) {
+      const labels = { region: at === 0 ? 'us' : MARKUP };
+      await seed.saga(gid, urls, { fields: { name: `pick ${MARKUP}`, labels } });
+    }
+    await untilStuck(4);
+    const page = await open('/transactions?statuses=prepared,submitted,aborting');
+    const dialog = page.getByRole('dialog');
+    const row = page.locator('[data-gid=pick-2]');
+    await row.waitFor();
+    const disabled = () =>
+      Promise.all(
+        ['Retry', 'Abort', 'Force-stop'].map((it) => button(page, `${it} all`).isDisabled()),
+      );
+    expect(await disabled()).toEqual([false, true, true]);
+    await row.getByRole('link', { name: `pick ${MARKUP}` }).click();
+    await expect.poll(() => gidsOn(page)).toEqual(gids.toReversed());
+    expect(await disabled()).toEqual([false, false, false]);
+    await page.getByLabel('Select pick-1').press('Space');
+    await sees(page, '1 selected');
+    await row.getByRole('link', { name: `region=${MARKUP}` }).click();
+    await expect.poll(() => gidsOn(page)).toHaveLength(3);
+    expect(await button(page, 'Abort selected').count(), 'a hidden row stays selected').toBe(0);
+
+    await page.getByLabel('Select the unfinished ones').press('Space');
+    await page.getByLabel('Select pick-4').press('Space');
+    await sees(page, '2 selected');
+    expect(await barriers(page)).toEqual([]);
+    await button(page, 'Abort selected').click();
+    await sees(dialog, '2 of 2 will be changed.');
+    expect(await barriers(page)).toEqual([]);
+    const line = (await dialog.locator('.command-line code').textContent())!;
+    const dryRuns = await run(line.replace(' -- ', ' --dry-run -- '));
+    expect(dryRuns.match(/The saga is rolled back/g)).toHaveLength(2);
+    await v1('POST /v1/transactions/{gid}/force-stop', { gid: 'pick-2', reason: 'test' });
+    await agree(page, 'Abort', 'abort');
+    await sees(dialog, 'Not everything was done.');
+    await sees(dialog, '1 of 2 changed.');
+    await button(dialog, 'Close').click();
+    await expect
+      .poll(() => statusesOf(gids))
+      .toEqual(['submitted', 'failed', 'failed', 'submitted']);
+
+    await button(page, 'More filters').click();
+    await dialog.getByLabel('Labels').fill(' region=us , region');
+    await button(dialog, 'Apply').click();
+    await expect.poll(() => gidsOn(page)).toEqual(['pick-1']);
+    await page.getByLabel('Select pick-1').press('Space');
+    await button(page, 'Force-stop selected').click();
+    await carryOut(page, 'Force-stop', 'force-stop');
+    expect(await statusesOf(gids)).toEqual(['failed', 'failed', 'failed', 'submitted']);
+  });
+
+  it('says that the others of a preview have finished without the job', async () => {
+    const { service, urls, untilStuck } = await failing();
+    const [first] = await seed.sagas('rest', 3, urls);
+    await untilStuck(3);
+    const page = await open('/transactions?gidPrefix=rest-');
+    await button(page, 'Retry all').click();
+    await sees(page, '3 transactions match');
+    service.heal();
+    await v1('POST /v1/transactions/{gid}/retry', { gid: first! });
+    await expect.poll(() => statusesOf([first!])).toEqual(['succeed']);
+    await button(page, 'Start the job').click();
+    await sees(page.locator('.toast'), 'It changed 2.');
+    await sees(page.locator('.toast'), 'The other 1 had finished');
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+  });
+
+  it('gives the total as a lower bound if the node could not count them all', async () => {
+    await seed.sagas('bounded', 300, [], { fields: { steps: [{}], payloads: [''] } });
+    const page = await open('/api/ping');
+    await page.route('**/v1/count*', (route) =>
+      route.fulfill({ json: { count: 5_000, complete: false } }),
+    );
+    await page.goto('/transactions?gidPrefix=bounded-');
+    await sees(page, 'At least 5,000 in total.');
   });
 });
 
@@ -230,7 +318,7 @@ describe('a group that is stuck', () => {
     for (const name of ['Pause', 'Resume']) {
       await button(group, name).click();
       await button(page.getByRole('dialog'), name).click();
-      await button(page, 'Close').click();
+      await page.getByRole('dialog').waitFor({ state: 'detached' });
     }
     await button(group, 'Abort all').click();
     await sees(page.getByRole('dialog'), gid);

@@ -8,7 +8,7 @@ import { RefetchThrottle } from './refetch-throttle.ts';
 export type ClusterEvent = AnswerOf<'GET /v1/events'>;
 
 const APART_FROM_TRANSACTIONS =
-  /^GET \/v1\/(node|members|settings|tokens|audit|topics|alerts|jobs|certificates|egress|backup)/;
+  /^GET \/v1\/(node|members|settings|tokens|audit|topics|alerts|jobs|certificates|egress|backup|history)/;
 
 const cache = queryClient.getQueryCache();
 const throttles = new WeakMap<object, RefetchThrottle>();

@@ -5,7 +5,7 @@ import { useEffect, useState } from 'react';
 import { followEvents } from '../data/events.ts';
 import { type AnswerOf, useConnection, useDenial, useRead } from '../data/index.ts';
 import logo from '../logo.svg';
-import { Badge, Button, ButtonLink, Link, Modal, Notice } from '../ui/index.ts';
+import { Badge, Button, ButtonLink, Link, Modal, Notice, Toast } from '../ui/index.ts';
 import { useFormat } from '../words/index.ts';
 import { AccountMenu, DisplayMenu } from './menus.tsx';
 import { Navigation } from './navigation.tsx';
@@ -114,6 +114,7 @@ export function Shell() {
       </header>
       <main id="content" tabIndex={-1} data-old={state === 'lost' || undefined}>
         <Routes />
+        <Toast />
       </main>
       {isMenuOpen && (
         <Modal title={node ? `Assent · ${words.node(node.nodeId)}` : 'Assent'} onClose={closeMenu}>

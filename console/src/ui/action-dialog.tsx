@@ -20,36 +20,43 @@ import { TextField } from './fields.tsx';
 import { Notice } from './layout.tsx';
 import { Modal } from './modal.tsx';
 import { ErrorNotice, QueryState } from './query-state.tsx';
+import { toast } from './toast.tsx';
 import { useWords } from './words.ts';
 
 const TYPING_PAUSE_MS = 250;
 const REASON_LENGTH_MAX = 500;
 
-interface ActionProps<N extends EndpointName> {
+interface ChangeProps<Input, Answer> {
   readonly title: ReactNode;
-  readonly endpoint: N;
+  /** Another one needs another preview. */
+  readonly endpoint?: string;
+  readonly send: (input: Input, signal?: AbortSignal) => Promise<Answer>;
   /** It is undefined while the fields are incomplete. */
-  readonly input: Omit<InputOf<N>, 'reason' | 'dryRun'> | undefined;
+  readonly input: Omit<Input, 'reason' | 'dryRun'> | undefined;
   readonly confirmLabel: string;
   readonly command: (reason: string) => string;
   /** Renders the dry run's response. Without it, no dry run is made. */
-  readonly preview?: (answer: AnswerOf<N>) => ReactNode;
+  readonly preview?: (answer: Answer) => ReactNode;
   /** Fields that bind the request to its preview. */
-  readonly pin?: (answer: AnswerOf<N>) => Partial<InputOf<N>>;
+  readonly pin?: (answer: Answer) => Partial<Input>;
   /** Why this preview rules out the change, if it does. */
-  readonly blocked?: (answer: AnswerOf<N>) => string | undefined;
+  readonly blocked?: (answer: Answer) => string | undefined;
   readonly reason?: 'optional' | 'required' | 'none';
   readonly destructive?: boolean;
   /** What must be typed before it is sent. */
   readonly confirmText?: string;
-  readonly result?: (answer: AnswerOf<N>) => ReactNode;
-  readonly onDone?: (answer: AnswerOf<N>) => void;
+  /** What must be read before the dialog closes. Without it, a success closes the dialog. */
+  readonly result?: (answer: Answer, previewed: Answer | undefined) => ReactNode;
+  /** For the toast, if a success closes the dialog. */
+  readonly summary?: (answer: Answer) => ReactNode;
+  readonly isPartial?: (answer: Answer) => boolean;
+  readonly onDone?: (answer: Answer) => void;
   readonly onClose: () => void;
   readonly children?: ReactNode;
 }
 
-function useDryRun<N extends EndpointName>(
-  { endpoint, input, preview, reason }: ActionProps<N>,
+function useDryRun<Input, Answer>(
+  { send, endpoint, input, preview, reason }: ChangeProps<Input, Answer>,
   round: number,
 ) {
   const text = JSON.stringify(input ?? null);
@@ -62,7 +69,7 @@ function useDryRun<N extends EndpointName>(
   const dry = { ...input, dryRun: true, reason: reason === 'required' ? 'preview' : undefined };
   return useQuery({
     queryKey: [useId(), endpoint, text, round],
-    queryFn: async ({ signal }) => ({ answer: await call(endpoint, dry as InputOf<N>, signal) }),
+    queryFn: async ({ signal }) => ({ answer: await send(dry as Input, signal) }),
     enabled: preview !== undefined && input !== undefined && settled === text,
   });
 }
@@ -78,9 +85,9 @@ function typable(text: string | undefined): string | undefined {
     : 'yes';
 }
 
-function useAction<N extends EndpointName>(
-  props: ActionProps<N>,
-  onDone: (answer: AnswerOf<N>) => void,
+function useAction<Input, Answer>(
+  props: ChangeProps<Input, Answer>,
+  onDone: (answer: Answer, previewed: Answer | undefined) => void,
 ) {
   const [words, connection] = [useWords(), useConnection()];
   const [reason, setReason] = useState('');
@@ -89,8 +96,8 @@ function useAction<N extends EndpointName>(
   const dryRun = useDryRun(props, round);
   const expected = typable(props.confirmText);
   const change = useMutation({
-    mutationFn: (input: object) => call(props.endpoint, input as InputOf<N>),
-    onSuccess: (answer) => onDone(answer),
+    mutationFn: (input: object) => props.send(input as Input),
+    onSuccess: (answer) => onDone(answer, dryRun.data?.answer),
     onError: () => {
       // The confirmed preview may be stale.
       setTyped('');
@@ -133,8 +140,8 @@ function useAction<N extends EndpointName>(
   };
 }
 
-function Confirmation<N extends EndpointName>(
-  props: ActionProps<N> & { action: ReturnType<typeof useAction<N>> },
+function Confirmation<Input, Answer>(
+  props: ChangeProps<Input, Answer> & { action: ReturnType<typeof useAction<Input, Answer>> },
 ) {
   const { input, reason = 'optional', action } = props;
   const { change, disabledReason } = action;
@@ -198,9 +205,9 @@ function Confirmation<N extends EndpointName>(
   );
 }
 
-function ActionForm<N extends EndpointName>(
-  props: ActionProps<N> & {
-    onAnswer: (answer: AnswerOf<N>) => void;
+function ActionForm<Input, Answer>(
+  props: ChangeProps<Input, Answer> & {
+    onAnswer: (answer: Answer, previewed: Answer | undefined) => void;
     isSending: { current: boolean };
   },
 ) {
@@ -248,18 +255,22 @@ function ActionForm<N extends EndpointName>(
   );
 }
 
-export function ActionDialog<N extends EndpointName>(props: ActionProps<N>) {
+export function ChangeDialog<Input, Answer>(props: ChangeProps<Input, Answer>) {
   const words = useWords();
-  const [done, setDone] = useState<{ answer: AnswerOf<N> }>();
+  const [done, setDone] = useState<{ answer: Answer; previewed: Answer | undefined }>();
+  useEffect(() => toast.set(undefined), []);
   // A state update would be too late to stop a double click.
   const isSending = useRef(false);
   const close = (): void => {
     // The result of the change would be lost.
     if (done !== undefined || !isSending.current) props.onClose();
   };
-  const finish = (answer: AnswerOf<N>): void => {
-    setDone({ answer });
+  const finish = (answer: Answer, previewed: Answer | undefined): void => {
     props.onDone?.(answer);
+    if (props.result?.(answer, previewed) === undefined) {
+      toast.set({ details: props.summary?.(answer) });
+      props.onClose();
+    } else setDone({ answer, previewed });
   };
   return (
     <Modal title={props.title} onClose={close} hasOwnButtons>
@@ -268,9 +279,13 @@ export function ActionDialog<N extends EndpointName>(props: ActionProps<N>) {
       ) : (
         <>
           <div role="alert">
-            <Notice tone="good" title={words.done} />
+            {props.isPartial?.(done.answer) ? (
+              <Notice tone="warn" title={words.partlyDone} />
+            ) : (
+              <Notice tone="good" title={words.done} />
+            )}
           </div>
-          {props.result?.(done.answer)}
+          {props.result?.(done.answer, done.previewed)}
           <div className="modal-buttons">
             <Button variant="primary" autoFocus onPress={close}>
               {words.close}
@@ -279,5 +294,17 @@ export function ActionDialog<N extends EndpointName>(props: ActionProps<N>) {
         </>
       )}
     </Modal>
+  );
+}
+
+/** A change that is one request. */
+export function ActionDialog<N extends EndpointName>(
+  props: Omit<ChangeProps<InputOf<N>, AnswerOf<N>>, 'send' | 'endpoint'> & { readonly endpoint: N },
+) {
+  return (
+    <ChangeDialog<InputOf<N>, AnswerOf<N>>
+      {...props}
+      send={(input, signal) => call(props.endpoint, input, signal)}
+    />
   );
 }

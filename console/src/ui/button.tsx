@@ -7,7 +7,8 @@ import { type Permission, useDenial } from '../data/index.ts';
 export { Link };
 
 interface Appearance {
-  readonly variant?: 'primary' | 'danger' | 'quiet';
+  /** `risky` opens the dialog that `danger` confirms. */
+  readonly variant?: 'primary' | 'danger' | 'risky' | 'quiet';
   readonly icon?: LucideIcon;
   readonly small?: boolean;
   /** The accessible name. An icon-only button needs one. */

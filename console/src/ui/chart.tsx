@@ -23,6 +23,12 @@ interface ChartProps {
 /** The lines differ by more than their colour. */
 const DASHES = [[], [6, 3], [2, 3]];
 
+/** A value between two gaps has no line, so it gets a dot. */
+function lonePoints({ data }: UPlot, line: number): number[] {
+  const has = (at: number): boolean => typeof data[line]?.[at] === 'number';
+  return [...data[0].keys()].filter((at) => has(at) && !has(at - 1) && !has(at + 1));
+}
+
 function optionsFor(
   box: HTMLElement,
   tones: readonly string[],
@@ -41,15 +47,20 @@ function optionsFor(
     ms: 1,
     legend: { show: false },
     cursor: { y: false, drag: { x: false } },
-    scales: { y: { range: (_plot, _min, max) => [0, Math.max(4, max * 1.1)] } },
+    scales: {
+      y: { range: (_plot, _min, max: number | null) => [0, Math.max(4, (max ?? 0) * 1.1)] },
+    },
     axes: [
       {
         ...axis,
         size: 24,
         space: 90,
-        incrs: [1, 2, 5, 10, 15, 30, 60, 300, 900, 3_600].map((seconds) => seconds * 1_000),
+        incrs: [1, 2, 5, 10, 15, 30, 60, 300, 900, 1_800, 3_600, 7_200, 14_400, 21_600, 43_200].map(
+          (seconds) => seconds * 1_000,
+        ),
         grid: { show: false },
-        values: (_plot, times) => times.map(clock),
+        values: (_plot, times, _axis, _space, stepMs) =>
+          times.map((ms) => (stepMs < 60_000 ? clock(ms) : clock(ms).slice(0, 5))),
       },
       { ...axis, size: 44, grid: { stroke: colour('border'), width: 1 } },
     ],
@@ -60,7 +71,7 @@ function optionsFor(
         fill: line === 0 ? `${colour(tone)}18` : undefined,
         width: 1.75,
         dash: DASHES[line]?.map((length) => length * devicePixelRatio),
-        points: { show: false },
+        points: { show: false, size: 4, fill: colour(tone), filter: lonePoints },
       })),
     ],
   };
@@ -111,7 +122,9 @@ export function Chart(props: ChartProps) {
       {isTable ? (
         <Table
           label={label}
-          rows={[...timesMs.keys()].reverse()}
+          rows={[...timesMs.keys()]
+            .filter((at) => series.some(({ values }) => values[at] !== null))
+            .reverse()}
           rowKey={timeOf}
           columns={[
             { header: words.time, cell: (at) => format.clock(timeOf(at)) },

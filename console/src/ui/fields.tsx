@@ -177,8 +177,11 @@ export function Segments<Value extends string | number>({
 
 export function Checkbox({
   children,
+  hideLabel,
   ...rest
 }: {
+  hideLabel?: boolean;
+  isDisabled?: boolean;
   isSelected: boolean;
   onChange: (isSelected: boolean) => void;
   children: ReactNode;
@@ -189,7 +192,7 @@ export function Checkbox({
         <span className="checkbox-box">
           <Check />
         </span>
-        <span>{children}</span>
+        <span className={hideLabel ? 'sr-only' : undefined}>{children}</span>
       </CheckboxButton>
     </CheckboxField>
   );

@@ -12,12 +12,19 @@ interface ModalProps {
   readonly children: ReactNode;
 }
 
-/** The button that opened a dialog may be gone when it closes. React Aria tries to go back to it in the next frame. */
+/** The button that opened a dialog may be gone when it closes, or go when the change shows. React Aria tries to go back to it in the next frame. */
 function restoreFocus(): void {
   requestAnimationFrame(() =>
     requestAnimationFrame(() => {
-      if (document.activeElement === document.body)
-        document.querySelector('h1')?.focus({ preventScroll: true });
+      const opener = document.activeElement;
+      const observer = new MutationObserver(look);
+      function look(): void {
+        if (document.activeElement === document.body)
+          document.querySelector('h1')?.focus({ preventScroll: true });
+        if (document.activeElement !== opener) observer.disconnect();
+      }
+      observer.observe(document.body, { childList: true, subtree: true });
+      look();
     }),
   );
 }

@@ -44,6 +44,8 @@ export const useWords = defineWords(
     needsPreview: 'There is no preview yet.',
     needsReason: 'Give a reason first.',
     needsConfirmation: 'Type the confirmation first.',
+    partlyDone: 'Not everything was done.',
+    dismiss: 'Dismiss this message',
   },
   {
     close: '关闭',
@@ -84,5 +86,7 @@ export const useWords = defineWords(
     needsPreview: '尚无预览结果。',
     needsReason: '请先填写原因。',
     needsConfirmation: '请先输入确认文本。',
+    partlyDone: '未能全部完成。',
+    dismiss: '关闭此消息',
   },
 );

@@ -31,12 +31,13 @@ export async function confirm(page: Page, label: string): Promise<string[]> {
   expect(ran.code, ran.stderr).toBe(0);
   await expect.poll(() => button(dialog, label).isEnabled()).toBe(true);
   await button(dialog, label).click();
-  await shows(dialog, 'Done.');
+  await shows(page.locator('.toast, [role=dialog]'), 'Done.');
   return words;
 }
 
+/** For a dialog that closes by itself. */
 export async function confirmAndClose(page: Page, label: string): Promise<string[]> {
   const words = await confirm(page, label);
-  await button(page.getByRole('dialog'), 'Close').click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
   return words;
 }

@@ -24,7 +24,12 @@ export async function seedShop({ seed, v1, service }: Stage, prefix: string, stu
     v1('POST /v1/topics/{name}/subscribe', { name: `${prefix}order-paid`, url: steps[2]! }),
   ]);
   payments.fail({ status: 503, body: CAUSE });
-  const gids = await seed.sagas(`${prefix}order`, stuck, steps);
+  const gids = await seed.sagas(`${prefix}order`, stuck, steps, {
+    fields: {
+      name: `${prefix}checkout`,
+      labels: { region: `${prefix}eu`, channel: 'web', tier: 'gold' },
+    },
+  });
   await until('the orders are stuck', 60_000, async () =>
     (await v1('GET /v1/stuck')).groups.find(
       ({ target, count }) => target === payments.url && count === stuck,

@@ -65,7 +65,9 @@ export function Certificates() {
           confirmLabel={words.reload}
           onClose={() => setReloading(false)}
           command={(reason) => commandLine('cert reload', [], { reason })}
-          result={({ uses }) => <Problems uses={uses} />}
+          result={({ uses }) =>
+            uses.some(({ problem }) => problem !== null) ? <Problems uses={uses} /> : undefined
+          }
         >
           <p>{words.reloadEffect}</p>
         </ActionDialog>

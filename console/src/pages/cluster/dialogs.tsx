@@ -68,7 +68,7 @@ function Outcome({ leaderId, voters, learners }: AnswerOf<'POST /v1/members'>) {
   );
 }
 
-const result = (answer: AnswerOf<'POST /v1/members'>) => <Outcome {...answer} />;
+const summary = (answer: AnswerOf<'POST /v1/members'>) => <Outcome {...answer} />;
 
 type MemberProps = Props & MemberChange;
 
@@ -77,7 +77,7 @@ function useFrame({ verb, member, onClose }: MemberProps) {
   return {
     title: `${words.node(member.id)} · ${words.verbs[verb]}`,
     confirmLabel: words.verbs[verb],
-    result,
+    summary,
     onClose,
   };
 }
@@ -203,7 +203,7 @@ export function AddDialog({ cluster, onClose }: Props) {
       endpoint="POST /v1/members"
       input={address === '' ? undefined : { address, learner }}
       confirmLabel={words.confirmAdd}
-      result={result}
+      summary={summary}
       onClose={onClose}
       command={(reason) => commandLine('member add', [address], { learner, reason })}
     >

@@ -58,7 +58,6 @@ function OneJob({ id }: { id: string }) {
           command={(reason) => commandLine('job stop', [id], { reason })}
           preview={({ job }) => <JobProgress job={job} />}
           blocked={({ job }) => (job.status === 'running' ? undefined : words.notRunning)}
-          result={({ job }) => <JobProgress job={job} />}
           onClose={() => setIsStopping(false)}
         >
           <p>{words.stopHint}</p>

@@ -1,8 +1,17 @@
 // A job's progress and failures.
 
 import { useState } from 'react';
-import { type AnswerOf, useRead } from '../../data/index.ts';
-import { Button, Empty, GidLink, Progress, QueryState, ServerText, Table } from '../../ui/index.ts';
+import { type AnswerOf, href, useRead } from '../../data/index.ts';
+import {
+  Button,
+  Empty,
+  GidLink,
+  Link,
+  Progress,
+  QueryState,
+  ServerText,
+  Table,
+} from '../../ui/index.ts';
 import { useFormat } from '../../words/index.ts';
 import { useWords } from './words.ts';
 import './jobs.css';
@@ -15,14 +24,40 @@ export function JobBar({ job }: { job: Job }) {
   return (
     <Progress
       label={words.progress}
-      value={job.done + job.skipped + job.failed}
+      value={job.status === 'done' ? job.total : job.done + job.skipped + job.failed}
       max={job.total}
       tone={job.failed > 0 ? 'warn' : tone}
     />
   );
 }
 
-export function JobProgress({ job }: { job: Job }) {
+interface Props {
+  readonly job: Job;
+  readonly previewCount?: number;
+}
+
+/** Accounts for those that were counted, but that the job never met. */
+function Rest({ job, previewCount = 0 }: Props) {
+  const words = useWords();
+  const count = Math.max(job.total, previewCount) - job.done - job.skipped - job.failed;
+  return job.status === 'done' && count > 0 && <p>{words.rest(count)}</p>;
+}
+
+export function JobSummary(props: Props) {
+  const { id, done, skipped } = props.job;
+  const words = useWords();
+  return (
+    <>
+      <p>
+        {words.states.done} {words.changed(done, skipped)}
+      </p>
+      <Rest {...props} />
+      <Link href={href('/job', { id })}>{words.openJob}</Link>
+    </>
+  );
+}
+
+export function JobProgress({ job, previewCount }: Props) {
   const words = useWords();
   const format = useFormat();
   return (
@@ -37,6 +72,7 @@ export function JobProgress({ job }: { job: Job }) {
           </div>
         ))}
       </dl>
+      <Rest job={job} previewCount={previewCount} />
       {job.skipped > 0 && <p className="small muted">{words.skippedHint}</p>}
       {job.action !== 'force-stop' && job.done > 0 && (
         <p className="small muted">{words.changedHint}</p>

@@ -5,7 +5,7 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { OctagonX, RotateCw, Undo2 } from 'lucide-react';
-import { useState } from 'react';
+import { useEffect, useState } from 'react';
 import { type AnswerOf, call, href, useRead } from '../../data/index.ts';
 import {
   ActionDialog,
@@ -16,17 +16,19 @@ import {
   NumberField,
   QueryState,
   ServerText,
+  toast,
   UntrustedText,
 } from '../../ui/index.ts';
 import { useLanguage } from '../../words/index.ts';
 import { Chips } from '../transactions/chips.tsx';
 import { createdUntil, type Filter, fieldsOf, inputOf, optionsOf } from '../transactions/filter.ts';
 import { ONCE } from '../transactions/reading.ts';
-import { Failures, JobProgress } from './progress.tsx';
+import { Failures, JobProgress, JobSummary } from './progress.tsx';
 import { useWords } from './words.ts';
 
 export const ACTIONS = ['retry', 'abort', 'force-stop'] as const;
 export const ICONS = { retry: RotateCw, abort: Undo2, 'force-stop': OctagonX };
+export const VARIANTS = { retry: undefined, abort: 'risky', 'force-stop': 'risky' } as const;
 const USUAL_RATE = 500;
 
 export interface JobRequest {
@@ -88,7 +90,9 @@ export function StartJob({ action, filter, onClose }: JobRequest & { onClose: ()
       destructive={isFinal}
       confirmText={isFinal ? action : undefined}
       confirmLabel={words.start}
-      result={() => <Started id={id} />}
+      result={(_answer, previewed) => (
+        <Started id={id} previewCount={previewed?.count} onClose={onClose} />
+      )}
       onClose={onClose}
     >
       <p>{words.effects[action]}</p>
@@ -131,15 +135,23 @@ function Preview({ answer }: { answer: AnswerOf<'POST /v1/jobs'> }) {
   );
 }
 
-function Started({ id }: { id: string }) {
+/** It closes when the job has ended without a failure. */
+function Started(props: { id: string; previewCount: number | undefined; onClose: () => void }) {
+  const { id, previewCount, onClose } = props;
   const words = useWords();
   const query = useRead('GET /v1/jobs/{id}', { id }, { everyMs: 1_000 });
+  const { data } = query;
+  useEffect(() => {
+    if (data?.status !== 'done' || data.failed > 0) return;
+    toast.set({ details: <JobSummary job={data} previewCount={previewCount} /> });
+    onClose();
+  }, [data, previewCount, onClose]);
   return (
     <div className="stack">
       <QueryState query={query}>
         {(job) => (
           <>
-            <JobProgress job={job} />
+            <JobProgress job={job} previewCount={previewCount} />
             {job.failed > 0 && <Failures job={job} limit={5} />}
           </>
         )}

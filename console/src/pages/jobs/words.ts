@@ -70,6 +70,10 @@ export const useWords = defineWords(
     stopHint: 'Completed changes are not undone. A stopped job cannot be resumed.',
     notRunning: 'The job is not running.',
     stoppedBy: (name: string) => `Stopped by ${name}`,
+    changed: (done: number, skipped: number) =>
+      `It changed ${done.toLocaleString('en')}${skipped > 0 ? `, and skipped ${skipped.toLocaleString('en')} that needed no change` : ''}.`,
+    rest: (count: number) =>
+      `The other ${count.toLocaleString('en')} had finished or moved on without it.`,
   },
   {
     title: '批量任务',
@@ -139,5 +143,8 @@ export const useWords = defineWords(
     stopHint: '已完成的更改会保留。任务停止后无法继续。',
     notRunning: '任务未在运行。',
     stoppedBy: (name: string) => `由 ${name} 停止`,
+    changed: (done, skipped) =>
+      `已处理 ${done.toLocaleString('en')} 个${skipped > 0 ? `，跳过 ${skipped.toLocaleString('en')} 个无需更改的事务` : ''}。`,
+    rest: (count) => `其余 ${count.toLocaleString('en')} 个已自行结束或继续执行。`,
   },
 );

@@ -134,11 +134,12 @@ function RecentActions() {
   );
 }
 
-export function Activity() {
+export function Activity({ children }: { children: ReactNode }) {
   const words = useWords();
   const denial = useDenial('audit:read');
   return (
-    <div className="grid">
+    <div className="overview-cards">
+      {children}
       <Card
         flush
         title={words.alerts}

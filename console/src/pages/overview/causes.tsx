@@ -3,7 +3,16 @@
 import { Pause, Play, RotateCw } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { type AnswerOf, href } from '../../data/index.ts';
-import { Button, Card, ErrorKind, Link, Status, TargetLink, Time } from '../../ui/index.ts';
+import {
+  Button,
+  Card,
+  ErrorKind,
+  Link,
+  NameLink,
+  Status,
+  TargetLink,
+  Time,
+} from '../../ui/index.ts';
 import { useStableOrder } from '../../ui/table.tsx';
 import { useFormat, useTerms } from '../../words/index.ts';
 import { StartJob } from '../jobs/start-job.tsx';
@@ -38,6 +47,9 @@ function Cause({ group, show }: { group: Group; show: Show }) {
           {target !== null && <TargetLink target={target} />}
           <ErrorKind kind={errorKind} />
           {hold && <Status value={hold} />}
+          {group.names.map((name) => (
+            <NameLink key={name} name={name} within={{ ...filter, stuck: true }} />
+          ))}
         </div>
         <p className="muted">
           {hold === 'paused' || hold === 'quarantine' ? words.held[hold] : terms.advice(errorKind)}

@@ -4,7 +4,6 @@ import { type ReactNode, useState } from 'react';
 import { type AnswerOf, href, useConnection, useRead } from '../../data/index.ts';
 import {
   Card,
-  Chart,
   Duration,
   Link,
   Notice,
@@ -17,6 +16,7 @@ import {
 import { useFormat } from '../../words/index.ts';
 import { Activity } from './activity.tsx';
 import { Causes } from './causes.tsx';
+import { Charts, FLOWS } from './charts.tsx';
 import { useProblems } from './problems.tsx';
 import { useWords } from './words.ts';
 import './overview.css';
@@ -24,11 +24,6 @@ import './overview.css';
 type Overview = AnswerOf<'GET /v1/overview'>;
 
 const UNFINISHED = ['prepared', 'submitted', 'aborting'];
-const FLOWS = [
-  { name: 'begun', tone: 'info', statuses: [] },
-  { name: 'succeeded', tone: 'good', statuses: ['succeed'] },
-  { name: 'failed', tone: 'bad', statuses: ['failed'] },
-] as const;
 
 function Verdict({ isOld, ...overview }: Overview & { isOld: boolean }) {
   const { cluster, stuck, complete } = overview;
@@ -40,16 +35,17 @@ function Verdict({ isOld, ...overview }: Overview & { isOld: boolean }) {
   const tone = (
     { well: isNothingStuck ? 'good' : 'warn', degraded: 'warn', unavailable: 'bad' } as const
   )[health];
-  const title = (
-    <>
-      {words.health[health]} {isNothingStuck && words.noneStuck}
-      {stuck.count > 0 && words.stuckCount(format.number(stuck.count))}
-    </>
-  );
+  const stuckText = stuck.count > 0 && words.stuckCount(format.number(stuck.count), complete);
+  const healthText = health === 'well' && stuckText ? words.itselfWell : words.health[health];
+  // The worst comes first, and good news is never in the title beside bad news.
+  const [title, rest] =
+    stuckText && health !== 'unavailable'
+      ? [stuckText, healthText]
+      : [healthText, stuckText || (isNothingStuck && words.noneStuck)];
   return (
     <>
       <Notice tone={tone} title={title}>
-        {!complete && words.incomplete}
+        {rest} {!complete && words.incomplete}
       </Notice>
       {problems}
     </>
@@ -156,21 +152,10 @@ export default function OverviewPage() {
             <Verdict {...overview} isOld={isOld || overview.stale} />
             <Figures {...overview} />
             <Causes groups={overview.stuck.groups} show={setDialog} />
-            <div className="overview-middle">
-              <Card title={words.flow}>
-                <Chart
-                  label={words.flow}
-                  timesMs={overview.history.map(({ timeMs }) => timeMs)}
-                  series={FLOWS.map(({ name, tone }) => ({
-                    label: words[name],
-                    tone,
-                    values: overview.history.map((second) => second[name]),
-                  }))}
-                />
-              </Card>
+            <Charts seconds={overview.history} />
+            <Activity>
               <Members {...overview} />
-            </div>
-            <Activity />
+            </Activity>
           </>
         )}
       </QueryState>

@@ -9,8 +9,8 @@ export const useWords = defineWords(
       unavailable: 'The cluster is unavailable from this node.',
     },
     isOld: 'This is the last known state.',
-    stuckCount: (count: string) =>
-      count === '1' ? '1 transaction is stuck.' : `${count} transactions are stuck.`,
+    stuckCount: (count: string, isExact: boolean) =>
+      `${isExact ? '' : 'At least '}${count} ${count === '1' ? 'transaction is' : 'transactions are'} stuck.`,
     noneStuck: 'Nothing is stuck.',
     incomplete:
       'There were too many transactions to scan completely, so the counts may be too low.',
@@ -71,6 +71,12 @@ export const useWords = defineWords(
     recentActions: 'Recent operator actions',
     auditLog: 'See the audit log',
     noRecentActions: 'No recent operator actions.',
+    itselfWell: 'The nodes of the cluster are healthy.',
+    history: 'History',
+    range: 'Time range',
+    stuckChart: 'Stuck transactions',
+    recorded: (id: number, time: string) =>
+      `Recorded by node ${id} since its start at ${time}. A gap means that nothing was counted.`,
   },
   {
     title: '概览',
@@ -80,7 +86,7 @@ export const useWords = defineWords(
       unavailable: '集群目前无法通过此节点接收事务。',
     },
     isOld: '以下是最后已知的状态。',
-    stuckCount: (count) => `有 ${count} 个事务受阻。`,
+    stuckCount: (count, isExact) => `${isExact ? '' : '至少'}有 ${count} 个事务受阻。`,
     noneStuck: '没有受阻的事务。',
     incomplete: '事务过多，未能全部检查，实际数量可能更高。',
     failing: { archive: '无法写入归档。', backup: '定时备份失败。' },
@@ -134,5 +140,10 @@ export const useWords = defineWords(
     recentActions: '最近的运维操作',
     auditLog: '查看日志',
     noRecentActions: '最新记录中没有运维操作。',
+    itselfWell: '集群的各节点运行正常。',
+    history: '历史趋势',
+    range: '时间范围',
+    stuckChart: '受阻事务数',
+    recorded: (id, time) => `由节点 ${id} 自 ${time} 启动以来记录。空白表示该时段没有统计数据。`,
   },
 );

@@ -1,20 +1,21 @@
 // The transactions that are stuck on one target with one kind of error, and what can be done about them.
 
 import { Pause, Play } from 'lucide-react';
-import { type AnswerOf, href, useDenial, useRead } from '../../data/index.ts';
+import { type AnswerOf, href } from '../../data/index.ts';
 import {
   Button,
   Duration,
   ErrorKind,
   GidLink,
   Link,
+  NameLink,
   Status,
   TargetLink,
   Time,
   UntrustedText,
 } from '../../ui/index.ts';
 import { useFormat, useTerms } from '../../words/index.ts';
-import { ICONS, type JobRequest } from '../jobs/start-job.tsx';
+import { ICONS, type JobRequest, VARIANTS } from '../jobs/start-job.tsx';
 import { useWords as useJobWords } from '../jobs/words.ts';
 import { useWords } from './words.ts';
 
@@ -23,7 +24,6 @@ export type Intent = JobRequest | { readonly action: 'pause' | 'resume'; readonl
 
 interface Props {
   readonly group: Group;
-  readonly quotes: boolean;
   readonly isGone: boolean;
   readonly onIntent: (intent: Intent) => void;
 }
@@ -48,8 +48,8 @@ export function GroupCard(props: Props) {
           <ErrorKind kind={errorKind} />
           {hold !== null && <Status value={hold} />}
         </h2>
+        <Example group={group} />
         <p>{hold === 'paused' ? words.pausedHint : terms.advice(errorKind)}</p>
-        {props.quotes && <Quote group={group} />}
         <dl className="small">
           <div>
             <dt>{words.oldest}</dt>
@@ -81,21 +81,31 @@ export function GroupCard(props: Props) {
   );
 }
 
-/** The service's last response to the oldest transaction. Its line is reserved, to avoid a layout shift. */
-function Quote({ group: { target, errorKind, sampleGids } }: { group: Group }) {
-  const [gid = ''] = sampleGids;
-  const enabled = useDenial('payload:read') === undefined && errorKind !== 'not_called';
-  const { data } = useRead('GET /v1/transactions/{gid}', { gid }, { enabled, everyMs: 60_000 });
-  const last = data?.rows
-    .filter((row) => row.awaited && row.target === target)
-    .map(({ attempts }) => attempts.at(-1))
-    .find((attempt) => attempt?.errorKind === errorKind);
+/** Its names, and the step and the response on which the oldest is stuck. */
+function Example({ group: { target, errorKind, names, step, answer } }: { group: Group }) {
+  const words = useWords();
+  const within = { stuck: true, target, errorKind };
   return (
-    enabled && (
-      <div className="stuck-quote small">
-        <UntrustedText mono truncate text={last?.answer ?? '–'} />
-      </div>
-    )
+    <>
+      {(names.length > 0 || step) && (
+        <div className="row">
+          {names.map((name) => (
+            <NameLink key={name} name={name} within={within} />
+          ))}
+          {step && (
+            <span>
+              <span className="muted">{words.step}</span> <UntrustedText mono text={step} />
+            </span>
+          )}
+        </div>
+      )}
+      {answer && (
+        <div className="stuck-quote small">
+          <span className="muted nowrap">{words.answer}</span>
+          <UntrustedText mono text={answer} />
+        </div>
+      )}
+    </>
   );
 }
 
@@ -118,6 +128,7 @@ function Actions({ group: { target, errorKind, hold }, onIntent }: Props) {
         <Button
           key={action}
           icon={ICONS[action]}
+          variant={VARIANTS[action]}
           permission="txn:operate"
           onPress={() => onIntent({ action, filter: { target, errorKind } })}
         >

@@ -28,9 +28,6 @@ export default function Stuck() {
   );
 }
 
-/** Each quoted response costs a request. */
-const QUOTED_MAX = 8;
-
 const keyOf = ({ target, errorKind }: Group) => `${errorKind} ${target ?? ''}`;
 
 function Groups({
@@ -78,14 +75,8 @@ function Groups({
         onPointerEnter={() => setFrozen(groups)}
         onPointerLeave={() => setFrozen([])}
       >
-        {[...places].map(([key, group], at) => (
-          <GroupCard
-            key={key}
-            group={group}
-            quotes={at < QUOTED_MAX}
-            isGone={!groups.includes(group)}
-            onIntent={onIntent}
-          />
+        {[...places].map(([key, group]) => (
+          <GroupCard key={key} group={group} isGone={!groups.includes(group)} onIntent={onIntent} />
         ))}
       </div>
       {groupCount > groups.length && (

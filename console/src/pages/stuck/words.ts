@@ -23,6 +23,8 @@ export const useWords = defineWords(
     pausedHint: 'The target is paused. No calls are made until it is resumed.',
     pause: 'Pause',
     resume: 'Resume',
+    step: 'at the step',
+    answer: 'Last attempt:',
   },
   {
     title: '受阻事务',
@@ -44,5 +46,7 @@ export const useWords = defineWords(
     pausedHint: '目标服务已暂停，恢复之前不会发出调用。',
     pause: '暂停',
     resume: '恢复',
+    step: '受阻步骤',
+    answer: '最近一次尝试：',
   },
 );

@@ -16,14 +16,15 @@ import {
   visible,
 } from '../../ui/index.ts';
 import { useLanguage } from '../../words/index.ts';
-import { ICONS, type JobRequest } from '../jobs/start-job.tsx';
+import { ICONS, type JobRequest, VARIANTS } from '../jobs/start-job.tsx';
 import { base64Of } from './curl.ts';
+import { useJsonField } from './json-field.ts';
 import type { Repairs, Row } from './model.ts';
 import { useWords } from './words.ts';
 
 type Repaired = AnswerOf<'POST /v1/transactions/{gid}/retry'>;
 export type Intent =
-  | { readonly action: JobRequest['action'] }
+  | { readonly action: JobRequest['action']; readonly isCancel?: boolean }
   | { readonly action: 'edit-branch' | 'resolve-branch'; readonly row: Row };
 
 export interface RepairProps {
@@ -35,8 +36,14 @@ const ALL_ICONS = { ...ICONS, 'edit-branch': Pencil, 'resolve-branch': CheckChec
 /** A node lists at most this many branches that allow an action. For the others, the preview decides. */
 const NAMED_MAX = 100;
 
-export function RepairButton({ intent, repairs, onIntent }: RepairProps & { intent: Intent }) {
+/** For a typed workflow, an abort is called a cancellation. */
+function useLabel(intent: Intent): string {
   const words = useWords();
+  return 'row' in intent || !intent.isCancel ? words.actions[intent.action] : words.cancel;
+}
+
+export function RepairButton({ intent, repairs, onIntent }: RepairProps & { intent: Intent }) {
+  const [words, label] = [useWords(), useLabel(intent)];
   const { whyNot, branches } =
     repairs?.actions.find(({ action }) => action === intent.action) ?? {};
   const isLeftOut =
@@ -48,12 +55,13 @@ export function RepairButton({ intent, repairs, onIntent }: RepairProps & { inte
   return (
     <Button
       small={'row' in intent}
+      variant={'row' in intent ? undefined : VARIANTS[intent.action]}
       icon={ALL_ICONS[intent.action]}
       permission={intent.action === 'edit-branch' ? 'payload:read' : 'txn:operate'}
       disabledReason={reason && visible(reason)}
       onPress={() => onIntent(intent)}
     >
-      {words.actions[intent.action]}
+      {label}
     </Button>
   );
 }
@@ -82,17 +90,17 @@ function Effect({ answer }: { answer: Repaired }) {
   );
 }
 
-/** The transaction may have changed since the preview, so the actual effect is shown again. */
-function useCommon(action: Intent['action'], onClose: () => void) {
-  const title = useWords().actions[action];
-  const effect = (answer: Repaired) => <Effect answer={answer} />;
+/** A retry is not bound to its preview, so the toast has the actual effect. */
+function useCommon(intent: Intent, onClose: () => void) {
+  const { action } = intent;
+  const title = useLabel(intent);
   const destructive = action !== 'retry';
   const reason = destructive ? 'required' : 'optional';
   return {
     title,
     confirmLabel: title,
-    preview: effect,
-    result: effect,
+    preview: (answer: Repaired) => <Effect answer={answer} />,
+    summary: ({ summary }: Repaired) => <ServerText text={summary} />,
     pin: ({ planHash }: Repaired) => (destructive ? { planHash } : {}),
     destructive,
     reason,
@@ -107,7 +115,7 @@ interface Props {
 
 export function RepairDialog({ gid, intent, onClose }: Props & { intent: Intent }) {
   const words = useWords();
-  const common = useCommon(intent.action, onClose);
+  const common = useCommon(intent, onClose);
   if (!('row' in intent)) {
     const { action } = intent;
     return (
@@ -124,23 +132,40 @@ export function RepairDialog({ gid, intent, onClose }: Props & { intent: Intent 
     );
   }
   if (intent.action === 'edit-branch') return <Edit gid={gid} row={intent.row} onClose={onClose} />;
-  const { branchId, op } = intent.row;
+  return <Resolve gid={gid} row={intent.row} onClose={onClose} />;
+}
+
+function Resolve({ gid, row, onClose }: Props & { row: Row }) {
+  const words = useWords();
+  const common = useCommon({ action: 'resolve-branch', row }, onClose);
+  const { json: response, field } = useJsonField();
+  const { branchId, op, needsResponse } = row;
   return (
     <ActionDialog
       {...common}
       endpoint="POST /v1/transactions/{gid}/resolve-branch"
-      input={{ gid, branchId, op }}
-      command={(reason) => commandLine('txn resolve', [gid, branchId, op], { reason })}
+      input={needsResponse && response === undefined ? undefined : { gid, branchId, op, response }}
+      command={(reason) => commandLine('txn resolve', [gid, branchId, op], { response, reason })}
     >
       <UntrustedText mono text={`${gid} ${branchId} ${op}`} />
       <p>{words.effects['resolve-branch']}</p>
+      {needsResponse && (
+        <TextField
+          mono
+          multiline
+          autoFocus
+          label={words.response}
+          description={words.responseHint}
+          {...field}
+        />
+      )}
     </ActionDialog>
   );
 }
 
 function Edit({ gid, row, onClose }: Props & { row: Row }) {
   const words = useWords();
-  const common = useCommon('edit-branch', onClose);
+  const common = useCommon({ action: 'edit-branch', row }, onClose);
   const [address, setAddress] = useState(row.url);
   const [payload, setPayload] = useState<string>();
   const [isForced, setIsForced] = useState(false);

@@ -21,7 +21,18 @@ import { useFormat } from '../../words/index.ts';
 import { RepairButton, type RepairProps } from './actions.tsx';
 import { curlOf, isPlainHttp } from './curl.ts';
 import { BADGES } from './graph.tsx';
-import { type Detail, isSpecificError, type Row, stateOf } from './model.ts';
+import {
+  type Detail,
+  foldAttempts,
+  inputOfWorkflow,
+  isSpecificError,
+  isTimer,
+  isTypedWorkflow,
+  nameOfStep,
+  type Row,
+  resultOf,
+  stateOf,
+} from './model.ts';
 import { useWords } from './words.ts';
 
 const NAMED_MAX = 20;
@@ -39,19 +50,29 @@ export function Call({
 }) {
   const words = useWords();
   const state = stateOf(row, detail);
-  const before = row.after.slice(0, NAMED_MAX).map((one) => detail.rows[one]?.branchId);
+  const before = row.after
+    .slice(0, NAMED_MAX)
+    .flatMap((one) => detail.rows[one] ?? [])
+    .map(nameOfStep);
   const edits = repairProps.repairs?.repairs.filter(({ action }) => action === 'edit-branch');
+  // Of a typed workflow, the cluster makes only the callback and the compensations.
+  const isOfProgram = isTypedWorkflow(detail) && (row.op === 'action' || isTimer(row));
+  const dataRow = isOfProgram ? resultOf(row, detail) : row;
+  const notKept = row.op === 'resume' ? 0 : row.attemptCount - row.attempts.length;
   return (
     <Card
-      title={words.call(visible(row.branchId), row.op)}
-      actions={(['edit-branch', 'resolve-branch'] as const).map((action) => (
-        <RepairButton key={action} intent={{ action, row }} {...repairProps} />
-      ))}
+      title={titleOf(row, detail, words)}
+      actions={
+        !isOfProgram &&
+        (['edit-branch', 'resolve-branch'] as const).map((action) => (
+          <RepairButton key={action} intent={{ action, row }} {...repairProps} />
+        ))
+      }
     >
       <div className="stack">
         <div className="row">
           <Badge {...BADGES[state]}>{words.states[state]}</Badge>
-          {row.url === '' ? words.noUrl : <UntrustedText mono text={row.url} />}
+          <Place row={row} />
           {before.length > 0 && (
             <span className="muted">
               <UntrustedText
@@ -66,13 +87,41 @@ export function Call({
           )}
         </div>
         {row.attempts.length > 0 && <Attempts row={row} />}
-        {row.attemptCount > row.attempts.length && (
-          <p className="small muted">{words.notKept(row.attemptCount - row.attempts.length)}</p>
-        )}
+        {notKept > 0 && <p className="small muted">{words.notKept(notKept)}</p>}
+        <Text label={words.inputs} text={linesOf(row.inputs, ' ← ')} />
         {detail.redacted && <p className="small muted">{words.redacted}</p>}
-        <Payload key={edits?.at(-1)?.seq} gid={detail.gid} row={row} />
+        {dataRow && row.op !== 'resume' && (
+          <Payload key={edits?.at(-1)?.seq} gid={detail.gid} row={dataRow} />
+        )}
       </div>
     </Card>
+  );
+}
+
+function titleOf(row: Row, detail: Detail, words: ReturnType<typeof useWords>): string {
+  const { branchId, stepName, op } = row;
+  if (op === 'resume') return words.callback;
+  if (isTypedWorkflow(detail)) return words.step(visible(branchId), op);
+  return words.call(visible(stepName === null ? branchId : `${branchId} (${stepName})`), op);
+}
+
+function linesOf(pairs: Readonly<Record<string, string>> | undefined, between: string): string {
+  return Object.entries(pairs ?? {})
+    .map((pair) => pair.join(between))
+    .join('\n');
+}
+
+/** Where a call goes, or when a timer ends. */
+function Place({ row }: { row: Row }) {
+  const words = useWords();
+  if (!isTimer(row)) return row.url === '' ? words.noUrl : <UntrustedText mono text={row.url} />;
+  const endMs = row.finishedMs ?? row.untilMs;
+  if (endMs === undefined) return words.noTimeout;
+  const planned = row.op === 'sleep' ? words.sleepsUntil : words.timesOut;
+  return (
+    <span>
+      {row.finishedMs === null ? planned : words.ended} <Time ms={endMs} absolute />
+    </span>
   );
 }
 
@@ -81,28 +130,32 @@ function Attempts({ row }: { row: Row }) {
   const format = useFormat();
   return (
     <ol className="one-attempts" aria-label={words.attempts}>
-      {row.attempts.map(({ attempt, atMs, durationMs, outcome, errorKind, answer, nextTryMs }) => (
-        <li key={attempt}>
+      {foldAttempts(row.attempts).map(({ first, last, count }) => (
+        <li key={first.attempt}>
           <div className="row">
-            <strong>#{attempt}</strong>
-            {outcome === 'unknown' && isSpecificError(errorKind) ? (
-              <ErrorKind kind={errorKind} />
+            <strong>
+              #{first.attempt}
+              {count > 1 && `–${last.attempt}`}
+            </strong>
+            {last.outcome === 'unknown' && isSpecificError(last.errorKind) ? (
+              <ErrorKind kind={last.errorKind} />
             ) : (
-              <Status value={outcome} />
+              <Status value={last.outcome} />
             )}
-            <Time ms={atMs} absolute />
+            <Time ms={last.atMs} absolute />
             <span className="muted small">
-              {words.took} <Duration ms={durationMs} />
+              {words.took} <Duration ms={last.durationMs} />
             </span>
-            {nextTryMs !== null && (
-              <span className="muted small">{words.planned(format.clock(nextTryMs))}</span>
+            {last.nextTryMs !== null && (
+              <span className="muted small">{words.planned(format.clock(last.nextTryMs))}</span>
             )}
           </div>
-          {answer && (
+          {last.answer && (
             <div className="muted">
-              <UntrustedText mono text={answer} />
+              <UntrustedText mono text={last.answer} />
             </div>
           )}
+          {count > 1 && <p className="muted small">{words.same(count, format.time(first.atMs))}</p>}
         </li>
       ))}
     </ol>
@@ -110,13 +163,14 @@ function Attempts({ row }: { row: Row }) {
 }
 
 /** Each read is audited, so it is never refetched automatically, and never cached. */
-function Payload({ gid, row }: { gid: string; row: Row }) {
+export function Payload({ gid, row }: { gid: string; row: Row }) {
   const words = useWords();
   const format = useFormat();
   const { data, error, isPending, mutate, reset } = useMutation({
     mutationFn: () => call('GET /v1/transactions/{gid}', { gid, payloads: true, fromRow: row.row }),
     gcTime: 0,
   });
+  const kind = (['result', 'signal', 'resume'] as const).find((op) => op === row.op) ?? 'call';
   const isShown = data !== undefined || isPending;
   return (
     <>
@@ -126,10 +180,11 @@ function Payload({ gid, row }: { gid: string; row: Row }) {
           permission="payload:read"
           onPress={() => (isShown ? reset() : mutate())}
         >
-          {isShown ? words.hide : words.reveal}
+          {(isShown ? words.hide : words.reveal)[kind]}
         </Button>
         <span className="small muted">
-          {format.bytes(row.payloadBytes)} · {words.audited}
+          {kind !== 'resume' && `${format.bytes(row.payloadBytes)} · `}
+          {words.audited}
         </span>
       </div>
       {error !== null && <ErrorNotice error={error} />}
@@ -141,21 +196,31 @@ function Payload({ gid, row }: { gid: string; row: Row }) {
 function Revealed({ detail, row }: { detail: Detail; row: Row }) {
   const words = useWords();
   const { headers = {}, customData = '', result = '' } = detail.data ?? {};
+  if (row.op === 'resume') {
+    return (
+      <>
+        <Text label={words.input} text={inputOfWorkflow(customData)} />
+        <Text label={words.result} text={result} />
+        <Text label={words.headers} text={linesOf(headers, ': ')} />
+      </>
+    );
+  }
+  if (row.op === 'result' || row.op === 'signal') {
+    const label = row.op === 'result' ? words.result : words.signalData;
+    return <Text label={label} text={row.payload?.data ?? words.noData} />;
+  }
   return (
     <>
       <Text
         label={words.payload + (row.payload?.encoding === 'base64' ? ' (base64)' : '')}
         text={row.payload?.data ?? ''}
       />
-      <Text
-        label={words.headers}
-        text={Object.entries(headers)
-          .map((pair) => pair.join(': '))
-          .join('\n')}
-      />
+      <Text label={words.headers} text={linesOf(headers, ': ')} />
+      <Text label={words.stepHeaders} text={linesOf(row.headers, ': ')} />
+      <Text label={words.values} text={linesOf(row.values, ' = ')} />
       <Text label={words.customData} text={customData} />
       <Text label={words.result} text={result} />
-      {isPlainHttp(detail, row) ? (
+      {isPlainHttp(detail, row) && row.inputs === undefined ? (
         <Curl detail={detail} row={row} />
       ) : (
         <p className="small muted">{words.noCurl}</p>
@@ -193,5 +258,20 @@ function Text({ label, text }: { label: string; text: string }) {
       </figcaption>
       <UntrustedText mono block text={text.slice(0, SHOWN_MAX)} />
     </figure>
+  );
+}
+
+/** The input and the result of a typed workflow. Like a payload, they are read only on request. */
+export function WorkflowData({ detail }: { detail: Detail }) {
+  const words = useWords();
+  const [callback] = detail.rows;
+  return (
+    callback && (
+      <Card title={words.workflowData}>
+        <div className="stack">
+          <Payload gid={detail.gid} row={callback} />
+        </div>
+      </Card>
+    )
   );
 }

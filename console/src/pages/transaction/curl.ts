@@ -5,7 +5,7 @@ import type { Detail, Row } from './model.ts';
 
 /** Headers that a node does not forward, and names that curl would read as a file. */
 const OMITTED_HEADERS =
-  /^(@.*|accept-encoding|assent-park-after-retries|assent-step-timeouts|connection|content-length|expect|host|keep-alive|proxy-connection|te|trailer|transfer-encoding|upgrade)$/i;
+  /^(@.*|accept-encoding|assent-options|assent-park-after-retries|assent-step-timeouts|connection|content-length|expect|host|keep-alive|proxy-connection|te|trailer|transfer-encoding|upgrade)$/i;
 
 export function base64Of(text: string): string {
   return btoa(
@@ -21,7 +21,8 @@ export function isPlainHttp({ protocol, type }: Detail, { url }: Row): boolean {
 }
 
 /** It needs a detail that was read with its payloads. */
-export function curlOf({ gid, type, data }: Detail, { url, branchId, op, payload }: Row): string {
+export function curlOf({ gid, type, data }: Detail, row: Row): string {
+  const { url, branchId, op, payload } = row;
   const address = new URL(url);
   const query = new URLSearchParams({ branch_id: branchId, gid, op, trans_type: type });
   address.search += `${address.search === '' ? '' : '&'}${query.toString()}`;
@@ -31,7 +32,9 @@ export function curlOf({ gid, type, data }: Detail, { url, branchId, op, payload
     ['accept', 'application/json'],
   ]);
   // Curl sends line breaks as they are, so they could begin a second request.
-  for (const [name, value] of Object.entries(data?.headers ?? {}))
+  for (const [name, value] of [data?.headers, row.headers].flatMap((some) =>
+    Object.entries(some ?? {}),
+  ))
     if (!OMITTED_HEADERS.test(name) && !/[\r\n:]/.test(name) && !/[\r\n]/.test(value))
       headers.set(name.toLowerCase(), value);
   // The URL can be that of a node, which would take a request without this mark for one of its local admin.

@@ -12,7 +12,7 @@ import {
   UntrustedText,
 } from '../../ui/index.ts';
 import { useFormat, useLanguage, useTerms } from '../../words/index.ts';
-import type { Detail } from './model.ts';
+import { awaitedSignals, type Detail } from './model.ts';
 import { useWords } from './words.ts';
 
 const CAUSES: Readonly<Record<Detail['explanation']['cause'], string>> = {
@@ -38,14 +38,18 @@ function Chinese({ detail }: { detail: Detail }) {
     `该 ${type} 事务（${terms.status(status)}）${forced === null ? CAUSES[cause] : '已被强制终止，不会再调用或补偿任何分支。'}`,
   ];
   if (obstacle !== null && obstacle.row !== null) {
-    const { branchId, op, target, attemptCount, errorKind } = obstacle;
-    sentences.push(`它在等待分支 ${branchId ?? ''} 的 ${op ?? ''} 调用（${target ?? ''}）。`);
+    const { branchId, stepName, op, target, attemptCount, errorKind } = obstacle;
+    const step = stepName === null ? `分支 ${branchId ?? ''}` : `步骤 ${stepName}`;
+    const call = op === 'resume' ? '程序的回调' : `${step} 的 ${op ?? ''} 调用`;
+    sentences.push(`它在等待${call}（${target ?? ''}）。`);
     if (cause === 'failing')
       sentences.push(
         `第 ${attemptCount} 次尝试的结果：${terms.errorKind(errorKind)}。`,
         terms.advice(errorKind),
       );
   }
+  const signals = awaitedSignals(detail);
+  if (signals.length > 0) sentences.push(`它在等待信号 ${signals.join('、')}。`);
   if (untilMs !== null && untilMs > nowMs)
     sentences.push(`系统将在 ${format.duration(untilMs - nowMs)}后再次处理。`);
   return <UntrustedText text={sentences.join('')} />;

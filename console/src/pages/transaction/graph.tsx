@@ -1,10 +1,29 @@
 // The steps from left to right in the order in which they run, each with its compensation below it.
 
-import { Check, CircleDashed, CircleHelp, Clock, Play, RotateCw, X } from 'lucide-react';
+import {
+  Check,
+  CircleDashed,
+  CircleHelp,
+  Clock,
+  Hourglass,
+  Moon,
+  Play,
+  RotateCw,
+  X,
+} from 'lucide-react';
 import { useEffect, useRef } from 'react';
 import { ToggleButton } from 'react-aria-components';
-import { UntrustedText, visible } from '../../ui/index.ts';
-import { type Detail, type Place, placesOf, type Row, type Step, stateOf } from './model.ts';
+import { Time, UntrustedText, visible } from '../../ui/index.ts';
+import {
+  type Detail,
+  isTimer,
+  nameOfStep,
+  type Place,
+  placesOf,
+  type Row,
+  type Step,
+  stateOf,
+} from './model.ts';
 import { useWords } from './words.ts';
 
 export const BADGES = {
@@ -15,6 +34,13 @@ export const BADGES = {
   due: { tone: 'info', icon: Play },
   waiting: { tone: 'neutral', icon: Clock },
   idle: { tone: 'neutral', icon: CircleDashed },
+  running: { tone: 'info', icon: Play },
+  sleeping: { tone: 'info', icon: Moon },
+  listening: { tone: 'info', icon: Hourglass },
+  elapsed: { tone: 'good', icon: Check },
+  signalled: { tone: 'good', icon: Check },
+  timedOut: { tone: 'warn', icon: Clock },
+  abandoned: { tone: 'neutral', icon: CircleDashed },
 } as const;
 
 export interface Drawing {
@@ -68,14 +94,7 @@ export function Graph(drawing: Drawing) {
         <ol aria-label={words.steps}>
           {places.map((place) => (
             <li key={place.step[0].row} style={{ ...at(place), width: WIDTH }}>
-              <div className="one-step-name">
-                <strong>
-                  <UntrustedText mono truncate text={place.step[0].branchId} />
-                </strong>
-                <span className="muted">
-                  <UntrustedText truncate text={nameOf(place.step[0])} />
-                </span>
-              </div>
+              <Title row={place.step[0]} detail={drawing.detail} />
               {place.step.map((row) => (
                 <Node key={row.row} row={row} {...drawing} />
               ))}
@@ -87,9 +106,25 @@ export function Graph(drawing: Drawing) {
   );
 }
 
-/** The URL path is the best label for a step. */
-function nameOf({ url, target }: Row): string {
-  return /[^/:](\/[^?#]+)/.exec(url)?.[1] ?? target ?? '';
+function Title({ row, detail }: { row: Row; detail: Detail }) {
+  const words = useWords();
+  const { url, target, op, awaited, untilMs } = row;
+  const isCode = op === 'action' && detail.rows[0]?.op === 'resume' && url === detail.rows[0].url;
+  const path = isCode ? words.code : (/[^/:](\/[^?#]+)/.exec(url)?.[1] ?? target ?? '');
+  return (
+    <div className="one-step-name">
+      <strong>
+        <UntrustedText mono truncate text={op === 'resume' ? words.program : nameOfStep(row)} />
+      </strong>
+      <span className="muted">
+        {isTimer(row) ? (
+          awaited && <Time ms={untilMs ?? null} />
+        ) : (
+          <UntrustedText truncate text={path} />
+        )}
+      </span>
+    </div>
+  );
 }
 
 function Node({ row, detail, selected, onSelect }: Drawing & { row: Row }) {
@@ -105,11 +140,11 @@ function Node({ row, detail, selected, onSelect }: Drawing & { row: Row }) {
       onChange={() => onSelect(row.row)}
     >
       <Icon size={14} aria-hidden />
-      <span className="sr-only">{visible(row.branchId)}</span> {row.op}{' '}
+      <span className="sr-only">{visible(nameOfStep(row))}</span> {row.op}{' '}
       <span className="one-node-state">
         {words.states[state]}
         {/* The number of the attempt, as in their list. "Succeeded ×7" would read as seven payments. */}
-        {row.attemptCount > 1 && ` #${row.attemptCount}`}
+        {row.attemptCount > 1 && row.op !== 'resume' && ` #${row.attemptCount}`}
       </span>
     </ToggleButton>
   );

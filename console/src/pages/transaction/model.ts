@@ -9,6 +9,42 @@ export type Row = Detail['rows'][number];
 /** A call, and the one that undoes it. */
 export type Step = readonly [Row, ...Row[]];
 
+export function isTypedWorkflow({ rows }: Detail): boolean {
+  return rows[0]?.op === 'resume';
+}
+
+export function isTimer({ op }: Row): boolean {
+  return op === 'sleep' || op === 'wait';
+}
+
+export function nameOfStep({ stepName, branchId }: Row): string {
+  return stepName ?? branchId;
+}
+
+/** Results belong to their steps, and signals have a list. A program's callback matters only while it fails. */
+export function drawnRows({ rows, obstacle }: Detail): Row[] {
+  return rows.filter(({ row, op, awaited, attempts }) =>
+    op === 'resume'
+      ? obstacle?.row === row || (awaited && attempts.length > 0)
+      : op !== 'result' && op !== 'signal',
+  );
+}
+
+/** The row that has what a step of a typed workflow returned, or the signal that ended a wait. */
+export function resultOf({ branchId, op, status }: Row, { rows }: Detail): Row | undefined {
+  const wanted = op === 'action' ? 'result' : op === 'wait' && status === 'succeed' && 'signal';
+  return rows.findLast((one) => one.op === wanted && one.branchId === branchId);
+}
+
+/** The names of the open waits for which no signal has come. */
+export function awaitedSignals({ rows }: Detail): string[] {
+  const arrived = rows.filter(({ op, status }) => op === 'signal' && status === 'succeed');
+  return rows
+    .filter(({ op, awaited }) => op === 'wait' && awaited)
+    .map(({ branchId }) => branchId)
+    .filter((name) => !arrived.some(({ branchId }) => branchId === name));
+}
+
 export function stepsOf(rows: readonly Row[]): Step[] {
   const steps = new Map<number, [Row, ...Row[]]>();
   for (const row of rows) if (row.compensates === null) steps.set(row.row, [row]);
@@ -16,12 +52,40 @@ export function stepsOf(rows: readonly Row[]): Step[] {
   return [...steps.values()];
 }
 
-export function stateOf(row: Row, { status }: Detail) {
+function timerState({ op, status, awaited }: Row) {
+  if (status === 'succeed') return op === 'sleep' ? 'elapsed' : 'signalled';
+  if (status === 'failed') return 'timedOut';
+  if (!awaited) return 'abandoned';
+  return op === 'sleep' ? 'sleeping' : 'listening';
+}
+
+export function stateOf(row: Row, detail: Detail) {
+  const { status } = detail;
+  if (isTimer(row)) return timerState(row);
   if (row.status !== 'prepared') return row.status;
+  // A program records its step before it runs it.
+  if (row.op === 'action' && row.attemptCount === 0 && isTypedWorkflow(detail))
+    return row.awaited ? 'running' : 'unknown';
   if (row.awaited) return row.attemptCount > 0 ? 'retrying' : 'due';
   if (row.attemptCount > 0) return 'unknown';
   const mayBeCalled = row.compensates === null ? status !== 'aborting' : row.wanted;
   return isUnfinished(status) && mayBeCalled ? 'waiting' : 'idle';
+}
+
+type Attempt = Row['attempts'][number];
+
+/** Consecutive attempts with the same result are one entry: its first attempt, and its last. */
+export function foldAttempts(attempts: readonly Attempt[]) {
+  const runs: { first: Attempt; last: Attempt; count: number }[] = [];
+  for (const attempt of attempts) {
+    const run = runs.at(-1);
+    const fields = ['outcome', 'errorKind', 'answer'] as const;
+    if (run !== undefined && fields.every((field) => run.last[field] === attempt[field])) {
+      run.last = attempt;
+      run.count += 1;
+    } else runs.push({ first: attempt, last: attempt, count: 1 });
+  }
+  return runs;
 }
 
 export function needsAttention({ awaited, status, attemptCount }: Row): boolean {
@@ -57,4 +121,14 @@ export function placesOf(steps: readonly Step[]): Place[] {
     return places.set(step, { step, column, lane, before }).get(step);
   };
   return steps.flatMap((step) => place(step) ?? []);
+}
+
+/** As in dtm, a workflow's custom data has its name, and its input in base64. */
+export function inputOfWorkflow(customData: string): string {
+  try {
+    const { data } = JSON.parse(customData) as { data: string };
+    return new TextDecoder().decode(Uint8Array.from(atob(data), (byte) => byte.charCodeAt(0)));
+  } catch {
+    return customData;
+  }
 }

@@ -1,15 +1,18 @@
 // The page of one transaction.
 
 import { useQuery } from '@tanstack/react-query';
-import { SearchX } from 'lucide-react';
+import { SearchX, Send } from 'lucide-react';
 import { useState } from 'react';
 import { Redirect } from 'wouter';
 import { ApiError, call, href, useParams, useRead } from '../../data/index.ts';
 import {
+  Button,
   ButtonLink,
   Card,
   CopyButton,
   Empty,
+  LabelLinks,
+  NameLink,
   Page,
   QueryState,
   UntrustedText,
@@ -18,9 +21,11 @@ import {
 import { ACTIONS } from '../jobs/start-job.tsx';
 import { LIVE } from '../transactions/reading.ts';
 import { type Intent, RepairButton, RepairDialog } from './actions.tsx';
+import { WorkflowData } from './call.tsx';
 import { Explanation } from './explanation.tsx';
 import { AuditRecords, RepairList } from './history.tsx';
-import type { Detail } from './model.ts';
+import { type Detail, isTypedWorkflow } from './model.ts';
+import { SignalDialog, Signals } from './signals.tsx';
 import { Steps } from './steps.tsx';
 import { useWords } from './words.ts';
 import './transaction.css';
@@ -57,20 +62,38 @@ function Transaction({ gid }: { gid: string }) {
     queryKey: ['GET /v1/transactions/{gid}', { gid }, 'whole'],
     queryFn: ({ signal }) => readAllRows(gid, signal),
   });
-  const exists = Boolean(query.data);
+  const [isSignalling, setSignalling] = useState(false);
+  const found = query.data ?? undefined;
+  const exists = found !== undefined;
+  const isTyped = exists && isTypedWorkflow(found);
   const repairs = useRead('GET /v1/transactions/{gid}/repairs', { gid }, { enabled: exists });
   const repairProps = { repairs: repairs.data, onIntent };
   return (
     <Page
       title={visible(gid)}
       heading={<UntrustedText mono text={gid} />}
+      description={exists && <Naming detail={found} />}
       back={{ href: '/transactions', label: words.back }}
       actions={
         exists && (
           <>
             <CopyButton text={gid} label={words.copy('gid')} />
+            {isTyped && (
+              <Button
+                icon={Send}
+                permission="txn:operate"
+                disabledReason={found.status === 'prepared' ? undefined : words.takesNoSignal}
+                onPress={() => setSignalling(true)}
+              >
+                {words.sendSignal}
+              </Button>
+            )}
             {ACTIONS.map((action) => (
-              <RepairButton key={action} intent={{ action }} {...repairProps} />
+              <RepairButton
+                key={action}
+                intent={{ action, isCancel: isTyped && action === 'abort' }}
+                {...repairProps}
+              />
             ))}
           </>
         )
@@ -84,6 +107,12 @@ function Transaction({ gid }: { gid: string }) {
             <>
               <Explanation detail={detail} />
               <Steps detail={detail} repairProps={repairProps} />
+              {isTyped && (
+                <div className="grid">
+                  <Signals detail={detail} />
+                  <WorkflowData detail={detail} />
+                </div>
+              )}
               <div className="grid">
                 <Card title={words.repairs}>
                   <QueryState query={repairs}>
@@ -96,10 +125,22 @@ function Transaction({ gid }: { gid: string }) {
           )
         }
       </QueryState>
+      {isSignalling && exists && (
+        <SignalDialog detail={found} onClose={() => setSignalling(false)} />
+      )}
       {intent !== undefined && (
         <RepairDialog gid={gid} intent={intent} onClose={() => onIntent(undefined)} />
       )}
     </Page>
+  );
+}
+
+function Naming({ detail: { name, labels } }: { detail: Detail }) {
+  return (
+    <div className="row">
+      {name !== null && <NameLink name={name} />}
+      <LabelLinks labels={labels} />
+    </div>
   );
 }
 

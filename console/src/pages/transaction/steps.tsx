@@ -6,20 +6,23 @@ import { Button, Card, Empty, NumberField } from '../../ui/index.ts';
 import type { RepairProps } from './actions.tsx';
 import { Call } from './call.tsx';
 import { Graph } from './graph.tsx';
-import { type Detail, needsAttention, stepsOf } from './model.ts';
+import { type Detail, drawnRows, needsAttention, stepsOf } from './model.ts';
 import { Timeline } from './timeline.tsx';
 import { useWords } from './words.ts';
 
 const STEPS_SHOWN_MAX = 12;
 
 export function Steps({ detail, repairProps }: { detail: Detail; repairProps: RepairProps }) {
-  const { rows, obstacle } = detail;
+  const { obstacle } = detail;
   const words = useWords();
-  const all = useMemo(() => stepsOf(rows), [rows]);
-  const notable = rows.filter(needsAttention);
-  const [chosen, onSelect] = useState(obstacle?.row ?? notable[0]?.row);
+  const drawn = useMemo(() => drawnRows(detail), [detail]);
+  const all = useMemo(() => stepsOf(drawn), [drawn]);
+  const notable = drawn.filter(needsAttention);
+  const current = obstacle?.row ?? (notable.find(({ awaited }) => awaited) ?? notable[0])?.row;
+  const [chosen, onSelect] = useState(current);
   const [typed, setTyped] = useState<number | null>(null);
-  const row = rows[chosen ?? -1] ?? all[0]?.[0];
+  const rowAt = (position: number | undefined) => drawn.find((one) => one.row === position);
+  const row = rowAt(chosen) ?? rowAt(current) ?? all[0]?.[0];
   if (row === undefined)
     return (
       <Card>

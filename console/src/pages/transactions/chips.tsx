@@ -19,6 +19,7 @@ export function Chips({
   const format = useFormat();
   const textOf = (field: keyof Filter): string => {
     const value = filter[field];
+    if (field === 'labels') return filter.labels?.join(', ') ?? '';
     if (typeof value === 'object') return value.map((status) => terms.status(status)).join(', ');
     if (typeof value === 'boolean') return value ? words.yes : words.no;
     return typeof value === 'number' && field !== 'attemptsMin'

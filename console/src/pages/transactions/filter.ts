@@ -94,3 +94,8 @@ export function optionsOf(filter: Filter) {
     'created-to': moment(filter.createdToMs),
   };
 }
+
+/** Whether it spares any unfinished transaction. */
+export function isNarrowing({ statuses = STATUSES, ...others }: Filter): boolean {
+  return fieldsOf(others).length > 0 || !UNFINISHED.every((status) => statuses.includes(status));
+}

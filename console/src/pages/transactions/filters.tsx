@@ -97,6 +97,7 @@ function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void 
   const words = useWords();
   const [, setParams] = useParams();
   const [draft, setDraft] = useState(filter);
+  const [labels, setLabels] = useState(filter.labels?.join(', ') ?? '');
   const change = (patch: Filter) => setDraft((before) => ({ ...before, ...patch }));
   return (
     <Modal hasOwnButtons title={words.more} onClose={onClose}>
@@ -104,12 +105,31 @@ function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void 
         className="stack"
         onSubmit={(event) => {
           event.preventDefault();
-          setParams(draft);
+          setParams({
+            ...draft,
+            labels: labels
+              .split(',')
+              .map((label) => label.trim())
+              .filter(Boolean),
+          });
           onClose();
         }}
       >
         <TextField
           autoFocus
+          label={words.fields.name}
+          value={draft.name ?? ''}
+          onChange={(text) => change({ name: text || undefined })}
+        />
+        <TextField
+          mono
+          label={words.fields.labels}
+          description={words.labelsHint}
+          placeholder="region=eu, vip"
+          value={labels}
+          onChange={setLabels}
+        />
+        <TextField
           mono
           label={words.fields.target}
           placeholder="http://bank:8081"

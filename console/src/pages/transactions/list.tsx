@@ -4,10 +4,11 @@ import { useVirtualizer } from '@tanstack/react-virtual';
 import { SearchX } from 'lucide-react';
 import { type RefObject, useEffect, useLayoutEffect, useMemo, useRef } from 'react';
 import { Button, Empty, ErrorNotice, useShortcut } from '../../ui/index.ts';
-import { fieldsOf } from './filter.ts';
+import { fieldsOf, isUnfinished } from './filter.ts';
 import { Head, Line } from './line.tsx';
 import { type ListWindow, rowsOf, type Summary } from './list-window.ts';
-import { useFresh, useListWindow } from './reading.ts';
+import { useFresh, useListWindow, useTotal } from './reading.ts';
+import type { Selection } from './selection.tsx';
 import { useWords } from './words.ts';
 
 /** Of the head and of each row, as in transactions.css. */
@@ -60,7 +61,7 @@ function useRowKeys(scroller: Scroller, rows: readonly Summary[]): void {
   useShortcut('k', () => move(-1), words.previousRow);
 }
 
-export function List({ firstPage }: { firstPage: ListWindow }) {
+export function List({ firstPage, selection }: { firstPage: ListWindow; selection: Selection }) {
   const words = useWords();
   const scroller = useRef<HTMLDivElement>(null);
   const { listWindow, extend, isReading, error } = useListWindow(firstPage);
@@ -88,6 +89,11 @@ export function List({ firstPage }: { firstPage: ListWindow }) {
 
   if (rows.length === 0 && next === null)
     return <Nothing isFiltered={fieldsOf(filter).length > 0} />;
+  const open = rows
+    .filter(
+      (row) => fresh.get(row.gid) !== null && isUnfinished((fresh.get(row.gid) ?? row).status),
+    )
+    .map(({ gid }) => gid);
   const problem = error ?? freshError;
   return (
     <>
@@ -98,13 +104,15 @@ export function List({ firstPage }: { firstPage: ListWindow }) {
             aria-label={words.title}
             aria-rowcount={next === null ? above + rows.length + 1 : -1}
           >
-            <Head />
+            <Head open={open} selection={selection} />
             <tbody>
               {inView.map((row, at) => (
                 <Line
                   key={row.gid}
                   row={fresh.get(row.gid) ?? row}
                   isDeleted={fresh.get(row.gid) === null}
+                  filter={filter}
+                  selection={selection}
                   position={above + from + at}
                 />
               ))}
@@ -113,6 +121,7 @@ export function List({ firstPage }: { firstPage: ListWindow }) {
         </div>
       </div>
       <Footer
+        firstPage={firstPage}
         count={above + rows.length}
         isComplete={next === null}
         isReading={isReading}
@@ -132,17 +141,23 @@ function Nothing({ isFiltered }: { isFiltered: boolean }) {
 }
 
 function Footer(props: {
+  firstPage: ListWindow;
   count: number;
   isComplete: boolean;
   isReading: boolean;
   onContinue: (() => void) | undefined;
 }) {
   const { count, isComplete, isReading, onContinue } = props;
+  const total = useTotal(props.firstPage);
+  const most = Math.max(count, total?.count ?? 0);
   const words = useWords();
   return (
     <div className="txn-bar small muted">
       <span>
-        {isComplete ? words.inAll(count) : words.soFar(count)} {isReading && words.searching}
+        {isComplete || total?.complete
+          ? words.inAll(isComplete ? count : most)
+          : words.atLeast(most)}{' '}
+        {isReading && words.searching}
       </span>
       {onContinue !== undefined && !isComplete ? (
         <Button small onPress={onContinue}>

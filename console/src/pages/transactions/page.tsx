@@ -1,7 +1,7 @@
 // The Transactions page: search, filter and bulk repair.
 
 import { ArrowUp } from 'lucide-react';
-import { useState } from 'react';
+import { type ReactNode, useMemo, useState } from 'react';
 import { href, useParams, useRead } from '../../data/index.ts';
 import {
   Button,
@@ -12,14 +12,15 @@ import {
   QueryState,
   UntrustedText,
 } from '../../ui/index.ts';
-import { ACTIONS, ICONS, type JobRequest, StartJob } from '../jobs/start-job.tsx';
+import { ACTIONS, ICONS, type JobRequest, StartJob, VARIANTS } from '../jobs/start-job.tsx';
 import { useWords as useJobWords } from '../jobs/words.ts';
 import { Chips } from './chips.tsx';
-import { fieldsOf, inputOf, isByGid, jobFilterOf, readFilter } from './filter.ts';
+import { fieldsOf, inputOf, isByGid, isNarrowing, jobFilterOf, readFilter } from './filter.ts';
 import { Filters } from './filters.tsx';
 import { List } from './list.tsx';
 import { type ListWindow, newCount } from './list-window.ts';
 import { useDebounced, useFirstPage } from './reading.ts';
+import { RepairSelection, SELECTED_MAX, type Selection } from './selection.tsx';
 import { useWords } from './words.ts';
 
 export default function Transactions() {
@@ -30,7 +31,10 @@ export default function Transactions() {
   const { filter, unreadable } = readFilter(params);
   const isReadable = unreadable.length === 0;
   const chosen = isReadable ? jobFilterOf(filter) : undefined;
-  const whyNot = isReadable ? words.onlyFinished : words.unreadable;
+  const whyNot = (action: JobRequest['action']): string | undefined => {
+    if (chosen === undefined) return isReadable ? words.onlyFinished : words.unreadable;
+    return action === 'retry' || isNarrowing(chosen) ? undefined : words.needsFilter;
+  };
   return (
     <Page
       title={words.title}
@@ -39,7 +43,8 @@ export default function Transactions() {
           key={action}
           icon={ICONS[action]}
           permission="txn:operate"
-          disabledReason={chosen === undefined ? whyNot : undefined}
+          variant={VARIANTS[action]}
+          disabledReason={whyNot(action)}
           onPress={() => setOrder(chosen && { action, filter: chosen })}
         >
           {jobWords.all[action]}
@@ -68,19 +73,78 @@ export default function Transactions() {
   );
 }
 
+/** Another list drops it, so that no hidden row stays selected. */
+function useSelection(query: string): Selection {
+  const [held, setHeld] = useState({ query, gids: new Set<string>() });
+  if (held.query !== query) setHeld({ query, gids: new Set() });
+  return useMemo(
+    () => ({
+      gids: held.gids,
+      set: (changed, isSelected) =>
+        setHeld((before) => {
+          const others = [...before.gids].filter((gid) => !changed.includes(gid));
+          const gids = isSelected ? [...changed, ...others].slice(0, SELECTED_MAX) : others;
+          return { ...before, gids: new Set(gids) };
+        }),
+    }),
+    [held],
+  );
+}
+
+function SelectionBar({ selection }: { selection: Selection }) {
+  const words = useWords();
+  const [order, setOrder] = useState<{ action: JobRequest['action']; gids: readonly string[] }>();
+  const gids = [...selection.gids].sort();
+  return (
+    <>
+      {gids.length > 0 && (
+        <div className="row txn-selection">
+          <strong role="status">{words.selected(gids.length)}</strong>
+          {ACTIONS.map((action) => (
+            <Button
+              key={action}
+              small
+              icon={ICONS[action]}
+              variant={VARIANTS[action]}
+              permission="txn:operate"
+              onPress={() => setOrder({ action, gids })}
+            >
+              {words.onSelected[action]}
+            </Button>
+          ))}
+          <Button small variant="quiet" onPress={() => selection.set(gids, false)}>
+            {words.clearSelection}
+          </Button>
+        </div>
+      )}
+      {order !== undefined && (
+        <RepairSelection
+          {...order}
+          onRepaired={(repaired) => selection.set(repaired, false)}
+          onClose={() => setOrder(undefined)}
+        />
+      )}
+    </>
+  );
+}
+
 function Results({ query }: { query: string }) {
   const settled = useDebounced(query);
   const [round, setRound] = useState(0);
   const first = useFirstPage(readFilter(new URLSearchParams(settled)).filter, round);
+  const selection = useSelection(JSON.stringify([first.data?.filter, first.data?.beganMs]));
   return (
     <Card flush>
       <QueryState query={first}>
         {(firstPage) => (
           <div className="txn-results" aria-busy={settled !== query || first.isPlaceholderData}>
-            <NewRowsButton firstPage={firstPage} onShow={() => setRound(round + 1)} />
+            <TopBar firstPage={firstPage} onShow={() => setRound(round + 1)}>
+              <SelectionBar selection={selection} />
+            </TopBar>
             <List
               key={JSON.stringify([firstPage.beganMs, firstPage.filter])}
               firstPage={firstPage}
+              selection={selection}
             />
           </div>
         )}
@@ -90,7 +154,8 @@ function Results({ query }: { query: string }) {
 }
 
 /** New rows wait here, so that nothing moves under the pointer. */
-function NewRowsButton({ firstPage, onShow }: { firstPage: ListWindow; onShow: () => void }) {
+function TopBar(props: { firstPage: ListWindow; onShow: () => void; children: ReactNode }) {
+  const { firstPage, onShow, children } = props;
   const words = useWords();
   const { data: head, isError } = useRead('GET /v1/transactions', inputOf(firstPage.filter));
   const count =
@@ -104,6 +169,7 @@ function NewRowsButton({ firstPage, onShow }: { firstPage: ListWindow; onShow: (
         {isByGid(firstPage.filter) ? words.byGid : words.newestFirst}{' '}
         {isError && <strong>{words.notCurrent}</strong>}
       </span>
+      {children}
       {count > 0 && (
         <Button small variant="primary" icon={ArrowUp} onPress={onShow}>
           {words.showNew(`${count}${mayBeMore ? '+' : ''}`)}

@@ -2,7 +2,7 @@
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useEffect, useId, useState } from 'react';
-import { ApiError, call } from '../../data/index.ts';
+import { ApiError, call, useRead } from '../../data/index.ts';
 import { isRefusal } from '../../data/reads.ts';
 import { type Filter, inputOf, isUnfinished, UNFINISHED } from './filter.ts';
 import {
@@ -46,6 +46,11 @@ export function useFirstPage(filter: Filter, round: number) {
     queryFn: ({ signal }) => firstPageOf(filter, reader(signal)),
     placeholderData: keepPreviousData,
   });
+}
+
+/** Like the rows, it is of the time at which the list began. One page needs no count. */
+export function useTotal({ filter, next }: ListWindow) {
+  return useRead('GET /v1/count', inputOf(filter), { live: false, enabled: next !== null }).data;
 }
 
 export function useListWindow(firstPage: ListWindow) {

@@ -1,0 +1,90 @@
+// The signals of a typed workflow: those that have arrived, and the dialog that sends one.
+
+import { useState } from 'react';
+import {
+  ActionDialog,
+  Badge,
+  Card,
+  commandLine,
+  Notice,
+  TextField,
+  Time,
+  UntrustedText,
+  visible,
+} from '../../ui/index.ts';
+import { Payload } from './call.tsx';
+import { BADGES } from './graph.tsx';
+import { useJsonField } from './json-field.ts';
+import { awaitedSignals, type Detail } from './model.ts';
+import { useWords } from './words.ts';
+
+export function Signals({ detail }: { detail: Detail }) {
+  const words = useWords();
+  const signals = detail.rows.filter(({ op }) => op === 'signal');
+  if (signals.length === 0) return null;
+  return (
+    <Card title={words.signals}>
+      <ol className="one-records" aria-label={words.signals}>
+        {signals.map((row) => (
+          <li key={row.row} className="stack">
+            <div className="row">
+              <strong>
+                <UntrustedText mono text={row.branchId} />
+              </strong>
+              <Badge {...BADGES[row.status === 'failed' ? 'failed' : 'succeed']}>
+                {row.status === 'failed' ? words.rejected : words.received}
+              </Badge>
+              <Time ms={row.createdMs} absolute />
+            </div>
+            {row.status === 'failed' && (
+              <UntrustedText mono text={row.attempts.at(-1)?.answer ?? words.redacted} />
+            )}
+            <Payload gid={detail.gid} row={row} />
+          </li>
+        ))}
+      </ol>
+    </Card>
+  );
+}
+
+export function SignalDialog({ detail, onClose }: { detail: Detail; onClose: () => void }) {
+  const { gid } = detail;
+  const words = useWords();
+  const awaited = awaitedSignals(detail);
+  const [typed, setTyped] = useState(awaited[0] ?? '');
+  const { json: data, field } = useJsonField();
+  const name = typed.trim();
+  return (
+    <ActionDialog
+      title={words.sendSignal}
+      endpoint="POST /v1/transactions/{gid}/signal"
+      input={name === '' || data === undefined ? undefined : { gid, name, data }}
+      confirmLabel={words.sendSignal}
+      command={(reason) => commandLine('txn signal', [gid, name], { data, reason })}
+      summary={(answer) =>
+        answer.changed ? words.signalSent[answer.awaited ? 'awaited' : 'early'] : words.signalRepeat
+      }
+      onClose={onClose}
+    >
+      <UntrustedText mono text={gid} />
+      <p>{words.signalEffect}</p>
+      <TextField
+        mono
+        label={words.signalName}
+        description={awaited.length > 0 && words.waitsFor(visible(awaited.join(', ')))}
+        maxLength={100}
+        value={typed}
+        onChange={setTyped}
+      />
+      {name !== '' && !awaited.includes(name) && <Notice tone="warn">{words.notAwaited}</Notice>}
+      <TextField
+        mono
+        multiline
+        autoFocus
+        label={words.signalData}
+        description={words.signalDataHint}
+        {...field}
+      />
+    </ActionDialog>
+  );
+}
