@@ -22,7 +22,7 @@ import {
   startPostgreSql,
   startRedis,
 } from './index.ts';
-import { add, balanceOf, openLedger } from './lib/ledger.ts';
+import { add, balanceOf, type Ledger, openLedger } from './lib/ledger.ts';
 
 /** A barrier around one account. The business adds `amount`, and returns `result`. */
 interface Bank {
@@ -33,6 +33,7 @@ interface Bank {
   undo(branch: Branch): Promise<unknown>;
   balance(): Promise<number>;
   sql?(statement: string): Promise<unknown>;
+  readonly ledger?: Ledger;
   readonly table?: string;
   close(): Promise<void>;
 }
@@ -63,6 +64,7 @@ const onServer =
       balance: () => balanceOf(ledger, 1),
       sql: (statement) => ledger.query(statement),
       table: 'dtm_barrier.barrier',
+      ledger,
       close: () => ledger.close().then(() => server.stop()),
     };
   };
@@ -186,6 +188,22 @@ describe.each([
     await expect(bank.undo(step('compensate'))).rejects.toThrow('its result is not stored');
     expect(await bank.call(step('compensate'), -5)).toMatchObject({ kind: 'done' });
   });
+
+  it.runIf(name === 'MariaDB' || name === 'MySQL').each(['call', 'undo'] as const)(
+    'leaves it to a compensation when its snapshot begins: %s',
+    async (method) => {
+      const ledger = bank.ledger!;
+      await bank.remember(step('action'), 0, 1);
+      let read: unknown;
+      await ledger.barrier[method](step('compensate'), async (teller) => {
+        // As a transaction for whose lock it has waited.
+        await add(ledger, 1, 3);
+        await teller.query('SELECT id FROM account WHERE id = 1 FOR UPDATE');
+        [read] = (await teller.query('SELECT balance FROM account WHERE id = 1')) as unknown[];
+      });
+      expect(read).toEqual([{ balance: before + 3 }]);
+    },
+  );
 
   it('tells steps apart whose names differ in case only', async () => {
     expect(await bank.remember(step('action', 'pay'), 1, 'lower')).toBe('lower');

@@ -95,9 +95,8 @@ class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Con
   }
 
   async readStored(row: BarrierRow): Promise<StoredRow> {
-    const select = this.#statements(row).select('result');
-    const [result] = await this.#onResult(lastColumn(this.connection, select));
-    return { result, reason: await this.readReason(row) };
+    const result = await this.#onResult(this.#readLocking(row, 'result'));
+    return { result, reason: await this.#readLocking(row, 'reason') };
   }
 
   async storeResult(row: BarrierRow, text: string): Promise<void> {
@@ -107,13 +106,19 @@ class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Con
   /** dtm's own script makes a table that ignores case, where the step `Pay` would skip `pay`. */
   async checkDuplicate(row: BarrierRow): Promise<void> {
     const ids = "HEX(CONVERT(CONCAT(gid, ' ', branch_id) USING utf8mb4))";
-    const [found] = await lastColumn(this.connection, this.#statements(row).select(ids));
+    const found = await this.#readLocking(row, ids);
     const stored = Buffer.from(found ?? '', 'hex').toString();
     const given = `${row.gid} ${row.branchId}`;
     if (found === undefined || stored === given) return;
     throw new UsageError(
       `the collation of ${this.#table} takes "${given}" for "${stored}". Run: ALTER TABLE ${this.#table} CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin`,
     );
+  }
+
+  /** A plain read would begin the snapshot, so the handler would miss what it has waited for. */
+  async #readLocking(row: BarrierRow, column: string): Promise<string | undefined> {
+    const select = `${this.#statements(row).select(column)} LOCK IN SHARE MODE`;
+    return (await lastColumn(this.connection, select))[0];
   }
 
   async #onResult<T>(query: Promise<T>): Promise<T> {
