@@ -60,7 +60,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'POST /api/dtmsvr/startWorkflow': open('txn:write'),
   'POST /api/dtmsvr/checkpointWorkflow': open('txn:write'),
   'POST /api/dtmsvr/signalWorkflow': open('txn:write'),
-  'GET /api/dtmsvr/queryWorkflow': open('txn:query'),
+  // Its result and errors are payloads, which only the workflow's own clients may read.
+  'GET /api/dtmsvr/queryWorkflow': open('txn:write'),
   'GET /api/dtmsvr/all': open('txn:read'),
   'GET /api/dtmsvr/scanKV': open('txn:read'),
   'GET /api/dtmsvr/queryKV': open('txn:read'),

@@ -17,7 +17,14 @@ import { sagaOf } from './lib/victim.ts';
 
 /** Also in base64, at each of the three places in which it can begin. */
 const CANARY = /canary|Y2FuYXJ5|NhbmFye|jYW5hcn/i;
+/** Typed workflows, by the events after their first step. */
+const TYPED = {
+  returned: [{ type: 'complete', result: '"canary"' }],
+  thrown: [{ type: 'fail', reason: 'canary' }],
+  broken: [{ type: 'error', detail: 'threw Error: canary' }],
+};
 const GIDS = ['failing', 'refused', 'unreachable', 'redirected', 'message', 'aborted', 'workflow'];
+GIDS.push(...Object.keys(TYPED));
 
 it('case 59: no secret and no payload is in a log, a metric, the printed settings, or an answer to an operator', async () => {
   const denied = `127.0.0.1:${(await trap()).port}`;
@@ -89,6 +96,22 @@ it('case 59: no secret and no payload is in a log, a metric, the printed setting
     ...workflow,
     req_extra: { status: 'failed', rollback_reason: 'canary', result: btoa('canary') },
   });
+  for (const [gid, events] of Object.entries(TYPED)) {
+    const compensation = { url: url(500), payload: '"canary"' };
+    await post('startWorkflow', {
+      ...workflow,
+      gid,
+      query_prepared: url(500),
+      custom_data: `{"name":"w","data":"${btoa('"canary"')}"}`,
+      run: 'run',
+      events: [
+        { type: 'step', name: 'pay', url: url(200), compensation },
+        { type: 'result', name: 'pay', status: 'succeed', data: '"canary"' },
+        ...events,
+      ],
+    });
+  }
+  await post('signalWorkflow', { gid: 'broken', name: 'approval', data: '"canary"' });
   await send(
     node,
     `GET /api/dtmsvr/subscribe?topic=news&url=${encodeURIComponent(url(200))}`,
@@ -117,6 +140,7 @@ it('case 59: no secret and no payload is in a log, a metric, the printed setting
   const routes = [
     ...Object.keys(RULES),
     'GET /api/dtmsvr/query?gid={gid}',
+    'GET /api/dtmsvr/queryWorkflow?gid={gid}',
     'GET /api/dtmsvr/all?gid={gid}',
   ]
     .filter((name) => name.startsWith('GET ') && name !== 'GET /v1/events')
