@@ -40,8 +40,10 @@ export class Progress {
   readonly doubted = new Set<string>();
 
   constructor(progresses: readonly WorkflowProgress[]) {
-    for (const { branchId } of progresses)
-      if (branchId.endsWith(DOUBTED)) this.doubted.add(branchId.slice(0, -DOUBTED.length));
+    const ids = new Set(progresses.map(({ branchId }) => branchId));
+    // The mark comes before the refusal, so after a crash between them a retry may have succeeded.
+    for (const { branchId, status } of progresses)
+      if (status === 'failed' && ids.has(branchId + DOUBTED)) this.doubted.add(branchId);
     for (const { branchId, op, status, data } of progresses) {
       if (branchId.endsWith(DOUBTED)) continue;
       if (op === 'business') this.started.set(branchId, parseIdentity(data));

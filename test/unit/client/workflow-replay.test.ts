@@ -255,3 +255,37 @@ it('has one live run of a gid in an engine, also where the coordinator has no le
   await Promise.all(runs);
   expect(service.received).toHaveLength(1);
 });
+
+describe('a branch that is refused on a retry', () => {
+  const doubtful =
+    (step: () => Promise<string>): Step =>
+    (run) =>
+      run
+        .newBranch({ name: 'pay' })
+        .onCommit(async () => void (await effect('commit')))
+        .onRollback(async () => void (await effect('undo')))
+        .do(step)
+        .catch((error: unknown) => {
+          if (!(error instanceof FailureError)) throw error;
+        });
+  const lost = doubtful(() => Promise.reject(new Error('lost')));
+  const refused = doubtful(() => Promise.reject(new FailureError('no')));
+
+  it('is rolled back once and never committed, although the workflow succeeds', async () => {
+    await interrupt(lost);
+    await interrupt(refused);
+    await deploy(refused).execute('w', 'g');
+    await deploy(refused).execute('w', 'g');
+    expect(effects).toEqual(['undo']);
+  });
+
+  it('is like any other if the refusal was not recorded, and the next retry succeeds', async () => {
+    await interrupt(lost);
+    await interrupt(refused);
+    expect(rows.pop()).toMatchObject({ op: 'action', status: 'failed' });
+    const paid = doubtful(() => effect('pay'));
+    await expect(deploy(paid, refuse).execute('w', 'g')).rejects.toThrow(FailureError);
+    await expect(deploy(paid).execute('w', 'g')).rejects.toThrow('the rollback has begun');
+    expect(effects).toEqual(['pay', 'undo']);
+  });
+});
