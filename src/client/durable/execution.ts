@@ -291,11 +291,11 @@ export class Execution {
   /** Records the new steps, then gives one wait its signal. False: there is none to give. */
   async #deliverSignal(): Promise<boolean> {
     if (!this.#beginNewSteps() || this.#ending !== undefined) return false;
-    for (const taken of this.#taken.values()) {
-      const { name, begin, schema } = taken.step;
-      const data =
-        begin.type === 'wait' && !this.#results.has(name) ? this.#signals.get(name) : undefined;
-      if (data === undefined || schema === undefined) continue;
+    // In the order of their arrival, which decides a race.
+    for (const [name, data] of this.#signals) {
+      const taken = this.#find(name);
+      const schema = taken?.step.begin.type === 'wait' ? taken.step.schema : undefined;
+      if (taken === undefined || schema === undefined || this.#results.has(name)) continue;
       const checked = await checkedBy(schema, fromJson(data));
       if ('problem' in checked) {
         this.#signals.delete(name);

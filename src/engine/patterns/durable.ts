@@ -116,7 +116,9 @@ function callAtMs(transaction: Transaction): number | undefined {
   const leasedMs = leasedUntilMs(transaction);
   if (isCompensating(transaction.state)) {
     const retryMs = branches[nextCompensation(transaction) ?? -1]?.retryAtMs ?? 0;
-    return Math.max(retryMs, leasedMs, (needsProgram(transaction) && plannedMs) || 0);
+    // Otherwise the plan is the retry of a step, which no longer runs.
+    const backsOff = needsProgram(transaction) && isProgramFailing(transaction);
+    return Math.max(retryMs, leasedMs, (backsOff && plannedMs) || 0);
   }
   if (leasedMs > 0 || isProgramFailing(transaction)) return Math.max(leasedMs, plannedMs ?? 0);
   return earliest([plannedMs, openTimers(transaction)[0]?.endMs]);

@@ -19,7 +19,7 @@ function mutant(
 export const DURABLE_MUTANTS: readonly Mutant[] = [
   mutant('sleepEndsEarly', 1, 'any checkpoint ends a sleep', [
     CHECKPOINT,
-    ' || endMs > draft.at.timeMs) break;',
+    ' || endMs > untilMs) break;',
     ') break;',
   ]),
   mutant('pollWhileAsleep', 1, 'a sleeping workflow is called back again and again', [

@@ -7,6 +7,8 @@
 //        ended. So their order is the one in which the function saw them.
 //   CP4. A run is not suspended while the journal has something that it has not seen.
 //   CP5. A wait times out only if no signal has arrived, so an accepted signal is never lost to it.
+//   CP6. A timer that ends after a signal came does not overtake it, so a race has the same winner
+//        whether or not the program was down.
 
 import { backoffMs } from '../../../base/backoff.ts';
 import {
@@ -52,7 +54,8 @@ export function recordCheckpoint(
   }
   const excess = draft.excess(rowsMax);
   if (excess !== undefined) return { result: error(excess) };
-  const hasFired = fireTimers(draft);
+  // A run that ends in an error may not have got to its signals.
+  const hasFired = fireTimers(draft, events.at(-1)?.type === 'error' ? 0 : checkpoint.known);
   const hasNews = hasFired || stored.definition.branches.length > checkpoint.known;
   settleLease(draft, checkpoint, hasNews);
   return { result: success(draft.transaction), after: draft.transaction };
@@ -69,7 +72,7 @@ export function withRun(stored: Transaction, run: string, at: Moment): Transacti
   draft.state.lease = { run, untilMs, term: at.term, seq: 0 };
   const attemptCount = (draft.progressOf(OWN_CALL_ROW)?.attemptCount ?? 0) + 1;
   draft.change(OWN_CALL_ROW, { attemptCount, retryAtMs: undefined });
-  fireTimers(draft);
+  fireTimers(draft, 0);
   return draft.transaction;
 }
 
@@ -169,11 +172,18 @@ function complete(draft: WorkflowDraft, result: string): void {
 }
 
 /** CP5. Their results are not bounded by `rowsMax`: each has a timer that was. */
-function fireTimers(draft: WorkflowDraft): boolean {
+function fireTimers(draft: WorkflowDraft, known: number): boolean {
   if (draft.state.status !== 'prepared') return false;
   const before = draft.rows.length;
-  for (const { row, op, endMs } of openTimers(draft.transaction)) {
-    if (endMs === undefined || endMs > draft.at.timeMs) break;
+  const timers = openTimers(draft.transaction);
+  let untilMs = draft.at.timeMs;
+  for (const { op, name } of timers) {
+    const signal = op === 'wait' && draft.hasSignal(name) ? draft.find(name, 'signal') : -1;
+    // CP6.
+    if (signal >= known) untilMs = Math.min(untilMs, draft.progressOf(signal)?.createTimeMs ?? 0);
+  }
+  for (const { row, op, endMs } of timers) {
+    if (endMs === undefined || endMs > untilMs) break;
     draft.end(row, op === 'sleep' ? 'succeed' : 'failed');
   }
   return draft.rows.length > before;

@@ -144,7 +144,56 @@ describe('a signal', () => {
   });
 });
 
+describe('a race that is decided while the program is down', () => {
+  it.each([
+    ['1h', ['veto', 'approval'], 'veto'],
+    ['1h', ['approval', 'veto'], 'approval'],
+    ['2d', ['approval'], 'deadline'],
+  ] as const)('is won by what came first: after %s, %j', async (delay, signals, winner) => {
+    const { cluster, deploy, crash } = await world();
+    const workflow = defineWorkflow({
+      name: 'w',
+      signals: { approval: typed<string>(), veto: typed<string>() },
+      async run(flow) {
+        const deadline = flow.sleep('deadline', '1d').then(() => 'deadline');
+        const first = await Promise.race([
+          flow.waitFor('approval'),
+          flow.waitFor('veto'),
+          deadline,
+        ]);
+        await flow.sleep('replay', '1h');
+        return first;
+      },
+    });
+    await cluster.run(deploy(workflow).start(workflow, undefined, { gid: 'g' }));
+    const handle = cluster.client.workflow(workflow, 'g');
+    crash();
+    await cluster.skip(delay);
+    for (const name of signals) await cluster.run(handle.signal(name, name));
+    await cluster.skip('1d');
+    deploy(workflow);
+    expect(await cluster.run(handle.result())).toBe(winner);
+  });
+});
+
 describe('a rollback', () => {
+  it('does not wait for the backoff of a step, if its compensation is code', async () => {
+    const { cluster, deploy } = await world();
+    const workflow = defineWorkflow({
+      name: 'w',
+      run: (flow) =>
+        flow.step('book', () => Promise.reject(new Error('down')), {
+          compensate: () => undefined,
+          retry: { initialInterval: '1d' },
+        }),
+    });
+    const handle = await cluster.run(deploy(workflow).start(workflow, undefined));
+    await cluster.skip('1m');
+    await cluster.run(handle.cancel());
+    await cluster.skip('1s');
+    expect(await cluster.run(handle.status())).toMatchObject({ status: 'failed' });
+  });
+
   it('follows the timeout while the program is down', async () => {
     const { cluster, handle, crash, failure, calls } = await started(orderWith({ timeout: '1d' }));
     await cluster.skip('23h');
