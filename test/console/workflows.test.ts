@@ -14,7 +14,7 @@ const region = (page: Page, name: string) => page.getByRole('region', { name, ex
 
 async function program() {
   const started = await startProgram(stage);
-  onTestFinished(started.close);
+  onTestFinished(() => started.close());
   return started;
 }
 

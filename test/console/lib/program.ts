@@ -57,7 +57,7 @@ export async function startProgram(stage: Stage, name = 'order') {
       worker.start(order, { item }, { gid, labels }),
     async close(): Promise<void> {
       await worker.close();
-      await client.close();
+      client.close();
       server.close().closeAllConnections();
     },
   };

@@ -71,7 +71,7 @@ export const useWords = defineWords(
     notRunning: 'The job is not running.',
     stoppedBy: (name: string) => `Stopped by ${name}`,
     changed: (done: number, skipped: number) =>
-      `It changed ${done.toLocaleString('en')}${skipped > 0 ? `, and skipped ${skipped.toLocaleString('en')} that needed no change` : ''}.`,
+      `It changed ${done.toLocaleString('en')}${skipped > 0 ? `, and skipped ${skipped.toLocaleString('en')} that had finished or needed no change` : ''}.`,
     rest: (count: number) =>
       `The other ${count.toLocaleString('en')} had finished or moved on without it.`,
   },
@@ -144,7 +144,7 @@ export const useWords = defineWords(
     notRunning: '任务未在运行。',
     stoppedBy: (name: string) => `由 ${name} 停止`,
     changed: (done, skipped) =>
-      `已处理 ${done.toLocaleString('en')} 个${skipped > 0 ? `，跳过 ${skipped.toLocaleString('en')} 个无需更改的事务` : ''}。`,
+      `已处理 ${done.toLocaleString('en')} 个${skipped > 0 ? `，跳过 ${skipped.toLocaleString('en')} 个已结束或无需更改的事务` : ''}。`,
     rest: (count) => `其余 ${count.toLocaleString('en')} 个已自行结束或继续执行。`,
   },
 );

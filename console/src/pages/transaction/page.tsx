@@ -1,12 +1,11 @@
 // The page of one transaction.
 
 import { useQuery } from '@tanstack/react-query';
-import { SearchX, Send } from 'lucide-react';
+import { SearchX } from 'lucide-react';
 import { useState } from 'react';
 import { Redirect } from 'wouter';
 import { ApiError, call, href, useParams, useRead } from '../../data/index.ts';
 import {
-  Button,
   ButtonLink,
   Card,
   CopyButton,
@@ -25,7 +24,7 @@ import { WorkflowData } from './call.tsx';
 import { Explanation } from './explanation.tsx';
 import { AuditRecords, RepairList } from './history.tsx';
 import { type Detail, isTypedWorkflow } from './model.ts';
-import { SignalDialog, Signals } from './signals.tsx';
+import { SignalButton, Signals } from './signals.tsx';
 import { Steps } from './steps.tsx';
 import { useWords } from './words.ts';
 import './transaction.css';
@@ -62,7 +61,6 @@ function Transaction({ gid }: { gid: string }) {
     queryKey: ['GET /v1/transactions/{gid}', { gid }, 'whole'],
     queryFn: ({ signal }) => readAllRows(gid, signal),
   });
-  const [isSignalling, setSignalling] = useState(false);
   const found = query.data ?? undefined;
   const exists = found !== undefined;
   const isTyped = exists && isTypedWorkflow(found);
@@ -78,16 +76,7 @@ function Transaction({ gid }: { gid: string }) {
         exists && (
           <>
             <CopyButton text={gid} label={words.copy('gid')} />
-            {isTyped && (
-              <Button
-                icon={Send}
-                permission="txn:operate"
-                disabledReason={found.status === 'prepared' ? undefined : words.takesNoSignal}
-                onPress={() => setSignalling(true)}
-              >
-                {words.sendSignal}
-              </Button>
-            )}
+            {isTyped && <SignalButton detail={found} />}
             {ACTIONS.map((action) => (
               <RepairButton
                 key={action}
@@ -125,9 +114,6 @@ function Transaction({ gid }: { gid: string }) {
           )
         }
       </QueryState>
-      {isSignalling && exists && (
-        <SignalDialog detail={found} onClose={() => setSignalling(false)} />
-      )}
       {intent !== undefined && (
         <RepairDialog gid={gid} intent={intent} onClose={() => onIntent(undefined)} />
       )}

@@ -1,9 +1,11 @@
 // The signals of a typed workflow: those that have arrived, and the dialog that sends one.
 
+import { Send } from 'lucide-react';
 import { useState } from 'react';
 import {
   ActionDialog,
   Badge,
+  Button,
   Card,
   commandLine,
   Notice,
@@ -47,7 +49,25 @@ export function Signals({ detail }: { detail: Detail }) {
   );
 }
 
-export function SignalDialog({ detail, onClose }: { detail: Detail; onClose: () => void }) {
+export function SignalButton({ detail }: { detail: Detail }) {
+  const words = useWords();
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <Button
+        icon={Send}
+        permission="txn:operate"
+        disabledReason={detail.status === 'prepared' ? undefined : words.takesNoSignal}
+        onPress={() => setOpen(true)}
+      >
+        {words.sendSignal}
+      </Button>
+      {isOpen && <SignalDialog detail={detail} onClose={() => setOpen(false)} />}
+    </>
+  );
+}
+
+function SignalDialog({ detail, onClose }: { detail: Detail; onClose: () => void }) {
   const { gid } = detail;
   const words = useWords();
   const awaited = awaitedSignals(detail);

@@ -6,33 +6,33 @@ import { Button, Card, Empty, NumberField } from '../../ui/index.ts';
 import type { RepairProps } from './actions.tsx';
 import { Call } from './call.tsx';
 import { Graph } from './graph.tsx';
-import { type Detail, drawnRows, needsAttention, stepsOf } from './model.ts';
+import { type Detail, drawnRows, needsAttention, type Row, stepsOf } from './model.ts';
 import { Timeline } from './timeline.tsx';
 import { useWords } from './words.ts';
 
 const STEPS_SHOWN_MAX = 12;
 
+const rowAt = (rows: readonly Row[], position: number | undefined) =>
+  rows.find(({ row }) => row === position);
+
 export function Steps({ detail, repairProps }: { detail: Detail; repairProps: RepairProps }) {
-  const { obstacle } = detail;
   const words = useWords();
   const drawn = useMemo(() => drawnRows(detail), [detail]);
   const all = useMemo(() => stepsOf(drawn), [drawn]);
   const notable = drawn.filter(needsAttention);
-  const current = obstacle?.row ?? (notable.find(({ awaited }) => awaited) ?? notable[0])?.row;
+  const current =
+    detail.obstacle?.row ?? (notable.find(({ awaited }) => awaited) ?? notable[0])?.row;
   const [chosen, onSelect] = useState(current);
   const [typed, setTyped] = useState<number | null>(null);
-  const rowAt = (position: number | undefined) => drawn.find((one) => one.row === position);
-  const row = rowAt(chosen) ?? rowAt(current) ?? all[0]?.[0];
+  const row = rowAt(drawn, chosen) ?? rowAt(drawn, current) ?? all[0]?.[0];
   if (row === undefined)
     return (
       <Card>
         <Empty title={words.noSteps} />
       </Card>
     );
-  const position = Math.max(
-    0,
-    all.findIndex((step) => step.includes(row)),
-  );
+  const found = all.findIndex((step) => step.includes(row));
+  const position = Math.max(0, found);
   const from = position - (position % STEPS_SHOWN_MAX);
   const steps = all.slice(from, from + STEPS_SHOWN_MAX);
   const drawing = { detail, steps, selected: row.row, onSelect };

@@ -10,6 +10,7 @@ import { Views } from './views.tsx';
 import { useWords } from './words.ts';
 
 const ANY = 'any';
+const EXAMPLES = { target: 'http://bank:8081', errorKind: 'http_503, timeout, parked …' };
 const SPANS_MS = [300_000, 3_600_000, 86_400_000];
 
 export function Filters({ filter }: { filter: Filter }) {
@@ -69,6 +70,13 @@ export function Filters({ filter }: { filter: Filter }) {
   );
 }
 
+function listOf(text: string): string[] {
+  return text
+    .split(',')
+    .map((item) => item.trim())
+    .filter(Boolean);
+}
+
 function localText(ms: number | undefined): string {
   if (ms === undefined) return '';
   return new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
@@ -105,13 +113,7 @@ function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void 
         className="stack"
         onSubmit={(event) => {
           event.preventDefault();
-          setParams({
-            ...draft,
-            labels: labels
-              .split(',')
-              .map((label) => label.trim())
-              .filter(Boolean),
-          });
+          setParams({ ...draft, labels: listOf(labels) });
           onClose();
         }}
       >
@@ -129,20 +131,16 @@ function MoreFilters({ filter, onClose }: { filter: Filter; onClose: () => void 
           value={labels}
           onChange={setLabels}
         />
-        <TextField
-          mono
-          label={words.fields.target}
-          placeholder="http://bank:8081"
-          value={draft.target ?? ''}
-          onChange={(text) => change({ target: text || undefined })}
-        />
-        <TextField
-          mono
-          label={words.fields.errorKind}
-          placeholder="http_503, timeout, parked …"
-          value={draft.errorKind ?? ''}
-          onChange={(text) => change({ errorKind: text || undefined })}
-        />
+        {(['target', 'errorKind'] as const).map((field) => (
+          <TextField
+            key={field}
+            mono
+            label={words.fields[field]}
+            placeholder={EXAMPLES[field]}
+            value={draft[field] ?? ''}
+            onChange={(text) => change({ [field]: text || undefined })}
+          />
+        ))}
         <NumberField
           label={words.fields.attemptsMin}
           min={1}

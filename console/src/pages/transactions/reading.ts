@@ -2,7 +2,7 @@
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useEffect, useId, useState } from 'react';
-import { ApiError, call, useRead } from '../../data/index.ts';
+import { ApiError, call } from '../../data/index.ts';
 import { isRefusal } from '../../data/reads.ts';
 import { type Filter, inputOf, isUnfinished, UNFINISHED } from './filter.ts';
 import {
@@ -49,8 +49,13 @@ export function useFirstPage(filter: Filter, round: number) {
 }
 
 /** Like the rows, it is of the time at which the list began. One page needs no count. */
-export function useTotal({ filter, next }: ListWindow) {
-  return useRead('GET /v1/count', inputOf(filter), { live: false, enabled: next !== null }).data;
+export function useTotal({ filter, beganMs, next }: ListWindow) {
+  return useQuery({
+    ...ONCE,
+    queryKey: ['total', filter, beganMs],
+    queryFn: ({ signal }) => call('GET /v1/count', inputOf(filter), signal),
+    enabled: next !== null,
+  }).data;
 }
 
 export function useListWindow(firstPage: ListWindow) {
