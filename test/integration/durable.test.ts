@@ -22,6 +22,7 @@ const on = threeNodes();
 const calls = new Map<string, string[]>();
 const failing = new Set<string>();
 let origin = '';
+let callbacks = 0;
 let serving: Worker | undefined;
 const clients: DtmClient[] = [];
 
@@ -30,6 +31,7 @@ async function respond(request: IncomingMessage, response: ServerResponse) {
   const body = await text(request);
   if (url.pathname === '/typo') return void response.end('Welcome');
   if (url.pathname === '/assent') {
+    callbacks += 1;
     const answer = (await serving?.serveCallback(url)) ?? { status: 502, headers: {}, body: '' };
     response.writeHead(answer.status, answer.headers).end(answer.body);
     return;
@@ -169,6 +171,26 @@ it('shows an operator the wait, takes a signal, and blames the service that fail
   expect(await cli(`audit list --subject ${gid}`)).toContain('txn.signal');
   failing.clear();
   expect(await handle.result()).toEqual({ paymentId: 'charge-1' });
+});
+
+it('holds a step while its target is paused, without an attempt', async () => {
+  const payments = origin.replace('127.0.0.1', 'localhost');
+  const pay = defineWorkflow({
+    name: 'pay',
+    run: (flow) => flow.call('charge', { url: `${payments}/charge`, retry: { maxAttempts: 1 } }),
+  });
+  serving = deploy().client.worker({ callback: `${origin}/assent`, workflows: [pay] });
+  await cli(`target pause ${payments} --reason migration --force`);
+  const handle = await serving.start(pay, undefined);
+  const { gid } = handle;
+  await expect.poll(() => cli('stuck')).toMatch(/not_called +1 .*pay +charge/s);
+  expect(await cli(`txn explain ${gid}`)).toMatch(/action\s+charge.*paused/s);
+  const before = callbacks;
+  await expect.poll(() => callbacks, { timeout: 20_000 }).toBeGreaterThan(before + 1);
+  expect(calls.get(gid)).toBeUndefined();
+  await cli(`target resume ${payments}`);
+  await handle.result();
+  expect(calls.get(gid)).toEqual(['action charge {}']);
 });
 
 it('lets an operator abort it, and mark a failing compensation as done', async () => {

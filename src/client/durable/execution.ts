@@ -16,6 +16,7 @@ import { changeOf, missingOf, replacementBy } from './changes.ts';
 import { checkName, type Flow, type Workflow } from './definition.ts';
 import { type Refusal, reasonOf, StepRefusedError } from './errors.ts';
 import { callStep, codeStep, type Step, sleepStep, waitStep } from './steps.ts';
+import { validateTwice } from './validation.ts';
 import { fromJson, type JournalRow, type ResultEvent, toJson, type WorkflowEvent } from './wire.ts';
 
 type Result = Pick<JournalRow, 'name' | 'status' | 'data'>;
@@ -90,8 +91,10 @@ export class Execution {
   /** @throws UsageError if the input does not fit its schema. */
   async start(inputJson: string): Promise<void> {
     const { input: schema, name, run } = this.#workflow;
-    const given = fromJson(inputJson);
-    const input = schema === undefined ? { value: given } : await validate(schema, given);
+    const input =
+      schema === undefined
+        ? { value: fromJson(inputJson) }
+        : await validateTwice(schema, inputJson);
     if ('problem' in input)
       throw new UsageError(`the input of workflow ${name} is invalid: ${input.problem}`);
     const execute = async (): Promise<string> =>

@@ -4,12 +4,13 @@ import { type Clock, pause } from '../clock.ts';
 import type { CallOptions } from '../coordinator/coordinator.ts';
 import { CancelledError, GidTakenError, UsageError } from '../errors.ts';
 import { checkText } from '../given.ts';
-import { type InputOf, validate } from '../schema.ts';
+import type { InputOf } from '../schema.ts';
 import { checkGid } from '../transaction.ts';
 import { type SignalKey, type Signals, signalOf, type Workflow } from './definition.ts';
 import { WorkflowFailedError } from './errors.ts';
 import type { Run } from './run.ts';
-import { fromJson, toJson, type WorkflowView, type WorkflowWire } from './wire.ts';
+import { validateTwice } from './validation.ts';
+import { canonical, fromJson, toJson, type WorkflowView, type WorkflowWire } from './wire.ts';
 
 export interface WorkflowStatus {
   /** Only `succeed` and `failed` are final. */
@@ -71,8 +72,8 @@ export class WorkflowHandle<Result = unknown, Declared extends Signals = Signals
   ): Promise<void> {
     const { wire, workflow, host } = this.#parts;
     const { name, schema } = signalOf(workflow, signal, options.key);
-    const json = toJson(data ?? null);
-    const checked = await validate(schema, fromJson(json));
+    const json = canonical(toJson(data ?? null));
+    const checked = await validateTwice(schema, json);
     if ('problem' in checked)
       throw new UsageError(`the signal ${name} is invalid: ${checked.problem}`);
     const send = (run: string | undefined): Promise<WorkflowView> =>

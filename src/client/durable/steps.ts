@@ -15,7 +15,7 @@ import {
   signalOf,
   type Workflow,
 } from './definition.ts';
-import { type BeginEvent, fromJson, toJson } from './wire.ts';
+import { type BeginEvent, canonical, toJson } from './wire.ts';
 
 export interface Retries {
   readonly maxAttempts: number;
@@ -227,13 +227,4 @@ export function isNamedIn(workflow: Workflow, name: string): boolean {
     literals.set(workflow, names);
   }
   return names.has(name);
-}
-
-/** With sorted keys, so that their order in the source does not matter. */
-function canonical(json: string): string {
-  return JSON.stringify(fromJson(json), (_key, value: unknown) =>
-    typeof value !== 'object' || value === null || Array.isArray(value)
-      ? value
-      : Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))),
-  );
 }

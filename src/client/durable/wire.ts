@@ -109,6 +109,16 @@ export function fromJson(text = ''): unknown {
   return text === '' ? undefined : JSON.parse(text);
 }
 
+/** With sorted keys, so that equal values have equal texts. */
+export function canonical(json: string): string {
+  if (json === '') return '';
+  return JSON.stringify(JSON.parse(json), (_key, value: unknown) =>
+    typeof value !== 'object' || value === null || Array.isArray(value)
+      ? value
+      : Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))),
+  );
+}
+
 export class WorkflowWire {
   readonly #coordinator: HttpCoordinator;
 

@@ -15,7 +15,7 @@ import type { Signals, Workflow } from './definition.ts';
 import { type Host, type LocalRun, WorkflowHandle } from './handle.ts';
 import { Run } from './run.ts';
 import { PROBE, verifyCallback } from './verify.ts';
-import { toJson, type WorkflowView, WorkflowWire } from './wire.ts';
+import { canonical, toJson, type WorkflowView, WorkflowWire } from './wire.ts';
 
 export interface WorkerOptions {
   /** The URL at which the cluster reaches `serveCallback`. */
@@ -91,7 +91,7 @@ export class Worker {
     checkFields(checkObject(options, 'options'), 'the options of start', START_OPTIONS);
     this.#checkRegistered(workflow);
     const gid = checkGid(options.gid ?? newGid());
-    const json = toJson(input);
+    const json = canonical(toJson(input));
     if (this.#options.verifyCallback !== false) await (this.#verified ?? this.verify());
     return this.#create(workflow, json, { ...options, gid });
   }

@@ -1,5 +1,5 @@
 export { ALERTS, type Alert, type AlertExample, recordAlerts } from './admin/alerts.ts';
-export { AUDIT_LOG, type AuditRecord, recordNote } from './admin/audit.ts';
+export { AUDIT_LOG, type AuditRecord, canonicalJson, recordNote } from './admin/audit.ts';
 export { type AdminCommand, adminCommand } from './admin/command.ts';
 export {
   BOOTSTRAP_NAME,

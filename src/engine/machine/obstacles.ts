@@ -36,7 +36,17 @@ export function awaitedRows(transaction: Transaction, nowMs: number): readonly n
   if (isFinal(state.status)) return [];
   const failing = [...state.branches.keys()].filter((row) => isFailing(transaction, row));
   const due = plannedActions(transaction, nowMs)?.call ?? [];
-  return [...new Set([...failing, ...due])].filter((row) => definition.branches[row]?.url !== '');
+  const rows = new Set([...failing, ...pausedSteps(transaction), ...due]);
+  return [...rows].filter((row) => definition.branches[row]?.url !== '');
+}
+
+/** Only a pause plans a step that has had no attempt (durable/pauses.ts). */
+function pausedSteps(transaction: Transaction): readonly number[] {
+  const { status, branches } = transaction.state;
+  if (status !== 'prepared' || !isDurable(transaction)) return [];
+  return branches.flatMap(({ retryAtMs, attemptCount }, row) =>
+    retryAtMs !== undefined && attemptCount === 0 && isRunByProgram(transaction, row) ? [row] : [],
+  );
 }
 
 /** Whether the row has been called, and is still needed. */
@@ -54,7 +64,7 @@ export function isFailing(transaction: Transaction, row: number): boolean {
   return (state.branches.at(-1)?.createTimeMs ?? 0) <= endMs;
 }
 
-/** The cluster does not make this call, so pauses and limits of its target do not hold it back. */
+/** The cluster does not make this call, so limits and the circuit breaker do not hold it back. */
 export function isRunByProgram(transaction: Transaction, row: number | undefined): boolean {
   const op = transaction.definition.branches[row ?? -1]?.op;
   return (op === 'action' || op === 'rollback') && isDurable(transaction);

@@ -115,10 +115,20 @@ function waitOf(transaction: Transaction, circumstances: Circumstances): Wait {
   const call = callName(transaction, obstacle.row ?? 0, others.length);
   if (awaitsOperator(transaction.state)) return limitWait(call, obstacle);
   if (obstacle.errorKind === 'parked') return parkedWait(obstacle);
-  const hold = isRunByProgram(transaction, obstacle.row) ? undefined : holdOf(obstacle.target);
+  const hold = holdOn(transaction, obstacle, holdOf);
   const wait =
     hold === undefined ? failingWait(transaction, call, obstacle) : heldWait(call, obstacle, hold);
   return withOtherWaysOut(transaction, wait);
+}
+
+/** Only a pause holds a call that the program makes. */
+export function holdOn(
+  transaction: Transaction,
+  { row, target }: Obstacle,
+  holdOf: Circumstances['holdOf'],
+): Hold | undefined {
+  const hold = holdOf(target);
+  return hold?.kind === 'paused' || !isRunByProgram(transaction, row) ? hold : undefined;
 }
 
 function callName(transaction: Transaction, row: number, otherCount: number): string {

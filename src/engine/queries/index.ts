@@ -5,7 +5,7 @@ export {
   findTrouble,
   type Trouble,
 } from './backlog.ts';
-export { type Circumstances, explain } from './explanation.ts';
+export { type Circumstances, explain, holdOn } from './explanation.ts';
 export { StateQueries } from './lists.ts';
 export { Monitor } from './monitor.ts';
 export { findRemains } from './remains.ts';

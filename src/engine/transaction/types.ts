@@ -82,6 +82,8 @@ export interface OutcomeRule {
     readonly success?: readonly FieldValue[];
     readonly failure?: readonly FieldValue[];
     readonly ongoing?: readonly FieldValue[];
+    /** For the cluster's own rules: without a listed value, the status stands. */
+    readonly isOptional?: true;
   };
 }
 

@@ -25,7 +25,7 @@ import {
   timerEndMs,
   valuesIn,
 } from '../../engine/patterns/index.ts';
-import { type Circumstances, explain, rollbackWords } from '../../engine/queries/index.ts';
+import { type Circumstances, explain, holdOn, rollbackWords } from '../../engine/queries/index.ts';
 import {
   awaitsOperator,
   labelsOf,
@@ -91,7 +91,7 @@ function obstacleView(
   if (obstacle === undefined) return null;
   const { row = null, target, errorKind, attemptCount, nextTryMs = null } = obstacle;
   const { branchId = null, op = null } = transaction.definition.branches[row ?? -1] ?? {};
-  const ofTarget = isRunByProgram(transaction, obstacle.row) ? undefined : holdOf(target);
+  const ofTarget = holdOn(transaction, obstacle, holdOf);
   const hold = awaitsRelease(transaction) ? 'quarantine' : (ofTarget?.kind ?? null);
   return {
     row,

@@ -1,5 +1,6 @@
 // Validates the requests on durable workflows (docs/protocol.md §14).
 
+import { canonicalJson } from '../../engine/machine/index.ts';
 import type { Checkpoint, Signal, WorkflowEvent } from '../../engine/transaction/index.ts';
 import { DETAIL_BYTES_MAX, isHttpUrl, truncateText } from '../../engine/transaction/index.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
@@ -169,11 +170,11 @@ function stepOf(event: Members, name: string, limits: InputLimits): WorkflowEven
   };
 }
 
-/** The data is re-encoded, so that a repeat with other spacing counts as the same signal. */
+/** The data is re-encoded, so that a repeat with other spacing or key order counts as the same signal. */
 export function signalOf(name: string, data: string, limits: InputLimits): Signal {
   checkBytes('data', Buffer.byteLength(data), SIGNAL_BYTES_MAX);
   return {
     name: checkName(name, 'name'),
-    data: JSON.stringify(parseJson(data || 'null', limits, 'data')),
+    data: canonicalJson(parseJson(data || 'null', limits, 'data')),
   };
 }

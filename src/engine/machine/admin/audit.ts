@@ -77,7 +77,7 @@ function bounded(value: unknown): unknown {
 }
 
 /** Canonical JSON (RFC 8785), so that any tool can verify a hash. */
-function canonicalJson(value: unknown): string {
+export function canonicalJson(value: unknown): string {
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join()}]`;
   const members = Object.entries(value)

@@ -1,6 +1,12 @@
 // The operations on durable workflows. A cancellation is dtm's abort (patterns/durable.ts).
 
-import { asDurable, isDurable, leaseMsOf, REGISTERED_ROWS_MAX } from '../../patterns/index.ts';
+import {
+  type Answer,
+  asDurable,
+  isDurable,
+  leaseMsOf,
+  REGISTERED_ROWS_MAX,
+} from '../../patterns/index.ts';
 import {
   draftOf,
   failure,
@@ -13,6 +19,7 @@ import { differingWork } from '../resubmit.ts';
 import type { ChangeWorkflow, StartWorkflow } from '../types.ts';
 import { HELD_BACK, isHeld } from '../uncertain.ts';
 import { recordCheckpoint } from './checkpoint.ts';
+import { withPausesApplied } from './pauses.ts';
 import { recordSignal } from './signal.ts';
 
 export const NOT_DURABLE = 'this transaction is not a durable workflow';
@@ -38,7 +45,7 @@ export function startDurable(context: OperationContext, request: StartWorkflow):
   draft.lease = { run, untilMs: timeMs + leaseMsOf(definition), term, seq: 0 };
   const first = { run, seq: 1, known: 1, events };
   const answer = recordCheckpoint({ definition, state: draft }, first, { timeMs, term, rowsMax });
-  return carryOut(context, undefined, answer);
+  return carryOut(context, undefined, pausing(context, answer));
 }
 
 export function changeDurable(context: OperationContext, request: ChangeWorkflow): OperationResult {
@@ -52,5 +59,11 @@ export function changeDurable(context: OperationContext, request: ChangeWorkflow
     'checkpoint' in change
       ? recordCheckpoint(stored, change.checkpoint, at)
       : recordSignal(stored, change.signal, at);
-  return carryOut(context, stored, answer);
+  return carryOut(context, stored, pausing(context, answer));
+}
+
+function pausing({ state, timeMs }: OperationContext, answer: Answer): Answer {
+  if (answer.after === undefined) return answer;
+  const after = withPausesApplied(state, answer.after, timeMs);
+  return after === answer.after ? answer : { result: success(after), after };
 }

@@ -55,6 +55,9 @@ export function planAbort(stored: Transaction, occasion: Occasion): Plan {
   const left = isDurable(stored)
     ? notUndone(stored).filter((name) => !compensated.includes(name))
     : wanted.filter(({ url }) => url === '').map(({ branchId }) => branchId);
+  const inCode = isDurable(stored)
+    ? wanted.filter(({ op }) => op === 'rollback').map(({ branchId }) => branchId)
+    : [];
   const summary = isFinal(after.state.status)
     ? `The ${type} fails at once, and none of its steps is called.`
     : `The ${type} is rolled back. What ran or may have run is undone in ${branchesText(compensated)}.`;
@@ -63,6 +66,9 @@ export function planAbort(stored: Transaction, occasion: Occasion): Plan {
     ...(left.length === 0
       ? []
       : [`What ran in ${branchesText(left)} is NOT undone, because there is no URL for that.`]),
+    ...(inCode.length === 0
+      ? []
+      : [`Only its program can undo ${branchesText(inCode)}, so it must be up.`]),
   ];
   return { kind: 'planned', after, summary, warnings, compensated, notUndone: left };
 }

@@ -87,5 +87,5 @@ export function readByRule(
   if (!isDtmStatus(status)) return 'unknown';
   const kind = form.read(status, { includes: () => false, toString: () => said.toString() }, true);
   if (kind !== 'success' || rule.field === undefined) return kind;
-  return verdictByField(rule.field, said.toString()) ?? 'unknown';
+  return verdictByField(rule.field, said.toString()) ?? (rule.field.isOptional ? kind : 'unknown');
 }
