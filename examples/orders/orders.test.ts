@@ -64,7 +64,7 @@ await test('whatever fails, an order is sold and paid once, or not at all', asyn
   const { summary } = await explore({
     setup,
     async transaction(_cluster, worker) {
-      const handle = await worker.start(order, BOOK);
+      const handle = await worker.start(order, BOOK, { gid: 'order-1' });
       await handle.signal('approval', { approved: true });
     },
     async invariant(_worker, { status }) {

@@ -42,6 +42,8 @@ class Life {
 export class MemoryNode {
   /** By gid, in the order of their creation: whether it has ended. */
   readonly transactions = new Map<string, boolean>();
+  /** The gids with that status. */
+  readonly prepared = new Set<string>();
   readonly #time: VirtualTime;
   readonly #network: Network;
   readonly #settings: Settings;
@@ -145,6 +147,8 @@ export class MemoryNode {
   #applied({ changes }: AppliedEntry): void {
     for (const { gid, after } of changes) {
       this.#time.noteEvent();
+      if (after?.state.status === 'prepared') this.prepared.add(gid);
+      else this.prepared.delete(gid);
       // A restart applies old entries again.
       if (this.transactions.get(gid) !== true) {
         this.transactions.set(gid, after === undefined || isFinal(after.state.status));

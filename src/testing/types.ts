@@ -117,7 +117,9 @@ export type FailureKind =
   | 'leader-crash'
   | 'program-crash'
   /** Before the program sends its request to the cluster. */
-  | 'early-program-crash';
+  | 'early-program-crash'
+  /** Somebody cancels a typed workflow during a step or a wait. */
+  | 'cancel';
 
 export interface Failure {
   readonly kind: FailureKind;
@@ -155,18 +157,30 @@ export interface Scenario<State, Value = unknown, Client = DtmClient>
   readonly depth?: number;
   /** Default: 5,000. */
   readonly runsMax?: number;
-  /** False leaves a failure out, such as the refusal of a step that never refuses. */
+  /** Must return a boolean. False leaves a failure out, such as the refusal of a step that never refuses. */
   readonly allow?: (failure: Failure) => boolean;
+  /** A search in which no transaction ever succeeds throws. False is for a test of a rollback. */
+  readonly mustSucceed?: boolean;
   /** Runs only the sequence that a report has named. */
   readonly seed?: string;
   /** A transaction must end in this virtual time. Default: '90d'. */
   readonly within?: Duration;
-  /** It counts as stuck when a call is made this often, with no new one in between. Default: 100. */
+  /** It counts as stuck when a call is retried this often, with no new one in between. Default: 100. */
   readonly attemptsMax?: number;
+}
+
+/** How many runs have ended in each way. */
+export interface OutcomeCounts {
+  /** At least one transaction has succeeded. */
+  readonly succeeded: number;
+  readonly rolledBack: number;
+  /** No transaction has begun, or the run was given up. */
+  readonly other: number;
 }
 
 export interface Exploration {
   readonly runs: number;
+  readonly outcomes: OutcomeCounts;
   /** Every sequence of up to so many failures was tried. */
   readonly depth: number;
   /** False: that is less than was asked for. `summary` says why, and so does a process warning. */

@@ -156,7 +156,7 @@ export function orderScenario(mistake?: Mistake): Scenario<ReturnType<typeof set
   return {
     setup: (cluster) => setUp(mistake, cluster),
     async transaction(_cluster, { order, worker }) {
-      const handle = await worker.start(order, undefined);
+      const handle = await worker.start(order, undefined, { gid: 'order-1' });
       await handle.signal('approval', true);
     },
     invariant({ shop }, { status }) {

@@ -55,7 +55,7 @@ it('a typed workflow that falls back after a refusal pays once', async () => {
       });
       return { bank: bankAt(cluster), worker };
     },
-    transaction: (_cluster, { worker }) => worker.start(workflow, undefined),
+    transaction: (_cluster, { worker }) => worker.start(workflow, undefined, { gid: 'g' }),
   });
   expect(isComplete).toBe(true);
 }, 120_000);

@@ -3,13 +3,28 @@
 // Invariants
 //   IN1. One point goes on at a time, when everything else is at rest, and parallel ones in a fixed
 //        order. So the same plan gives the same run, however long the services' I/O takes.
-//   IN2. It only drops, delays and refuses what was really sent, and crashes processes. Every repeat
-//        and every compensation is the engine's or the client's own. So a real cluster can do the same.
+//   IN2. It only drops, delays and refuses what was really sent, crashes processes and cancels
+//        workflows. Every repeat and every compensation is the engine's or the client's own. So a
+//        real cluster can do the same.
 
+import { inspect } from 'node:util';
 import type { MemoryCluster } from '../cluster.ts';
 import type { Failure, FailureKind } from '../types.ts';
-import { type Passage, passageOfSent, passageOfStep, type Served } from './passage.ts';
-import { failuresAt, isBookkeeping, isFromOutside, type Place, placeOf } from './point.ts';
+import {
+  cancelWorkflow,
+  type Passage,
+  passageOfSent,
+  passageOfStep,
+  type Served,
+} from './passage.ts';
+import {
+  failuresAt,
+  hasEvent,
+  isBookkeeping,
+  isFromOutside,
+  type Place,
+  placeOf,
+} from './point.ts';
 import type { Program } from './program.ts';
 import type { Plan, Planned } from './seed.ts';
 import type { Line } from './story.ts';
@@ -21,7 +36,7 @@ export const POINTS_MAX = 10_000;
 
 export interface InjectorOptions {
   readonly plan: Plan;
-  readonly allow: (failure: Failure) => boolean;
+  readonly allow: (failure: Failure) => unknown;
   /** Whether `further` is wanted. */
   readonly looksFurther: boolean;
   readonly attemptsMax: number;
@@ -39,11 +54,13 @@ export class Injector {
   /** The failures that could follow those of the plan. */
   readonly further: Planned[] = [];
   /** Why the run was given up. */
-  stopped: { readonly stuck: Place } | 'long' | undefined;
+  stopped: { readonly stuck: Place } | { readonly misuse: unknown } | 'long' | undefined;
   readonly #cluster: MemoryCluster;
   readonly #program: Program;
   readonly #options: InjectorOptions;
   readonly #gids: string[] = [];
+  /** The gids of typed workflows. */
+  readonly #typed = new Set<string>();
   readonly #waiting: Waiting[] = [];
   readonly #late: Waiting[] = [];
   #slow: Waiting[] = [];
@@ -58,6 +75,7 @@ export class Injector {
     this.#cluster = cluster;
     this.#program = program;
     this.#options = options;
+    program.tell = (text) => this.#tell(text);
     cluster.time.onRest = () => this.#next();
     cluster.network.intercept = (sent) => {
       const place = placeOf(sent);
@@ -93,6 +111,7 @@ export class Injector {
   #add(passage: Passage): void {
     const { kind, gid, branchId, op, url } = passage.place;
     if (!this.#gids.includes(gid)) this.#gids.push(gid);
+    if (kind === 'request' && op === 'startWorkflow') this.#typed.add(gid);
     const key = [kind, this.#gids.indexOf(gid), branchId, op, url].join(' ');
     this.#waiting.push({ ...passage, key, isOvertaken: false });
   }
@@ -117,6 +136,7 @@ export class Injector {
 
   #isWithinBounds({ key, place }: Waiting): boolean {
     if (!this.#seen.has(key)) this.#attempts.clear();
+    if (hasEvent(place, 'suspend')) this.#forgetCallbacks(place.gid);
     const attempts = (this.#attempts.get(key) ?? 0) + 1;
     this.#attempts.set(key, attempts);
     this.#pointCount += 1;
@@ -125,6 +145,12 @@ export class Injector {
       this.stopped = { stuck: place };
     }
     return this.stopped === undefined;
+  }
+
+  /** The workflow waits in good order, so its next callback is a wake-up and not a retry. */
+  #forgetCallbacks(gid: string): void {
+    const prefix = `callback ${this.#gids.indexOf(gid)} `;
+    for (const key of this.#attempts.keys()) if (key.startsWith(prefix)) this.#attempts.delete(key);
   }
 
   #pass(point: Waiting): void {
@@ -153,20 +179,37 @@ export class Injector {
       hasLateCall: this.#late.length > 0,
       hasRival: !isOvertaken && this.#waiting.length > 0,
       canCrash: sender !== undefined && this.#program.canCrash(sender),
+      canCancel: this.#canCancel(place.gid),
     });
     const textOf = (kind: FailureKind): string => failureText(kind, place, this.#late[0]?.place);
     return kinds
       .map((kind) => ({ kind, url, branchId, op, text: textOf(kind) }))
-      .filter((failure) => this.#options.allow(failure));
+      .filter((failure) => this.#allows(failure));
+  }
+
+  #canCancel(gid: string): boolean {
+    const { prepared, transactions, isReady } = this.#cluster.node;
+    return this.#typed.has(gid) && isReady && (prepared.has(gid) || !transactions.has(gid));
+  }
+
+  #allows(failure: Failure): boolean {
+    try {
+      const answer = this.#options.allow(failure);
+      if (typeof answer === 'boolean') return answer;
+      throw new TypeError(`allow must return true or false, got ${inspect(answer)}`);
+    } catch (misuse) {
+      this.stopped ??= { misuse };
+      return false;
+    }
   }
 
   #fail({ kind, text }: Failure, point: Waiting): void {
     const { node, time } = this.#cluster;
     const crashProgram = (): void => point.sender && this.#program.crash(point.sender);
-    const afterServing = (act: () => void) => (): void =>
-      void this.#deliver(point).then(() => {
+    const afterServing = (act: (served: Served) => void) => (): void =>
+      void this.#deliver(point).then((served) => {
         this.#tell(`✗ ${text}`);
-        act();
+        act(served);
       });
     const instead = (act: () => void) => (): void => {
       this.#tell(`✗ ${text}`);
@@ -198,6 +241,9 @@ export class Injector {
       }),
       'program-crash': afterServing(crashProgram),
       'early-program-crash': instead(crashProgram),
+      cancel: afterServing(({ respond }) => {
+        void cancelWorkflow(this.#cluster, point.place.gid).then(respond, respond);
+      }),
     };
     acts[kind]();
   }

@@ -4,6 +4,7 @@ import type { CodeStep } from '../../client/clock.ts';
 import { messageOf } from '../../client/errors.ts';
 import type { MemoryCluster } from '../cluster.ts';
 import {
+  CLUSTER_URL,
   connectionReset,
   type Received,
   type Sender,
@@ -60,6 +61,18 @@ export function passageOfSent(
     breakOff: () => reject(connectionReset()),
     refuse: () => resolve(REFUSAL),
   };
+}
+
+/** Sends what `handle.cancel()` sends, from a process that nothing happens to. */
+export async function cancelWorkflow({ network }: MemoryCluster, gid: string): Promise<void> {
+  const fields = { gid, trans_type: 'workflow', rollback_reason: 'cancelled: by the test' };
+  await network.deliver({
+    from: 'program',
+    method: 'POST',
+    url: new URL('/api/dtmsvr/abort', CLUSTER_URL),
+    headers: [['content-type', 'application/json']],
+    body: Buffer.from(JSON.stringify(fields)),
+  });
 }
 
 export function passageOfStep<T>(

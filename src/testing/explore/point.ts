@@ -3,6 +3,7 @@
 
 import type { CodeStep } from '../../client/clock.ts';
 import { jsonOf } from '../../client/coordinator/http-answer.ts';
+import type { WorkflowEvent } from '../../client/durable/wire.ts';
 import { CLUSTER_URL, type Sent } from '../messages.ts';
 import type { FailureKind } from '../types.ts';
 
@@ -25,6 +26,8 @@ export interface Circumstances {
   readonly hasLateCall: boolean;
   readonly hasRival: boolean;
   readonly canCrash: boolean;
+  /** It belongs to a typed workflow whose outcome is open. */
+  readonly canCancel: boolean;
 }
 
 /** The branch of a workflow's callback, and of its lease. */
@@ -70,6 +73,19 @@ export function isBookkeeping({ kind, op }: Place): boolean {
   return kind === 'request' && (op === 'checkpointWorkflow' || op === 'registerBranch');
 }
 
+/** Whether it is a request of a typed workflow with an event of one of these types. */
+export function hasEvent({ kind, body }: Place, ...types: WorkflowEvent['type'][]): boolean {
+  const events = kind === 'request' ? jsonOf(body)?.['events'] : undefined;
+  return Array.isArray(events) && events.some(({ type }: WorkflowEvent) => types.includes(type));
+}
+
+/** The program has acted on what this request is to record, so its loss repeats that code. */
+function recordsWhatHasRun(place: Place): boolean {
+  const { kind, op } = place;
+  if (op === 'checkpointWorkflow') return hasEvent(place, 'result', 'complete', 'fail');
+  return kind === 'request' && (op === 'submit' || op === 'abort');
+}
+
 /** The simplest come first. */
 export function failuresAt(place: Place, now: Circumstances): readonly FailureKind[] {
   const { kind, from, transactionType, op } = place;
@@ -79,6 +95,7 @@ export function failuresAt(place: Place, now: Circumstances): readonly FailureKi
   // The initiator makes a try only once.
   const isRetried = from === 'cluster' || transactionType === 'workflow';
   const crashes = from === 'program' && now.canCrash && !isFromOutside(place);
+  const beginsWait = hasEvent(place, 'suspend') && !hasEvent(place, 'fail');
   const possible: Record<FailureKind, boolean> = {
     // The cluster's responses are lost with the leader.
     'lost-response': kind !== 'request',
@@ -86,13 +103,14 @@ export function failuresAt(place: Place, now: Circumstances): readonly FailureKi
     // A message cannot be refused.
     refusal: isWork && isForward && transactionType !== 'msg' && !now.wasServed,
     'program-crash': crashes,
-    'early-program-crash': crashes && kind === 'request' && (op === 'submit' || op === 'abort'),
+    'early-program-crash': crashes && recordsWhatHasRun(place),
     'leader-crash': from === 'cluster' || kind === 'request',
     late: isCall,
     concurrent: isCall,
     arrival: isWork && now.hasLateCall,
     overtaken: now.hasRival,
     outage: kind === 'callback' || (isWork && isForward && isRetried),
+    cancel: now.canCancel && ((isWork && isForward) || beginsWait),
   };
   return (Object.keys(possible) as FailureKind[]).filter((failure) => possible[failure]);
 }

@@ -3,7 +3,7 @@
 // A crash ends the function or handler in which it happens. It also replaces every worker and
 // workflow engine by a new one with the same options, as a restart does. The test holds proxies.
 
-import { type DtmClient, newGid, type Worker, type WorkflowEngine } from '../../client/index.ts';
+import type { DtmClient, Worker, WorkflowEngine } from '../../client/index.ts';
 import { ProgramPorts } from '../client-ports.ts';
 import type { MemoryCluster } from '../cluster.ts';
 import type { Sender } from '../messages.ts';
@@ -12,9 +12,13 @@ import { never } from '../work.ts';
 
 type Method = (...given: unknown[]) => unknown;
 
+const NO_GID = 'The caller repeats `worker.start`. It gives no gid, so that is another workflow.';
+
 export class Program {
   /** What the client reports in place of throwing it, such as the error that stops a run. */
   lastHiddenError: unknown;
+  /** Receives what a report must mention. */
+  tell: ((text: string) => void) | undefined;
   readonly #cluster: MemoryCluster;
   readonly #newClient: MemoryCluster['newClient'];
   #ports: ProgramPorts;
@@ -66,12 +70,13 @@ export class Program {
         return outside.workflow(workflow, gid);
       },
       start: async (workflow, input, options) => {
-        const own = { ...options, gid: options?.gid ?? newGid() };
-        // Its caller tries again.
-        const start = (): Promise<unknown> =>
-          this.#unlessCrashed(current().start(workflow, input, own), start);
-        await start();
-        return outside.workflow(workflow, own.gid);
+        const start = (): Promise<{ readonly gid: string }> =>
+          this.#unlessCrashed(current().start(workflow, input, options), () => {
+            // Its caller has got no answer, and tries again.
+            if (options?.gid === undefined) this.tell?.(NO_GID);
+            return start();
+          });
+        return outside.workflow(workflow, (await start()).gid);
       },
     }));
   }
@@ -117,7 +122,7 @@ export class Program {
     });
   }
 
-  #unlessCrashed(promise: Promise<unknown>, instead: () => Promise<unknown>): Promise<unknown> {
+  #unlessCrashed<T>(promise: Promise<T>, instead: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const crashed = this.#cluster.time.work.bind(() => {
         this.#onCrash.delete(crashed);

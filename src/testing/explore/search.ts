@@ -3,7 +3,7 @@
 import { CLUSTER_OPTIONS } from '../cluster.ts';
 import { ExplorationError } from '../exploration-error.ts';
 import { checkOptions } from '../options.ts';
-import type { Exploration, Scenario } from '../types.ts';
+import type { Exploration, OutcomeCounts, Scenario } from '../types.ts';
 import { POINTS_MAX } from './injector.ts';
 import { type Plan, planOf, seedOf } from './seed.ts';
 import { type Problem, runTrial, type Trial } from './trial.ts';
@@ -12,13 +12,14 @@ import { counted } from './words.ts';
 const DEPTH = 2;
 const RUNS_MAX = 5_000;
 const STORY_LINES_MAX = 30;
+const NO_OUTCOMES: OutcomeCounts = { succeeded: 0, rolledBack: 0, other: 0 };
 
 const FUNCTIONS = ['setup', 'transaction', 'invariant'] as const;
 const COUNTS = ['depth', 'runsMax', 'attemptsMax'] as const;
 const OPTIONS = [
   ...FUNCTIONS,
   ...COUNTS,
-  ...['teardown', 'allow', 'seed', 'within'],
+  ...['teardown', 'allow', 'mustSucceed', 'seed', 'within'],
   ...CLUSTER_OPTIONS.filter((name) => name !== 'services'),
 ];
 
@@ -28,6 +29,8 @@ function check(scenario: Scenario<unknown>): void {
   if (!['string', 'undefined'].includes(typeof scenario.seed))
     throw new TypeError("seed must be a text from a report, such as '2l-3r'");
   if (missing !== undefined) throw new TypeError(`${missing} must be a function`);
+  if (!['boolean', 'undefined'].includes(typeof scenario.mustSucceed))
+    throw new TypeError('mustSucceed must be true or false');
   for (const name of COUNTS) {
     const least = name === 'depth' ? 0 : 1;
     const { [name]: count = least } = scenario;
@@ -36,23 +39,60 @@ function check(scenario: Scenario<unknown>): void {
   }
 }
 
+interface Gap {
+  /** Up to which all sequences were tried. */
+  readonly depth: number;
+  readonly why: string;
+}
+
 export async function search(scenario: Scenario<unknown>): Promise<Exploration> {
   check(scenario);
   if (scenario.seed !== undefined) return replay(scenario, scenario.seed);
+  const { depth = DEPTH, mustSucceed = true } = scenario;
+  const outcomes = { ...NO_OUTCOMES };
+  let first: Trial | undefined;
+  const gap = await tryAll(scenario, (trial) => {
+    first ??= trial;
+    outcomes[trial.outcome] += 1;
+  });
+  const runs = outcomes.succeeded + outcomes.rolledBack + outcomes.other;
+  const tally = tallyText(runs, outcomes);
+  if (mustSucceed && outcomes.succeeded === 0) {
+    throw new TypeError(
+      `no transaction has succeeded (${tally}), so the search proves little. If you expect only rollbacks, set \`mustSucceed: false\`.\n\nWhat happened without any failure:\n${storyText(first?.story ?? [])}`,
+    );
+  }
+  if (gap !== undefined) return { runs, outcomes, ...incomplete(tally, gap) };
+  if (depth > 0 && runs === 1) {
+    throw new TypeError('no failure was tried: `allow` leaves out all that can happen here');
+  }
+  const summary =
+    depth === 0
+      ? `No failure was tried, because depth is 0. The invariant holds without one (${tally}).`
+      : `The invariant holds under every sequence of up to ${counted(depth, 'failure')} (${tally}). Longer ones were not tried.`;
+  return { runs, outcomes, depth, isComplete: true, summary };
+}
+
+/** Throws at the first problem. `passed` gets every other run. */
+async function tryAll(
+  scenario: Scenario<unknown>,
+  passed: (trial: Trial) => void,
+): Promise<Gap | undefined> {
   const { depth = DEPTH, runsMax = RUNS_MAX } = scenario;
   let plans: Plan[] = [[]];
   let runs = 0;
-  let gap: { readonly depth: number; readonly why: string } | undefined;
+  let gap: Gap | undefined;
   for (let length = 0; length <= depth; length += 1) {
     const longer: Plan[] = [];
     for (const plan of plans) {
       if (runs === runsMax) {
         const why = `it was stopped by runsMax, among those of ${counted(length, 'failure')}`;
-        return incomplete(runs, gap ?? { depth: length - 1, why });
+        return gap ?? { depth: length - 1, why };
       }
       runs += 1;
       const trial = await runTrial(scenario, plan, length < depth);
       await judge(scenario, plan, trial);
+      passed(trial);
       const why = GAPS[trial.course];
       if (why !== undefined) gap ??= { depth: length - 1, why: `${why} (seed '${seedOf(plan)}')` };
       // One more than can run, so that the bound is noticed.
@@ -63,9 +103,15 @@ export async function search(scenario: Scenario<unknown>): Promise<Exploration> 
     // Most mistakes that need several failures are in rollbacks.
     plans = length === 0 ? longer : longer.toSorted((a, b) => refusalsIn(b) - refusalsIn(a));
   }
-  if (gap !== undefined) return incomplete(runs, gap);
-  const summary = `The invariant holds under every sequence of up to ${counted(depth, 'failure')} (${counted(runs, 'run')}). Longer ones were not tried.`;
-  return { runs, depth, isComplete: true, summary };
+  return gap;
+}
+
+function tallyText(runs: number, { succeeded, rolledBack, other }: OutcomeCounts): string {
+  const counts = { succeeded, 'rolled back': rolledBack, ...(other > 0 && { neither: other }) };
+  const parts = Object.entries(counts).map(
+    ([how, count]) => `${count.toLocaleString('en')} ${how}`,
+  );
+  return `${counted(runs, 'run')}: ${parts.join(', ')}`;
 }
 
 function refusalsIn(plan: Plan): number {
@@ -78,14 +124,11 @@ const GAPS: Readonly<Record<Trial['course'], string | undefined>> = {
   long: `a run was given up after ${counted(POINTS_MAX, 'call')}`,
 };
 
-function incomplete(
-  runs: number,
-  gap: { readonly depth: number; readonly why: string },
-): Exploration {
+function incomplete(tally: string, gap: Gap): Omit<Exploration, 'runs' | 'outcomes'> {
   const depth = Math.max(0, gap.depth);
-  const summary = `The search is incomplete after ${counted(runs, 'run')}: ${gap.why}. Only sequences of up to ${counted(depth, 'failure')} were all tried.`;
+  const summary = `The search is incomplete (${tally}): ${gap.why}. Only sequences of up to ${counted(depth, 'failure')} were all tried.`;
   process.emitWarning(summary, 'ExplorationWarning');
-  return { runs, depth, isComplete: false, summary };
+  return { depth, isComplete: false, summary };
 }
 
 async function judge(scenario: Scenario<unknown>, plan: Plan, trial: Trial): Promise<void> {
@@ -114,7 +157,16 @@ async function replay(scenario: Scenario<unknown>, seed: string): Promise<Explor
   }
   const summary = [`The invariant holds under the seed '${seed}'. Nothing else was tried.`];
   summary.push(...failures.map(({ text }) => text));
-  return { runs: 1, depth: 0, isComplete: true, summary: summary.join(' ') };
+  const outcomes = { ...NO_OUTCOMES, [trial.outcome]: 1 };
+  return { runs: 1, outcomes, depth: 0, isComplete: true, summary: summary.join(' ') };
+}
+
+function storyText(story: readonly string[]): string {
+  const lines = story.map((line, at) => `  ${String(at + 1).padStart(2)}. ${line}`);
+  const omitted = lines.length - STORY_LINES_MAX;
+  if (omitted > 1)
+    lines.splice(STORY_LINES_MAX - 5, omitted, `      (${counted(omitted, 'line')} more)`);
+  return lines.join('\n');
 }
 
 function reportOf(problem: Problem, plan: Plan, trial: Trial, repeats: boolean): ExplorationError {
@@ -122,15 +174,11 @@ function reportOf(problem: Problem, plan: Plan, trial: Trial, repeats: boolean):
   const seed = seedOf(plan);
   const when =
     plan.length === 0 ? 'Without any failure' : `After ${counted(plan.length, 'failure')}`;
-  const lines = story.map((line, at) => `  ${String(at + 1).padStart(2)}. ${line}`);
-  const omitted = lines.length - STORY_LINES_MAX;
-  if (omitted > 1)
-    lines.splice(STORY_LINES_MAX - 5, omitted, `      (${counted(omitted, 'line')} more)`);
   const doubt = repeats ? '' : '. A second run passed, so it depends on a race or on chance';
   const paragraphs = [
     `${when}, ${problem.text}`,
     failures.map(({ text }) => `  ✗ ${text}`).join('\n'),
-    lines.length === 0 ? '' : `What happened:\n${lines.join('\n')}`,
+    story.length === 0 ? '' : `What happened:\n${storyText(story)}`,
     `Replay it with seed: '${seed}'${doubt}.`,
   ];
   const message = paragraphs.filter((text) => text !== '').join('\n\n');

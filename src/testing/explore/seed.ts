@@ -23,6 +23,7 @@ const LETTERS: Readonly<Record<FailureKind, string>> = {
   'leader-crash': 'k',
   'program-crash': 'p',
   'early-program-crash': 'e',
+  cancel: 'x',
 };
 const NO_FAILURE = '0';
 

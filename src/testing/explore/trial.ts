@@ -6,7 +6,7 @@ import type { TransactionRecord } from '../../client/index.ts';
 import { MemoryCluster, WITHIN } from '../cluster.ts';
 import { durationText } from '../durations.ts';
 import { StandstillError } from '../time.ts';
-import type { Failure, Finding, Outcome, Scenario } from '../types.ts';
+import type { Failure, Finding, Outcome, OutcomeCounts, Scenario } from '../types.ts';
 import { Injector } from './injector.ts';
 import { Program } from './program.ts';
 import type { Plan, Planned } from './seed.ts';
@@ -27,6 +27,7 @@ export interface Trial {
   readonly course: 'followed' | 'strayed' | 'long';
   readonly problem: Problem | undefined;
   readonly transactionCount: number;
+  readonly outcome: keyof OutcomeCounts;
   readonly failures: readonly Failure[];
   readonly story: readonly string[];
   readonly further: readonly Planned[];
@@ -83,12 +84,13 @@ class Run {
     injector.stop();
     const story = storyOf(injector.lines, this.#startMs);
     const { failures, further, stopped, hasFollowedPlan } = injector;
+    if (typeof stopped === 'object' && 'misuse' in stopped) throw stopped.misuse;
     const records = await this.#records();
     const course = stopped === 'long' ? 'long' : hasFollowedPlan ? 'followed' : 'strayed';
     const problem = course === 'long' ? undefined : await this.#problem(records, standstill);
     const ends = records.flatMap((record, at) => endText(record, records.length > 1 ? at + 1 : 0));
-    const transactionCount = records.length;
-    return { course, problem, transactionCount, failures, story: [...story, ...ends], further };
+    const ending = { transactionCount: records.length, outcome: outcomeOf(records) };
+    return { course, problem, ...ending, failures, story: [...story, ...ends], further };
   }
 
   async #runToEnd(): Promise<StandstillError | undefined> {
@@ -163,7 +165,7 @@ class Run {
     const open = records.find(({ status }) => status !== 'succeed' && status !== 'failed');
     const age = durationText(cluster.time.nowMs - this.#startMs);
     const why =
-      typeof injector.stopped === 'object'
+      typeof injector.stopped === 'object' && 'stuck' in injector.stopped
         ? `${nameOf(injector.stopped.stuck)} was tried ${attemptsMax} times (attemptsMax) in ${age}`
         : standstill?.message;
     const cause = program.lastHiddenError;
@@ -194,6 +196,12 @@ class Run {
       return { kind: 'invariant', text: `${text}: ${messageOf(error)}`, cause: error };
     }
   }
+}
+
+function outcomeOf(records: readonly TransactionRecord[]): Trial['outcome'] {
+  if (records.some(({ status }) => status === 'succeed')) return 'succeeded';
+  const isRolledBack = records.length > 0 && records.every(({ status }) => status === 'failed');
+  return isRolledBack ? 'rolledBack' : 'other';
 }
 
 function endText({ status, rollbackReason }: TransactionRecord, number: number): readonly string[] {

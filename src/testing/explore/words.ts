@@ -2,7 +2,7 @@
 
 import { jsonOf } from '../../client/coordinator/http-answer.ts';
 import type { FailureKind } from '../types.ts';
-import type { Place } from './point.ts';
+import { hasEvent, type Place } from './point.ts';
 
 const SHOWN_CHARS_MAX = 160;
 
@@ -29,13 +29,16 @@ export function shown(text: string): string {
   return line.length > SHOWN_CHARS_MAX ? `${line.slice(0, SHOWN_CHARS_MAX)}…` : line;
 }
 
-function purposeOf({ op, body }: Place): string {
+function purposeOf(place: Place): string {
+  const { op, body } = place;
   const { events, name } = jsonOf(body) ?? {};
   if (op === 'signalWorkflow') return `pass on the signal ${String(name)}`;
   const results = (Array.isArray(events) ? (events as Record<string, string>[]) : [])
     .filter(({ type }) => type === 'result')
     .map((event) => event['name']);
   if (results.length > 0) return `record the result of ${results.join(' and ')}`;
+  if (op === 'checkpointWorkflow' && hasEvent(place, 'complete', 'fail'))
+    return 'record the end of the function';
   return REQUESTS[op] ?? op;
 }
 
@@ -79,6 +82,7 @@ export function failureText(kind: FailureKind, place: Place, late: Place | undef
         : `the leader crashes before it learns the result of ${name}`,
     'program-crash': `the program crashes right after ${name}`,
     'early-program-crash': `the program crashes before it sends ${name}`,
+    cancel: `the workflow is cancelled ${place.kind === 'request' ? 'while it waits' : `during ${name}`}`,
   };
   return sentence(texts[kind]);
 }

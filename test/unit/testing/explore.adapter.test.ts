@@ -111,14 +111,16 @@ const reportOf = (exploring: Promise<unknown>): Promise<ExplorationError> =>
   );
 const kindsOf = ({ failures }: ExplorationError) => failures.map(({ kind }) => kind);
 
-function workflowOn(cluster: TestCluster, run: Parameters<typeof defineWorkflow>[0]['run']) {
+type Body = Parameters<typeof defineWorkflow>[0]['run'];
+
+function workflowOn(cluster: TestCluster, run: Body, options: { gid?: string } = { gid: 'g' }) {
   const workflow = defineWorkflow({ name: 'w', run });
   const worker = cluster.client.worker({ callback: 'http://app/resume', workflows: [workflow] });
   cluster.serve('http://app', async ({ url }) => {
     const answer = await worker.serveCallback(url);
     return new Response(answer.body, answer);
   });
-  return worker.start(workflow, undefined);
+  return worker.start(workflow, undefined, options);
 }
 
 describe.each(Object.entries(TRANSACTIONS))('a %s', (_name, transaction) => {
@@ -164,7 +166,9 @@ describe('the failures', () => {
     };
     await explore(scenario(TRANSACTIONS.saga, { invariant, allow: ({ op }) => op === 'action' }));
     const refusals = { allow: ({ kind }: { kind: FailureKind }) => kind === 'refusal' };
-    expect(await explore(scenario(TRANSACTIONS.message, refusals))).toMatchObject({ runs: 1 });
+    await expect(explore(scenario(TRANSACTIONS.message, refusals))).rejects.toThrow(
+      'no failure was tried',
+    );
     let tries: readonly string[] = [];
     const setup = (cluster: TestCluster) => ({ ...bankOn(cluster), cluster });
     await explore({
@@ -249,6 +253,126 @@ describe('the failures', () => {
   });
 });
 
+describe('a typed workflow', () => {
+  const adding = (bank: Bank, amount: number) => (branch: Branch) =>
+    Promise.resolve().then(() => bank.move(branch, amount));
+  const only = (kind: FailureKind): Partial<Scenario<Bank>> => ({
+    allow: (failure) => failure.kind === kind,
+  });
+  const undone = { url: ADD, payload: 11, compensate: { url: UNDO } };
+
+  it.each<[string, (bank: Bank) => Body]>([
+    ['during the action', () => (flow) => flow.call('a', { url: ADD, payload: 11 })],
+    ['during the code of step a', (bank) => (flow) => flow.step('a', adding(bank, 11))],
+    [
+      'while it waits',
+      (bank) => async (flow) => {
+        await flow.sleep('first', '1h');
+        await flow.step('a', adding(bank, 11));
+      },
+    ],
+  ])('is cancelled %s', async (words, bodyOf) => {
+    const transaction: Transaction = (cluster, bank) => workflowOn(cluster, bodyOf(bank));
+    const invariant: Scenario<Bank>['invariant'] = (_bank, { status }) => status === 'succeed';
+    const cancelled = scenario(transaction, { ...only('cancel'), invariant });
+    const { failures, story, seed } = await reportOf(explore(cancelled));
+    expect(failures[0]?.text).toContain(`The workflow is cancelled ${words}`);
+    expect(story.at(-1)).toBe('The transaction is rolled back: cancelled: by the test');
+    await expect(explore({ ...cancelled, seed })).rejects.toThrow(words);
+  });
+
+  it('needs a compensation for its last step, unless it is never cancelled', async () => {
+    const transaction: Transaction = (cluster) =>
+      workflowOn(cluster, (flow) => flow.call('a', { url: ADD, payload: 11 }));
+    expect(kindsOf(await reportOf(explore(scenario(transaction))))).toEqual(['cancel']);
+    await explore(scenario(transaction, { depth: 1, allow: ({ kind }) => kind !== 'cancel' }));
+  });
+
+  it.each<[string, Body]>([
+    ['step', (flow) => flow.step('a', () => Promise.resolve(1))],
+    ['sleep', (flow) => flow.sleep('a', '1h')],
+  ])('repeats the code behind its last %s after a crash', async (_name, last) => {
+    const transaction: Transaction = (cluster, bank) =>
+      workflowOn(cluster, async (...given) => {
+        await last(...given);
+        bank.insert(11);
+      });
+    const invariant = (bank: Bank) => bank.total() <= 11;
+    const report = await reportOf(explore(scenario(transaction, { invariant })));
+    expect(kindsOf(report)).toEqual(['early-program-crash']);
+  });
+
+  it('runs twice if its start is repeated without a gid', async () => {
+    const starting = (options: { gid?: string }) =>
+      scenario(
+        (cluster) => workflowOn(cluster, (flow) => flow.call('a', undone), options),
+        only('program-crash'),
+      );
+    await expect(explore(starting({}))).rejects.toThrow('It gives no gid');
+    expect(await explore(starting({ gid: 'g' }))).toMatchObject({ isComplete: true });
+  });
+
+  it('must succeed in some run', async () => {
+    const misspelt = { ...undone, url: 'http://bank/ad', retry: { maxAttempts: 2 } };
+    const doomed = scenario(
+      (cluster) => workflowOn(cluster, (flow) => flow.call('a', misspelt)),
+      only('refusal'),
+    );
+    await expect(explore(doomed)).rejects.toThrow(
+      /no transaction has succeeded.*no service at http:..bank.ad/s,
+    );
+    const { runs, outcomes } = await explore({ ...doomed, mustSucceed: false });
+    expect(outcomes).toEqual({ succeeded: 0, rolledBack: runs, other: 0 });
+  });
+
+  it('is not stuck because it wakes often, but is if it keeps throwing', async () => {
+    const running = (body: Body) =>
+      explore(
+        scenario((cluster) => workflowOn(cluster, body), {
+          depth: 0,
+          attemptsMax: 3,
+          invariant: () => true,
+        }),
+      );
+    const hours = [1, 2, 3, 4, 5, 6];
+    const { summary } = await running(async (flow) => {
+      for (const hour of hours) await flow.sleep(`serial-${hour}`, '1h');
+      await Promise.all(hours.map((hour) => flow.sleep(`parallel-${hour}`, hour * 3_600_000)));
+    });
+    expect(summary).toMatch(/No failure was tried.*1 run: 1 succeeded, 0 rolled back/);
+    const throwing = running(async (flow) => {
+      await flow.sleep('a', '1h');
+      throw new RangeError('oops');
+    });
+    await expect(throwing).rejects.toThrow('the callback http://app/resume was tried 3 times');
+  });
+
+  it('is checked only when the steps that it has doubted are compensated', async () => {
+    const transaction: Transaction = (cluster, bank) =>
+      workflowOn(cluster, (flow) =>
+        flow
+          .step('a', adding(bank, 11), {
+            compensate: async () => {
+              await cluster.sleep('2s');
+              bank.insert(100);
+            },
+          })
+          .catch(() => flow.call('b', undone)),
+      );
+    const ends: unknown[] = [];
+    await explore(
+      scenario(transaction, {
+        allow: ({ kind, branchId, op }) =>
+          branchId === 'a' && op === 'action' && (kind === 'lost-request' || kind === 'refusal'),
+        invariant(bank, { status, failures }) {
+          if (failures[1]?.kind === 'refusal') ends.push([status, bank.total()]);
+        },
+      }),
+    );
+    expect(ends).toEqual([['succeed', 111]]);
+  });
+});
+
 describe('a search', () => {
   function warnings() {
     const spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
@@ -299,6 +423,10 @@ describe('a search', () => {
     [{ seed: '99a' }, 'does not fit'],
     [{ depth: -1 }, 'depth must be an integer from 0'],
     [{ invariant: undefined }, 'invariant must be a function'],
+    [{ allow: () => undefined }, 'allow must return true or false, got undefined'],
+    [{ allow: () => Promise.resolve(false) }, 'allow must return true or false'],
+    [{ allow: () => false }, 'no failure was tried'],
+    [{ mustSucceed: 'no' }, 'mustSucceed must be true or false'],
     [{ maxRuns: 1 }, 'unknown option "maxRuns"'],
     [{ transaction: () => Promise.resolve() }, 'has begun no transaction'],
   ])('rejects %o', async (more, words) => {
