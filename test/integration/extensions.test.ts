@@ -187,6 +187,21 @@ it.concurrent.each<readonly [OutcomeRule, number, string, string]>([
   expect(first.outcome).toBe(expected);
 });
 
+it('a rule does not apply to a check-back, so that a wrong route drops no message', async () => {
+  const gid = freshGid();
+  const more = {
+    trans_type: 'msg',
+    query_prepared: service({ status: 404 }),
+    outcome: { failure: ['4xx'] },
+    timeout_to_fail: 1,
+  };
+  await on.client.post('prepare', saga(gid, [{ action: service() }], more));
+  const first = await until('a check-back', 20_000, async () => {
+    return (await v1('GET /v1/transactions/{gid}', { gid })).rows[0]?.attempts[0];
+  });
+  expect(first.outcome).toBe('unknown');
+});
+
 describe('running a saga', () => {
   it('passes results on, and says which step refused', async () => {
     const charge = service({ status: 201, body: '{"id":9007199254740993}' });

@@ -127,6 +127,16 @@ describe.each(EXPRESS_VERSIONS)('%s', (_version, express) => {
     expect(await send(url, 'null', { ...JSON_TYPE, authorization: 'yes' })).toEqual([200, '1']);
   });
 
+  it("serves no request that the parser's verify has rejected", async () => {
+    const verify = () => {
+      throw new Error('wrong signature');
+    };
+    const app = express().set('env', 'test').use(express.json({ verify }));
+    app.use(expressMiddleware({ '/echo': echo }));
+    const origin = await listen((request, response) => void app(request, response));
+    expect((await send(`${origin}/echo`, '{}'))[0]).toBe(403);
+  });
+
   it("leaves the application's other routes and errors alone", async () => {
     const app = express().set('env', 'test').use(express.json());
     app.use('/broken', (_request, _response, next) => next(new Error('no database')));

@@ -7,7 +7,7 @@ import {
   typed,
   WorkflowNotFoundError,
 } from '../../../../src/client/index.ts';
-import { status, undoable, world } from './world.ts';
+import { S, status, undoable, world } from './world.ts';
 
 const definition = {
   name: 'order',
@@ -192,6 +192,38 @@ describe('a rollback', () => {
     await cluster.run(handle.cancel());
     await cluster.skip('1s');
     expect(await cluster.run(handle.status())).toMatchObject({ status: 'failed' });
+  });
+
+  it('backs off while the program with its compensation is down', async () => {
+    const { cluster, deploy, crash, callbacks } = await world();
+    const workflow = defineWorkflow({
+      name: 'w',
+      async run(flow) {
+        await flow.step('book', () => 1, { compensate: () => undefined });
+        await flow.sleep('nap', '1d');
+      },
+    });
+    const handle = await cluster.run(deploy(workflow).start(workflow, undefined));
+    await cluster.skip('1m');
+    crash();
+    await cluster.run(handle.cancel());
+    await cluster.skip('5s');
+    expect(callbacks()).toBe(1);
+  });
+
+  it('sends a compensation the payload of its step, unless it has its own', async () => {
+    const { cluster, deploy, failure } = await world();
+    const workflow = defineWorkflow({
+      name: 'w',
+      async run(flow) {
+        await flow.call('a', undoable('a', { cents: 5 }));
+        await flow.call('b', { url: S, payload: 1, compensate: { url: S, payload: { id: 7 } } });
+        throw new FailureError('no');
+      },
+    });
+    await failure(await cluster.run(deploy(workflow).start(workflow, undefined)));
+    const undone = cluster.calls.filter(({ op }) => op === 'compensate');
+    expect(undone.map(({ body }) => body)).toEqual(['{"id":7}', '{"cents":5}']);
   });
 
   it('follows the timeout while the program is down', async () => {

@@ -135,3 +135,46 @@ it('after a restore, only an operator can repeat a signal whose wait has timed o
   send('b', 0);
   expect(send('b', 1, done('approval')).kind).toBe('success');
 });
+
+const signalTo = (node: Replica) =>
+  node.operate({
+    kind: 'changeWorkflow',
+    gid: 'g',
+    change: { signal: { name: 'approval', data: 'true' } },
+    rowsMax: 99,
+  });
+
+it('a signal is refused once a rollback has begun, or is due', () => {
+  const failed = started([WAIT, { type: 'fail', reason: 'no' }]).node;
+  expect(signalTo(failed)).toMatchObject({
+    message: expect.stringMatching('rolled back') as string,
+  });
+  const late = started([WAIT, SUSPEND], { timeoutToFailS: 60 }).node;
+  late.nowMs += 60_000;
+  expect(signalTo(late)).toMatchObject({ message: expect.stringMatching('timed out') as string });
+});
+
+it('a run that ends in an error does not let a sleep overtake a signal', () => {
+  const { node, send } = started([
+    WAIT,
+    { type: 'sleep', name: 'nap', durationMs: 1_000 },
+    SUSPEND,
+  ]);
+  const results = () => node.get('g').definition.branches.filter(({ op }) => op === 'result');
+  signalTo(node);
+  node.nowMs += DAY_MS;
+  send('b', 0);
+  send('b', 1, { type: 'error', detail: 'a bad deploy' });
+  send('c', 0);
+  send('c', 1, done('approval'));
+  expect(results().map(({ branchId }) => branchId)).toEqual(['approval', 'nap']);
+});
+
+it('results are bounded in bytes', () => {
+  const { send } = started([step('a'), step('b')]);
+  const large = (name: string) => ({ ...done(name), data: 'x'.repeat(3 * 2 ** 20) });
+  expect(send('a', 2, large('a')).kind).toBe('success');
+  expect(send('a', 3, large('b'))).toMatchObject({
+    message: expect.stringMatching('at most 4194304 bytes') as string,
+  });
+});
