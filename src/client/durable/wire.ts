@@ -96,6 +96,7 @@ interface Checkpoint {
   readonly seq: number;
   readonly known: number;
   readonly events: readonly WorkflowEvent[];
+  readonly workflow?: string;
 }
 
 /** Empty for undefined. @throws UsageError for what JSON would falsify. */

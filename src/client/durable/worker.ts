@@ -133,7 +133,8 @@ export class Worker {
       let view: WorkflowView | undefined;
       const resumed = await this.#resumeBy(gid, async (run) => {
         if (run === undefined) throw new OngoingError('this worker is full or is shutting down');
-        view = await this.#wire.checkpoint(gid, { run, seq: 0, known: 0, events: [] }, {});
+        const ask = { run, seq: 0, known: 0, events: [], workflow: name };
+        view = await this.#wire.checkpoint(gid, ask, {});
         return view;
       });
       const isOver = view?.status === 'succeed' || view?.status === 'failed';

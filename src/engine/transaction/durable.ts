@@ -53,6 +53,8 @@ export interface Checkpoint {
   /** The number of rows that the run has seen. */
   readonly known: number;
   readonly events: readonly WorkflowEvent[];
+  /** The name of the workflow that the run is for. Another one does not grant it the lease. */
+  readonly workflow?: string | undefined;
 }
 
 export interface Signal {

@@ -93,6 +93,7 @@ export function checkpointOf(body: Members, limits: InputLimits): Checkpoint {
     seq: body.count('seq', Number.MAX_SAFE_INTEGER),
     known: body.count('known', Number.MAX_SAFE_INTEGER),
     events,
+    workflow: body.has('workflow') ? body.text('workflow', 1_024) : undefined,
   };
 }
 

@@ -26,6 +26,7 @@ import {
   type Checkpoint,
   error,
   isFinal,
+  nameOfTransaction,
   success,
   type Transaction,
   type WorkflowEvent,
@@ -42,7 +43,9 @@ export function recordCheckpoint(
   checkpoint: Checkpoint,
   { rowsMax, ...at }: Moment & { readonly rowsMax: number },
 ): Answer {
-  const { run, seq, events } = checkpoint;
+  const { run, seq, events, workflow } = checkpoint;
+  if (workflow !== undefined && workflow !== nameOfTransaction(stored.definition))
+    return { result: error(`this is not a workflow named ${workflow}`) };
   const result = success(stored);
   if (isFinal(stored.state.status)) return { result };
   if (seq === 0) return { result, after: withRun(stored, run, at) };

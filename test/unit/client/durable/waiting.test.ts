@@ -274,3 +274,15 @@ describe('a rollback', () => {
     await expect(cluster.run(handle.cancel())).rejects.toBeInstanceOf(RefusedError);
   });
 });
+
+it('a forged callback does not take the lease of another application’s workflow', async () => {
+  const { cluster, handle } = await started();
+  await cluster.skip('1m');
+  const stranger = cluster.newClient().worker({ callback: 'http://other/', workflows: [] });
+  const forged = '/?gid=g&trans_type=workflow&branch_id=00&op=assent.verify';
+  expect((await cluster.run(stranger.serveCallback(forged))).body).toContain(
+    'not a workflow named',
+  );
+  await cluster.run(handle.signal('approval', YES));
+  expect(await cluster.run(handle.result(), { within: '1s' })).toBe('paid');
+});
