@@ -262,8 +262,8 @@ describe('a branch that is refused on a retry', () => {
     (run) =>
       run
         .newBranch({ name: 'pay' })
-        .onCommit(async () => void (await effect('commit')))
-        .onRollback(async () => void (await effect('undo')))
+        .onCommit(async () => void effects.push('commit'))
+        .onRollback(async () => void effects.push('undo'))
         .do(step)
         .catch((error: unknown) => {
           if (!(error instanceof FailureError)) throw error;
