@@ -65,9 +65,9 @@ it.each([false, true])(
   async (fallsBack) => {
     const pay = (run: WorkflowRun) => {
       const branch = run.newBranch();
-      branch.onRollback(
-        async (undo) => void (await branch.callInPhase2(undo, { url: 'http://bank/undo' })),
-      );
+      branch.onRollback(async (undo) => {
+        await branch.callInPhase2(undo, { url: 'http://bank/undo' });
+      });
       return branch.call({ url: 'http://bank/pay' });
     };
     const { isComplete } = await explore({
