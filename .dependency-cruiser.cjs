@@ -63,7 +63,10 @@ module.exports = {
     {
       name: 'every-folder-has-its-place-in-the-order',
       severity: 'error',
-      from: { path: '^src/', pathNot: [anyOf([...ORDER, 'cli', 'client', 'testing']), '^src/server/[^/]+$'] },
+      from: {
+        path: '^src/',
+        pathNot: [anyOf([...ORDER, 'cli', 'client', 'testing']), '^src/server/[^/]+$'],
+      },
       to: {},
     },
     {

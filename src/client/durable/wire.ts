@@ -97,6 +97,7 @@ interface Checkpoint {
   readonly known: number;
   readonly events: readonly WorkflowEvent[];
   readonly workflow?: string;
+  readonly callbacks?: readonly string[];
 }
 
 /** Empty for undefined. @throws UsageError for what JSON would falsify. */

@@ -20,6 +20,8 @@ import { canonical, toJson, type WorkflowView, WorkflowWire } from './wire.ts';
 export interface WorkerOptions {
   /** The URL at which the cluster reaches `serveCallback`. */
   readonly callback: string;
+  /** Callback URLs that this program has had. It resumes only workflows with one of its URLs. */
+  readonly formerCallbacks?: readonly string[];
   readonly workflows: readonly Workflow[];
   /** Whether the first `start` calls `verify`. Default: true. */
   readonly verifyCallback?: boolean;
@@ -37,6 +39,7 @@ export interface WorkflowStartOptions extends CallOptions {
 
 const OPTIONS: FieldsOf<WorkerOptions> = {
   callback: true,
+  formerCallbacks: true,
   workflows: true,
   verifyCallback: true,
   runsMax: true,
@@ -44,6 +47,7 @@ const OPTIONS: FieldsOf<WorkerOptions> = {
 };
 const START_OPTIONS: FieldsOf<WorkflowStartOptions> = { gid: true, labels: true, signal: true };
 const RUNS_MAX = 1_000;
+const FORMER_CALLBACKS_MAX = 15;
 
 export class Worker {
   readonly #context: Context;
@@ -62,9 +66,12 @@ export class Worker {
   /** @internal */
   constructor(context: Context, options: WorkerOptions) {
     checkFields(checkObject(options, 'options'), 'the options of a worker', OPTIONS);
-    const { callback, workflows, runsMax = RUNS_MAX } = options;
+    const { callback, formerCallbacks: former = [], workflows, runsMax = RUNS_MAX } = options;
     checkUrl(callback, 'callback', 'the URL at which the cluster reaches this program');
     if (!callback.includes('://')) throw refused('callback', 'a URL', callback);
+    const isList = Array.isArray(former) && former.every((url) => typeof url === 'string');
+    if (!isList || former.length > FORMER_CALLBACKS_MAX)
+      throw refused('formerCallbacks', `a list of at most ${FORMER_CALLBACKS_MAX} URLs`, former);
     if (!Array.isArray(workflows)) throw refused('workflows', 'a list of workflows', workflows);
     if (!(runsMax >= 1)) throw refused('runsMax', 'a number from 1', runsMax);
     this.#context = context;
@@ -133,7 +140,9 @@ export class Worker {
       let view: WorkflowView | undefined;
       const resumed = await this.#resumeBy(gid, async (run) => {
         if (run === undefined) throw new OngoingError('this worker is full or is shutting down');
-        const ask = { run, seq: 0, known: 0, events: [], workflow: name };
+        const { callback, formerCallbacks = [] } = this.#options;
+        const callbacks = [callback, ...formerCallbacks];
+        const ask = { run, seq: 0, known: 0, events: [], workflow: name, callbacks };
         view = await this.#wire.checkpoint(gid, ask, {});
         return view;
       });

@@ -55,6 +55,8 @@ export interface Checkpoint {
   readonly events: readonly WorkflowEvent[];
   /** The name of the workflow that the run is for. Another one does not grant it the lease. */
   readonly workflow?: string | undefined;
+  /** Likewise, the callback URLs of its program. Another program may use the same name. */
+  readonly callbacks?: readonly string[] | undefined;
 }
 
 export interface Signal {

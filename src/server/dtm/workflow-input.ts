@@ -15,6 +15,8 @@ const NAME_RULE = 'a letter, then at most 99 letters, digits and _ . : -';
 const EVENTS_MAX = 1_000;
 const DURATION_MS_MAX = 3_650 * 86_400_000;
 const FINGERPRINT_BYTES_MAX = 128;
+const CALLBACKS_MAX = 16;
+const CALLBACK_CHARS_MAX = 8_192;
 const SIGNAL_BYTES_MAX = 64 * 1024;
 
 /** The members of one JSON object, whose errors name their place in the body. */
@@ -94,7 +96,16 @@ export function checkpointOf(body: Members, limits: InputLimits): Checkpoint {
     known: body.count('known', Number.MAX_SAFE_INTEGER),
     events,
     workflow: body.has('workflow') ? body.text('workflow', 1_024) : undefined,
+    callbacks: body.has('callbacks') ? callbacksOf(body.list('callbacks')) : undefined,
   };
+}
+
+function callbacksOf(list: readonly unknown[]): readonly string[] {
+  const isUrl = (url: unknown): url is string =>
+    typeof url === 'string' && url.length <= CALLBACK_CHARS_MAX;
+  if (list.length <= CALLBACKS_MAX && list.every(isUrl)) return list.map(wellFormed);
+  const rule = `at most ${CALLBACKS_MAX} URLs of at most ${CALLBACK_CHARS_MAX} characters`;
+  throw wrongType('callbacks', rule, list);
 }
 
 function eventOf(event: Members, limits: InputLimits): WorkflowEvent {

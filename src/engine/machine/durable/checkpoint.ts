@@ -43,9 +43,9 @@ export function recordCheckpoint(
   checkpoint: Checkpoint,
   { rowsMax, ...at }: Moment & { readonly rowsMax: number },
 ): Answer {
-  const { run, seq, events, workflow } = checkpoint;
-  if (workflow !== undefined && workflow !== nameOfTransaction(stored.definition))
-    return { result: error(`this is not a workflow named ${workflow}`) };
+  const { run, seq, events } = checkpoint;
+  const mismatch = mismatchOf(stored, checkpoint);
+  if (mismatch !== undefined) return { result: error(mismatch) };
   const result = success(stored);
   if (isFinal(stored.state.status)) return { result };
   if (seq === 0) return { result, after: withRun(stored, run, at) };
@@ -62,6 +62,25 @@ export function recordCheckpoint(
   const hasNews = hasFired || stored.definition.branches.length > checkpoint.known;
   settleLease(draft, checkpoint, hasNews);
   return { result: success(draft.transaction), after: draft.transaction };
+}
+
+/** Anyone can send a program a callback with any gid. It must not run another program's workflow. */
+function mismatchOf(
+  { definition }: Transaction,
+  { workflow, callbacks }: Checkpoint,
+): string | undefined {
+  if (workflow !== undefined && workflow !== nameOfTransaction(definition))
+    return `this is not a workflow named ${workflow}`;
+  if (callbacks === undefined) return undefined;
+  // An operator may have corrected the row. A query may hold a secret that is rotated.
+  const own = [definition.queryPrepared, definition.branches[OWN_CALL_ROW]?.url].map(withoutQuery);
+  return callbacks.some((url) => own.includes(withoutQuery(url)))
+    ? undefined
+    : 'this workflow has another callback URL. If the program has moved, list the old URL in formerCallbacks';
+}
+
+function withoutQuery(url: string | undefined): string | undefined {
+  return url?.split('?', 1)[0];
 }
 
 /** Grants the lease if it is free and the program is needed. A run never gets it twice. */

@@ -43,7 +43,9 @@ export function sizeOfDurable(request: DurableRequest): number {
   if (request.kind === 'startWorkflow')
     return (request.transaction.customData ?? '').length + sizeOfEvents(request.events);
   const { change } = request;
-  return 'signal' in change ? change.signal.data.length : sizeOfEvents(change.checkpoint.events);
+  if ('signal' in change) return change.signal.data.length;
+  const { events, callbacks = [] } = change.checkpoint;
+  return sizeOfEvents(events) + callbacks.join().length;
 }
 
 function sizeOfEvents(events: readonly WorkflowEvent[]): number {

@@ -286,3 +286,19 @@ it('a forged callback does not take the lease of another application’s workflo
   await cluster.run(handle.signal('approval', YES));
   expect(await cluster.run(handle.result(), { within: '1s' })).toBe('paid');
 });
+
+it.each([
+  [[], 'another callback URL', ['action reserve']],
+  [['http://program/assent?key=new'], '', ['action reserve', 'action charge']],
+])('resumes a namesake only with its URL: %j', async (formerCallbacks, said, expected) => {
+  const { cluster, handle, order, crash, calls } = await started();
+  await cluster.skip('1m');
+  crash();
+  await cluster.run(handle.signal('approval', YES));
+  const options = { callback: 'http://other/', formerCallbacks, workflows: [order] };
+  const other = cluster.newClient().worker(options);
+  const callback = '/?gid=g&trans_type=workflow&branch_id=00&op=order';
+  expect((await cluster.run(other.serveCallback(callback))).body).toContain(said);
+  await cluster.skip('1m');
+  expect(calls()).toEqual(expected);
+});
