@@ -11,9 +11,10 @@ function mutant(
   name: string,
   knownSeed: number,
   what: string,
-  [file, replace, by]: [string, string, string],
+  ...changes: [string, string, string][]
 ): Mutant {
-  return { name, level: 'durable', what, knownSeed, edits: [{ file, replace, by }] };
+  const edits = changes.map(([file, replace, by]) => ({ file, replace, by }));
+  return { name, level: 'durable', what, knownSeed, edits };
 }
 
 export const DURABLE_MUTANTS: readonly Mutant[] = [
@@ -32,17 +33,24 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'if (wakes && !isProgramFailing(stored)) draft.planCallback(at.timeMs);',
     '',
   ]),
-  mutant('suspendOverSignal', 5, 'a run is suspended although a signal came during its last step', [
-    CHECKPOINT,
-    "=== 'prepared') return !hasNews;",
-    "=== 'prepared') return true;",
-  ]),
-  mutant('timeoutBeatsSignal', 6, 'a wait times out although its signal was accepted', [
-    JOURNAL,
-    "op === 'wait' && isSignalled(branchId) ? undefined : timerEndMs(progress)",
-    'timerEndMs(progress)',
-  ]),
-  mutant('acceptLateSignal', 1, 'a signal is accepted after its wait has timed out', [
+  mutant(
+    'suspendOverSignal',
+    12,
+    'a run is suspended although a signal came during its last step',
+    [CHECKPOINT, "=== 'prepared') return !hasNews;", "=== 'prepared') return true;"],
+  ),
+  mutant(
+    'timeoutBeatsSignal',
+    3,
+    'a wait times out although its signal was accepted',
+    [
+      JOURNAL,
+      "op === 'wait' && isSignalled(branchId) ? undefined : timerEndMs(progress)",
+      'timerEndMs(progress)',
+    ],
+    [CHECKPOINT, 'if (signal >= known)', 'if (false)'],
+  ),
+  mutant('acceptLateSignal', 4, 'a signal is accepted after its wait has timed out', [
     SIGNAL,
     'endMs !== undefined && endMs <= timeMs',
     'false',
@@ -72,7 +80,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'Math.max(retryMs, leasedMs, ',
     'Math.max(retryMs, ',
   ]),
-  mutant('staleRunRecords', 1, 'a run that has lost its lease still records checkpoints', [
+  mutant('staleRunRecords', 7, 'a run that has lost its lease still records checkpoints', [
     CHECKPOINT,
     'leaseHolder(stored) !== run || seq <=',
     'seq <=',
