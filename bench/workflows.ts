@@ -23,9 +23,9 @@ const { values } = parseArgs({
   options: {
     systems: { type: 'string', default: 'assent,restate,temporal' },
     nodes: { type: 'string', default: '1,3' },
-    clients: { type: 'string', default: '16,64,256,512' },
+    clients: { type: 'string', default: '16,64,256' },
     rounds: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '1.5' },
+    seconds: { type: 'string', default: '4' },
     warmup: { type: 'string', default: '14' },
     install: { type: 'boolean', default: false },
     isolated: { type: 'boolean', default: false },
