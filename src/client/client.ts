@@ -103,7 +103,8 @@ export class DtmClient {
     );
     const coordinator = this.#ownCoordinator();
     const onHiddenError = options.onHiddenError ?? warn;
-    this.#context = { coordinator, caller, clock: ports.clock, onHiddenError };
+    const { clock, newRunId } = ports;
+    this.#context = { coordinator, caller, clock, newRunId, onHiddenError };
   }
 
   saga(options: SagaOptions = {}): Saga {

@@ -17,6 +17,7 @@ export interface Context {
   readonly coordinator: Coordinator;
   readonly caller: BranchCaller;
   readonly clock: Clock;
+  readonly newRunId: () => string;
   /** Receives an error that another one masks, such as a failed abort after a failure. */
   readonly onHiddenError: (error: unknown, doing: string) => void;
 }

@@ -1,5 +1,6 @@
 // How the client reaches time and the network. The test kit replaces both.
 
+import { randomUUID } from 'node:crypto';
 import { type Clock, SYSTEM_CLOCK } from './clock.ts';
 import { sendOverNetwork, type Transport } from './coordinator/http-request.ts';
 
@@ -8,6 +9,8 @@ export interface Ports {
   readonly transport: Transport;
   /** Uniform in [0, 1), for jitter. */
   readonly random: () => number;
+  /** Unique among all programs. */
+  readonly newRunId: () => string;
   /** gRPC does not pass through `transport`. */
   readonly hasGrpc: boolean;
 }
@@ -16,5 +19,6 @@ export const SYSTEM_PORTS: Ports = {
   clock: SYSTEM_CLOCK,
   transport: sendOverNetwork,
   random: Math.random,
+  newRunId: randomUUID,
   hasGrpc: true,
 };

@@ -1,5 +1,6 @@
 // The client's ports in a test cluster: the virtual clock, and the test's network.
 
+import { randomUUID } from 'node:crypto';
 import type { Clock, CodeStep } from '../client/clock.ts';
 import type { HttpAnswer } from '../client/coordinator/http-answer.ts';
 import { type HttpRequest, headersWith } from '../client/coordinator/http-request.ts';
@@ -23,6 +24,7 @@ export interface PortsParts {
 export class ProgramPorts implements Ports {
   readonly hasGrpc = false;
   readonly random = NO_JITTER.next;
+  readonly newRunId = randomUUID;
   readonly clock: Clock;
   readonly #parts: PortsParts;
   /** Each ends a wait or a timer. */

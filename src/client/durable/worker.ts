@@ -1,7 +1,6 @@
 // Runs typed workflows in this process: it starts them, and resumes them when the cluster calls
 // back. Any number of workers may serve one callback URL.
 
-import { randomUUID } from 'node:crypto';
 import { type BranchHttpAnswer, httpAnswerOf } from '../answer.ts';
 import { branchFromQuery, type QuerySource } from '../branch.ts';
 import type { Context } from '../context.ts';
@@ -193,7 +192,7 @@ export class Worker {
         name: workflow.name,
       }),
     };
-    const run = this.#newRun(workflow, gid, randomUUID());
+    const run = this.#newRun(workflow, gid, this.#context.newRunId());
     const created = run.create(request, input, signal);
     const ended = this.#drive(gid, run, created);
     await created;
@@ -209,7 +208,7 @@ export class Worker {
 
   async #resumeBy(...[gid, send]: Parameters<Host['resumeBy']>): ReturnType<Host['resumeBy']> {
     const hasRoom = this.#state === 'open' && this.#runs.size < (this.#options.runsMax ?? RUNS_MAX);
-    const id = hasRoom ? randomUUID() : undefined;
+    const id = hasRoom ? this.#context.newRunId() : undefined;
     const askedMs = this.#context.clock.nowMs();
     const view = await send(id);
     const workflow = this.#workflows.get(view.workflow ?? '');

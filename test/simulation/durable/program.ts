@@ -86,6 +86,7 @@ export class Program {
         clock,
         transport: (request) => this.#send(request),
         random: () => random.next(),
+        newRunId: () => `run-${Math.floor(random.next() * 2 ** 48)}`,
         hasGrpc: false,
       },
     );

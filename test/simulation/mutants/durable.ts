@@ -35,13 +35,13 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   ]),
   mutant(
     'suspendOverSignal',
-    12,
+    16,
     'a run is suspended although a signal came during its last step',
     [CHECKPOINT, "=== 'prepared') return !hasNews;", "=== 'prepared') return true;"],
   ),
   mutant(
     'timeoutBeatsSignal',
-    3,
+    10,
     'a wait times out although its signal was accepted',
     [
       JOURNAL,
@@ -50,7 +50,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     ],
     [CHECKPOINT, 'if (signal >= known)', 'if (false)'],
   ),
-  mutant('acceptLateSignal', 4, 'a signal is accepted after its wait has timed out', [
+  mutant('acceptLateSignal', 1, 'a signal is accepted after its wait has timed out', [
     SIGNAL,
     'endMs !== undefined && endMs <= timeMs',
     'false',
@@ -80,7 +80,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     'Math.max(retryMs, leasedMs, ',
     'Math.max(retryMs, ',
   ]),
-  mutant('staleRunRecords', 7, 'a run that has lost its lease still records checkpoints', [
+  mutant('staleRunRecords', 4, 'a run that has lost its lease still records checkpoints', [
     CHECKPOINT,
     'leaseHolder(stored) !== run || seq <=',
     'seq <=',

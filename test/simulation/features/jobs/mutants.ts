@@ -7,7 +7,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: 'jobTouchesTwice',
     level: 'repair',
     what: "a former leader's step of a job counts although the next leader has made it too",
-    knownSeed: 13,
+    knownSeed: 2,
     edits: [
       {
         file: 'features/jobs/commands.ts',
