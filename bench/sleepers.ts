@@ -18,8 +18,8 @@ const { values } = parseArgs({
     workflows: { type: 'string', default: '100000' },
     /** The rate at which they are due. */
     'per-second': { type: 'string', default: '500' },
-    /** From the start of the first until it is due: enough to start all, and to measure. */
-    'asleep-seconds': { type: 'string', default: '200' },
+    /** From the start of the first until it is due: enough to start all, and to measure five minutes earlier. */
+    'asleep-seconds': { type: 'string', default: '540' },
   },
 });
 const COUNT = Number(values.workflows);

@@ -29,6 +29,7 @@ import {
   type TransactionStatus,
   type TransactionType,
 } from '../transaction/index.ts';
+import { awakeGids } from './awake.ts';
 import type { Circumstances } from './explanation.ts';
 
 export interface BacklogSource {
@@ -80,7 +81,7 @@ export async function countUnfinished(source: BacklogSource): Promise<readonly B
   return groups;
 }
 
-/** Reads every unfinished transaction, so it takes much longer than `countUnfinished`. */
+/** Reads the unfinished transactions, except for sleeping workflows, so it takes much longer than `countUnfinished`. */
 export async function findTrouble(source: BacklogSource): Promise<Trouble> {
   const stuck = STATUSES.flatMap((status) =>
     CAUSES.map((cause) => ({ labels: { status, cause }, count: 0, oldestAgeMs: 0 })),
@@ -125,15 +126,33 @@ function add(group: BacklogGroup, ageMs: number): void {
 
 async function* unfinished(source: BacklogSource): AsyncGenerator<Transaction> {
   const timeSlice = new TimeSlice(source.clock, PACE);
-  const read = (key: Key) => readListed(source.reader(), gidOfListingOrder(listingOrder(key)));
+  const read = (gid: string) => readListed(source.reader(), gid);
   for (const kind of KINDS) {
-    for await (const keys of pagesOf(source, kind)) {
-      for (let at = 0; at < keys.length; at += READS_AT_ONCE) {
-        const found = await Promise.all(keys.slice(at, at + READS_AT_ONCE).map(read));
-        yield* found.filter((one): one is Transaction => one?.state.status === kind.status);
+    const isOfKind = (one: Transaction | undefined): one is Transaction =>
+      one?.state.status === kind.status && one.state.type === kind.type;
+    for await (const gids of suspectsOf(source, kind)) {
+      for (let at = 0; at < gids.length; at += READS_AT_ONCE) {
+        const found = await Promise.all(gids.slice(at, at + READS_AT_ONCE).map(read));
+        yield* found.filter(isOfKind);
         await timeSlice.yieldIfOver();
       }
     }
+  }
+}
+
+/** Running workflows that fill more than a page are mostly asleep. */
+async function* suspectsOf(source: BacklogSource, kind: Kind): AsyncGenerator<readonly string[]> {
+  let maySleep = kind.type === 'workflow' && kind.status === 'prepared';
+  for await (const keys of pagesOf(source, kind)) {
+    if (maySleep && keys.length === KEYS_AT_ONCE) {
+      const awake = await awakeGids(source.reader(), source.circumstances().nowMs);
+      if (awake !== undefined) {
+        yield awake;
+        return;
+      }
+    }
+    maySleep = false;
+    yield keys.map((key) => gidOfListingOrder(listingOrder(key)));
   }
 }
 

@@ -1,10 +1,11 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import {
   type BacklogGroup,
   type BacklogSource,
   countUnfinished,
   findTrouble,
 } from '../../../../src/engine/queries/backlog.ts';
+import type { WorkflowEvent } from '../../../../src/engine/transaction/index.ts';
 import { bareInput, DEFAULTS, Replica, result, sagaInput } from '../machine/fixtures.ts';
 
 /** One in each millisecond. */
@@ -52,6 +53,34 @@ describe('the backlog', () => {
     expect(shown((await findTrouble(sourceOf(replica, true))).stuck)).toEqual([
       ['submitted', 'not_called', 1_009, 1_009],
     ]);
+  });
+
+  it('finds the stuck and overdue among many workflows, and reads none that sleeps', async () => {
+    const replica = withSagas(1);
+    const start = (gid: string, events: WorkflowEvent[]) => {
+      const input = { queryPrepared: 'http://ap/resume', customData: '{"name":"buy"}' };
+      const transaction = bareInput(gid, { type: 'workflow', ...input });
+      replica.operate({ kind: 'startWorkflow', transaction, defaults: DEFAULTS, run: 'r', events });
+    };
+    const sleep = (durationMs: number): WorkflowEvent[] => [
+      { type: 'sleep', name: 'nap', durationMs },
+      { type: 'suspend', retries: [] },
+    ];
+    for (let at = 0; at < 1_200; at += 1) start(`asleep-${at}`, sleep(86_400_000));
+    start('late', sleep(1_000));
+    start('broken', [{ type: 'error', detail: 'threw' }]);
+    replica.nowMs += 60_000;
+    const source = sourceOf(replica);
+    const reader = source.reader();
+    const get = vi.spyOn(reader, 'get');
+    const { stuck, overdueCount } = await findTrouble({ ...source, reader: () => reader });
+    expect(shown(stuck)).toEqual([
+      ['prepared', 'failing', 1, 60_000],
+      ['prepared', 'not_called', 1, 60_000],
+      ['submitted', 'not_called', 1, 60_001],
+    ]);
+    expect(overdueCount).toBe(3);
+    expect(get.mock.calls.length).toBeLessThan(20);
   });
 
   it('tells a service that fails from one that is still at work', async () => {
