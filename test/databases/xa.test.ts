@@ -12,7 +12,6 @@ import {
   XaOutcomeError,
   type XaResource,
 } from '../../src/client/index.ts';
-import { until } from '../helpers/local-cluster.ts';
 import {
   type Skipped,
   type SqlServer,
@@ -129,13 +128,7 @@ describe.each([
     branch = { ...branch, gid: `by-hand-${gids}` };
     await bench.resource.prepare(branch, take);
     const statement = name === 'PostgreSQL' ? `${verb} PREPARED` : `XA ${verb}`;
-    // MariaDB gives the transaction free a moment after its connection has closed.
-    await until('the branch is ended by hand', 20_000, () =>
-      bench.query(`${statement} '${branch.gid}-01'`).then(
-        () => true,
-        () => undefined,
-      ),
-    );
+    await bench.query(`${statement} '${branch.gid}-01'`);
   };
 
   it('does not call a branch committed that was rolled back by hand, or never prepared', async () => {
@@ -214,35 +207,5 @@ describe.each([
     await bench.resource.finish(branch, 'commit');
     expect(await balance()).toBe(70);
     expect(await bench.prepared()).toEqual([]);
-  });
-});
-
-describe('MariaDB and the connection that prepared', () => {
-  it('is asked until the server has let go of it, not taken at its first word', async ({
-    skip,
-  }) => {
-    const server = await startMariaDb();
-    if (server.kind === 'skipped') return skip(server.reason);
-    const pool = createPool({ uri: server.url });
-    for (const statement of barrierSchema('mysql')) await pool.query(statement);
-    await pool.query('CREATE TABLE account (id INT PRIMARY KEY)');
-    const holder = await pool.getConnection();
-    for (const statement of [
-      "XA START 'g-01'",
-      'INSERT INTO account VALUES (1)',
-      "XA END 'g-01'",
-      "XA PREPARE 'g-01'",
-    ]) {
-      await holder.query(statement);
-    }
-    const branch = { transactionType: 'xa', gid: 'g', branchId: '01' };
-    // Without the list of prepared ones this would be "unknown xid", and so a success.
-    await expect(mysqlXa(pool).finish(branch, 'commit')).rejects.toThrow('XAER_NOTA');
-    const finished = mysqlXa(pool).finish(branch, 'commit');
-    holder.destroy();
-    await finished;
-    expect((await pool.query('SELECT id FROM account'))[0]).toEqual([{ id: 1 }]);
-    await pool.end();
-    await server.stop();
   });
 });

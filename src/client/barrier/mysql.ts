@@ -64,7 +64,7 @@ function checkBlanks({ gid, branchId }: BarrierRow): void {
   throw new UsageError('a barrier on MySQL rejects gids and branch ids that end in a space');
 }
 
-class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Connection> {
+export class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Connection> {
   readonly connection: Connection;
   readonly #table: string;
   #hasSavepoint = false;
@@ -96,8 +96,8 @@ class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Con
   }
 
   async readStored(row: BarrierRow): Promise<StoredRow> {
-    const result = await this.#onResult(this.#readLocking(row, 'result'));
-    return { result, reason: await this.#readLocking(row, 'reason') };
+    const result = await this.#onResult(this.readLocking(row, 'result'));
+    return { result, reason: await this.readLocking(row, 'reason') };
   }
 
   async storeResult(row: BarrierRow, text: string): Promise<void> {
@@ -107,7 +107,7 @@ class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Con
   /** dtm's own script makes a table that ignores case, where the step `Pay` would skip `pay`. */
   async checkDuplicate(row: BarrierRow): Promise<void> {
     const ids = "HEX(CONVERT(CONCAT(gid, ' ', branch_id) USING utf8mb4))";
-    const found = await this.#readLocking(row, ids);
+    const found = await this.readLocking(row, ids);
     const stored = Buffer.from(found ?? '', 'hex').toString();
     const given = `${row.gid} ${row.branchId}`;
     if (found === undefined || stored === given) return;
@@ -117,7 +117,7 @@ class MysqlSession<Connection extends MysqlConnection> implements SqlSession<Con
   }
 
   /** A plain read would begin the snapshot, so the handler would miss what it has waited for. */
-  async #readLocking(row: BarrierRow, column: string): Promise<string | undefined> {
+  async readLocking(row: BarrierRow, column: string): Promise<string | undefined> {
     const select = `${this.#statements(row).select(column)} LOCK IN SHARE MODE`;
     return (await lastColumn(this.connection, select))[0];
   }

@@ -3,22 +3,30 @@
 // Invariant: "unknown xid" means not prepared only if the database does not list the xid as
 // prepared. A prepared transaction stays attached to its connection until the server notices the
 // disconnect, and until then XA COMMIT from another connection gets the same error.
+//
+// Invariant: "OK" does not mean finished either. On a disconnect MariaDB releases the xid before
+// InnoDB detaches the transaction. An XA COMMIT in between succeeds and commits nothing, and the
+// branch is orphaned: prepared and locked, but not listed until the server restarts.
 
 import {
   hasErrno,
   lastColumn,
   type MysqlConnection,
   type MysqlPool,
+  type MysqlSession,
   openMysqlSession,
 } from '../barrier/mysql.ts';
 import { xaRow } from '../barrier/rules.ts';
 import { committedReason, settleRow } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
-import { FailureError, UsageError } from '../errors.ts';
+import { FailureError, UsageError, XaOutcomeError } from '../errors.ts';
 import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resource.ts';
 
 const XID_BYTES_MAX = 64;
 const UNKNOWN_XID = 1397;
+const LOCK_WAIT_TIMEOUT = 1205;
+/** Makes MariaDB detach the transaction within XA PREPARE. To MySQL this is a comment. */
+const DETACH_ON_PREPARE = '/*M! SET pseudo_slave_mode = 1 */';
 const ATTACHED_RETRIES = 20;
 const ATTACHED_PAUSE_MS = 25;
 /**
@@ -63,6 +71,7 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
         throw new FailureError(`the branch ${xidOf(branch)} was executed or rolled back before`);
       }
       const value = await business(connection);
+      await connection.query(DETACH_ON_PREPARE);
       await connection.query(`XA END ${xid}`);
       await connection.query(`XA PREPARE ${xid}`);
       return value;
@@ -84,8 +93,10 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
       if (decision === 'rollback') {
         // A late action finds this row and stops.
         checkOutcome(branch, decision, await settleRow(session, xaRow(branch, 'rollback')));
-      } else if (!wasPrepared) {
-        checkOutcome(branch, decision, await committedReason(session, xaRow(branch, 'action')));
+      } else {
+        const reason = await reasonAfterCommit(session, branch);
+        // Another client may have prepared the branch without a row in this table.
+        if (!wasPrepared || reason !== undefined) checkOutcome(branch, decision, reason);
       }
       await connection.query(RESTORE_SETTINGS);
       broken = false;
@@ -112,6 +123,22 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
       }
       await new Promise((resolve) => setTimeout(resolve, ATTACHED_PAUSE_MS));
     }
+  }
+}
+
+/** An orphaned branch shows only by the lock on its barrier row. */
+async function reasonAfterCommit<Connection extends MysqlConnection>(
+  session: MysqlSession<Connection>,
+  branch: XaBranchId,
+): Promise<unknown> {
+  const row = xaRow(branch, 'action');
+  try {
+    return (await committedReason(session, row)) ?? (await session.readLocking(row, 'reason'));
+  } catch (error) {
+    if (!hasErrno(error, LOCK_WAIT_TIMEOUT)) throw error;
+    throw new XaOutcomeError(
+      `the XA branch ${xidOf(branch)} is not committed yet: the database holds its locks but does not list it. If this persists, restart the database, and the next retry commits it. Do not apply the change manually`,
+    );
   }
 }
 
