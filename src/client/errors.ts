@@ -229,7 +229,7 @@ export class CommitUnknownError extends DtmError {
   }
 }
 
-/** The database lost or orphaned an XA branch, or finished it against the decision. */
+/** The database lost an XA branch, or finished it against the decision. It needs an operator. */
 export class XaOutcomeError extends DtmError {
   override readonly name = 'XaOutcomeError';
   readonly code = 'XA_OUTCOME';

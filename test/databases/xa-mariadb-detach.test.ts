@@ -7,7 +7,7 @@ import { until } from '../helpers/local-cluster.ts';
 import { type Skipped, type SqlServer, startMariaDb } from './index.ts';
 
 /** The server frees these between releasing the xid and detaching from InnoDB. */
-const SLOW_DISCONNECT = `SET ${Array.from({ length: 50_000 }, (_, n) => `@v${n} = 1`).join()}`;
+const SLOW_DISCONNECT = `SET ${Array.from({ length: 100_000 }, (_, n) => `@v${n} = 1`).join()}`;
 const UNKNOWN_XID = 1397;
 
 const branchOf = (id: number) => ({ transactionType: 'xa', gid: `g${id}`, branchId: '01' });
@@ -80,9 +80,11 @@ describe('XA on MariaDB', () => {
 
   it('calls an orphaned branch neither committed nor lost, and commits it after a restart', async () => {
     const id = await orphanBranch();
-    await expect(mysqlXa(pool).finish(branchOf(id), 'commit')).rejects.toThrow(
-      'restart the database',
-    );
+    const dirty = createPool({ uri: (server as SqlServer).url, connectionLimit: 1 });
+    await dirty.query('SET SESSION TRANSACTION ISOLATION LEVEL READ UNCOMMITTED');
+    await expect(mysqlXa(dirty).finish(branchOf(id), 'commit')).rejects.toThrow('restart the');
+    await expect(mysqlXa(dirty).finish(branchOf(id), 'rollback')).rejects.toThrow('restart the');
+    await dirty.end();
     const { process, url } = server as SqlServer;
     await pool.end();
     await process.kill();
@@ -102,7 +104,8 @@ describe('XA on MariaDB', () => {
       await pool.query('DO SLEEP(0.15)');
       return (await rowsOf(detached))[0];
     });
-    await mysqlXa(pool).finish(branchOf(1), 'commit');
+    // Its client has used no barrier table.
+    await mysqlXa(pool, { table: 'bank.none' }).finish(branchOf(1), 'commit');
     expect(await payments()).toEqual([{ id: 1 }]);
   });
 });

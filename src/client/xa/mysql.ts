@@ -17,14 +17,15 @@ import {
   openMysqlSession,
 } from '../barrier/mysql.ts';
 import { xaRow } from '../barrier/rules.ts';
-import { committedReason, settleRow } from '../barrier/sql-barrier.ts';
+import { settleRow } from '../barrier/sql-barrier.ts';
 import { DEFAULT_TABLE } from '../barrier/table.ts';
-import { FailureError, UsageError, XaOutcomeError } from '../errors.ts';
+import { FailureError, UsageError } from '../errors.ts';
 import { checkOutcome, type XaBranchId, type XaResource, xidOf } from './resource.ts';
 
 const XID_BYTES_MAX = 64;
 const UNKNOWN_XID = 1397;
 const LOCK_WAIT_TIMEOUT = 1205;
+const NO_TABLE_ACCESS = [1142, 1146];
 /** Makes MariaDB detach the transaction within XA PREPARE. To MySQL this is a comment. */
 const DETACH_ON_PREPARE = '/*M! SET pseudo_slave_mode = 1 */';
 const ATTACHED_RETRIES = 20;
@@ -90,14 +91,15 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
       // Without autocommit, a connection cannot end the XA transaction of another.
       await connection.query(`SET autocommit = 1, innodb_lock_wait_timeout = ${LOCK_WAIT_SECONDS}`);
       const wasPrepared = await this.#end(connection, branch, decision);
-      if (decision === 'rollback') {
-        // A late action finds this row and stops.
-        checkOutcome(branch, decision, await settleRow(session, xaRow(branch, 'rollback')));
-      } else {
-        const reason = await reasonAfterCommit(session, branch);
-        // Another client may have prepared the branch without a row in this table.
-        if (!wasPrepared || reason !== undefined) checkOutcome(branch, decision, reason);
-      }
+      // A late action finds the rollback's row and stops.
+      const reason = await (decision === 'rollback'
+        ? settleRow(session, xaRow(branch, 'rollback'))
+        : reasonAfterCommit(session, branch, wasPrepared)
+      ).catch((error: unknown) => {
+        throw hasErrno(error, LOCK_WAIT_TIMEOUT) ? stillLocked(branch, decision, error) : error;
+      });
+      // Another client may have prepared the branch without a row in this table.
+      if (!wasPrepared || reason !== undefined) checkOutcome(branch, decision, reason);
       await connection.query(RESTORE_SETTINGS);
       broken = false;
     } finally {
@@ -126,20 +128,28 @@ export class MysqlXaResource<Connection extends MysqlConnection> implements XaRe
   }
 }
 
-/** An orphaned branch shows only by the lock on its barrier row. */
+/** A locking read, because an orphaned branch shows only by the lock on its barrier row. */
 async function reasonAfterCommit<Connection extends MysqlConnection>(
   session: MysqlSession<Connection>,
   branch: XaBranchId,
+  wasPrepared: boolean,
 ): Promise<unknown> {
-  const row = xaRow(branch, 'action');
-  try {
-    return (await committedReason(session, row)) ?? (await session.readLocking(row, 'reason'));
-  } catch (error) {
-    if (!hasErrno(error, LOCK_WAIT_TIMEOUT)) throw error;
-    throw new XaOutcomeError(
-      `the XA branch ${xidOf(branch)} is not committed yet: the database holds its locks but does not list it. If this persists, restart the database, and the next retry commits it. Do not apply the change manually`,
-    );
-  }
+  await session.begin();
+  const reason = await session
+    .readLocking(xaRow(branch, 'action'), 'reason')
+    .catch((error: unknown) => {
+      if (wasPrepared && NO_TABLE_ACCESS.some((errno) => hasErrno(error, errno))) return undefined;
+      throw error;
+    });
+  await session.rollback();
+  return reason;
+}
+
+function stillLocked(branch: XaBranchId, decision: 'commit' | 'rollback', cause: unknown): Error {
+  return new Error(
+    `no ${decision} is possible yet: the XA branch ${xidOf(branch)} holds its locks but is not listed as prepared. Its action may still run. If this persists, restart the database, and the next retry finishes it. Do not apply the change manually`,
+    { cause },
+  );
 }
 
 async function stillPrepared(connection: MysqlConnection, xid: string): Promise<boolean> {
