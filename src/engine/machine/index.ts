@@ -72,6 +72,7 @@ export {
   INTEGRITY_VERSION,
   MANAGEMENT_VERSION,
   PLATFORM_VERSION,
+  ROUTES_VERSION,
   type Role,
   refuse,
 } from './admin/types.ts';

@@ -22,8 +22,9 @@ import type { Configuration, LogIndex, Member, NodeId } from './types.ts';
  *   8  release 0.13: transactions imported from dtm, and further URL forms of services
  *   9  release 0.14: durable workflows, labels, and options for each step
  *  10  release 0.15: lost runs of workflows, the id of a migration, and the repair of history files
+ *  11  release 0.16: pauses and limits of routes, and transactions of any size in history files
  */
-export const CLUSTER_VERSION_MAX = 10;
+export const CLUSTER_VERSION_MAX = 11;
 
 export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
   return version;

@@ -14,6 +14,8 @@ export const MANAGEMENT_VERSION = 7;
 export const IMPORT_VERSION = 8;
 /** From this cluster version on, what 0.14 has added may be stored and replicated. */
 export const AUTHORING_VERSION = 9;
+/** From this cluster version on, what 0.16 has added may be stored and replicated. */
+export const ROUTES_VERSION = 11;
 
 export type Role = 'viewer' | 'service' | 'operator' | 'admin';
 
