@@ -16,6 +16,7 @@ const CONFIG = raftNodeConfig({
   spareDelayMsMax: 0,
   appendBytesMax: MIB,
   inflightAppendsMax: 2,
+  pacedAppendsMax: 64,
   inflightBytesMax: 4 * MIB,
   uncommittedBytesMax: 64 * MIB,
   windowBytesMax: MIB,

@@ -365,6 +365,7 @@ const RAFT_CONFIG = {
   spareDelayMsMax: 0,
   appendBytesMax: 64 * 1024,
   inflightAppendsMax: 2,
+  pacedAppendsMax: 64,
   inflightBytesMax: 256 * 1024,
   uncommittedBytesMax: 1024 * 1024,
   windowBytesMax: 4096,

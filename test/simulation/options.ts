@@ -79,6 +79,9 @@ export function drawRaftOptions(random: Prng, nodes: number | undefined): RaftOp
     return on ? value : undefined;
   };
   const calm = random.chance(0.05);
+  // With this name, the seeds of mutants and regressions have none, so they keep their runs.
+  const pacing = random.split('pacing8368');
+  const pacedAppendsMax = pacing.chance(0.4) ? pacing.pick([3, 64]) : 0;
   return {
     nodes: nodes ?? random.pick([1, 2, 3, 3, 3, 3, 3, 5, 5, 5]),
     // With this name, no members change in the older seeds of regressions.ts, so they keep their runs.
@@ -86,7 +89,7 @@ export function drawRaftOptions(random: Prng, nodes: number | undefined): RaftOp
     learners: random.chance(0.1) ? 1 : 0,
     durationMs: Math.round(random.between(20_000, 60_000)),
     clockSkewMax: random.pick([0, 0.01, 0.05]),
-    config: drawRaftConfig(random),
+    config: { ...drawRaftConfig(random), pacedAppendsMax },
     network: drawNetworkOptions(random),
     faults: {
       killMeanMs: calm ? undefined : maybe(0.7, 1_500, 12_000),
@@ -457,6 +460,8 @@ export function drawRaftConfig(random: Prng): RaftConfig {
     refusedDelayMsMax: 50,
     appendBytesMax: random.pick([200, 4_000, 1_000_000]),
     inflightAppendsMax: random.pick([1, 2, 2, 2, 4]),
+    // The pinned seeds depend on it. `drawRaftOptions` and the level `zones` have paced appends.
+    pacedAppendsMax: 0,
     inflightBytesMax: random.pick([400, 8_000, 8_000_000]),
     uncommittedBytesMax: random.pick([4_000, 64_000, 64_000_000]),
     windowBytesMax: random.pick([500, 8_000, 32_000_000]),

@@ -87,7 +87,10 @@ function checkProgress(state: CoreState): void {
   for (const peer of leader.peers) {
     assertThat(peer.matchIndex < peer.nextIndex, 'matchIndex < nextIndex');
     assertThat(peer.nextIndex <= state.lastIndex + 1, 'nextIndex ≤ lastIndex + 1');
-    assertThat(peer.inflights.count <= config.inflightAppendsMax, 'appends in flight are bounded');
+    assertThat(
+      peer.inflights.count <= config.inflightAppendsMax + config.pacedAppendsMax,
+      'appends in flight are bounded',
+    );
     assertThat(
       peer.inflights.count <= 1 || peer.inflights.bytes <= config.inflightBytesMax,
       'bytes in flight are bounded',

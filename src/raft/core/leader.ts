@@ -22,6 +22,7 @@ import { quorumValue } from './quorum.ts';
 import { addRead, failReads, wantsRound } from './read-index.ts';
 import type { Progress } from './replication/progress.ts';
 import {
+  pacingDeadlineMs,
   pushCommit,
   replicateTo,
   replicateToAll,
@@ -183,6 +184,15 @@ export function advanceCommit(state: CoreState, leader: LeaderState): void {
   if (wantsRound(state, leader)) broadcastRound(state, leader);
 }
 
+/** The part of a commit that the network takes. 0 until a quorum has responded. */
+export function quorumRoundTripMs(state: CoreState, leader: LeaderState): number {
+  // Negated, because a quorum has reached the largest value, and the smallest is wanted.
+  const ms = -quorumValue(state.configuration, (id) =>
+    id === state.nodeId ? 0 : -(leader.progress.get(id)?.roundTrip.ms ?? Number.POSITIVE_INFINITY),
+  );
+  return Number.isFinite(ms) ? ms : 0;
+}
+
 /** A write of this node completed: it may count itself for more (L2). */
 export function onOwnWriteDurable(state: CoreState, leader: LeaderState): void {
   advanceCommit(state, leader);
@@ -246,6 +256,7 @@ export function onHeartbeatResponse(
     peer.isRecovering = message.recovering === true;
     const sentAtMs = leader.roundTimes.sentAt(round);
     if (sentAtMs !== undefined) {
+      peer.roundTrip.sample(sentAtMs, state.nowMs);
       leader.clock.sample(peer.nodeId, message.wallMs, sentAtMs, state.now);
       if (!leader.clock.tookOver) evaluateClock(state, leader);
     }
@@ -316,6 +327,7 @@ export function onLeaderTimeout(state: CoreState, leader: LeaderState): void {
     return;
   }
   if (state.nowMs >= sparingDeadlineMs(state, leader)) endSparing(state, leader);
+  if (state.nowMs >= pacingDeadlineMs(leader)) replicateToAll(state, leader);
   if (state.nowMs < leader.heartbeatDeadlineMs) return;
   // Heartbeats have fixed times. If some were missed, they are skipped and not made up for.
   const interval = state.config.heartbeatIntervalMs;

@@ -43,6 +43,7 @@ import {
   onOwnWriteDurable,
   onPeerUnreachable,
   propose,
+  quorumRoundTripMs,
   readOnLeader,
   startTransfer,
 } from './leader.ts';
@@ -56,7 +57,7 @@ import {
   onReadIndexResponse,
   refuseReadRequest,
 } from './read-index.ts';
-import { onFetched, onSnapshotSent } from './replication/replicate.ts';
+import { onFetched, onSnapshotSent, pacingDeadlineMs } from './replication/replicate.ts';
 import { sparingDeadlineMs } from './replication/spares.ts';
 import { CoreState } from './state.ts';
 import { statusOf } from './status.ts';
@@ -159,7 +160,8 @@ export class RaftCore {
     if (state.leader !== undefined) {
       const { heartbeatDeadlineMs, checkQuorumDeadlineMs } = state.leader;
       const sparingMs = sparingDeadlineMs(state, state.leader);
-      return Math.min(heartbeatDeadlineMs, checkQuorumDeadlineMs, sparingMs, transferMs);
+      const pacingMs = pacingDeadlineMs(state.leader);
+      return Math.min(heartbeatDeadlineMs, checkQuorumDeadlineMs, sparingMs, pacingMs, transferMs);
     }
     const readsMs = state.forwarded.request?.deadlineMs ?? Number.POSITIVE_INFINITY;
     return Math.min(state.electionDeadlineMs, readsMs, transferMs);
@@ -189,6 +191,12 @@ export class RaftCore {
   /** Bytes of commands that this leader has appended and that are not committed yet. */
   uncommittedBytes(): number {
     return this.#state.leader?.uncommitted.bytes ?? 0;
+  }
+
+  /** The part of a commit that the network takes. Only a leader knows; others say 0. */
+  quorumRoundTripMs(): number {
+    const { leader } = this.#state;
+    return leader === undefined ? 0 : quorumRoundTripMs(this.#state, leader);
   }
 
   /** Leader: cluster time now. Others: the last time seen in the log. */

@@ -51,5 +51,6 @@ function peersOf(state: CoreState): readonly PeerStatus[] {
     inflightBytes: peer.inflights.bytes,
     lastContactMs: peer.hasAnswered ? peer.lastContactMs : undefined,
     clockOffsetMs: leader.clock.offsetOf(peer.nodeId, state.now),
+    roundTripMs: peer.roundTrip.ms,
   }));
 }

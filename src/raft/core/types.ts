@@ -443,6 +443,8 @@ export interface RaftConfig {
   readonly appendBytesMax: number;
   /** Appends in flight per peer. */
   readonly inflightAppendsMax: number;
+  /** Further appends that fill the round trip to a distant peer (replication/pipeline.ts). */
+  readonly pacedAppendsMax: number;
   /** Bytes in flight per peer; one append is always allowed. */
   readonly inflightBytesMax: number;
   /** Bytes of uncommitted entries on the leader; beyond it proposals are refused `overloaded`. */
@@ -487,6 +489,7 @@ export interface PeerStatus {
   readonly inflightBytes: number;
   readonly lastContactMs: MonotonicMs | undefined;
   readonly clockOffsetMs: number | undefined;
+  readonly roundTripMs: number | undefined;
 }
 
 export interface RaftStatus {

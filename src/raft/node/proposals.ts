@@ -12,10 +12,11 @@
 // Large commands of the admission queue are serialized: the next is appended when the previous one
 // is committed. Otherwise a few clients with large transactions would fill the log faster than it
 // can be written, replicated and applied, and block all others. Each commit is followed by a pause
-// of three times its duration, at most a second. That leaves most disk time to others, however slow
-// the disks are. They need it because of write amplification: log entries are written again to the
-// state, and again when LevelDB compacts. Large commands also wait while the next segment is being
-// preallocated, because the rest of the current one is reserved for small commands.
+// of three times its duration without the network's round trip, at most a second. That leaves most
+// disk time to others, however slow the disks are. They need it because of write amplification: log
+// entries are written again to the state, and again when LevelDB compacts. Large commands also wait
+// while the next segment is being preallocated, because the rest of the current one is reserved for
+// small commands.
 //
 // Source: thesis §10.2.2 (batching without timers).
 
@@ -60,6 +61,8 @@ export interface ProposalsDeps<Command> {
   readonly admissionRoomBytes: () => number;
   /** Whether an entry that this leader appended still waits for its commit. */
   readonly isUncommitted: (index: LogIndex) => boolean;
+  /** The part of a commit that the network takes. */
+  readonly roundTripMs: () => number;
   readonly limits: {
     readonly entryBytesMax: number;
     readonly entryCommandsMax: number;
@@ -144,7 +147,8 @@ export class Proposals<Command> {
     const sinceMs = this.#lastLargeAtMs;
     if (sinceMs !== undefined && !this.#deps.isUncommitted(this.#lastLargeIndex)) {
       const nowMs = this.#deps.clock.monotonicMs();
-      this.#restUntilMs = nowMs + Math.min(REST_FACTOR * (nowMs - sinceMs), REST_MS_MAX);
+      const busyMs = nowMs - sinceMs - this.#deps.roundTripMs();
+      this.#restUntilMs = nowMs + Math.min(REST_FACTOR * busyMs, REST_MS_MAX);
       this.#lastLargeAtMs = undefined;
     }
     this.schedule();

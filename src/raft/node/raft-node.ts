@@ -556,6 +556,7 @@ export class RaftNode<Command = Uint8Array> {
       admissionRoomBytes: () =>
         config.uncommittedBytesMax - config.progressReserveBytes - this.#core.uncommittedBytes(),
       isUncommitted: (index) => this.#uncommitted.some((own) => own.index === index),
+      roundTripMs: () => this.#core.quorumRoundTripMs(),
       limits: config,
     });
   }

@@ -339,6 +339,18 @@ function raftPeers(registry: Registry, source: NodeStatusSource): void {
     },
   });
   new Gauge({
+    name: 'assent_raft_peer_round_trip_seconds',
+    help: 'Shortest recent round trip of a heartbeat to a peer. Leader only.',
+    labelNames: ['peer'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const { nodeId, roundTripMs } of source.raft()?.peers ?? []) {
+        if (roundTripMs !== undefined) this.set({ peer: nodeId }, roundTripMs / 1_000);
+      }
+    },
+  });
+  new Gauge({
     name: 'assent_raft_role',
     help: '1 for the current role.',
     labelNames: ['role'],

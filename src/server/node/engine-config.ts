@@ -46,6 +46,7 @@ export function replicaConfig(config: Config): ReplicaConfig {
         spareDelayMsMax: raft.spareDelayMsMax,
         appendBytesMax: raft.appendBytesMax,
         inflightAppendsMax: 2,
+        pacedAppendsMax: 64,
         inflightBytesMax: raft.inflightBytesMax,
         uncommittedBytesMax: raft.uncommittedBytesMax,
         windowBytesMax: raft.windowBytesMax,

@@ -39,6 +39,7 @@ export const CONFIG: RaftConfig = {
   spareDelayMsMax: 0,
   appendBytesMax: 1_000_000,
   inflightAppendsMax: 2,
+  pacedAppendsMax: 64,
   inflightBytesMax: 8_000_000,
   uncommittedBytesMax: 64_000_000,
   windowBytesMax: 32_000_000,

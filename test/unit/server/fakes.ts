@@ -133,6 +133,7 @@ export function raftStatus(changes: Partial<RaftStatus> = {}): RaftStatus {
         inflightBytes: 0,
         lastContactMs: 0,
         clockOffsetMs: 0,
+        roundTripMs: 60,
       },
     ],
     ...changes,

@@ -16,18 +16,24 @@
 
 import { assertThat } from '../assert.ts';
 import type { BootId, LogIndex, MonotonicMs, NodeId } from '../types.ts';
+import { RoundTrip } from './pipeline.ts';
 
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
 export class Progress {
   readonly nodeId: NodeId;
   readonly inflights = new Inflights();
+  readonly roundTrip = new RoundTrip();
   bootId: BootId | undefined;
   matchIndex: LogIndex = 0;
   nextIndex: LogIndex;
   state: ProgressState = 'probe';
   /** While probing: an append was sent, or failed to send. A heartbeat response unpauses. */
   paused = false;
+  /** When the last append with entries left. */
+  appendedAtMs: MonotonicMs = 0;
+  /** When an append that waits only for its spacing may leave (pipeline.ts). */
+  pacedUntilMs: MonotonicMs = Number.POSITIVE_INFINITY;
   /** The `fetch` that must be answered before more can be sent. */
   fetchId: number | undefined;
   /** The boot id to which a snapshot is being sent, even if the state has changed since. */
@@ -120,8 +126,7 @@ export class Progress {
 }
 
 // ------------------------------------------------------------------------------------------------
-// Unacknowledged appends to one peer, oldest first. The caller limits them to `inflightAppendsMax`,
-// 2: more would only raise tail latency on a local network.
+// Unacknowledged appends to one peer, oldest first. The caller limits them (pipeline.ts).
 
 interface Inflight {
   readonly lastIndex: LogIndex;

@@ -2,8 +2,8 @@
 //
 // Invariants
 //   R1. Entries of an append are contiguous and follow prevLogIndex.
-//   R2. At most inflightAppendsMax appends with inflightBytesMax bytes are in progress. One append
-//       with one entry is always allowed, however large it is.
+//   R2. At most inflightAppendsMax + pacedAppendsMax appends with inflightBytesMax bytes are in
+//       progress. One append with one entry is always allowed, however large it is.
 //   R3. There is no queue for a node. What is to be sent is always taken from the log.
 //
 // Sources: paper §5.3; thesis §10.2.1.
@@ -13,7 +13,8 @@ import type { LeaderState } from '../leader-state.ts';
 import { entryBytes } from '../log/window.ts';
 import { isMember } from '../membership.ts';
 import type { CoreState } from '../state.ts';
-import type { Entry, LogIndex, SnapshotMeta } from '../types.ts';
+import type { Entry, LogIndex, MonotonicMs, SnapshotMeta } from '../types.ts';
+import { appendSpacingMs } from './pipeline.ts';
 import type { Progress } from './progress.ts';
 
 export function replicateToAll(state: CoreState, leader: LeaderState): void {
@@ -22,6 +23,7 @@ export function replicateToAll(state: CoreState, leader: LeaderState): void {
 
 /** Sends what the peer lacks, as far as its bounds allow. */
 export function replicateTo(state: CoreState, peer: Progress): void {
+  peer.pacedUntilMs = Number.POSITIVE_INFINITY;
   if (peer.state === 'probe') {
     if (!peer.paused) sendProbe(state, peer);
     return;
@@ -29,9 +31,14 @@ export function replicateTo(state: CoreState, peer: Progress): void {
   if (peer.state === 'snapshot') return;
   const dueIndex = peer.sparedAfterIndex ?? state.lastIndex;
   while (peer.fetchId === undefined && peer.nextIndex <= dueIndex) {
-    const { inflightAppendsMax, inflightBytesMax } = state.config;
+    const { inflightBytesMax } = state.config;
     const { count, bytes } = peer.inflights;
-    if (count >= inflightAppendsMax || (count > 0 && bytes >= inflightBytesMax)) return;
+    if (count > 0 && bytes >= inflightBytesMax) return;
+    const spacingMs = appendSpacingMs(state.config, count, peer.roundTrip.ms);
+    if (spacingMs > 0 && state.nowMs < peer.appendedAtMs + spacingMs) {
+      peer.pacedUntilMs = peer.appendedAtMs + spacingMs;
+      return;
+    }
     if (state.trail.termAt(peer.nextIndex - 1) === undefined) {
       needSnapshot(state, peer);
       return;
@@ -45,6 +52,13 @@ export function replicateTo(state: CoreState, peer: Progress): void {
     if (count > 0 && state.window.sizeAt(peer.nextIndex) > inflightBytesMax - bytes) return;
     sendEntries(state, peer, state.window.slice(peer.nextIndex, to) ?? []);
   }
+}
+
+/** When the next paced append is due. Infinity: none waits. */
+export function pacingDeadlineMs(leader: LeaderState): MonotonicMs {
+  let deadlineMs = Number.POSITIVE_INFINITY;
+  for (const peer of leader.peers) deadlineMs = Math.min(deadlineMs, peer.pacedUntilMs);
+  return deadlineMs;
 }
 
 /** Carries the commit index. A rejection reveals that earlier appends were lost. */
@@ -199,6 +213,7 @@ function sendEntries(state: CoreState, peer: Progress, entries: readonly Entry[]
   } else if (entries.length > 0) {
     peer.nextIndex = expected + 1;
     peer.inflights.add(expected, bytes);
+    peer.appendedAtMs = state.nowMs;
   }
 }
 

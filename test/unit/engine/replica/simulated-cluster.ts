@@ -4,7 +4,7 @@ import { expect } from 'vitest';
 import type { LocalReplica } from '../../../../src/engine/replica/index.ts';
 import { definitionKey } from '../../../../src/engine/state/index.ts';
 import { readTransaction } from '../../../../src/engine/store/index.ts';
-import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
+import { CLUSTER_VERSION_MAX, type Message } from '../../../../src/raft/index.ts';
 import { drawReplicaOptions, type ReplicaOptions } from '../../../simulation/options.ts';
 import { Prng } from '../../../simulation/prng.ts';
 import { addressOf, ReplicaHost, type ReplicaWorld } from '../../../simulation/replica-host.ts';
@@ -22,6 +22,8 @@ export class Cluster {
   /** After `start`, the first leader is the first of them. */
   readonly hosts: ReplicaHost[] = [];
   readonly network: SimNetwork;
+  /** Appends with entries that have been sent. */
+  appendCount = 0;
   readonly #time = new VirtualTime();
   readonly #errors: Error[] = [];
 
@@ -131,6 +133,10 @@ export class Cluster {
     return transaction?.state.status ?? 'absent';
   }
 
+  get nowMs(): number {
+    return this.#time.nowMs;
+  }
+
   wallMs(at: number): number {
     return this.hosts[at]?.process.clock().wallMs() ?? expect.fail('no such node');
   }
@@ -145,12 +151,15 @@ export class Cluster {
     network.faulty = false;
     const fail = (error: Error): void => void this.#errors.push(error);
     const peer = (id: number) => this.hosts.find(({ nodeId }) => nodeId === id)?.transport;
+    const sent = (message: Message): void => {
+      if (message.kind === 'appendEntries' && message.entries.length > 0) this.appendCount += 1;
+    };
     const watch = { written: ignore, ended: ignore, effect: ignore, fail };
     return {
       time,
       network,
       options,
-      transport: { network, damageProbability: 0, peer, sent: ignore, received: ignore },
+      transport: { network, damageProbability: 0, peer, sent, received: ignore },
       trace: new Trace(),
       participants: new Participants(time, random, options.participants, watch),
       applied: ignore,

@@ -34,6 +34,7 @@ export const CONFIG: RaftConfig = {
   spareDelayMsMax: 0,
   appendBytesMax: 500,
   inflightAppendsMax: 2,
+  pacedAppendsMax: 8,
   inflightBytesMax: 1_000,
   uncommittedBytesMax: 20_000,
   windowBytesMax: 1_000,

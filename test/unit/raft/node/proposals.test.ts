@@ -21,6 +21,7 @@ function setUp() {
     coreBytesMax: 10_000,
     leads: true,
     committed: 0,
+    roundTripMs: 0,
   };
   const entries: string[][] = [];
   const proposals: Proposals<string> = new Proposals<string>({
@@ -47,6 +48,7 @@ function setUp() {
     isPreparingRoom: () => world.preparingRoom,
     admissionRoomBytes: () => world.roomBytes,
     isUncommitted: (index) => index > world.committed,
+    roundTripMs: () => world.roundTripMs,
     limits: {
       entryBytesMax: 8,
       entryCommandsMax: 3,
@@ -122,6 +124,21 @@ describe('proposals', () => {
     proposals.committed();
     propose('LARGE-00002');
     await clock.advance(599);
+    expect(entries).toEqual([['LARGE-00001']]);
+    await clock.advance(2);
+    expect(entries).toEqual([['LARGE-00001'], ['LARGE-00002']]);
+  });
+
+  it('that are large do not rest for the time that the network took', async () => {
+    const { clock, entries, proposals, propose, world } = setUp();
+    world.roundTripMs = 60;
+    propose('LARGE-00001');
+    await clock.advance(0);
+    await clock.advance(70);
+    world.committed = 1;
+    proposals.committed();
+    propose('LARGE-00002');
+    await clock.advance(29);
     expect(entries).toEqual([['LARGE-00001']]);
     await clock.advance(2);
     expect(entries).toEqual([['LARGE-00001'], ['LARGE-00002']]);
