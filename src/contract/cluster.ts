@@ -96,10 +96,18 @@ export const CLUSTER_ENDPOINTS = {
       clusterVersion: z.int(),
       leaderId: id.optional(),
       tolerance: z.int().describe('How many more voters can fail. Negative if there is no quorum.'),
+      leaderPreference: z
+        .object({
+          zone: z.string(),
+          reason: z.string().optional().describe('Why the leader is not in it. Absent if it is.'),
+        })
+        .optional()
+        .describe('Absent without cluster.preferredLeaderZone.'),
       members: z.array(
         z.object({
           id,
           address: z.string().optional(),
+          zone: z.string().optional().describe('Its node.zone, if it has one and responds.'),
           role: z.enum(['voter', 'learner']),
           state: memberState,
           empty: z

@@ -1,4 +1,5 @@
 export {
+  CLOCK_AGREEMENT_MS,
   CLUSTER_VERSION_MAX,
   clusterVersionOf,
   DivergedLogError,

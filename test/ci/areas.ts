@@ -2,7 +2,7 @@
 // starts with. test/unit/ci/table.test.ts fails if a folder has no row.
 
 const CORE = ['protocol', 'client', 'seeds-replica', 'seeds-cluster', 'chaos'];
-const RAFT = ['members', 'seeds-raft', 'seeds-managed', 'simulator', ...CORE];
+const RAFT = ['members', 'seeds-raft', 'seeds-managed', 'seeds-zones', 'simulator', ...CORE];
 const STORAGE = ['storage', 'seeds-history', 'seeds-integrity', 'seeds-replica', 'chaos', 'drills'];
 const PATTERNS = [...CORE, 'test-kit', 'seeds-durable', 'seeds-results', 'seeds-repair', 'interop'];
 const LISTENERS = [
@@ -41,7 +41,14 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   'src/engine/legacy/': ['storage'],
   'src/engine/log/': STORAGE,
   'src/engine/machine/': [...PATTERNS, 'operations', 'access'],
-  'src/engine/members/': ['members', 'manual', 'seeds-cluster', 'seeds-managed', 'lab'],
+  'src/engine/members/': [
+    'members',
+    'manual',
+    'seeds-cluster',
+    'seeds-managed',
+    'seeds-zones',
+    'lab',
+  ],
   'src/engine/operations/': [...CORE, 'runtime'],
   'src/engine/patterns/': PATTERNS,
   'src/engine/queries/': ['protocol', ...ADMIN, 'monitoring'],

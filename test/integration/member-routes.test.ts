@@ -166,6 +166,29 @@ describe('a node that was away', () => {
   });
 });
 
+describe('a preferred zone', () => {
+  it('gets the leader, which an operator can take away, and a stopping node is passed over', async () => {
+    const [leader, follower, former] = await three();
+    await former.node.stop();
+    const settings = { 'node.zone': 'east', 'shutdown.drainDelayMs': '5s' };
+    const east = await cluster.startAnother(settings, former);
+    const says = (text: string) =>
+      until(async () => (await follower.get('/v1/members')).text.includes(text), 60_000);
+    const values = { 'cluster.preferredLeaderZone': 'east' };
+    expect((await ask(follower, 'POST /v1/settings', { values })).status).toBe(200);
+    await says('"leaderPreference":{"zone":"east"}');
+    expect(await ask(follower, 'GET /v1/members')).toMatchObject({
+      leaderId: east.id,
+      members: expect.arrayContaining([
+        expect.objectContaining({ id: east.id, zone: 'east' }),
+      ]) as unknown,
+    });
+    await ask(follower, 'POST /v1/raft/transfer-leader', { to: leader.id });
+    await says('an operator has chosen this leader');
+    await Promise.all([east.node.stop(), says(`node ${east.id} is stopping`)]);
+  });
+});
+
 describe('the routes that change the cluster', () => {
   it('do not overlook the header of a proxy behind many others', async () => {
     const { config } = await single();

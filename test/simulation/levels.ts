@@ -15,6 +15,7 @@ import {
 import type { Level } from './run-result.ts';
 import { drawCopiesOptions } from './scenarios/copies.ts';
 import { drawResultsOptions } from './scenarios/saga-results.ts';
+import { drawZonesOptions } from './scenarios/zones.ts';
 
 const BASIC: readonly LevelDefinition[] = [
   { name: 'raft', summary: 'cores of consensus alone', ciSeeds: 500 },
@@ -77,6 +78,12 @@ const DEFINITIONS: readonly LevelDefinition[] = [
     summary: 'whole nodes with typed workflows, whose programs crash and freeze',
     ciSeeds: 100,
     drawOptions: drawDurableOptions,
+  },
+  {
+    name: 'zones',
+    summary: 'whole nodes that are far apart, with a preferred zone for the leader that changes',
+    ciSeeds: 40,
+    drawOptions: drawZonesOptions,
   },
 ];
 

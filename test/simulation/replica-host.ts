@@ -77,6 +77,8 @@ export class ReplicaHost {
   clusterVersionMax = CLUSTER_VERSION_MAX;
   /** As leader it does not start the history. */
   isBeforeHistory = false;
+  /** Its settings, which may change while it runs. */
+  readonly zones = { zone: '', preferredZone: '' };
   #isRetired = false;
   readonly #deathListeners: (() => void)[] = [];
   readonly #world: ReplicaWorld;
@@ -339,6 +341,10 @@ export class ReplicaHost {
       isHistoryOff: options.history === undefined || this.isBeforeHistory,
       trailingEntries: options.trailingEntries,
       outageProbationMs: options.outageProbationMs ?? 3_000,
+      zones: this.zones,
+      ...(options.candidateSteadyMs !== undefined && {
+        candidateSteadyMs: options.candidateSteadyMs,
+      }),
       ...(options.alerts && { alerts: options.alerts }),
       ...(options.managed && {
         membersTiming: options.managed.timing,

@@ -28,7 +28,7 @@ import { Repairer } from './repairer.ts';
 import { ReplicaFaults } from './replica-faults.ts';
 import { addressOf, ReplicaHost } from './replica-host.ts';
 import type { Level, RunRequest, RunResult } from './run-result.ts';
-import type { Scenario } from './scenario.ts';
+import type { Scenario, ScenarioWorld } from './scenario.ts';
 import { Backups } from './scenarios/backups.ts';
 import { CopiedQuorum } from './scenarios/copies.ts';
 import { DeadService } from './scenarios/dead-service.ts';
@@ -41,6 +41,7 @@ import { SagaResults } from './scenarios/saga-results.ts';
 import { StaleReads } from './scenarios/stale-reads.ts';
 import { UnreadableDisks } from './scenarios/unreadable-disks.ts';
 import { WrongClocks } from './scenarios/wrong-clocks.ts';
+import { PreferredZones } from './scenarios/zones.ts';
 import { SimProcess } from './sim-clock.ts';
 import { SimNetwork } from './sim-network.ts';
 import { Participants } from './sim-participants.ts';
@@ -56,6 +57,14 @@ const LIVENESS_MS = 240_000;
  */
 const WRONG_CLOCKS_DELAY_MS = 15 * 60_000;
 type ReplicaLevel = Required<Pick<LevelDefinition, 'name' | 'drawOptions'>>;
+
+const OWN_SCENARIOS: Partial<Record<Level, new (world: ScenarioWorld, random: Prng) => Scenario>> =
+  {
+    durable: DurableWorkflows,
+    copies: CopiedQuorum,
+    results: SagaResults,
+    zones: PreferredZones,
+  };
 
 class ReplicaSimulation {
   readonly options: ReplicaOptions;
@@ -238,6 +247,7 @@ class ReplicaSimulation {
       fail: (error: unknown) => this.fail(error),
     };
     const random = (name: string): Prng => this.#random.split(name);
+    const Own = OWN_SCENARIOS[level];
     return [
       integrity && new Backups(world, random('backups')),
       integrity?.staleReads && new StaleReads(world, random('stale reads')),
@@ -250,9 +260,7 @@ class ReplicaSimulation {
       alerts && new RivalRuns(world, random('rival runs')),
       alerts && new Pauses(world, random('paused targets')),
       alerts && new DeadService(world, random('dead service'), scheduler?.unfinishedMax ?? 0),
-      level === 'durable' && new DurableWorkflows(world, random('durable')),
-      level === 'copies' && new CopiedQuorum(world, random('copies')),
-      level === 'results' && new SagaResults(world, random('results')),
+      Own && new Own(world, random(level)),
       ...FEATURES.map((one) => one.scenario({ level, world, random, repairer: this.#repairer })),
     ].filter((scenario) => typeof scenario === 'object');
   }

@@ -13,6 +13,7 @@ export type Level =
   | 'managed'
   | 'durable'
   | 'copies'
+  | 'zones'
   | FeatureLevel;
 type FeatureLevel = 'archive' | 'webhook';
 

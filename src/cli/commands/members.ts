@@ -41,6 +41,12 @@ export function leaderText(leaderId: number | null | undefined): string {
   return typeof leaderId === 'number' ? `Node ${leaderId} is the leader.` : 'There is no leader.';
 }
 
+function preferenceText({ zone, reason }: NonNullable<Members['leaderPreference']>): string {
+  return reason === undefined
+    ? `The leader is in the preferred zone, ${zone}.`
+    : `The zone ${zone} is preferred for the leader, but ${reason}.`;
+}
+
 /** Only the leader can tell whether the change is safe. */
 export async function planOf(sentence: string, { cluster }: Session, id?: number): Promise<string> {
   const { clusterId, members, leaderId, tolerance } = await cluster.call('GET /v1/members', {});
@@ -117,16 +123,18 @@ export const MEMBER_COMMANDS = [
     summary: 'List members and their health. Works without a leader.',
     prints: ['GET /v1/members'],
     run: (_input, { cluster }) => cluster.call('GET /v1/members', {}),
-    show: ({ members, leaderId, tolerance }, view) => [
+    show: ({ members, leaderId, tolerance, leaderPreference }, view) => [
       view.table(members, {
         node: ({ id }) => String(id),
         address: ({ address }) => address,
+        ...(members.some(({ zone }) => zone !== undefined) && { zone: ({ zone }) => zone }),
         role: ({ role }) => role,
         state: ({ state, empty }) => view.state(empty ? 'empty' : state),
         applied: ({ appliedIndex }) => appliedIndex,
       }),
       '',
       `${leaderText(leaderId)} ${toleranceText(tolerance)}`,
+      leaderPreference !== undefined && view.wrapped(preferenceText(leaderPreference)),
     ],
   }),
   command({

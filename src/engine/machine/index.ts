@@ -21,6 +21,7 @@ export {
   migrationCursorOf,
   raiseWatermark,
 } from './admin/history.ts';
+export { delayOfMove, holdLeader, recordLeaderMove } from './admin/leader-moves.ts';
 export {
   DECLARATION,
   type Declaration,

@@ -1,4 +1,6 @@
+export type { Zones } from './candidates.ts';
 export { conflictOf, differencesOf, problemOfList } from './declared.ts';
+export { LeaderPreference } from './leader-preference.ts';
 export { Management } from './management.ts';
 export { Members } from './members.ts';
 export { noSuchMember } from './next-step.ts';

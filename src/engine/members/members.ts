@@ -185,6 +185,7 @@ export class Members {
         version: report?.version,
         disk: report?.disk,
         damagedFileCount: report?.damagedFileCount,
+        zone: report?.zone,
       };
     });
   }

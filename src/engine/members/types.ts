@@ -78,6 +78,8 @@ export interface NodeFacts {
   readonly disk?: DiskStats | undefined;
   /** History files that wait for their repair. Nodes before 0.15 do not tell it. */
   readonly damagedFileCount?: number | undefined;
+  /** `node.zone`, if it is set. */
+  readonly zone?: string | undefined;
 }
 
 /** What a node says of itself when another one asks. */

@@ -1,24 +1,34 @@
-// Wires up the parts of a replica that change the members.
+// Wires up the parts of a replica that change the members and the leader.
 
-import { CLUSTER_VERSION_MAX, type NodeId, type RaftNode } from '../../raft/index.ts';
+import { CLUSTER_VERSION_MAX, type RaftNode } from '../../raft/index.ts';
 import type { Identity, SegmentedLog } from '../log/index.ts';
 import type { Command } from '../machine/index.ts';
-import { type Finding, Management, Members, timingFor } from '../members/index.ts';
-import type { Admin, Questions } from '../operations/index.ts';
+import {
+  type Finding,
+  LeaderPreference,
+  Management,
+  Members,
+  timingFor,
+} from '../members/index.ts';
+import type { Admin, LocalCoordinator, Questions } from '../operations/index.ts';
 import type { Store } from '../store/index.ts';
 import { diskStats } from './disk-room.ts';
+import type { HandOver } from './hand-over.ts';
 import type { ReplicaConfig, ReplicaPorts } from './ports.ts';
 import type { StartCheck } from './start-check.ts';
 
 interface Parts {
   readonly identity: Identity;
+  readonly bootId: number;
   readonly log: SegmentedLog;
   readonly store: Store;
   readonly raft: RaftNode<Command>;
   readonly questions: Questions;
   readonly admin: Admin;
   readonly startCheck: StartCheck;
-  handOverLeadership(settleTimeoutMs: number, to?: NodeId): Promise<boolean>;
+  /** Made later. */
+  readonly coordinator: LocalCoordinator;
+  readonly handOver: HandOver;
 }
 
 const NO_PROBE: Finding = { kind: 'other', reason: 'the leader cannot probe addresses' };
@@ -27,9 +37,16 @@ export function membership(
   replica: Parts,
   ports: ReplicaPorts,
   config: ReplicaConfig,
-): { readonly members: Members; readonly management: Management } {
+): {
+  readonly members: Members;
+  readonly management: Management;
+  readonly preference: LeaderPreference;
+} {
   const { identity, raft, questions, admin, startCheck, log, store } = replica;
   const { electionTimeoutMs } = config.raft;
+  const { zones = { zone: '', preferredZone: '' } } = config;
+  const nowMs = (): number => raft.logTimeNowMs();
+  const logger = ports.loggerOf?.('raft') ?? ports.logger;
   const shared = { raft, questions, clock: ports.clock, electionTimeoutMs };
   const members = new Members({
     ...shared,
@@ -39,10 +56,11 @@ export function membership(
       version: config.version,
       disk: diskStats(log),
       damagedFileCount: store.historyDamage().length,
+      zone: zones.zone || undefined,
     }),
     isUnverifiedCopy: () => startCheck.isUnverifiedCopy,
     addresses: config.addresses ?? new Map(),
-    handOver: (to) => replica.handOverLeadership(electionTimeoutMs / 2, to),
+    handOver: (to) => replica.handOver.run(electionTimeoutMs / 2, to),
   });
   const management = new Management({
     ...shared,
@@ -50,10 +68,31 @@ export function membership(
     members,
     admin,
     probe: ports.probe ?? (() => Promise.resolve(NO_PROBE)),
-    nowMs: () => raft.logTimeNowMs(),
-    logger: ports.loggerOf?.('raft') ?? ports.logger,
+    nowMs,
+    logger,
     timing: config.membersTiming ?? timingFor(electionTimeoutMs),
     declaresInitialMembers: config.declaresInitialMembers === true,
   });
-  return { members, management };
+  const preference = new LeaderPreference({
+    ...shared,
+    nodeId: identity.nodeId,
+    bootId: replica.bootId,
+    zones,
+    admin,
+    nowMs,
+    logger,
+    steadyMs: config.candidateSteadyMs,
+    unfitness: () => unfitnessOf(replica),
+    handOver: (to, isStillWanted) => replica.handOver.run(electionTimeoutMs, to, isStillWanted),
+  });
+  return { members, management, preference };
+}
+
+/** What would keep this node from being elected, or make it hand over again. */
+function unfitnessOf({ raft, startCheck, coordinator, log, store }: Parts): string | undefined {
+  if (raft.leadership().recovering || startCheck.isUnverifiedCopy) return 'is recovering';
+  if (!coordinator.counts().sessionOpen) return 'is starting';
+  if (!log.admissionOpen()) return 'has no room on its disk';
+  if (store.hasLostHistoryFile) return 'has lost a history file';
+  return undefined;
 }

@@ -5,7 +5,7 @@ import type { NodeId, RaftNodeConfig, RaftObserver, Transport } from '../../raft
 import type { AlertSender, AlertsConfig } from '../alerts/index.ts';
 import type { Identity } from '../log/index.ts';
 import type { AppliedEntry, CommandEntry, MachineFeature } from '../machine/index.ts';
-import type { Finding, PlanTiming } from '../members/index.ts';
+import type { Finding, PlanTiming, Zones } from '../members/index.ts';
 import type { CoordinatorConfig, ForwardTransport } from '../operations/index.ts';
 import type { SchedulerConfig, TransactionObserver } from '../scheduler/index.ts';
 import type { ParticipantCaller } from '../targets/index.ts';
@@ -58,8 +58,12 @@ export interface ReplicaConfig extends StorageConfig {
   readonly addresses?: ReadonlyMap<NodeId, string>;
   /** `cluster.manage`. */
   readonly declaresInitialMembers?: boolean;
+  /** Absent: this node has no zone, and prefers none. */
+  readonly zones?: Zones;
   /** For the simulator. */
   readonly membersTiming?: PlanTiming;
+  /** For the simulator: how long a node of the preferred zone must be fit before it leads. */
+  readonly candidateSteadyMs?: number;
   /** For the simulator, whose runs are shorter than the default. */
   readonly outageProbationMs?: number;
   /** For the simulator: the cluster goes on like one below version 6. */

@@ -27,7 +27,7 @@ import {
   Machine,
   sizeOfCommand,
 } from '../machine/index.ts';
-import type { Management, Members } from '../members/index.ts';
+import type { LeaderPreference, Management, Members } from '../members/index.ts';
 import {
   Admin,
   type Consensus,
@@ -63,6 +63,7 @@ import { keepRoom } from './disk-room.ts';
 import { requireNotDiverged, stopAsDiverged } from './diverged.ts';
 import { engineTasks } from './engine-tasks.ts';
 import { expiryHorizonMs } from './expiry-horizon.ts';
+import { HandOver } from './hand-over.ts';
 import type { HistoryPeers } from './history-peers.ts';
 import { historyTask } from './history-task.ts';
 import { integrityChecks } from './integrity.ts';
@@ -96,9 +97,11 @@ export class LocalReplica {
   readonly comparison: StateComparison;
   readonly members: Members;
   readonly management: Management;
+  readonly preference: LeaderPreference;
   readonly quarantine: Quarantine;
   readonly startCheck: StartCheck;
   readonly migration: MigrationWatch;
+  readonly handOver: HandOver = new HandOver(this);
   readonly #ports: ReplicaPorts;
   readonly #config: ReplicaConfig;
   readonly #execution: LeaderExecution;
@@ -111,8 +114,6 @@ export class LocalReplica {
   /** The term in which this node leads, by the last role change. */
   #leadingTerm: Term | undefined;
   #compactedTo: LogIndex = 0;
-  /** Attempts in progress: a node that hands over by itself can also be asked to stop. */
-  #handOverCount = 0;
   #stopping: Promise<void> | undefined;
 
   /** @throws {LogError, StoreError} what only an operator can decide. */
@@ -201,7 +202,8 @@ export class LocalReplica {
     this.quarantine = new Quarantine({ store, isPending, released, logger, fatal });
     this.migration = new MigrationWatch(store, logger);
     this.monitor = this.#makeMonitor();
-    ({ members: this.members, management: this.management } = membership(this, ports, config));
+    const parts = membership(this, ports, config);
+    ({ members: this.members, management: this.management, preference: this.preference } = parts);
     this.coordinator = this.#makeCoordinator(forward);
     this.#tasks = this.#makeTasks(source, fatal);
     this.#followConsensus();
@@ -218,14 +220,8 @@ export class LocalReplica {
   }
 
   /** True once another node leads. Calls get `settleTimeoutMs` to end, to avoid repeating them. */
-  async handOverLeadership(settleTimeoutMs: number, to?: NodeId): Promise<boolean> {
-    if (!this.raft.leadership().isLeader) return true;
-    this.#handOverCount += 1;
-    await this.scheduler.settle(settleTimeoutMs);
-    const handedOver = !this.raft.leadership().isLeader || (await this.raft.transferLeadership(to));
-    this.#handOverCount -= 1;
-    if (!handedOver && this.#handOverCount === 0) this.scheduler.resume();
-    return handedOver;
+  handOverLeadership(settleTimeoutMs: number, to?: NodeId): Promise<boolean> {
+    return this.handOver.run(settleTimeoutMs, to);
   }
 
   /** Ends every wait, then closes what is open. Repeated calls join the first. */
@@ -403,6 +399,7 @@ export class LocalReplica {
       [
         ...engineTasks({ scheduler, retention, targets, alerts }),
         management,
+        this.preference,
         ...features.flatMap(({ leaderTasks = [] }) => leaderTasks),
       ],
       {

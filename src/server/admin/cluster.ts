@@ -100,13 +100,16 @@ function nodeView({ status, version }: V1Parts): AnswerOf<'GET /v1/node'> {
 }
 
 async function membersView({ replica, parts }: Call): Promise<AnswerOf<'GET /v1/members'>> {
-  const description = await replica.members.describe();
+  const [description, leaderPreference] = await Promise.all([
+    replica.members.describe(),
+    replica.preference.status(),
+  ]);
   const members = description.members.map((member) =>
     member.state === 'unreachable' && parts.cluster()?.isEmpty(member.id) === true
       ? { ...member, empty: true as const }
       : member,
   );
-  return { clusterId: replica.identity.clusterId, ...description, members };
+  return { clusterId: replica.identity.clusterId, ...description, leaderPreference, members };
 }
 
 function few<Input, Answer>(handle: Handler<Input, Answer>): Handler<Input, Answer> {
@@ -153,6 +156,8 @@ function changing<Input extends Change>(
         { wish: request, outcome },
         'the request for a change of the cluster has ended',
       );
+      const isTransfer = request.kind === 'lead' || request.kind === 'resign';
+      if (isTransfer && outcome.kind === 'done') await replica.preference.hold(outcome.leaderId);
       return answerOf(outcome);
     });
   });

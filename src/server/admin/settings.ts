@@ -9,6 +9,7 @@ import {
   lackForSettings,
   MANAGEMENT_VERSION,
   PLATFORM_VERSION,
+  ROUTES_VERSION,
   SETTINGS_HISTORY,
   type SettingValues,
   settingChanges,
@@ -129,10 +130,11 @@ async function change(
   return { version: answer, changes, index };
 }
 
-/** An older leader would ignore them, and write plaintext or delete what is not archived. */
+/** An older leader would ignore them, and for example write plaintext or delete what is not archived. */
 const SINCE = [
   [/^backup\.(compression|recipients)$/, MANAGEMENT_VERSION],
   [/^(archive|backup)\./, PLATFORM_VERSION],
+  [/^cluster\.preferredLeaderZone$/, ROUTES_VERSION],
 ] as const;
 
 function requireKnownToAll(

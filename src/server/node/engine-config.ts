@@ -1,6 +1,7 @@
 // Maps a node's settings to the configuration of its replica.
 
 import type { AlertsConfig } from '../../engine/alerts/index.ts';
+import type { Zones } from '../../engine/members/index.ts';
 import type { ReplicaConfig } from '../../engine/replica/index.ts';
 import { DEFAULT_SCHEDULER_CONFIG } from '../../engine/scheduler/index.ts';
 import { DEFAULT_STORE_CONFIG } from '../../engine/store/index.ts';
@@ -26,6 +27,7 @@ export function liveReplicaConfig(settings: LiveSettings): ReplicaConfig {
     ...replicaConfig(settings.started),
     scheduler: settings.track((config) => replicaConfig(config).scheduler),
     alerts: settings.track(alertsConfig),
+    zones: settings.track(zonesOf),
     coordinator: settings.track((config) => replicaConfig(config).coordinator),
   };
 }
@@ -36,6 +38,7 @@ export function replicaConfig(config: Config): ReplicaConfig {
     directory: config.node.dataDir,
     trailingEntries: raft.trailingEntries,
     declaresInitialMembers: config.cluster.manage,
+    zones: zonesOf(config),
     raft: raftNodeConfig(
       {
         electionTimeoutMs: raft.electionTimeoutMs,
@@ -90,6 +93,10 @@ export function replicaConfig(config: Config): ReplicaConfig {
       readTimeoutMs: api.operationTimeoutMs,
     },
   };
+}
+
+function zonesOf({ node, cluster }: Config): Zones {
+  return { zone: node.zone, preferredZone: cluster.preferredLeaderZone };
 }
 
 function alertsConfig({ alerts, transactions }: Config): AlertsConfig {

@@ -264,6 +264,7 @@ export class Node {
     const { drainDelayMs, handOverTimeoutMs, drainTimeoutMs } = this.#parts.config.shutdown;
     this.certificates.stop();
     this.#health.drain();
+    this.#replica.engine?.preference.withdraw();
     logger.info({}, 'stopping');
     for (const feature of this.#features) await feature.drain?.();
     // A removed node gets the log only for a short while, and could not answer what it would accept

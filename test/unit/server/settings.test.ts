@@ -220,6 +220,11 @@ const PROOFS: Proofs = {
       'replica.raft.refusedDelayMsMax': 110,
     },
   },
+  'node.zone': { value: 'east', reaches: { 'replica.zones.zone': 'east' } },
+  'cluster.preferredLeaderZone': {
+    value: 'west',
+    reaches: { 'replica.zones.preferredZone': 'west' },
+  },
   'raft.heartbeatIntervalMs': number(101, 'replica.raft.heartbeatIntervalMs'),
   'raft.appendBytesMax': number(1_000_001, 'replica.raft.appendBytesMax'),
   'raft.inflightBytesMax': number(16_000_001, 'replica.raft.inflightBytesMax'),

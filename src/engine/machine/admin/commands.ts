@@ -6,6 +6,7 @@ import type { AdminCommand, AdminCommands } from './command.ts';
 import { changeToken, logIn, logOut, revokeLogin } from './credentials.ts';
 import { discardTransaction } from './discard.ts';
 import { expireHistory, migrateHistory } from './history.ts';
+import { holdLeader, recordLeaderMove } from './leader-moves.ts';
 import { declareMembers, recordMemberStep } from './membership.ts';
 import { releaseMoved } from './quarantine.ts';
 import { holdInherited, repairTransaction } from './repairs.ts';
@@ -31,6 +32,8 @@ const OWN: readonly AdminCommand[] = [
   migrateHistory,
   declareMembers,
   recordMemberStep,
+  recordLeaderMove,
+  holdLeader,
   signalWorkflow,
 ];
 

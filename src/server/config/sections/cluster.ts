@@ -7,6 +7,7 @@ import {
   flag,
   GIB,
   KIB,
+  live,
   MIB,
   ms,
   peerList,
@@ -26,6 +27,10 @@ export const CLUSTER_SECTIONS = {
     dataDir: text(
       'data',
       'Directory for the data of this node. Prepare it once with `--format`, or leave it empty and set `cluster.join` or `cluster.expect`.',
+    ),
+    zone: text(
+      '',
+      'Where this node runs, such as an availability zone or a region. It is only a name, for `cluster.preferredLeaderZone` and the list of members.',
     ),
     ioThreads: choice(
       ['auto', '0', '1', '2', '3', '4'],
@@ -71,6 +76,12 @@ export const CLUSTER_SECTIONS = {
     ),
     peerOverrides: peerList(
       "Overrides the cluster's addresses of some members, for this node only. It has the form of `cluster.peers`. Use it behind NAT, or when a majority has moved at once.",
+    ),
+    preferredLeaderZone: live(
+      text(
+        '',
+        'A leader with another `node.zone` hands over to a healthy voter of this zone, if there is one. Elections ignore it. If empty, no zone is preferred.',
+      ),
     ),
   },
   listen: {

@@ -1,0 +1,89 @@
+// Which voter should take over from a leader outside the preferred zone. Pure.
+//
+// Invariants
+//   PZ1. A candidate is in the zone that it prefers itself. It therefore never hands over for a
+//        zone, so nodes with different settings cannot pass leadership back and forth.
+//   PZ2. It has been fit at every look for `steadyMs`, without a restart.
+//   PZ3. It has, and has applied, what the leader had applied at the look before. Nothing is
+//        appended while a transfer waits for it.
+
+import {
+  type BootId,
+  CLOCK_AGREEMENT_MS,
+  type LogIndex,
+  type MonotonicMs,
+  type NodeId,
+} from '../../raft/index.ts';
+
+/** Empty: none. */
+export interface Zones {
+  readonly zone: string;
+  readonly preferredZone: string;
+}
+
+/** What a node says of itself when the leader asks. */
+export interface Candidacy extends Zones {
+  readonly bootId: BootId;
+  readonly appliedIndex: LogIndex;
+  /** Why it should not lead, as in "node 2 is stopping". */
+  readonly unfitness?: string | undefined;
+}
+
+/** Another voter that has responded. */
+export interface Voter extends Candidacy {
+  readonly id: NodeId;
+  readonly matchIndex: LogIndex;
+  readonly clockOffsetMs: number | undefined;
+}
+
+export interface Candidate {
+  readonly id: NodeId;
+  readonly bootId: BootId;
+  readonly fitSinceMs: MonotonicMs;
+}
+
+export interface Look {
+  readonly zone: string;
+  readonly voters: readonly Voter[];
+  /** What the leader had applied at the look before. */
+  readonly earlierIndex: LogIndex;
+  readonly nowMs: MonotonicMs;
+  readonly steadyMs: number;
+}
+
+export type Choice = { readonly to: NodeId } | { readonly reason: string };
+
+/** The voters that are fit now. `earlier`: those of the look before. */
+export function candidatesOf(look: Look, earlier: readonly Candidate[]): readonly Candidate[] {
+  return look.voters
+    .filter((voter) => voter.zone === look.zone && objectionTo(voter, look) === undefined)
+    .map(
+      ({ id, bootId }) =>
+        earlier.find((one) => one.id === id && one.bootId === bootId) ?? {
+          id,
+          bootId,
+          fitSinceMs: look.nowMs,
+        },
+    );
+}
+
+/** The candidate that has been fit for longest, or why there is none. */
+export function choose(look: Look, candidates: readonly Candidate[]): Choice {
+  const [first] = candidates.toSorted((a, b) => a.fitSinceMs - b.fitSinceMs);
+  if (first !== undefined) {
+    if (look.nowMs - first.fitSinceMs >= look.steadyMs) return { to: first.id };
+    return { reason: `node ${first.id} must first stay healthy for ${look.steadyMs / 1_000} s` };
+  }
+  const objections = look.voters
+    .filter(({ zone }) => zone === look.zone)
+    .map((voter) => `node ${voter.id} ${objectionTo(voter, look) ?? ''}`);
+  return { reason: objections.join(', and ') || 'no voter of that zone responds' };
+}
+
+function objectionTo(voter: Voter, { zone, earlierIndex }: Look): string | undefined {
+  if (voter.preferredZone !== zone) return 'has another cluster.preferredLeaderZone';
+  if (voter.unfitness !== undefined) return voter.unfitness;
+  if (Math.min(voter.matchIndex, voter.appliedIndex) < earlierIndex) return 'is behind';
+  if (Math.abs(voter.clockOffsetMs ?? 0) > CLOCK_AGREEMENT_MS) return 'has a clock that differs';
+  return undefined;
+}

@@ -1,0 +1,152 @@
+// The leader's loop for the preferred zone: look at the voters, choose one (candidates.ts), record
+// the move (machine/admin/leader-moves.ts), and hand over. It lives for one term.
+
+import type { Cancel, Clock, Logger } from '../../base/ports.ts';
+import { isJoint, type LogIndex, type NodeId, type RaftNode } from '../../raft/index.ts';
+import { CLUSTER_ACTOR, delayOfMove, ROUTES_VERSION, recordLeaderMove } from '../machine/index.ts';
+import { type Admin, notFinalized, type Questions } from '../operations/index.ts';
+import {
+  type Candidacy,
+  type Candidate,
+  type Choice,
+  candidatesOf,
+  choose,
+  type Voter,
+  type Zones,
+} from './candidates.ts';
+
+export interface LeaderMoverDeps {
+  readonly nodeId: NodeId;
+  /** Its fields are kept current. */
+  readonly zones: Zones;
+  readonly raft: Pick<RaftNode, 'members' | 'leadership' | 'appliedIndex' | 'status'>;
+  readonly admin: Pick<Admin, 'state' | 'propose' | 'isAtLeast'>;
+  readonly questions: Questions;
+  readonly clock: Clock;
+  /** Cluster time. */
+  readonly nowMs: () => number;
+  readonly logger: Logger;
+  readonly electionTimeoutMs: number;
+  readonly steadyMs?: number | undefined;
+  /** `isStillWanted` is asked when the calls have settled. */
+  readonly handOver: (to: NodeId, isStillWanted: () => Promise<boolean>) => Promise<boolean>;
+}
+
+export interface PreferenceStatus {
+  readonly zone: string;
+  /** Why the leader is not in it. */
+  readonly reason?: string | undefined;
+}
+
+const LOOK_PAUSE_MS = 1_000;
+const STEADY_MS = 10_000;
+
+export class LeaderMover {
+  readonly #deps: LeaderMoverDeps;
+  #candidates: readonly Candidate[] = [];
+  #earlierIndex: LogIndex;
+  /** The outcome of the last look. */
+  #last: PreferenceStatus | undefined;
+  #cancelPause: Cancel | undefined;
+  #isStopped = false;
+
+  constructor(deps: LeaderMoverDeps) {
+    this.#deps = deps;
+    this.#earlierIndex = deps.raft.appliedIndex;
+    this.#pause();
+  }
+
+  get status(): PreferenceStatus {
+    const zone = this.#deps.zones.preferredZone;
+    if (!this.#isElsewhere) return { zone };
+    return this.#last?.zone === zone
+      ? this.#last
+      : { zone, reason: 'its voters are being checked' };
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelPause?.();
+  }
+
+  get #isElsewhere(): boolean {
+    const { zone, preferredZone } = this.#deps.zones;
+    return preferredZone !== '' && preferredZone !== zone;
+  }
+
+  #pause(): void {
+    if (this.#isStopped) return;
+    this.#cancelPause = this.#deps.clock.after(LOOK_PAUSE_MS, () => {
+      void this.#step().then(() => this.#pause());
+    });
+  }
+
+  async #step(): Promise<void> {
+    const { raft, zones } = this.#deps;
+    const zone = zones.preferredZone;
+    const { appliedIndex } = raft;
+    const choice = await this.#look(zone);
+    if (choice === undefined) this.#last = undefined;
+    else if ('reason' in choice) this.#last = { zone, reason: choice.reason };
+    else await this.#move(zone, choice.to);
+    this.#earlierIndex = appliedIndex;
+  }
+
+  /** Undefined: this node need not hand over for `zone`. */
+  async #look(zone: string): Promise<Choice | undefined> {
+    const { raft, admin, clock, zones, steadyMs = STEADY_MS } = this.#deps;
+    const earlier = this.#candidates;
+    this.#candidates = [];
+    if (!this.#isElsewhere) return undefined;
+    if (!admin.isAtLeast(ROUTES_VERSION)) return { reason: notFinalized(ROUTES_VERSION) };
+    const voters = await this.#askVoters(raft.members.view().current.voters);
+    if (this.#isStopped || zones.preferredZone !== zone) return undefined;
+    const { current, committed } = raft.members.view();
+    if (current !== committed || isJoint(current)) return { reason: 'the members are changing' };
+    const nowMs = clock.monotonicMs();
+    const look = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, steadyMs };
+    this.#candidates = candidatesOf(look, earlier);
+    return choose(look, this.#candidates);
+  }
+
+  async #askVoters(ids: readonly NodeId[]): Promise<readonly Voter[]> {
+    const { nodeId, raft, questions, electionTimeoutMs } = this.#deps;
+    const voters = await Promise.all(
+      ids
+        .filter((id) => id !== nodeId)
+        .map(async (id) => {
+          const told = await questions.ask(id, { kind: 'candidacy' }, electionTimeoutMs);
+          const peer = raft.status().peers.find((one) => one.nodeId === id);
+          if (told === undefined || peer === undefined) return [];
+          const { matchIndex, clockOffsetMs } = peer;
+          return { ...(told as Candidacy), id, matchIndex, clockOffsetMs };
+        }),
+    );
+    return voters.flat();
+  }
+
+  async #move(zone: string, to: NodeId): Promise<void> {
+    const { nodeId: leaderId, admin, nowMs, logger, handOver } = this.#deps;
+    const move = { leaderId, zone, to };
+    const delay = delayOfMove(admin.state, move, nowMs());
+    this.#last = { zone, reason: delay ?? `node ${to} is about to take over` };
+    if (delay !== undefined) return;
+    const recorded = await admin.propose(recordLeaderMove, move, { actor: CLUSTER_ACTOR });
+    if (recorded.kind !== 'done' || this.#isStopped) return;
+    logger.info({ to, zone }, 'the leader hands over to a node of the preferred zone');
+    if (await handOver(to, () => this.#isStillFit(zone, to))) return;
+    logger.warn({ to, zone }, 'the node of the preferred zone has not taken over');
+  }
+
+  /** Settling the calls takes time, and a transfer to a node that is gone would stop all commits. */
+  async #isStillFit(zone: string, to: NodeId): Promise<boolean> {
+    const { clock, zones } = this.#deps;
+    const voters = await this.#askVoters([to]);
+    const nowMs = clock.monotonicMs();
+    const look = { zone, voters, earlierIndex: this.#earlierIndex, nowMs, steadyMs: 0 };
+    const isSame = candidatesOf(look, this.#candidates).some((one) =>
+      this.#candidates.includes(one),
+    );
+    return isSame && !this.#isStopped && zones.preferredZone === zone;
+  }
+}

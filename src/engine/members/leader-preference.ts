@@ -1,0 +1,76 @@
+// The preferred zone on any node: whether this node could lead, and why the leader is elsewhere. On
+// the leader, it runs the mover. Elections know nothing of zones, so availability does not depend
+// on them.
+
+import type { BootId, NodeId } from '../../raft/index.ts';
+import { CLUSTER_ACTOR, holdLeader, ROUTES_VERSION } from '../machine/index.ts';
+import type { Candidacy } from './candidates.ts';
+import { LeaderMover, type LeaderMoverDeps, type PreferenceStatus } from './leader-mover.ts';
+
+export interface LeaderPreferenceDeps extends LeaderMoverDeps {
+  readonly bootId: BootId;
+  /** See `Candidacy`. */
+  readonly unfitness: () => string | undefined;
+}
+
+export class LeaderPreference {
+  readonly #deps: LeaderPreferenceDeps;
+  #mover: LeaderMover | undefined;
+  #isStopping = false;
+
+  constructor(deps: LeaderPreferenceDeps) {
+    this.#deps = deps;
+    deps.questions.answer('candidacy', () => this.#candidacy());
+    deps.questions.answer('leaderPreference', () => this.#mover?.status);
+  }
+
+  /** This node is about to stop, so leadership must not move to it. */
+  withdraw(): void {
+    this.#isStopping = true;
+  }
+
+  /** An operator has chosen this leader. Best effort: the transfer has succeeded in any case. */
+  async hold(leaderId: NodeId): Promise<void> {
+    const { admin } = this.#deps;
+    if (admin.isAtLeast(ROUTES_VERSION))
+      await admin.propose(holdLeader, { leaderId }, { actor: CLUSTER_ACTOR });
+  }
+
+  /** As the leader sees it. Undefined: no zone is preferred. */
+  async status(): Promise<PreferenceStatus | undefined> {
+    const { raft, questions, zones, electionTimeoutMs } = this.#deps;
+    const { leaderId } = raft.leadership();
+    const question = { kind: 'leaderPreference' };
+    const told = (leaderId && (await questions.ask(leaderId, question, electionTimeoutMs))) as
+      | Partial<PreferenceStatus>
+      | undefined;
+    if (told?.zone) return { zone: told.zone, reason: told.reason };
+    const zone = zones.preferredZone;
+    if (zone === '') return undefined;
+    const reason =
+      told?.zone === '' ? 'the leader has no such setting' : 'no leader acts on it at present';
+    return { zone, reason };
+  }
+
+  /** As a leader task. */
+  start(): { stop(): void } {
+    const mover = new LeaderMover(this.#deps);
+    this.#mover = mover;
+    return {
+      stop: () => {
+        mover.stop();
+        this.#mover = undefined;
+      },
+    };
+  }
+
+  #candidacy(): Candidacy {
+    const { zones, bootId, raft, unfitness } = this.#deps;
+    return {
+      ...zones,
+      bootId,
+      appliedIndex: raft.appliedIndex,
+      unfitness: this.#isStopping ? 'is stopping' : unfitness(),
+    };
+  }
+}

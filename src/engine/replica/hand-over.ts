@@ -1,0 +1,38 @@
+// The planned transfer of leadership: running calls end first, so that the next leader does not
+// repeat them.
+
+import type { NodeId, RaftNode } from '../../raft/index.ts';
+import type { Scheduler } from '../scheduler/index.ts';
+
+interface Parts {
+  readonly raft: Pick<RaftNode, 'leadership' | 'transferLeadership'>;
+  readonly scheduler: Pick<Scheduler, 'settle' | 'resume'>;
+}
+
+export class HandOver {
+  readonly #parts: Parts;
+  /** Attempts in progress: a node that hands over by itself can also be asked to stop. */
+  #count = 0;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** True once another node leads. `isStillWanted` is asked when the calls have settled. */
+  async run(
+    settleTimeoutMs: number,
+    to?: NodeId,
+    isStillWanted?: () => Promise<boolean>,
+  ): Promise<boolean> {
+    const { raft, scheduler } = this.#parts;
+    if (!raft.leadership().isLeader) return true;
+    this.#count += 1;
+    await scheduler.settle(settleTimeoutMs);
+    const isWanted = isStillWanted === undefined || (await isStillWanted());
+    const handedOver =
+      !raft.leadership().isLeader || (isWanted && (await raft.transferLeadership(to)));
+    this.#count -= 1;
+    if (!handedOver && this.#count === 0) scheduler.resume();
+    return handedOver;
+  }
+}
