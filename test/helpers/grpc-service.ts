@@ -14,6 +14,8 @@ import {
 export interface SeenCall {
   readonly path: string;
   readonly authority: string;
+  /** The client's address and port. */
+  readonly peer: string;
   readonly message: Buffer;
   readonly metadata: Metadata;
   readonly deadlineMs: number;
@@ -54,15 +56,20 @@ export async function startGrpcService(
     readonly paths?: readonly string[];
     readonly credentials?: ServerCredentials;
     readonly port?: number;
+    /** For each connection. */
+    readonly streamsMax?: number;
   } = {},
 ): Promise<GrpcTestService> {
-  const { paths = ['/busi.Busi/TransIn'], credentials, port = 0 } = options;
+  const { paths = ['/busi.Busi/TransIn'], credentials, port = 0, streamsMax } = options;
   const seen: SeenCall[] = [];
-  const server = new Server();
+  const server = new Server(
+    streamsMax === undefined ? {} : { 'grpc.max_concurrent_streams': streamsMax },
+  );
   const handler = (call: ServerUnaryCall<Buffer, Buffer>, done: sendUnaryData<Buffer>): void => {
     const one: SeenCall = {
       path: call.getPath(),
       authority: call.getHost(),
+      peer: call.getPeer(),
       message: call.request,
       metadata: call.metadata,
       deadlineMs: Number(call.getDeadline()) - Date.now(),

@@ -64,7 +64,7 @@ export async function service(
     return new Promise((resolve) => server.close(resolve));
   });
   const { port } = server.address() as AddressInfo;
-  return { port, sessions, streams };
+  return { port, sessions, streams, server };
 }
 
 export function caller(

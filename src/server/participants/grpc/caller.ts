@@ -23,7 +23,6 @@ import { ThreadConnections } from '../http/thread-connections.ts';
 import { QUEUE_FULL, TargetTable } from '../target-table.ts';
 import { GrpcCall, type GrpcCallOwner } from './call.ts';
 import { GrpcChannel } from './channel.ts';
-import { STREAMS_MAX } from './connection.ts';
 import { FrameBudget } from './frame-budget.ts';
 import { encodeWorkflowData, withInvocation } from './messages.ts';
 import { CallMetadata, type GrpcRequest, type GrpcUrl, GrpcUrlCache } from './request.ts';
@@ -91,7 +90,7 @@ export class GrpcCaller implements ParticipantCaller {
       clock,
       random: ports.random,
       config,
-      inflightPerTargetMax: Math.min(config.connectionsPerTargetMax, STREAMS_MAX),
+      inflightPerTargetMax: config.connectionsPerTargetMax,
       connect: (target) => new GrpcChannel(target, channelParts),
     });
     this.#owner = {

@@ -1,4 +1,4 @@
-// One gRPC target's connections, one per address, and the calls that wait for one.
+// Connects to the addresses of one gRPC target, and hands the connections to the calls that wait.
 // Invariant: a call that waits is handed a connection, or told that there is none, unless it is
 // withdrawn.
 
@@ -11,10 +11,11 @@ import { type EndpointPorts, Endpoints } from '../discovery/endpoints.ts';
 import type { ThreadConnections } from '../http/thread-connections.ts';
 import type { Connections } from '../target.ts';
 import { FLOODED, GrpcConnection } from './connection.ts';
+import { ConnectionPool } from './connection-pool.ts';
 import type { FrameBudget } from './frame-budget.ts';
 
-/** A name may have any number of addresses, and these connections stay open for long (P8). */
-const CONNECTIONS_MAX = 16;
+/** A name may have any number of addresses, and a connection to each stays open for long (P8). */
+const ADDRESSES_MAX = 16;
 /** An address that flooded is not redialled for this long: it can flood until each check. */
 const FLOOD_PAUSE_MS = 10_000;
 
@@ -40,13 +41,13 @@ export interface GrpcChannelParts extends EndpointPorts {
 export class GrpcChannel implements Connections {
   readonly endpoints: Endpoints;
   readonly #parts: GrpcChannelParts;
-  /** Those that take no further call are not among them. */
-  readonly #connections = new Map<Endpoint, GrpcConnection>();
+  readonly #pool: ConnectionPool;
   /** With which the connections were made. */
   #tls: Credentials | undefined;
   readonly #target: string;
   readonly #floodedUntilMs = new WeakMap<Endpoint, number>();
-  #waiting: ChannelCall[] = [];
+  /** In the order in which they came. */
+  readonly #waiting = new Set<ChannelCall>();
   /** Until the next call. What a lookup finds is of no interest then. */
   #isClosed = false;
   #cancelPatience: Cancel | undefined;
@@ -58,19 +59,27 @@ export class GrpcChannel implements Connections {
     this.#target = target;
     this.endpoints = new Endpoints(target, parts, {
       addressRefreshMs: parts.addressRefreshMs,
-      countMax: CONNECTIONS_MAX,
+      countMax: ADDRESSES_MAX,
       settled: () => this.#serve(),
-      dropped: (endpoint) => this.#leave(endpoint),
+      dropped: (endpoint) => this.#pool.leave(endpoint),
+    });
+    this.#pool = new ConnectionPool({
+      clock: parts.clock,
+      connectTimeoutMs: parts.connectTimeoutMs,
+      dial: (endpoint) => this.#dial(endpoint),
+      mayDial: (endpoint) =>
+        !this.#hasFlooded(endpoint) && this.endpoints.refusal(endpoint) === undefined,
+      swept: () => this.#handOut(),
     });
   }
 
   get isOpen(): boolean {
-    return this.#connections.size > 0;
+    return !this.#pool.isEmpty;
   }
 
   /** Some address of the service has spoken. */
   get isConnected(): boolean {
-    return this.endpoints.list.some(this.#hasSpoken);
+    return this.endpoints.list.some(this.#pool.hasSpoken);
   }
 
   /** Its TLS waits for that of another target. */
@@ -83,12 +92,12 @@ export class GrpcChannel implements Connections {
     this.#isClosed = false;
     if (this.#tls !== this.#parts.tls()) {
       this.#tls = this.#parts.tls();
-      this.#leaveAll();
+      this.#pool.leaveAll();
     }
     const { endpoints } = this;
-    const isComplete = endpoints.list.every(this.#hasSpoken);
+    const isComplete = endpoints.list.every(this.#pool.hasSpoken);
     // Nobody waits for them any more, and this call would wait for nothing.
-    if (!isComplete && this.#waiting.length === 0) this.giveUpConnecting();
+    if (!isComplete && this.#waiting.size === 0) this.giveUpConnecting();
     endpoints.refreshIfDue();
     if (!isComplete && !endpoints.isAwaited) {
       const refusal = this.#connect();
@@ -97,57 +106,63 @@ export class GrpcChannel implements Connections {
         return true;
       }
     }
-    const endpoint = this.#waiting.length === 0 ? this.#nextFree() : undefined;
-    if (endpoint === undefined) this.#waiting.push(call);
-    else this.#write(call, endpoint);
-    return endpoint !== undefined;
+    const endpoint = this.#waiting.size === 0 ? this.#nextFree() : undefined;
+    if (endpoint !== undefined) {
+      this.#write(call, endpoint);
+      return true;
+    }
+    this.#waiting.add(call);
+    this.#grow();
+    return false;
   }
 
   /** The call no longer waits. */
   withdraw(call: ChannelCall): void {
-    this.#waiting = this.#waiting.filter((other) => other !== call);
+    this.#waiting.delete(call);
   }
 
-  /** Those that have not spoken for so long are not waited for any longer. */
   giveUpConnecting(): void {
-    const { clock, connectTimeoutMs } = this.#parts;
-    const beforeMs = clock.monotonicMs() - connectTimeoutMs;
-    for (const connection of [...this.#connections.values()]) {
-      const isLate = !connection.isConnected && connection.beganAtMs <= beforeMs;
-      if (isLate) connection.retire('Connect Timeout');
-    }
+    this.#pool.giveUpConnecting();
   }
 
   async close(why?: string): Promise<void> {
     if (why !== undefined) this.#parts.breakOff(this, why);
     this.#isClosed = true;
-    this.#waiting = [];
+    this.#waiting.clear();
     this.endpoints.stopWaiting();
     this.#cancelPatience?.();
     this.#cancelPatience = undefined;
-    this.#leaveAll();
+    this.#pool.leaveAll();
   }
-
-  readonly #hasSpoken = (endpoint: Endpoint): boolean =>
-    this.#connections.get(endpoint)?.isConnected === true;
-
-  readonly #isFree = (endpoint: Endpoint): boolean =>
-    this.#connections.get(endpoint)?.isFree === true;
 
   #nextFree(): Endpoint | undefined {
     const { list, isAwaited } = this.endpoints;
     if (isAwaited) return undefined;
-    if (list.length === 1) return list.find(this.#isFree);
+    const pool = this.#pool;
+    if (list.length === 1) return list.find(pool.isFree);
     // Otherwise a reserve would get calls only because it was the first to speak.
     const isExpected = (one: Endpoint): boolean =>
-      this.#cancelPatience !== undefined && one.health === 'healthy' && this.#connections.has(one);
-    const candidates = list.filter((one) => this.#hasSpoken(one) || isExpected(one));
-    return choose(candidates, this.#parts.clock.monotonicMs(), this.#isFree);
+      this.#cancelPatience !== undefined && one.health === 'healthy' && pool.has(one);
+    const candidates = list.filter((one) => pool.hasSpoken(one) || isExpected(one));
+    return choose(candidates, this.#parts.clock.monotonicMs(), pool.isFree);
   }
 
-  #write(call: ChannelCall | undefined, endpoint: Endpoint): void {
-    const connection = this.#connections.get(endpoint);
-    if (connection !== undefined) call?.write(connection, endpoint);
+  #write(call: ChannelCall, endpoint: Endpoint): void {
+    const pool = this.#pool;
+    const connection = pool.freeOf(endpoint);
+    if (connection === undefined) return;
+    call.write(connection, endpoint);
+    // No call waits while other addresses take its share, so their weights would not hold.
+    if (this.endpoints.list.length > 1 && !pool.isFree(endpoint)) pool.grow([endpoint], 1);
+  }
+
+  #grow(): void {
+    const { list, isAwaited } = this.endpoints;
+    if (!isAwaited) this.#pool.grow(list, this.#waiting.size);
+  }
+
+  #hasFlooded(endpoint: Endpoint): boolean {
+    return (this.#floodedUntilMs.get(endpoint) ?? 0) > this.#parts.clock.monotonicMs();
   }
 
   /** Makes the connections that are missing, for the calls that wait. */
@@ -165,8 +180,8 @@ export class GrpcChannel implements Connections {
     const { isConnected } = this;
     let isAnyPaused = false;
     for (const endpoint of this.endpoints.list) {
-      if (this.#connections.has(endpoint) || (isConnected && endpoint.isLeftOut(nowMs))) continue;
-      if ((this.#floodedUntilMs.get(endpoint) ?? 0) > nowMs) {
+      if (this.#pool.has(endpoint) || (isConnected && endpoint.isLeftOut(nowMs))) continue;
+      if (this.#hasFlooded(endpoint)) {
         isAnyPaused = true;
         continue;
       }
@@ -174,12 +189,13 @@ export class GrpcChannel implements Connections {
       if (refusal !== undefined) return refusal;
       // To connect is its probe, so no call has to be one.
       if (endpoint.health === 'unreachable') endpoint.tried(nowMs);
-      this.#dial(endpoint);
+      this.#pool.open(endpoint);
+      if (this.endpoints.list.length > 1) this.#bePatient();
     }
-    return isAnyPaused && this.#connections.size === 0 ? FLOODED : undefined;
+    return isAnyPaused && this.#pool.isEmpty ? FLOODED : undefined;
   }
 
-  #dial(endpoint: Endpoint): void {
+  #dial(endpoint: Endpoint): GrpcConnection {
     const { clock, answerBytesMax, budget, secure, lookup } = this.#parts;
     const { address, port, name } = endpoint.place;
     const http2 = this.#tls;
@@ -189,7 +205,7 @@ export class GrpcChannel implements Connections {
     const hostname = proxy === undefined ? address : name;
     const isPlain = http2 === undefined;
     const to = { hostname, port: String(port), servername, target: this.#target, proxy, isPlain };
-    const connection = new GrpcConnection({
+    return new GrpcConnection({
       clock,
       host: address,
       port,
@@ -207,48 +223,45 @@ export class GrpcChannel implements Connections {
       },
       ended: (ended, why) => this.#ended(endpoint, ended, why),
     });
-    this.#connections.set(endpoint, connection);
-    if (this.endpoints.list.length === 1) return;
-    this.#cancelPatience ??= clock.after(PATIENCE_MS, () => {
+  }
+
+  #bePatient(): void {
+    this.#cancelPatience ??= this.#parts.clock.after(PATIENCE_MS, () => {
       this.#cancelPatience = undefined;
       this.#handOut();
     });
   }
 
   #handOut(): void {
-    while (this.#waiting.length > 0) {
+    for (const call of this.#waiting) {
       const endpoint = this.#nextFree();
-      if (endpoint === undefined) return;
-      this.#write(this.#waiting.shift(), endpoint);
+      if (endpoint === undefined) {
+        this.#grow();
+        return;
+      }
+      this.#waiting.delete(call);
+      this.#write(call, endpoint);
     }
-  }
-
-  #leaveAll(): void {
-    for (const endpoint of [...this.#connections.keys()]) this.#leave(endpoint);
-  }
-
-  /** This says nothing about its health. */
-  #leave(endpoint: Endpoint): void {
-    const connection = this.#connections.get(endpoint);
-    this.#connections.delete(endpoint);
-    connection?.retire();
   }
 
   #ended(endpoint: Endpoint, connection: GrpcConnection, why: string): void {
     if (connection.hasFlooded)
       this.#floodedUntilMs.set(endpoint, this.#parts.clock.monotonicMs() + FLOOD_PAUSE_MS);
-    if (this.#connections.get(endpoint) !== connection) return;
-    this.#connections.delete(endpoint);
+    if (!this.#pool.remove(endpoint, connection)) return;
+    if (this.#pool.hasSpoken(endpoint)) {
+      this.#grow();
+      return;
+    }
     const { endpoints } = this;
     if (!connection.isConnected && !why.startsWith(NOT_SENT))
       endpoints.report(endpoint, 'unreachable');
     else if (!this.isConnected) endpoints.doubt();
-    if (this.#waiting.length === 0 || endpoints.isAwaited) return;
+    if (this.#waiting.size === 0 || endpoints.isAwaited) return;
     if (connection.isConnected) {
       // It worked until now, so calls that waited for a free stream on it get a new connection.
       endpoints.refreshIfDue();
       this.#serve();
-    } else if (endpoints.list.some((one) => this.#connections.has(one))) {
+    } else if (endpoints.list.some((one) => this.#pool.has(one))) {
       this.#handOut();
     } else {
       this.#fail(why);
@@ -256,6 +269,8 @@ export class GrpcChannel implements Connections {
   }
 
   #fail(why: string): void {
-    for (const call of this.#waiting.splice(0)) call.notConnected(why);
+    const calls = [...this.#waiting];
+    this.#waiting.clear();
+    for (const call of calls) call.notConnected(why);
   }
 }

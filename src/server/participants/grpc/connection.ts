@@ -13,7 +13,7 @@ import type { Budgeted, FrameBudget } from './frame-budget.ts';
 import { REPEATED_HEADERS } from './request.ts';
 
 /** Per connection. A server may allow only 100 (RFC 9113 §6.5.2), and may announce that late. */
-export const STREAMS_MAX = 100;
+const STREAMS_MAX = 100;
 
 /** Of a response's headers, and again of its trailers. */
 const HEADERS_MAX = 512;
@@ -55,12 +55,16 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
   #isFreeDue = false;
   /** Of the service, to any call. */
   answerCount = 0;
+  /** A call was written to it. */
+  wasUsed = false;
   readonly beganAtMs: number;
+  #idleSinceMs: number;
 
   constructor(parts: GrpcConnectionParts) {
     this.#parts = parts;
     const { clock, host, port, dialInThread, budget } = parts;
     this.beganAtMs = clock.monotonicMs();
+    this.#idleSinceMs = this.beganAtMs;
     this.#socket =
       dialInThread?.() ??
       connect({
@@ -112,13 +116,22 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
     return this.#hasEnded || this.#session.hasEnded;
   }
 
+  /** How many calls it takes at once. 0 until the service has spoken. */
+  get streamsMax(): number {
+    return Math.min(this.#session.streamsMax, STREAMS_MAX);
+  }
+
   get isFree(): boolean {
-    const { streamCount, streamsMax } = this.#session;
-    return streamCount < Math.min(streamsMax, STREAMS_MAX) && !this.hasEnded;
+    return this.#session.streamCount < this.streamsMax && !this.hasEnded;
+  }
+
+  isIdleSince(atMs: number): boolean {
+    return this.#session.streamCount === 0 && this.#idleSinceMs <= atMs;
   }
 
   /** @throws if the headers are too long. */
   send(headers: Headers, message: Uint8Array, ended: (answer: GrpcAnswer) => void): GrpcExchange {
+    this.wasUsed = true;
     const origin = headers[':authority'] === undefined ? this.#origin : this.#scheme;
     const heard = (answer: GrpcAnswer): void =>
       ended(answer.kind === 'brokenOff' && isUnsent?.() === true ? { kind: 'unsent' } : answer);
@@ -144,6 +157,7 @@ export class GrpcConnection implements Budgeted, ExchangeOwner {
 
   #streamClosed(): void {
     this.#explainedBytes += END_BYTES;
+    if (this.#session.streamCount === 0) this.#idleSinceMs = this.#parts.clock.monotonicMs();
     this.#closeWhenIdle();
     if (this.#isFreeDue) return;
     this.#isFreeDue = true;

@@ -134,7 +134,8 @@ describe('the connections of a gRPC target', () => {
   });
 
   it('that have no room for more do not make the service look broken', async () => {
-    const { port } = await service(() => undefined, { maxConcurrentStreams: 1 });
+    const { port, server } = await service(() => undefined, { maxConcurrentStreams: 1 });
+    server.maxConnections = 1;
     const c = caller({ connectTimeoutMs: 30, circuitFailuresMax: 1 });
     const running = callOnce(c, callTo(port));
     expect(await callOnce(c, callTo(port))).toEqual({ kind: 'notSent', reason: 'queueFull' });
@@ -145,13 +146,14 @@ describe('the connections of a gRPC target', () => {
 
   it('give a call that waited for its turn as much time as all others', async () => {
     const timeouts: number[] = [];
-    const { port, streams } = await service(
+    const { port, streams, server } = await service(
       () => undefined,
       { maxConcurrentStreams: 1 },
       '127.0.0.1',
       0,
       (headers) => timeouts.push(Number.parseInt(String(headers['grpc-timeout']), 10)),
     );
+    server.maxConnections = 1;
     const c = caller();
     const first = callOnce(c, callTo(port, { timeoutMs: 5_000 }));
     await until(() => streams.length === 1);
@@ -172,7 +174,7 @@ describe('the connections of a gRPC target', () => {
     expect(c.targets()).toEqual([]);
   });
 
-  it('are at most sixteen, however many addresses a name has', async () => {
+  it('go to at most sixteen addresses, however many a name has', async () => {
     const { port, sessions } = await service((stream) => ok(stream), {}, '0.0.0.0');
     const addresses = Array.from({ length: 30 }, (_, number) => `127.0.0.${number + 1}`);
     const c = caller({}, addresses);
@@ -194,6 +196,9 @@ describe('the connections of a gRPC target', () => {
     const call = () => callOnce(c, callTo(working.port, { timeoutMs: 1_500 }, 'orders.test'));
     const first = call();
     await until(() => working.streams.length === 1);
+    await new Promise((resolve) => {
+      working.sessions[0]?.settings({ maxConcurrentStreams: 0 }, resolve);
+    });
     const second = call();
     working.sessions[0]?.destroy();
     expect((await first).kind).toBe('unknown');

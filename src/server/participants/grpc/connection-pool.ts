@@ -1,0 +1,159 @@
+// The connections of one gRPC target that take calls, by address. An address gets *surplus*
+// connections while the streams of its others are all in use, and loses them when they are idle.
+// Invariant: a call takes the oldest connection that is free, so that the newer ones become idle.
+
+import type { Cancel, Clock } from '../../../base/ports.ts';
+import { choose, type Endpoint } from '../discovery/endpoint.ts';
+import type { GrpcConnection } from './connection.ts';
+
+/** Of all addresses together (P8). With 100 streams each, that is over 25,000 calls. */
+export const SURPLUS_MAX = 256;
+/** Their handshakes delay the calls that share a TLS thread. */
+const CONNECTING_MAX = 16;
+const SURPLUS_IDLE_MS = 10_000;
+/** An address that has refused a surplus connection is asked again at the next sweep. */
+const SWEEP_MS = 1_000;
+
+export interface ConnectionPoolParts {
+  readonly clock: Clock;
+  readonly connectTimeoutMs: number;
+  readonly dial: (endpoint: Endpoint) => GrpcConnection;
+  /** False: the egress policy refuses it. */
+  readonly mayDial: (endpoint: Endpoint) => boolean;
+  /** The pool may be able to grow again. */
+  readonly swept: () => void;
+}
+
+export class ConnectionPool {
+  readonly #parts: ConnectionPoolParts;
+  /** The oldest first. No list is empty. */
+  readonly #connections = new Map<Endpoint, readonly GrpcConnection[]>();
+  readonly #refusing = new Set<Endpoint>();
+  #surplusCount = 0;
+  #cancelSweep: Cancel | undefined;
+
+  constructor(parts: ConnectionPoolParts) {
+    this.#parts = parts;
+  }
+
+  get isEmpty(): boolean {
+    return this.#connections.size === 0;
+  }
+
+  has(endpoint: Endpoint): boolean {
+    return this.#connections.has(endpoint);
+  }
+
+  readonly hasSpoken = (endpoint: Endpoint): boolean => this.#of(endpoint).some(isConnected);
+
+  readonly isFree = (endpoint: Endpoint): boolean => this.freeOf(endpoint) !== undefined;
+
+  freeOf(endpoint: Endpoint): GrpcConnection | undefined {
+    return this.#of(endpoint).find(isFree);
+  }
+
+  open(endpoint: Endpoint): void {
+    const others = this.#of(endpoint);
+    this.#connections.set(endpoint, [...others, this.#parts.dial(endpoint)]);
+    if (others.length === 0) return;
+    this.#surplusCount += 1;
+    this.#sweepLater();
+  }
+
+  /** Opens connections to some of these addresses, until there will be streams for so many calls. */
+  grow(endpoints: readonly Endpoint[], callCount: number): void {
+    const spoken = endpoints.filter(this.hasSpoken);
+    let missingCount = callCount;
+    let connectingCount = 0;
+    for (const endpoint of spoken) {
+      const count = this.#of(endpoint).filter((one) => !one.isConnected).length;
+      connectingCount += count;
+      missingCount -= count * this.#streamsMaxOf(endpoint);
+    }
+    const roomCount = Math.min(CONNECTING_MAX - connectingCount, SURPLUS_MAX - this.#surplusCount);
+    for (let count = 0; count < roomCount && missingCount > 0; count += 1) {
+      const endpoint = choose(spoken, this.#parts.clock.monotonicMs(), this.#mayGrow);
+      if (endpoint === undefined) return;
+      missingCount -= this.#streamsMaxOf(endpoint);
+      this.open(endpoint);
+    }
+  }
+
+  /** For a connection that has ended. False: it had left the pool before. */
+  remove(endpoint: Endpoint, connection: GrpcConnection): boolean {
+    const all = this.#of(endpoint);
+    const others = all.filter((one) => one !== connection);
+    if (others.length === all.length) return false;
+    if (others.length === 0) {
+      this.#connections.delete(endpoint);
+      return true;
+    }
+    this.#connections.set(endpoint, others);
+    this.#surplusCount -= 1;
+    // A service that limits its connections would otherwise be dialled in a loop.
+    if (!connection.wasUsed) this.#refusing.add(endpoint);
+    return true;
+  }
+
+  /** Those that have not spoken for so long are not waited for any longer. */
+  giveUpConnecting(): void {
+    const { clock, connectTimeoutMs } = this.#parts;
+    const beforeMs = clock.monotonicMs() - connectTimeoutMs;
+    for (const connection of [...this.#connections.values()].flat()) {
+      const isLate = !connection.isConnected && connection.beganAtMs <= beforeMs;
+      if (isLate) connection.retire('Connect Timeout');
+    }
+  }
+
+  /** This says nothing about its health. Calls that run go on. */
+  leave(endpoint: Endpoint): void {
+    const all = this.#of(endpoint);
+    if (this.#connections.delete(endpoint)) this.#surplusCount -= all.length - 1;
+    for (const connection of all) connection.retire();
+  }
+
+  leaveAll(): void {
+    this.#cancelSweep?.();
+    this.#cancelSweep = undefined;
+    this.#refusing.clear();
+    for (const endpoint of [...this.#connections.keys()]) this.leave(endpoint);
+  }
+
+  #of(endpoint: Endpoint): readonly GrpcConnection[] {
+    return this.#connections.get(endpoint) ?? NONE;
+  }
+
+  /** What a further connection to it is expected to take. */
+  #streamsMaxOf(endpoint: Endpoint): number {
+    return this.#of(endpoint).find(isConnected)?.streamsMax ?? 0;
+  }
+
+  /** A service that allows no stream at all asks for a pause, and not for more connections. */
+  readonly #mayGrow = (endpoint: Endpoint): boolean =>
+    this.#streamsMaxOf(endpoint) > 0 &&
+    !this.isFree(endpoint) &&
+    !this.#refusing.has(endpoint) &&
+    this.#parts.mayDial(endpoint);
+
+  #sweepLater(): void {
+    this.#cancelSweep ??= this.#parts.clock.after(SWEEP_MS, () => {
+      this.#cancelSweep = undefined;
+      this.#sweep();
+    });
+  }
+
+  #sweep(): void {
+    const beforeMs = this.#parts.clock.monotonicMs() - SURPLUS_IDLE_MS;
+    this.giveUpConnecting();
+    for (const connection of [...this.#connections.values()].flatMap((all) => all.slice(1))) {
+      if (connection.isIdleSince(beforeMs)) connection.retire();
+    }
+    this.#refusing.clear();
+    if (this.#surplusCount > 0) this.#sweepLater();
+    this.#parts.swept();
+  }
+}
+
+const NONE: readonly GrpcConnection[] = [];
+const isConnected = (connection: GrpcConnection): boolean => connection.isConnected;
+const isFree = (connection: GrpcConnection): boolean => connection.isFree;
