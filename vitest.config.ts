@@ -46,6 +46,7 @@ const WITH_LIBRARIES = [
   'test/unit/server/grpc/{empty-frames,grpc-server,specification,tls,transfer,unary-call}.test.ts',
   'test/unit/server/http/{bodies,connection-ends,large-answers,long-bodies,one-connection}.test.ts',
   'test/unit/server/http/{raw-targets.adapter,refused-bodies,sockets}.test.ts',
+  'test/unit/server/listener/waiting.adapter.test.ts',
   'test/hostile/abuse/{access,connections}.test.ts',
 ];
 const INTEGRATION_WITH_LIBRARIES = [

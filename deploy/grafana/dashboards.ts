@@ -194,6 +194,8 @@ const PROCESSES = [
       'short',
       eachNode('assent_api_inflight_requests', 'HTTP'),
       eachNode('assent_grpc_inflight_calls', 'gRPC'),
+      eachNode('assent_api_waiting_requests', 'HTTP, waiting'),
+      eachNode('assent_grpc_waiting_calls', 'gRPC, waiting'),
     ),
     graph(
       'In-flight calls to services',

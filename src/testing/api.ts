@@ -12,6 +12,7 @@ import { Parameters } from '../server/http/request-body.ts';
 import type { Route } from '../server/http/route.ts';
 import { InvalidRequestError } from '../server/listener/errors.ts';
 import { bodyText } from '../server/listener/text.ts';
+import { UNLIMITED } from '../server/listener/ticket.ts';
 import { type Received, type Sent, textReceived } from './messages.ts';
 import type { Settings } from './settings.ts';
 
@@ -65,6 +66,7 @@ export class MemoryApi {
         text: () => bodyText(body),
         actor: TEST,
         arrival: { socket: UNCONNECTED, headers: Object.fromEntries(headers) },
+        ticket: UNLIMITED,
         isCrowded: false,
         isGone: () => false,
         hold: ignore,

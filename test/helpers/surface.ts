@@ -63,7 +63,12 @@ const settings: Names = async (root) => {
 
 const metrics: Names = async (root) => {
   const api = (await load<typeof Fakes>(root, 'test/unit/server/fakes.ts')).testApi();
-  api.metrics.observeGrpc({ requests: () => 0, bytes: () => 0, connections: () => 0 });
+  api.metrics.observeGrpc({
+    requests: () => 0,
+    waiting: () => 0,
+    bytes: () => 0,
+    connections: () => 0,
+  });
   const all = await api.metrics.registry.getMetricsAsJSON();
   return all
     .filter(({ name }) => /^(dtm|assent)_/.test(name))

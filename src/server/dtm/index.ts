@@ -18,7 +18,11 @@ export {
   type NamedTransaction,
   TransactionInputs,
 } from './transaction-input.ts';
-export { type RequestsOptions, TransactionRequests } from './transaction-requests.ts';
+export {
+  isWaitingSubmit,
+  type RequestsOptions,
+  TransactionRequests,
+} from './transaction-requests.ts';
 export { cleanGid, gidComplaint, shownValue } from './validation.ts';
 export { RESULT_HINT } from './wait-reply.ts';
 export { signalOf } from './workflow-input.ts';

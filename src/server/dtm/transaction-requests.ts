@@ -19,6 +19,7 @@ import {
   readReply,
   successReply,
 } from '../listener/reply.ts';
+import type { Ticket } from '../listener/ticket.ts';
 import { forbiddenUrlOf, refusalIfNew, refusalOfBranch } from './allowed-urls.ts';
 import type { RegistrationInput } from './registration-input.ts';
 import type { NamedTransaction } from './transaction-input.ts';
@@ -49,6 +50,14 @@ function problemOf(transaction: TransactionInput): ErrorReply | undefined {
   return problem?.kind === 'error' ? invalidReply(problem.message) : undefined;
 }
 
+/**
+ * The `wait_result` of the request counts, and not the stored one. The submit of a workflow never
+ * waits (docs/protocol.md §5.4, §11.7).
+ */
+export function isWaitingSubmit({ type, options }: TransactionInput): boolean {
+  return options.waitResult === true && type !== 'workflow';
+}
+
 export class TransactionRequests {
   readonly workflows: WorkflowRequests;
   readonly #options: RequestsOptions;
@@ -74,9 +83,16 @@ export class TransactionRequests {
     return operationReply(await this.#execute(coordinator, request), transaction.gid);
   }
 
-  async submit(coordinator: Coordinator, transaction: TransactionInput): Promise<Reply> {
-    const { gid, type, options, workflowEnd } = transaction;
-    const { defaults } = this.#options;
+  async submit(
+    coordinator: Coordinator,
+    transaction: TransactionInput,
+    ticket: Ticket,
+  ): Promise<Reply> {
+    const { gid, type, workflowEnd } = transaction;
+    const { defaults, operationTimeoutMs } = this.#options;
+    const waits = isWaitingSubmit(transaction);
+    if (waits) ticket.wait();
+    else ticket.work('admission');
     const isWorkflow = type === 'workflow';
     if (isWorkflow && workflowEnd === undefined) {
       return invalidReply('req_extra.status must be succeed or failed to submit a workflow');
@@ -94,15 +110,15 @@ export class TransactionRequests {
       isWorkflow || transaction.steps === undefined ? undefined : problemOf(transaction);
     if (problem !== undefined) return problem;
     const request = { kind: 'submit', transaction, defaults } as const;
-    const outcome = await this.#execute(coordinator, request);
-    // The `wait_result` of the request counts, and not the stored one. The submit of a workflow
-    // never waits (docs/protocol.md §5.4, §11.7).
-    const waits = options.waitResult === true && !isWorkflow;
-    if (!succeeded(outcome) || !waits) return operationReply(outcome, gid);
+    if (!waits) return operationReply(await this.#execute(coordinator, request), gid);
+    const outcome = await ticket.inTurn(operationTimeoutMs, (leftMs) =>
+      coordinator.execute(request, leftMs),
+    );
+    if (!succeeded(outcome)) return operationReply(outcome, gid);
     return waitReply(await coordinator.waitResult(gid), gid, 'submit');
   }
 
-  async abort(coordinator: Coordinator, named: NamedTransaction): Promise<Reply> {
+  async abort(coordinator: Coordinator, named: NamedTransaction, ticket: Ticket): Promise<Reply> {
     const { gid, type, rollbackReason } = named;
     const request = { kind: 'abort', gid, type, rollbackReason, ...this.#strictness() } as const;
     const outcome = await this.#execute(coordinator, request);
@@ -110,6 +126,7 @@ export class TransactionRequests {
     const waits =
       outcome.kind === 'applied' && outcome.result.kind === 'success' && outcome.result.waitResult;
     if (!waits) return operationReply(outcome, gid);
+    ticket.waitIfRoom();
     return waitReply(await coordinator.waitResult(gid), gid, 'abort');
   }
 

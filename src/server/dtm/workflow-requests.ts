@@ -23,6 +23,7 @@ import {
   successReply,
   unknownReply,
 } from '../listener/reply.ts';
+import type { Ticket } from '../listener/ticket.ts';
 import { forbiddenUrlOf, refusalIfNew } from './allowed-urls.ts';
 
 interface Options {
@@ -85,17 +86,28 @@ export class WorkflowRequests {
     return this.#execute(coordinator, gid, request);
   }
 
-  /** With `waits`, a long poll: it responds at the workflow's end, or after some seconds. */
-  async read(coordinator: Coordinator, gid: string, waits: boolean): Promise<Reply<Transaction>> {
-    const found = readReply(await coordinator.query(gid));
-    if (found.kind !== 'success') return found;
-    const { value } = found;
-    if (value === undefined)
-      return operationReply({ kind: 'applied', result: unknownGid(gid) }, gid) as Reply<never>;
-    if (!isDurable(value)) return failureReply(NOT_DURABLE);
-    if (!waits || isFinal(value.state.status)) return successReply(value);
+  async read(coordinator: Coordinator, gid: string, ticket: Ticket): Promise<Reply<Transaction>> {
+    ticket.work('admission');
+    return await readDurable(coordinator, gid);
+  }
+
+  /**
+   * A long poll: it responds at the workflow's end, or after some seconds. `hold` is told of the
+   * workflow that stays in memory meanwhile.
+   */
+  async poll(
+    coordinator: Coordinator,
+    gid: string,
+    ticket: Ticket,
+    hold: (workflow: Transaction) => void,
+  ): Promise<Reply<Transaction>> {
+    ticket.wait();
+    const { operationTimeoutMs } = this.#options;
+    const found = await ticket.inTurn(operationTimeoutMs, () => readDurable(coordinator, gid));
+    if (found.kind !== 'success' || isFinal(found.value.state.status)) return found;
+    hold(found.value);
     const outcome = await coordinator.waitResult(gid);
-    return successReply(outcome.kind === 'unknown' ? value : outcome.transaction);
+    return outcome.kind === 'unknown' ? found : successReply(outcome.transaction);
   }
 
   /** The program calls the steps itself, so only their compensations concern the egress policy. */
@@ -117,6 +129,15 @@ export class WorkflowRequests {
     const reply = operationReply(outcome, gid);
     return reply.kind === 'success' ? readBack(coordinator, gid) : reply;
   }
+}
+
+async function readDurable(coordinator: Coordinator, gid: string): Promise<Reply<Transaction>> {
+  const found = readReply(await coordinator.query(gid));
+  if (found.kind !== 'success') return found;
+  const { value } = found;
+  if (value === undefined)
+    return operationReply({ kind: 'applied', result: unknownGid(gid) }, gid) as Reply<never>;
+  return isDurable(value) ? successReply(value) : failureReply(NOT_DURABLE);
 }
 
 /** The workflow after an operation on it has succeeded. */

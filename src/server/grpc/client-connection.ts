@@ -1,11 +1,12 @@
-// One client's connection to the gRPC port: its HTTP/2 session, its age and its keepalive, and what
-// it reports to the guards that all connections share.
+// One client's connection to the gRPC port: its HTTP/2 session, its streams, age and keepalive, and
+// what it reports to the guards that all connections share.
 
 import type { Socket } from 'node:net';
 import type { Cancel, Clock, Random } from '../../base/ports.ts';
 import { type Headers, ServerSession } from '../http2/index.ts';
 import type { Admission } from '../listener/admission.ts';
 import type { Connections } from '../listener/listening.ts';
+import type { WaitObserver } from '../listener/ticket.ts';
 import type { CallTurns } from './call-turns.ts';
 import type { EmptyFrames } from './empty-frames.ts';
 import type { CallHead } from './protocol.ts';
@@ -35,6 +36,10 @@ export interface PortParts {
   readonly arrived: (head: CallHead) => void;
 }
 
+/**
+ * A client queues the calls beyond it, so a burst is paced rather than refused. Calls that wait for
+ * their transactions would block that queue, so the limit grows with them, in steps of this size.
+ */
 const STREAMS_MAX = 500;
 /** With the default of `headerBytesMax`, more would not fit anyway. */
 export const HEADERS_MAX = 512;
@@ -53,12 +58,15 @@ const REPEATED_HEADERS: ReadonlySet<string> = new Set([
 export const openBuiltInSession: OpenSession = (socket, parts) =>
   new ServerSession(socket, { ...parts, repeatedHeaders: REPEATED_HEADERS });
 
-export class ClientConnection implements TransferHost {
+export class ClientConnection implements TransferHost, WaitObserver {
   readonly limits: ClientConnectionLimits;
   readonly admission: Admission;
   readonly #socket: Socket;
   readonly #parts: PortParts;
   readonly #session: CallSession;
+  #addedStreams = 0;
+  #waitingCount = 0;
+  #isClosed = false;
   #isRetired = false;
   #cancelKeepalive: Cancel | undefined;
   readonly #timers: Cancel[] = [];
@@ -82,6 +90,8 @@ export class ClientConnection implements TransferHost {
       },
       streamClosed: (stream) => connections.requestEnded(socket, stream),
       closed: () => {
+        this.#isClosed = true;
+        parts.unfinished.streamsAdded(-this.#addedStreams);
         callTurns.forget(session);
         this.#cancelKeepalive?.();
         for (const cancel of this.#timers) cancel();
@@ -109,6 +119,18 @@ export class ClientConnection implements TransferHost {
   sendAway(graceMs: number): void {
     this.#session.closeGracefully(graceMs / 2);
     this.#destroyAfter(graceMs);
+  }
+
+  waitBegan(): void {
+    this.#waitingCount += 1;
+    if (this.#isClosed || this.#waitingCount <= this.#addedStreams + STREAMS_MAX / 2) return;
+    this.#addedStreams += STREAMS_MAX;
+    this.#parts.unfinished.streamsAdded(STREAMS_MAX);
+    this.#session.allowStreams(STREAMS_MAX + this.#addedStreams);
+  }
+
+  waitEnded(): void {
+    this.#waitingCount -= 1;
   }
 
   messageBegan(): () => void {

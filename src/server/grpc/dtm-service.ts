@@ -10,6 +10,7 @@ import type { Permit } from '../listener/access-control.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
 import { type PipelineDeps, type RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
 import { errorReply, invalidReply, RETRY_LATER, type Reply } from '../listener/reply.ts';
+import { AdmissionTicket, type WaitObserver } from '../listener/ticket.ts';
 import { isCallOfNode } from '../participants/http/call-headers.ts';
 import { type FieldLimits, hasTooManyFields } from './message-scan.ts';
 import type { Method, StandaloneMethod } from './method.ts';
@@ -49,8 +50,11 @@ export interface Responder {
 interface Served {
   readonly route: Route;
   readonly call: Responder;
+  readonly connection: WaitObserver;
   readonly startedMs: number;
 }
+
+type Unadmitted = Omit<GrpcRequest, 'ticket'>;
 
 const NO_BYTES = Buffer.alloc(0);
 /** Those that take a DtmRequest, whose field 3 is a message in turn (proto/dtmgimp.proto). */
@@ -69,6 +73,10 @@ const TOO_MANY_CALLS = errorReply(
   RETRY_LATER,
 );
 const UNDECODABLE = { code: Status.INTERNAL, message: 'Error deserializing request' };
+
+function servedNow(route: Route, call: Responder, connection: WaitObserver): Served {
+  return { route, call, connection, startedMs: systemClock.monotonicMs() };
+}
 
 export class DtmService {
   readonly #deps: DtmServiceDeps;
@@ -110,16 +118,17 @@ export class DtmService {
     const route = this.#routes.get(headers[':path']);
     if (route === undefined) return false;
     new UnaryCall({ stream, headers }, connection, route, (call, bytes) =>
-      this.#received({ route, call, startedMs: systemClock.monotonicMs() }, bytes, headers, permit),
+      this.#received(servedNow(route, call, connection), bytes, headers, permit),
     ).begin();
     return true;
   }
 
   /** For a call of one of `paths`, whose message the gRPC library has read. */
-  serveMessage({ headers }: CallHead, permit: Permit, bytes: Buffer, call: Responder): void {
+  serveMessage(head: CallHead, permit: Permit, bytes: Buffer, call: Responder): void {
+    const { headers, connection } = head;
     const route = this.#routes.get(headers[':path']);
     assert(route !== undefined, "it is no method of dtm's service");
-    this.#received({ route, call, startedMs: systemClock.monotonicMs() }, bytes, headers, permit);
+    this.#received(servedNow(route, call, connection), bytes, headers, permit);
   }
 
   #received(served: Served, bytes: Buffer, headers: Headers, permit: Permit): void {
@@ -141,29 +150,32 @@ export class DtmService {
     } else this.#succeed(served, method.handle(permit.actor));
   }
 
-  #admit(served: Served, request: GrpcRequest, length: number, problem: string | undefined): void {
+  #admit(served: Served, request: Unadmitted, length: number, problem: string | undefined): void {
     const { admission } = this.#pipeline;
-    const { priority } = request.method;
+    const { method, message, headers, permit } = request;
+    const { priority } = method;
     // A service that forwards its metadata cannot forward this: its library overwrites it.
-    if (isCallOfNode({ 'user-agent': request.headers['user-agent'] })) {
+    if (isCallOfNode({ 'user-agent': headers['user-agent'] })) {
       this.#answer(served, request, OWN_CALL);
       return;
     }
-    if (!admission.enter(priority)) {
+    const hasSlot = admission.enter(priority);
+    if (!hasSlot && !(method.mayWait === true && admission.enterOverflow(length))) {
       this.#answer(served, request, TOO_MANY_CALLS);
       return;
     }
+    const ticket = new AdmissionTicket(admission, hasSlot ? 'slot' : 'overflow', served.connection);
     const hasRoom = admission.takeBytes(length, priority);
     const finish = (reply: Reply<object>): void => {
-      this.#pipeline.leave(hasRoom ? length : 0);
+      this.#pipeline.leave(ticket, hasRoom ? length : 0);
       this.#answer(served, request, reply);
     };
     if (!hasRoom) finish(TOO_MANY_BYTES);
     else if (problem !== undefined) finish(invalidReply(problem));
-    else this.#pipeline.enqueue(request, finish);
+    else this.#pipeline.enqueue({ method, message, headers, permit, ticket }, finish);
   }
 
-  #answer(served: Served, { method, message }: GrpcRequest, reply: Reply<object>): void {
+  #answer(served: Served, { method, message }: Unadmitted, reply: Reply<object>): void {
     if (reply.kind === 'success') {
       this.#succeed(served, reply.value);
       return;

@@ -10,7 +10,7 @@ import { Http2Stream } from '../http2/index.ts';
 import type { RouteRule } from '../listener/access-control.ts';
 import type { AdmissionLimits } from '../listener/admission.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
-import { Connections } from '../listener/listening.ts';
+import { BACKLOG, Connections } from '../listener/listening.ts';
 import { type PipelineDeps, RequestPipeline } from '../listener/pipeline.ts';
 import type { Reply } from '../listener/reply.ts';
 import { Handshakes, type PortTls } from '../tls/index.ts';
@@ -90,7 +90,7 @@ export class GrpcServer {
       connections: this.#connections,
       emptyFrames: this.#emptyFrames,
       callTurns: new CallTurns(systemClock),
-      unfinished: new UnfinishedCalls(systemClock),
+      unfinished: new UnfinishedCalls(systemClock, admission.waitingMax),
       openSession:
         limits.stack === 'libraries'
           ? (socket, parts) => this.#library.openSession(socket, parts)
@@ -118,13 +118,14 @@ export class GrpcServer {
     );
     deps.metrics.observeGrpc({
       requests: () => admission.requests,
+      waiting: () => admission.waiting,
       bytes: () => admission.bytes,
       connections: () => this.#sockets.size,
     });
   }
 
   async listen(address: { readonly host: string; readonly port: number }): Promise<AddressInfo> {
-    this.#listener.listen(address.port, address.host);
+    this.#listener.listen(address.port, address.host, BACKLOG);
     await once(this.#listener, 'listening');
     const bound = this.#listener.address();
     if (bound === null || typeof bound === 'string') throw new Error('not bound to a port');

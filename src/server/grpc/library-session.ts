@@ -63,6 +63,11 @@ export class LibrarySession implements CallSession {
     this.#relay.hold(false);
   }
 
+  allowStreams(count: number): void {
+    const session = this.#session;
+    if (!session.closed && !session.destroyed) session.settings({ maxConcurrentStreams: count });
+  }
+
   ping(acknowledged: () => void): void {
     if (this.#session.destroyed) return;
     // Node sends no ping after the final GOAWAY, which must not end the calls that still run.

@@ -6,6 +6,7 @@ import type { Arrival } from '../listener/access-control.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
 import type { PermittedRequest, Protocol } from '../listener/pipeline.ts';
 import type { Reply } from '../listener/reply.ts';
+import type { Ticket, WaitObserver } from '../listener/ticket.ts';
 import type { Method } from './method.ts';
 import { sendStatus } from './status.ts';
 import type { TransferHost } from './transfer.ts';
@@ -15,13 +16,14 @@ import type { CallStream } from './transport.ts';
 export interface CallHead extends Arrival {
   readonly headers: Headers;
   readonly stream: CallStream;
-  readonly connection: TransferHost;
+  readonly connection: TransferHost & WaitObserver;
 }
 
 export interface GrpcRequest extends PermittedRequest {
   readonly method: Method;
   readonly message: never;
   readonly headers: Headers;
+  readonly ticket: Ticket;
 }
 
 export function grpcProtocol(logger: Logger): Protocol<CallHead, GrpcRequest, Reply<object>> {
@@ -35,7 +37,7 @@ export function grpcProtocol(logger: Logger): Protocol<CallHead, GrpcRequest, Re
     },
     isStandalone: () => false,
     header: ({ headers }, name) => headers[name] ?? '',
-    handle: ({ method, message }, engine) => method.handle(engine, message),
+    handle: ({ method, message, ticket }, engine) => method.handle(engine, message, ticket),
     report: (wrapped, { method }, reply) => wrapped.answeredByGrpc(method.name, reply),
     logFailure: ({ method }, err) =>
       logger.error({ err, type: method.name }, 'an error occurred while a gRPC call was served'),

@@ -20,6 +20,8 @@ export interface CallSession {
   readonly isClosed: boolean;
   pause(): void;
   resume(): void;
+  /** Announces a higher limit of concurrent streams. */
+  allowStreams(count: number): void;
   ping(acknowledged: () => void): void;
   /** Announces a GOAWAY, and sends the final one after a round trip or `waitMsMax` (RFC 9113 §6.8). */
   closeGracefully(waitMsMax: number): void;

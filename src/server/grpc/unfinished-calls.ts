@@ -21,10 +21,22 @@ interface Unfinished {
 export class UnfinishedCalls {
   readonly #clock: Clock;
   readonly #connections = new Map<Connection, Unfinished>();
+  readonly #extraMax: number;
+  #extraCount = 0;
   #total = 0;
 
-  constructor(clock: Clock) {
+  /** `extraMax`: by how much `streamsAdded` can raise the bound. */
+  constructor(clock: Clock, extraMax = 0) {
     this.#clock = clock;
+    this.#extraMax = extraMax;
+  }
+
+  /**
+   * A client that may open more streams may also send all their headers before the first message.
+   * Negative when its connection has closed.
+   */
+  streamsAdded(count: number): void {
+    this.#extraCount += count;
   }
 
   /** Returns what is to be called when the message has arrived, or never will. */
@@ -37,7 +49,7 @@ export class UnfinishedCalls {
     this.#connections.set(connection, own);
     own.count += 1;
     this.#total += 1;
-    if (this.#total > UNFINISHED_MAX) this.#endWorst();
+    if (this.#total > UNFINISHED_MAX + Math.min(this.#extraCount, this.#extraMax)) this.#endWorst();
     let isFinished = false;
     return () => {
       if (isFinished || this.#connections.get(connection) !== own) return;

@@ -12,10 +12,11 @@ import { systemClock } from '../../base/system.ts';
 import { TurnQueue } from '../../base/turn-queue.ts';
 import { HEADERS_MAX, hasQueryOfCall, NO_ROUTE, ruleOf } from '../access/index.ts';
 import type { Permit } from '../listener/access-control.ts';
-import { Admission, CrowdedError } from '../listener/admission.ts';
+import { Admission, type AdmissionLimits, CrowdedError } from '../listener/admission.ts';
 import { ERROR_CODES } from '../listener/errors.ts';
-import { Connections } from '../listener/listening.ts';
+import { BACKLOG, Connections } from '../listener/listening.ts';
 import { type PipelineDeps, RequestPipeline, TOO_MANY_BYTES } from '../listener/pipeline.ts';
+import { TOO_MANY_REQUESTS, UNLIMITED } from '../listener/ticket.ts';
 import { hasComeBack } from '../participants/index.ts';
 import type { IoThreads } from '../threads/index.ts';
 import type { PortTls } from '../tls/index.ts';
@@ -32,12 +33,10 @@ import type { Route } from './route.ts';
 import { sendStream } from './stream.ts';
 import { Uploads } from './uploads.ts';
 
-export interface ApiServerLimits {
+export interface ApiServerLimits extends AdmissionLimits {
   readonly stack: 'builtin' | 'libraries';
   readonly bodyBytesMax: number;
   readonly headerBytesMax: number;
-  readonly inflightRequestsMax: number;
-  readonly inflightBytesMax: number;
   readonly connectionsMax: number;
   readonly sendTimeoutMs: number;
   readonly receiveTimeoutMs: number;
@@ -56,8 +55,6 @@ export interface ApiServerDeps extends PipelineDeps {
 
 /** How late Node may notice that a request does not arrive. */
 const CONNECTIONS_CHECK_MS_MAX = 2_000;
-/** The listen backlog. Further connections are dropped, and clients retry after a second. */
-const BACKLOG = 4_096;
 /** Connections beyond the limit that an I/O thread may hold. */
 const UNHEARD_MAX = 1_024;
 /** Idle connections are closed at once; the last answers have this long to leave. */
@@ -117,6 +114,7 @@ export class ApiServer {
       serveHttps(this.#app.server, deps.tls, this.#connections, limits.headersTimeoutMs);
     deps.metrics.observeApi({
       requests: () => this.#admission.requests,
+      waiting: () => this.#admission.waiting,
       bytes: () => this.#admission.bytes,
       connections: () => this.#connections.size,
     });
@@ -298,7 +296,9 @@ export class ApiServer {
   #probe(route: Route, exchange: Exchange, permit: Permit): void {
     const hold = (): void => undefined;
     const request = { route, exchange, permit, body: undefined, hold, isCrowded: false };
-    void this.#pipeline.execute(request).then((answer) => this.#send(exchange, answer));
+    void this.#pipeline
+      .execute({ ...request, ticket: UNLIMITED })
+      .then((answer) => this.#send(exchange, answer));
   }
 
   /** Sees every request first. Serves exact-path routes, and leaves the rest to Fastify. */
@@ -354,18 +354,15 @@ export class ApiServer {
     const isStranger = !permit.rule.isOpen && permit.actor.roles.length === 0;
     const uploads = isStranger ? this.#ofStrangers : this.#uploads;
     const { admission } = uploads;
-    if (!uploads.enter(route.priority, exchange.request, permit.actor.address)) {
-      this.#send(
-        exchange,
-        overloadedAnswer('this node serves too many requests at the moment'),
-        true,
-      );
+    const ticket = uploads.enter(route, exchange.request, permit.actor.address);
+    if (ticket === undefined) {
+      this.#send(exchange, overloadedAnswer(TOO_MANY_REQUESTS), true);
       this.#count(route, startedMs, 503, 'OVERLOADED');
       return;
     }
     let bytes = 0;
     const finish = (answer: Answer | undefined, closes = false): void => {
-      this.#pipeline.leave(bytes, admission);
+      this.#pipeline.leave(ticket, bytes);
       if (answer === undefined) return;
       const sent = this.#holdUntilTaken(exchange.request, answer, route.priority);
       this.#send(exchange, sent, closes);
@@ -375,9 +372,13 @@ export class ApiServer {
       if (!admission.takeBytes(count, route.priority, bytes)) throw new CrowdedError();
       bytes += count;
     };
-    if (route.method !== 'POST') {
+    const enqueue = (body: Buffer | undefined): void => {
+      // Read now: by the request's turn, newer requests would make the node look crowded.
       const { isCrowded } = this.#admission;
-      this.#pipeline.enqueue({ route, exchange, permit, body: undefined, hold, isCrowded }, finish);
+      this.#pipeline.enqueue({ route, exchange, permit, body, ticket, hold, isCrowded }, finish);
+    };
+    if (route.method !== 'POST') {
+      enqueue(undefined);
       return;
     }
     const bytesMax = isStranger ? STRANGER_BODY_BYTES_MAX : this.#limits.bodyBytesMax;
@@ -388,14 +389,10 @@ export class ApiServer {
       done: (outcome) => {
         uploads.arrived(exchange.request);
         switch (outcome.kind) {
-          case 'body': {
-            const body = outcome.bytes;
-            bytes = body.length;
-            // Read now: by the request's turn, newer requests would make the node look crowded.
-            const { isCrowded } = this.#admission;
-            this.#pipeline.enqueue({ route, exchange, permit, body, hold, isCrowded }, finish);
+          case 'body':
+            bytes = outcome.bytes.length;
+            enqueue(outcome.bytes);
             return;
-          }
           case 'tooLarge':
             exchange.discardBody(this.#limits);
             finish(

@@ -9,7 +9,9 @@ import { type DiscardLimits, Parameters } from './request-body.ts';
 import type { ApiRequest, Route } from './route.ts';
 
 /** A request that is complete, and what was true when it became so. */
-export interface HttpRequest extends PermittedRequest, Pick<ApiRequest, 'hold' | 'isCrowded'> {
+export interface HttpRequest
+  extends PermittedRequest,
+    Pick<ApiRequest, 'ticket' | 'hold' | 'isCrowded'> {
   readonly route: Route;
   readonly exchange: Exchange;
   readonly body: Buffer | undefined;
@@ -37,7 +39,7 @@ export function httpProtocol(
     },
     isStandalone: ({ route }) => route.standalone,
     header: ({ exchange }, name) => exchange.request.headers[name],
-    handle: ({ route, exchange, body, permit, isCrowded, hold }, coordinator) =>
+    handle: ({ route, exchange, body, permit, ticket, isCrowded, hold }, coordinator) =>
       route.handle({
         coordinator,
         parameters: new Parameters(exchange.query),
@@ -45,6 +47,7 @@ export function httpProtocol(
         text: () => bodyText(body),
         actor: permit.actor,
         arrival: exchange.request,
+        ticket,
         isCrowded,
         isGone: () => exchange.request.socket.destroyed,
         hold,

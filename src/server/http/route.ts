@@ -5,6 +5,7 @@ import type { Priority } from '../../base/priority.ts';
 import type { Actor } from '../../engine/machine/index.ts';
 import type { Coordinator } from '../../engine/operations/index.ts';
 import type { Arrival } from '../listener/access-control.ts';
+import type { Ticket } from '../listener/ticket.ts';
 import type { Answer } from './answer.ts';
 import type { Parameters } from './request-body.ts';
 
@@ -18,6 +19,7 @@ export interface ApiRequest {
   readonly text: () => string;
   readonly actor: Actor;
   readonly arrival: Arrival;
+  readonly ticket: Ticket;
   /** Room is left for progress alone: what turns out to be new work must be refused. */
   readonly isCrowded: boolean;
   /** Its client has left: the response would go nowhere. */
@@ -39,6 +41,8 @@ export interface Route {
   readonly standalone: boolean;
   /** It is never refused for load, and not counted in the metrics. */
   readonly isProbe?: boolean;
+  /** Its requests may wait for a transaction, and its handler tells their `ticket`. */
+  readonly mayWait?: boolean;
   readonly handle: Handle;
 }
 
@@ -47,6 +51,10 @@ const PREFIX = '/api/dtmsvr/';
 export function route(method: Method, name: string, priority: Priority, handle: Handle): Route {
   const [api = name] = name.toLowerCase().split('/');
   return { method, path: PREFIX + name, api, priority, standalone: false, handle };
+}
+
+export function waitingRoute(method: Method, name: string, handle: Handle): Route {
+  return { ...route(method, name, 'admission', handle), mayWait: true };
 }
 
 export function standaloneRoute(name: string, handle: Handle): Route {

@@ -2,10 +2,11 @@
 // (Slowloris).
 
 import { networkOf } from '../../base/ip.ts';
-import type { Priority } from '../../base/priority.ts';
 import type { Admission } from '../listener/admission.ts';
 import { FairShare } from '../listener/fair-share.ts';
+import { AdmissionTicket } from '../listener/ticket.ts';
 import type { Incoming } from './exchange.ts';
+import type { Route } from './route.ts';
 
 export class Uploads {
   readonly admission: Admission;
@@ -16,12 +17,15 @@ export class Uploads {
     this.admission = admission;
   }
 
-  /** False: refused. After true, `arrived` and the `leave` of the admission must follow. */
-  enter(priority: Priority, request: Incoming, address: string): boolean {
+  /** Undefined: refused. Otherwise `arrived` and the ticket's `leave` must follow. */
+  enter(route: Route, request: Incoming, address: string): AdmissionTicket | undefined {
     const { admission } = this;
-    if (!admission.enter(priority)) {
+    if (!admission.enter(route.priority)) {
       const [displaced] = this.#arriving.richerThan(networkOf(address));
-      if (displaced === undefined) return false;
+      if (displaced === undefined) {
+        const overflows = route.mayWait === true && admission.enterOverflow(bodyBytesOf(request));
+        return overflows ? new AdmissionTicket(admission, 'overflow') : undefined;
+      }
       this.#arriving.delete(displaced);
       displaced.socket.destroy();
       admission.enterInsteadOfAnother();
@@ -29,11 +33,17 @@ export class Uploads {
     if (admission.isHalfFull && request.method === 'POST') {
       this.#arriving.add(networkOf(address), request);
     }
-    return true;
+    return new AdmissionTicket(admission, 'slot');
   }
 
   /** Its body is complete, or never will be. */
   arrived(request: Incoming): void {
     if (this.#arriving.size > 0) this.#arriving.delete(request);
   }
+}
+
+function bodyBytesOf({ headers }: Incoming): number {
+  return headers['transfer-encoding'] === undefined
+    ? Number(headers['content-length'] ?? 0)
+    : Number.NaN;
 }

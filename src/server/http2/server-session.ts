@@ -35,6 +35,7 @@ export class ServerSession extends Http2Session {
   #lastServedId: number | undefined;
   /** The highest that `opened` has been told of. */
   #lastToldId = 0;
+  #streamsMax: number;
   readonly #wasted: ResetBudget;
   /** Of `closeGracefully`. */
   readonly #timers: Cancel[] = [];
@@ -44,6 +45,7 @@ export class ServerSession extends Http2Session {
   constructor(socket: Duplex, parts: ServerSessionParts) {
     super(socket, true, parts);
     this.#parts = parts;
+    this.#streamsMax = parts.streamsMax;
     this.#wasted = new ResetBudget(parts.clock);
     socket.once('close', () => {
       for (const cancel of this.#timers) cancel();
@@ -69,6 +71,13 @@ export class ServerSession extends Http2Session {
     this.ping(() => this.close());
   }
 
+  /** Only raises the limit: a lower one would refuse streams that are on their way. */
+  allowStreams(count: number): void {
+    if (this.isClosed || count <= this.#streamsMax) return;
+    this.#streamsMax = count;
+    this.host.writer.settings([[SETTING.maxConcurrentStreams, count]]);
+  }
+
   ping(answered: () => void): void {
     this.#pings.push(answered);
     this.host.writer.numbers(FRAME.ping, 0, 0, 0);
@@ -76,7 +85,7 @@ export class ServerSession extends Http2Session {
 
   protected headArrived(id: number, fields: readonly Field[] | undefined, isEnd: boolean): void {
     this.lastStreamId = id;
-    if (this.#lastServedId !== undefined || this.streamCount >= this.#parts.streamsMax) {
+    if (this.#lastServedId !== undefined || this.streamCount >= this.#streamsMax) {
       this.host.writer.numbers(FRAME.reset, id, ERROR.REFUSED_STREAM);
       this.streamWasted();
       return;

@@ -5,35 +5,62 @@
 //
 // Large bodies and responses leave a quarter of the bytes to small ones. Otherwise a few clients
 // with large requests would starve all others.
+//
+// A request that waits for a transaction costs only memory. It trades its slot for a place to wait
+// (ticket.ts), and keeps its bytes, because the wait holds the transaction. Only a request's content
+// says whether it waits. So if a small one that may wait finds no slot, it is read in the
+// *overflow*, which has as much room as there are free places to wait.
 
 import type { Priority } from '../../base/priority.ts';
+import { systemClock } from '../../base/system.ts';
+import { EngineTurns } from './engine-turns.ts';
 
 export interface AdmissionLimits {
   readonly inflightRequestsMax: number;
   readonly inflightBytesMax: number;
+  /** 0 or absent: a multiple of `inflightRequestsMax`. */
+  readonly waitingRequestsMax?: number;
 }
 
 /** A request that holds no more than this is small. */
 const SMALL_BYTES = 64 * 1024;
 const LARGE_SHARE = 3 / 4;
+const WAITING_PER_SLOT = 4;
 
-/** The in-flight byte limit has no capacity for a response. The request can be retried. */
+/** A limit has no room for the request or its response. It can be retried. */
 export class CrowdedError extends Error {
   override readonly name = 'CrowdedError';
   readonly code = 'OVERLOADED';
+
+  constructor(message = 'too many bytes in flight') {
+    super(message);
+  }
 }
 
 export class Admission {
+  readonly waitingMax: number;
+  readonly turns: EngineTurns;
   readonly #limits: AdmissionLimits;
   #requests = 0;
+  #overflow = 0;
+  #waiting = 0;
   #bytes = 0;
 
   constructor(limits: AdmissionLimits) {
+    const { inflightRequestsMax, waitingRequestsMax = 0 } = limits;
     this.#limits = limits;
+    this.waitingMax =
+      waitingRequestsMax > 0 ? waitingRequestsMax : WAITING_PER_SLOT * inflightRequestsMax;
+    // The engine keeps `inflightRequestsMax` operations open, for both ports together.
+    this.turns = new EngineTurns(systemClock, Math.ceil(inflightRequestsMax / 2));
   }
 
+  /** Those that are not known to wait. */
   get requests(): number {
-    return this.#requests;
+    return this.#requests + this.#overflow;
+  }
+  get waiting(): number {
+    return this.#waiting;
   }
   get bytes(): number {
     return this.#bytes;
@@ -63,6 +90,28 @@ export class Admission {
 
   leave(): void {
     this.#requests -= 1;
+  }
+
+  /** False: refused. After true, `leaveOverflow` must follow. `bodyBytes`: NaN if unknown. */
+  enterOverflow(bodyBytes: number): boolean {
+    const hasRoom = bodyBytes <= SMALL_BYTES && this.#overflow + this.#waiting < this.waitingMax;
+    if (hasRoom) this.#overflow += 1;
+    return hasRoom;
+  }
+
+  leaveOverflow(): void {
+    this.#overflow -= 1;
+  }
+
+  /** False: refused. After true, `leaveWaiting` must follow. The reserve of bytes is not for these. */
+  enterWaiting(): boolean {
+    const hasRoom = this.#waiting < this.waitingMax && this.#bytes <= this.#limits.inflightBytesMax;
+    if (hasRoom) this.#waiting += 1;
+    return hasRoom;
+  }
+
+  leaveWaiting(): void {
+    this.#waiting -= 1;
   }
 
   /** False: refused, nothing taken. `taken`: what the same request holds already. */

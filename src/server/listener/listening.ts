@@ -24,6 +24,9 @@ export interface ListenAddress {
   readonly keys: { readonly host: string; readonly port: string };
 }
 
+/** The listen backlog. Further connections are dropped, and clients retry after a second. */
+export const BACKLOG = 4_096;
+
 type Listen<T> = (address: { readonly host: string; readonly port: number }) => Promise<T>;
 
 /**

@@ -22,6 +22,7 @@ import { Admission, type AdmissionLimits, CrowdedError } from './admission.ts';
 import { InvalidRequestError } from './errors.ts';
 import { type ErrorReply, errorReply, invalidReply, RETRY_LATER } from './reply.ts';
 import type { RequestWrapper, WrappedRequest } from './request-wrapper.ts';
+import type { AdmissionTicket } from './ticket.ts';
 
 export interface PipelineDeps {
   readonly authorizer: AccessControl;
@@ -107,7 +108,8 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
       authorizer.answered(request.permit, protocol.codeOf(response));
       return response;
     } catch (error) {
-      if (error instanceof CrowdedError) return protocol.fromError(CROWDED);
+      if (error instanceof CrowdedError)
+        return protocol.fromError(errorReply('OVERLOADED', error.message, RETRY_LATER));
       if (error instanceof InvalidRequestError)
         return protocol.fromError(invalidReply(error.message));
       protocol.logFailure(request, error);
@@ -115,16 +117,19 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
     }
   }
 
-  /** Frees the request's slot and its `bytes`, in the admission that it entered. */
-  leave(bytes: number, admission = this.admission): void {
-    admission.giveBytes(bytes);
-    admission.leave();
-    if (this.admission.requests === 0) this.#idle?.();
+  /** Frees what the request holds, and its `bytes`. */
+  leave(ticket: AdmissionTicket, bytes: number): void {
+    ticket.leave(bytes);
+    if (this.#openCount === 0) this.#idle?.();
   }
 
-  /** Resolves once no request is in flight, or after `timeoutMs`: how many were left. */
+  get #openCount(): number {
+    return this.admission.requests + this.admission.waiting;
+  }
+
+  /** Resolves once no request is in flight or waits, or after `timeoutMs`: how many were left. */
   async drain(timeoutMs: number): Promise<number> {
-    if (this.admission.requests > 0) {
+    if (this.#openCount > 0) {
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, timeoutMs);
         this.#idle = () => {
@@ -133,13 +138,12 @@ export class RequestPipeline<Head, Request extends PermittedRequest, Response> {
         };
       });
     }
-    return this.admission.requests;
+    return this.#openCount;
   }
 }
 
 const STARTING = errorReply('STARTING', 'the node is starting', RETRY_LATER);
 const DRAINING = errorReply('DRAINING', 'the node is stopping', RETRY_LATER);
-const CROWDED = errorReply('OVERLOADED', 'too many bytes in flight', RETRY_LATER);
 export const TOO_MANY_BYTES = errorReply(
   'OVERLOADED',
   'the requests that this node serves at the moment are too large together',

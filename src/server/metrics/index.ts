@@ -303,20 +303,32 @@ export class Metrics {
   /** Statistics of the API itself, read at scrape time. */
   observeApi(read: {
     readonly requests: () => number;
+    readonly waiting: () => number;
     readonly bytes: () => number;
     readonly connections: () => number;
   }): void {
     this.#gauge('assent_api_inflight_requests', 'In-flight requests.', read.requests);
+    this.#gauge(
+      'assent_api_waiting_requests',
+      'HTTP requests that count against `api.waitingRequestsMax`.',
+      read.waiting,
+    );
     this.#gauge('assent_api_inflight_bytes', 'Size of in-flight request bodies.', read.bytes);
     this.#gauge('assent_api_connections', 'Open client connections.', read.connections);
   }
 
   observeGrpc(read: {
     readonly requests: () => number;
+    readonly waiting: () => number;
     readonly bytes: () => number;
     readonly connections: () => number;
   }): void {
     this.#gauge('assent_grpc_inflight_calls', 'In-flight gRPC calls.', read.requests);
+    this.#gauge(
+      'assent_grpc_waiting_calls',
+      'gRPC calls that count against `api.waitingRequestsMax`.',
+      read.waiting,
+    );
     this.#gauge('assent_grpc_inflight_bytes', 'Size of in-flight gRPC messages.', read.bytes);
     this.#gauge('assent_grpc_connections', 'Open gRPC client connections.', read.connections);
   }

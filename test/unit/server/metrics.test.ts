@@ -15,7 +15,12 @@ async function own(metrics: Metrics) {
 describe('metrics', () => {
   it('docs/metrics.md lists every metric of the registry, and no other', async () => {
     const { metrics } = testApi();
-    metrics.observeGrpc({ requests: () => 0, bytes: () => 0, connections: () => 0 });
+    metrics.observeGrpc({
+      requests: () => 0,
+      waiting: () => 0,
+      bytes: () => 0,
+      connections: () => 0,
+    });
     const page = readFileSync(new URL('../../../docs/metrics.md', import.meta.url), 'utf8');
     const listed = [...page.matchAll(/^\| `((?:dtm|assent)_\w+)` \| (\w+) \|/gm)].map(
       ([, name, type]) => `${name} ${type}`,

@@ -386,6 +386,14 @@ const PROOFS: Proofs = {
     },
   },
   'api.inflightRequestsMax': number(2_001, 'replica.coordinator.openOperationsMax'),
+  'api.waitingRequestsMax': {
+    shows: async () => {
+      const { post, coordinator } = testApi({ flags: { 'api.waitingRequestsMax': '1' } });
+      coordinator.waitResult = () => new Promise(() => undefined);
+      const submit = () => post('submit', saga({ wait_result: true }));
+      expect((await Promise.race([submit(), submit()])).status).toBe(503);
+    },
+  },
   'api.inflightBytesMax': {
     shows: async () => {
       const max = { 'api.bodyBytesMax': '1MiB', 'api.transactionBytesMax': '1MiB' };

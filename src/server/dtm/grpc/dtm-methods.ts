@@ -58,14 +58,21 @@ function transactionMethods(options: MethodsOptions): readonly Method<DtmMessage
   const transactionOf = (message: DtmRequest) =>
     inputs.transaction(givenTransaction(message, limits));
   return [
-    method('Submit', 'admission', asInternal, async (coordinator, message: DtmRequest) =>
-      empty(await requests.submit(coordinator, transactionOf(message))),
-    ),
+    {
+      ...method(
+        'Submit',
+        'admission',
+        asInternal,
+        async (coordinator, message: DtmRequest, ticket) =>
+          empty(await requests.submit(coordinator, transactionOf(message), ticket)),
+      ),
+      mayWait: true,
+    },
     method('Prepare', 'admission', asInternal, async (coordinator, message: DtmRequest) =>
       empty(await requests.prepare(coordinator, transactionOf(message))),
     ),
-    method('Abort', 'progress', asInternal, async (coordinator, message: DtmRequest) =>
-      empty(await requests.abort(coordinator, inputs.named(namedTransaction(message)))),
+    method('Abort', 'progress', asInternal, async (coordinator, message: DtmRequest, ticket) =>
+      empty(await requests.abort(coordinator, inputs.named(namedTransaction(message)), ticket)),
     ),
     method(
       'RegisterBranch',

@@ -12,13 +12,13 @@
 //
 // Source: docs/protocol.md §2.
 
-import type { Actor } from '../../../engine/machine/index.ts';
 import type { Coordinator } from '../../../engine/operations/index.ts';
 import { type JsonLimits, topLevelMembers } from '../../../engine/transaction/index.ts';
 import { type Authorizer, newGidFor, ruleOf } from '../../access/index.ts';
-import { type Answer, overloadedAnswer } from '../../http/answer.ts';
+import type { Answer } from '../../http/answer.ts';
 import { jsonText, jsonTextWithoutReservedWords } from '../../http/json-text.ts';
 import type { ApiRequest, Route } from '../../http/route.ts';
+import { CrowdedError } from '../../listener/admission.ts';
 import { InvalidRequestError } from '../../listener/errors.ts';
 import {
   type ErrorReply,
@@ -27,7 +27,8 @@ import {
   type Reply,
   successReply,
 } from '../../listener/reply.ts';
-import type { TransactionRequests } from '../index.ts';
+import { TOO_MANY_REQUESTS } from '../../listener/ticket.ts';
+import { isWaitingSubmit, type TransactionRequests } from '../index.ts';
 import { parseJson } from '../json-body.ts';
 import type { TransactionBodyReader } from './transaction-body.ts';
 
@@ -56,7 +57,7 @@ const PROGRESS: ReadonlySet<string> = new Set(['abort', 'registerBranch']);
 type Procedure = (
   coordinator: Coordinator,
   params: string,
-  actor: Actor,
+  request: Pick<ApiRequest, 'actor' | 'ticket' | 'isCrowded'>,
 ) => Promise<Reply<unknown>>;
 
 interface Call {
@@ -112,10 +113,23 @@ function readCall(text: string, limits: JsonLimits): Call | NoCall {
 export function procedures({ reader, requests }: JsonRpcOptions): ReadonlyMap<string, Procedure> {
   return new Map<string, Procedure>([
     // No dtm_result here, unlike the route (docs/protocol.md §11.37).
-    ['newGid', (_to, _params, actor) => Promise.resolve(successReply({ gid: newGidFor(actor) }))],
+    [
+      'newGid',
+      (_to, _params, { actor }) => Promise.resolve(successReply({ gid: newGidFor(actor) })),
+    ],
     ['prepare', async (to, params) => requests.prepare(to, reader.readTransaction(params))],
-    ['submit', async (to, params) => requests.submit(to, reader.readTransaction(params))],
-    ['abort', async (to, params) => requests.abort(to, reader.readNamed(params))],
+    [
+      'submit',
+      async (to, params, { ticket, isCrowded }) => {
+        const transaction = reader.readTransaction(params);
+        if (isCrowded && !isWaitingSubmit(transaction)) throw new CrowdedError(TOO_MANY_REQUESTS);
+        return requests.submit(to, transaction, ticket);
+      },
+    ],
+    [
+      'abort',
+      async (to, params, { ticket }) => requests.abort(to, reader.readNamed(params), ticket),
+    ],
     [
       'registerBranch',
       async (to, params) => requests.registerBranch(to, reader.readRegistration(params)),
@@ -177,14 +191,18 @@ function answer(body: string, code: Answer['code']): Answer {
 export function jsonRpcRoute(options: JsonRpcOptions): Route {
   const byName = procedures(options);
 
-  async function handle({ coordinator, text, isCrowded, actor }: ApiRequest): Promise<Answer> {
+  async function handle(request: ApiRequest): Promise<Answer> {
+    const { coordinator, text, isCrowded, actor, ticket } = request;
     const call = orInvalid(
       () => readCall(text(), options.limits),
       (message) => noCall(NO_ID, PARSE_ERROR, message),
     );
     if (call.kind === 'noCall') return noCallAnswer(call);
-    if (!PROGRESS.has(call.method) && isCrowded) {
-      return overloadedAnswer('this node serves too many requests at the moment');
+    if (PROGRESS.has(call.method)) ticket.work('progress');
+    // What a submit needs depends on whether it waits.
+    else if (call.method !== 'submit') {
+      if (isCrowded) throw new CrowdedError(TOO_MANY_REQUESTS);
+      ticket.work('admission');
     }
     const procedure = byName.get(call.method);
     if (procedure === undefined) {
@@ -195,7 +213,7 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
     if (refusal !== undefined)
       return replyAnswer(call.id, errorReply(refusal.code, refusal.message));
     try {
-      return replyAnswer(call.id, await procedure(coordinator, call.params, actor));
+      return replyAnswer(call.id, await procedure(coordinator, call.params, request));
     } catch (error) {
       if (!(error instanceof InvalidRequestError)) throw error;
       return replyAnswer(call.id, invalidReply(error.message));
@@ -209,6 +227,7 @@ export function jsonRpcRoute(options: JsonRpcOptions): Route {
     // Which method is called is known only from the body.
     priority: 'progress',
     standalone: false,
+    mayWait: true,
     handle,
   };
 }

@@ -11,7 +11,13 @@ import {
   unreadableAnswer,
   valueAnswer,
 } from '../../http/answer.ts';
-import { type ApiRequest, type Route, route, standaloneRoute } from '../../http/route.ts';
+import {
+  type ApiRequest,
+  type Route,
+  route,
+  standaloneRoute,
+  waitingRoute,
+} from '../../http/route.ts';
 import type { TransactionRequests } from '../index.ts';
 import { workflowRoutes } from './routes-workflows.ts';
 import { type TransactionBodyReader, UnreadableBodyError } from './transaction-body.ts';
@@ -32,12 +38,12 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     return replyAnswer(await requests.prepare(coordinator, reader.readTransaction(text())));
   }
 
-  async function submit({ coordinator, text }: ApiRequest): Promise<Answer> {
-    return replyAnswer(await requests.submit(coordinator, reader.readTransaction(text())));
+  async function submit({ coordinator, text, ticket }: ApiRequest): Promise<Answer> {
+    return replyAnswer(await requests.submit(coordinator, reader.readTransaction(text()), ticket));
   }
 
-  async function abort({ coordinator, text }: ApiRequest): Promise<Answer> {
-    return replyAnswer(await requests.abort(coordinator, reader.readNamed(text())));
+  async function abort({ coordinator, text, ticket }: ApiRequest): Promise<Answer> {
+    return replyAnswer(await requests.abort(coordinator, reader.readNamed(text()), ticket));
   }
 
   async function registerBranch({ coordinator, text }: ApiRequest): Promise<Answer> {
@@ -75,7 +81,7 @@ export function transactionRoutes(options: TransactionRoutesOptions): readonly R
     ),
     standaloneRoute('version', () => valueAnswer({ version })),
     route('POST', 'prepare', 'admission', prepare),
-    route('POST', 'submit', 'admission', submit),
+    waitingRoute('POST', 'submit', submit),
     route('POST', 'abort', 'progress', abort),
     // Old Node and PHP clients use the aliases. A refused branch makes its client abort.
     ...['registerBranch', 'registerXaBranch', 'registerTccBranch'].map((name) =>

@@ -2,7 +2,7 @@
 
 import type { Transaction } from '../../../engine/transaction/index.ts';
 import { type Answer, replyAnswer, valueAnswer } from '../../http/answer.ts';
-import { type ApiRequest, type Route, route } from '../../http/route.ts';
+import { type ApiRequest, type Route, route, waitingRoute } from '../../http/route.ts';
 import type { Reply } from '../../listener/reply.ts';
 import { parseJson } from '../json-body.ts';
 import { checkGid, checkRun } from '../validation.ts';
@@ -45,22 +45,28 @@ export function workflowRoutes(
   }
 
   async function query(request: ApiRequest): Promise<Answer> {
-    const { coordinator, parameters } = request;
+    const { coordinator, parameters, ticket, hold } = request;
     const gid = checkGid(parameters.text('gid'));
-    const reply = await requests.read(coordinator, gid, parameters.text('wait') === 'true');
-    return answerOf(request, reply, progressView);
+    if (parameters.text('wait') !== 'true')
+      return answerOf(request, await requests.read(coordinator, gid, ticket), progressView);
+    let held = 0;
+    const reply = await requests.poll(coordinator, gid, ticket, (workflow) => {
+      held = heldBytes(workflow);
+      hold(held);
+    });
+    return answerOf({ hold: (bytes) => hold(Math.max(0, bytes - held)) }, reply, progressView);
   }
 
   return [
     route('POST', 'startWorkflow', 'admission', start),
     route('POST', 'checkpointWorkflow', 'progress', checkpoint),
     route('POST', 'signalWorkflow', 'progress', signal),
-    route('GET', 'queryWorkflow', 'admission', query),
+    waitingRoute('GET', 'queryWorkflow', query),
   ];
 }
 
 function answerOf(
-  { hold }: ApiRequest,
+  { hold }: Pick<ApiRequest, 'hold'>,
   reply: Reply<Transaction>,
   view: (workflow: Transaction) => unknown,
 ): Answer {

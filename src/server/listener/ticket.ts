@@ -1,0 +1,95 @@
+// What an admitted request holds until its response (admission.ts), and how its handler trades that.
+// Invariants: it holds exactly one of a slot, a place in the overflow and a place to wait. Whatever
+// refuses a request here does so before the engine has seen it.
+
+import type { Priority } from '../../base/priority.ts';
+import { type Admission, CrowdedError } from './admission.ts';
+
+export const TOO_MANY_REQUESTS = 'this node serves too many requests at the moment';
+const TOO_MANY_WAITING =
+  'too many requests wait for their transactions on this node (api.waitingRequestsMax)';
+
+/** The handler of a route that `mayWait` calls `work` or `wait` before it uses the engine. */
+export interface Ticket {
+  /** The request needs a slot. @throws CrowdedError */
+  work(priority: Priority): void;
+  /** It will wait for a transaction, and gives its slot up. @throws CrowdedError */
+  wait(): void;
+  /** The same for a request that is too late to be refused: without a place, it keeps its slot. */
+  waitIfRoom(): void;
+  /** After `wait`: `run` uses the engine, for what is left of `timeoutMs`. @throws CrowdedError */
+  inTurn<T>(timeoutMs: number, run: (leftMs: number) => Promise<T>): Promise<T>;
+}
+
+const ignore = (): void => undefined;
+
+/** For a request that passes no admission. */
+export const UNLIMITED: Ticket = {
+  work: ignore,
+  wait: ignore,
+  waitIfRoom: ignore,
+  inTurn: (timeoutMs, run) => run(timeoutMs),
+};
+
+export interface WaitObserver {
+  waitBegan(): void;
+  waitEnded(): void;
+}
+
+export class AdmissionTicket implements Ticket {
+  readonly #admission: Admission;
+  readonly #observer: WaitObserver | undefined;
+  #holds: 'slot' | 'overflow' | 'waiting';
+
+  /** `holds`: what the request has entered. */
+  constructor(admission: Admission, holds: 'slot' | 'overflow', observer?: WaitObserver) {
+    this.#admission = admission;
+    this.#holds = holds;
+    this.#observer = observer;
+  }
+
+  work(priority: Priority): void {
+    if (this.#holds !== 'overflow') return;
+    if (!this.#admission.enter(priority)) throw new CrowdedError(TOO_MANY_REQUESTS);
+    this.#admission.leaveOverflow();
+    this.#holds = 'slot';
+  }
+
+  wait(): void {
+    this.waitIfRoom();
+    if (this.#holds !== 'waiting') throw new CrowdedError(TOO_MANY_WAITING);
+  }
+
+  waitIfRoom(): void {
+    if (this.#holds === 'waiting' || !this.#admission.enterWaiting()) return;
+    this.#giveBack();
+    this.#holds = 'waiting';
+    this.#observer?.waitBegan();
+  }
+
+  async inTurn<T>(timeoutMs: number, run: (leftMs: number) => Promise<T>): Promise<T> {
+    const { turns } = this.#admission;
+    const leftMs = turns.takeFree() ? timeoutMs : await turns.take(timeoutMs);
+    if (leftMs === undefined) throw new CrowdedError(TOO_MANY_REQUESTS);
+    try {
+      return await run(leftMs);
+    } finally {
+      turns.give();
+    }
+  }
+
+  /** Once, at the request's end. `bytes`: what it has taken. */
+  leave(bytes: number): void {
+    this.#admission.giveBytes(bytes);
+    this.#giveBack();
+  }
+
+  #giveBack(): void {
+    if (this.#holds === 'slot') this.#admission.leave();
+    else if (this.#holds === 'overflow') this.#admission.leaveOverflow();
+    else {
+      this.#admission.leaveWaiting();
+      this.#observer?.waitEnded();
+    }
+  }
+}

@@ -1,0 +1,76 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { Admission, CrowdedError } from '../../../../src/server/listener/admission.ts';
+import { EngineTurns } from '../../../../src/server/listener/engine-turns.ts';
+import { AdmissionTicket } from '../../../../src/server/listener/ticket.ts';
+import { ManualClock } from '../../../helpers/manual-clock.ts';
+
+const LIMITS = { inflightRequestsMax: 2, inflightBytesMax: 1_000, waitingRequestsMax: 3 };
+
+it('in any order of requests, the bounds hold and nothing leaks (P8)', () => {
+  const action = fc.constantFrom('enter', 'enter', 'work', 'wait', 'waitIfRoom', 'leave');
+  fc.assert(
+    fc.property(fc.array(fc.tuple(action, fc.nat()), { minLength: 20, maxLength: 40 }), (steps) => {
+      const admission = new Admission(LIMITS);
+      const tickets: AdmissionTicket[] = [];
+      let observed = 0;
+      const observer = { waitBegan: () => (observed += 1), waitEnded: () => (observed -= 1) };
+      for (const [name, number] of steps) {
+        const at = number % tickets.length;
+        try {
+          if (name === 'leave') tickets.splice(at, 1)[0]?.leave(0);
+          else if (name !== 'enter') tickets[at]?.[name]('admission');
+          else if (admission.enter('admission'))
+            tickets.push(new AdmissionTicket(admission, 'slot', observer));
+          else if (admission.enterOverflow(0))
+            tickets.push(new AdmissionTicket(admission, 'overflow', observer));
+        } catch (error) {
+          expect(error).toBeInstanceOf(CrowdedError);
+        }
+        expect(admission.requests + admission.waiting).toBe(tickets.length);
+        expect([admission.waiting <= 3, admission.requests <= 5]).toEqual([true, true]);
+        expect(observed).toBe(admission.waiting);
+      }
+      for (const ticket of tickets) ticket.leave(0);
+      expect([admission.requests, admission.waiting, observed]).toEqual([0, 0, 0]);
+      expect([1, 2, 3].map(() => admission.enter('admission'))).toEqual([true, true, false]);
+    }),
+  );
+});
+
+it('the overflow takes only small requests of a known size', () => {
+  const admission = new Admission(LIMITS);
+  const sizes = [65_537, Number.NaN, 65_536];
+  expect(sizes.map((bytes) => admission.enterOverflow(bytes))).toEqual([false, false, true]);
+});
+
+it('a waiting request does not get the bytes that are reserved for aborts', () => {
+  const admission = new Admission(LIMITS);
+  admission.takeBytes(1_001, 'progress');
+  expect(admission.enterWaiting()).toBe(false);
+});
+
+it('by default, four requests may wait for each slot', () => {
+  expect(new Admission({ ...LIMITS, waitingRequestsMax: 0 }).waitingMax).toBe(8);
+});
+
+it('a turn is given back if the engine throws', async () => {
+  const admission = new Admission(LIMITS);
+  const ticket = new AdmissionTicket(admission, 'slot');
+  await expect(ticket.inTurn(1, () => Promise.reject(new Error('bug')))).rejects.toThrow('bug');
+  expect([admission.turns.takeFree(), admission.turns.takeFree()]).toEqual([true, false]);
+});
+
+it('turns go in order, with the time that is left, and not to a request that has timed out', async () => {
+  const clock = new ManualClock();
+  const turns = new EngineTurns(clock, 1);
+  turns.takeFree();
+  const queued = [1_000, 5_000, 6_000].map((timeoutMs) => turns.take(timeoutMs));
+  await clock.advance(800);
+  turns.give();
+  expect(turns.takeFree()).toBe(false);
+  turns.give();
+  expect(await Promise.all(queued)).toEqual([undefined, 4_200, 5_200]);
+  turns.give();
+  expect([turns.takeFree(), turns.takeFree()]).toEqual([true, false]);
+});
