@@ -6,6 +6,9 @@
 // (docs/architecture.md §Consensus). When a circuit opens, the queue of its target is emptied at
 // once. A target that is slow or down delays no other target.
 //
+// A burst opens connections a few at a time. The other calls stay queued, where their timeouts do
+// not run, and take the connections that become free meanwhile.
+//
 // Unresponsive services must not exhaust this node's connections. Each target is guaranteed a few
 // calls in flight. More are granted round-robin while all targets together have fewer than
 // `inflightTotalMax`. If there is no capacity for another target, or one that has only its
@@ -86,9 +89,13 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
       return { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: waitMs };
     }
     const { config, inflightPerTargetMax } = this.#parts;
+    const hasRoom = target.inflightCount < inflightPerTargetMax && this.#hasRoomFor(target);
+    // Calls that only wait for their turn to connect do not fill the target's queue.
+    const connectingCount = hasRoom ? inflightPerTargetMax - target.inflightCount : 0;
     const full =
-      (target.inflightCount >= inflightPerTargetMax || !this.#hasRoomFor(target)) &&
-      (target.queuedCount >= config.queuePerTargetMax || this.#queuedCount >= config.queueTotalMax);
+      (!hasRoom || !target.mayConnect) &&
+      (target.queuedCount - connectingCount >= config.queuePerTargetMax ||
+        this.#queuedCount >= config.queueTotalMax);
     return full ? QUEUE_FULL : undefined;
   }
 
@@ -105,6 +112,14 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
   connected(target: Target<T, C>, call: C): void {
     target.circuit.reached();
     call.probe = false;
+    target.window?.leave(call, this.#parts.clock.monotonicMs());
+    if (target.queuedCount === 0 || target.isPumpDue) return;
+    target.isPumpDue = true;
+    // Not now: nothing may come between this call's check of the lease and its write.
+    this.#parts.clock.defer(() => {
+      target.isPumpDue = false;
+      this.#pump(target);
+    });
   }
 
   /** A call has left its connection. */
@@ -113,6 +128,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
     this.#inflightCount -= 1;
     target.isBreaking = reach !== 'answered' && reach !== 'silent';
     const nowMs = this.#parts.clock.monotonicMs();
+    target.window?.leave(call, nowMs);
     switch (reach) {
       case 'answered':
         target.heardAtMs = nowMs;
@@ -292,13 +308,17 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
 
   #pump(target: Target<T, C>): void {
     while (target.queuedCount > 0 && target.inflightCount < this.#parts.inflightPerTargetMax) {
-      const waitMs = target.circuit.waitMs(this.#parts.clock.monotonicMs());
+      const nowMs = this.#parts.clock.monotonicMs();
+      const waitMs = target.circuit.waitMs(nowMs);
       if (waitMs > 0) {
         this.#emptyQueue(target, { kind: 'notSent', reason: 'circuitOpen', retryAfterMs: waitMs });
         return;
       }
       if (!this.#hasRoomFor(target)) {
         this.#waitForRoom(target);
+        return;
+      }
+      if (!target.mayConnect) {
         return;
       }
       // To break off a connection costs many times as much as to read a response.
@@ -320,6 +340,7 @@ export class TargetTable<T extends Connections, C extends QueuedCall> {
         }
         target.inflightCount += 1;
         this.#inflightCount += 1;
+        target.window?.enter(call, nowMs);
         call.dispatch();
       } else {
         call.refuseWrite();

@@ -4,6 +4,7 @@
 import { backoffMs } from '../../base/backoff.ts';
 import type { CallOutcome, TargetStatus } from '../../engine/targets/index.ts';
 import type { ParticipantsConfig } from './config.ts';
+import { ConnectWindow } from './connect-window.ts';
 import type { Worker } from './fair-turns.ts';
 
 /** A call as its target sees it. */
@@ -21,6 +22,8 @@ export interface QueuedCall {
 }
 
 export interface Connections {
+  /** How many calls could be written now without a new connection. Absent: connects are not paced. */
+  readonly idleCount?: number;
   /** Closes idle connections at once and breaks busy ones, whose calls are told `why`. */
   close(why?: string): Promise<void>;
 }
@@ -41,6 +44,10 @@ export class Target<T extends Connections, C extends QueuedCall> {
   hasAnswered = false;
   /** Its next call waits until another one ends anywhere. */
   waitsSinceMs: number | undefined;
+  /** Its queue is looked at again in the next event loop iteration. */
+  isPumpDue = false;
+  /** Undefined: its connects are not paced. */
+  readonly window: ConnectWindow<C> | undefined;
   #queue: C[] = [];
   #head = 0;
 
@@ -48,6 +55,7 @@ export class Target<T extends Connections, C extends QueuedCall> {
     this.name = name;
     this.circuit = new Circuit(limits);
     this.connections = connections;
+    this.window = connections.idleCount === undefined ? undefined : new ConnectWindow();
     this.sender = { target: name, goOn: send, isWaiting: false };
   }
 
@@ -57,6 +65,12 @@ export class Target<T extends Connections, C extends QueuedCall> {
 
   get isIdle(): boolean {
     return this.inflightCount === 0 && this.queuedCount === 0;
+  }
+
+  /** False: the next call stays queued until another one has its connection, or has ended. */
+  get mayConnect(): boolean {
+    const { window, connections } = this;
+    return window === undefined || window.hasRoom || window.hasRoomWith(connections.idleCount ?? 0);
   }
 
   enqueue(call: C): void {

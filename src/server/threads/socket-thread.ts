@@ -23,6 +23,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { addressText } from '../../base/addresses.ts';
 import { isToItself } from '../../base/ip.ts';
 import { Receiver, Sender } from './channel.ts';
+import { DialQueue } from './dial-queue.ts';
 import {
   type Beginning,
   type Credentials,
@@ -44,6 +45,8 @@ type Message<Kind> = ToThread & { readonly kind: Kind };
 
 /** Services whose last session is kept, so that the next handshake is a short one. */
 const SESSIONS_MAX = 1_000;
+/** There is a new one whenever the certificates for gRPC are replaced. */
+const CONTEXTS_MAX = 4;
 
 interface Connection {
   readonly socket: Duplex;
@@ -54,7 +57,10 @@ interface Connection {
 }
 
 const connections = new Map<number, Connection>();
+const dials = new DialQueue(setImmediate);
 const sessions = new Map<string, Buffer>();
+/** By their credentials. */
+const contexts = new Map<string, SecureContext>();
 const { toThread, fromThread, authorities, sendDelayMsMax, pulse, isShared, ...data } =
   workerData as ThreadData;
 const gate = data.gate && new WriteGate(data.gate);
@@ -173,21 +179,25 @@ function dialTls(
     ...(servername === undefined ? {} : { servername }),
     ...(session === undefined ? {} : { session }),
     ...(tunnel === undefined ? {} : { socket: tunnel }),
-    ...trustOf(http2),
+    secureContext: contextOf(http2),
   });
   timeHandshake(id, socket, target, tunnel ?? socket);
   if (http2 === undefined) socket.on('session', (next) => remember(service, next));
   return socket.on('secureConnect', () => tell({ kind: 'opened', id }));
 }
 
-/** Parsing the CAs takes tens of milliseconds, so connections share the result if they can. */
-let sharedContext: SecureContext | undefined;
-
-function trustOf(own: Credentials = {}): Credentials | { readonly secureContext: SecureContext } {
-  if (authorities === undefined) return own;
-  if (Object.keys(own).length > 0) return { ca: authorities, ...own };
-  sharedContext ??= createSecureContext({ ca: authorities });
-  return { secureContext: sharedContext };
+/** A context takes memory, and tens of milliseconds if it has CAs to parse. So connections share it. */
+function contextOf(own: Credentials = {}): SecureContext {
+  const key = JSON.stringify(own);
+  const known = contexts.get(key);
+  if (known !== undefined) return known;
+  const context = createSecureContext({
+    ...(authorities === undefined ? {} : { ca: authorities }),
+    ...own,
+  });
+  if (contexts.size >= CONTEXTS_MAX) contexts.clear();
+  contexts.set(key, context);
+  return context;
 }
 
 function serve(id: number, socket: Duplex, isMultiplexed: boolean): void {
@@ -304,21 +314,30 @@ function write(connection: Connection, { id, bytes, begins, confirms }: Message<
   else socket.write(bytes);
 }
 
+function tryToOpen(message: Message<'open'>): void {
+  try {
+    open(message);
+  } catch (cause) {
+    // A key that does not fit must not end the other connections.
+    const error = { message: textOf(cause).message, code: undefined };
+    tell({ kind: 'closed', id: message.id, requestsSent: 0, error });
+  }
+}
+
 function hear(message: ToThread): void {
   if (message.kind === 'listen') listen(message);
   else if (message.kind === 'catchUp') afterReading(() => tell({ kind: 'caughtUp' }));
   else if (message.kind === 'stopListening') server?.close(() => tell({ kind: 'notListening' }));
   else if (message.kind === 'open') {
-    try {
-      open(message);
-    } catch (cause) {
-      // A key that does not fit must not end the other connections.
-      const error = { message: textOf(cause).message, code: undefined };
-      tell({ kind: 'closed', id: message.id, requestsSent: 0, error });
-    }
+    // HTTP/2 needs few connections, and writes before they stand.
+    if (message.isPlain === true || message.http2 !== undefined) tryToOpen(message);
+    else dials.add(message.id, () => tryToOpen(message));
   } else {
     const { id } = message;
-    if (message.kind === 'close') acceptedIds.delete(id);
+    if (message.kind === 'close') {
+      acceptedIds.delete(id);
+      dials.delete(id);
+    }
     const connection = connections.get(id);
     // It may have closed while the message was on its way.
     if (connection === undefined || connection.socket.destroyed) return;

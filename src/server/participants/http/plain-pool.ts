@@ -23,6 +23,8 @@ import type { ThreadConnections } from './thread-connections.ts';
 
 /** Closed this long before the service's keep-alive timeout, so that no request races with it. */
 const BEFORE_CLOSE_MS = 2000;
+/** A scan for expired connections pauses a millisecond for so many. Each is also checked when taken. */
+const SCANNED_PER_MS = 50;
 
 interface PoolPorts extends Pick<ConnectionParts, 'clock' | 'turns' | 'lookup'> {
   /** Shared by all addresses of the target. */
@@ -50,6 +52,8 @@ export class PlainHttpPool implements HttpConnections {
   /** Calls that wait for a just-freed connection. Each waits once, so that it cannot starve. */
   #postponed: DispatchedCall[] = [];
   #isTurnAwaited = false;
+  /** Connections have closed since the last turn. */
+  #isUntidy = false;
   #cancelIdleTimer: Cancel | undefined;
   #isClosed = false;
   #allClosed: (() => void) | undefined;
@@ -81,6 +85,10 @@ export class PlainHttpPool implements HttpConnections {
     };
   }
 
+  get idleCount(): number {
+    return this.#idle.length + this.#justFreed.length;
+  }
+
   dispatch(call: DispatchedCall): void {
     this.#waiting.push(call);
     this.#awaitTurn();
@@ -107,6 +115,7 @@ export class PlainHttpPool implements HttpConnections {
   #turn(): void {
     this.#isTurnAwaited = false;
     const nowMs = this.#clock.monotonicMs();
+    if (this.#isUntidy) this.#tidy(nowMs);
     const calls = this.#waiting;
     const justFreed = this.#justFreed;
     this.#waiting = [];
@@ -174,6 +183,19 @@ export class PlainHttpPool implements HttpConnections {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - idleSinceMs > this.#keepAliveMs) return;
     this.#reuse.closedWhenIdleFor(nowMs - idleSinceMs, nowMs);
+    this.#tidyLater();
+  }
+
+  /** Once for each turn, because thousands close together when a service restarts. */
+  #tidyLater(): void {
+    if (this.#idle.length === 0 || this.#isClosed) return;
+    this.#isUntidy = true;
+    this.#awaitTurn();
+  }
+
+  #tidy(nowMs: number): void {
+    this.#isUntidy = false;
+    this.#idle = this.#idle.filter((one) => !one.isClosed);
     const idleMsMax = this.#reuse.idleMsMax(nowMs);
     for (const one of this.#idle)
       one.idleUntilMs = Math.min(one.idleUntilMs, one.idleSinceMs + idleMsMax);
@@ -205,7 +227,8 @@ export class PlainHttpPool implements HttpConnections {
   #awaitIdleEnd(nowMs: number): void {
     if (this.#cancelIdleTimer !== undefined || this.#idle.length === 0) return;
     const firstMs = this.#idle.reduce((first, one) => Math.min(first, one.idleUntilMs), Infinity);
-    this.#cancelIdleTimer = this.#clock.after(firstMs - nowMs, () => {
+    const delayMs = Math.max(firstMs - nowMs, Math.floor(this.#idle.length / SCANNED_PER_MS));
+    this.#cancelIdleTimer = this.#clock.after(delayMs, () => {
       this.#cancelIdleTimer = undefined;
       const endMs = this.#clock.monotonicMs();
       const kept = this.#idle.filter((one) => !one.isClosed && one.idleUntilMs > endMs);
@@ -221,8 +244,7 @@ export class PlainHttpPool implements HttpConnections {
     this.#all.delete(connection);
     this.#watched.get(connection)?.();
     this.#watched.delete(connection);
-    const at = this.#idle.indexOf(connection);
-    if (at !== -1) this.#idle.splice(at, 1);
+    this.#tidyLater();
     if (this.#all.size === 0) this.#allClosed?.();
   }
 }

@@ -45,6 +45,12 @@ export class HttpSpread implements Routes {
     };
   }
 
+  get idleCount(): number {
+    let count = 0;
+    for (const { pool } of this.#routes.values()) count += pool.idleCount ?? Infinity;
+    return count;
+  }
+
   dispatch(call: RoutedCall): void {
     const { endpoints } = this;
     endpoints.refreshIfDue();

@@ -1,0 +1,122 @@
+// A burst of calls opens its connections a few at a time.
+
+import { once } from 'node:events';
+import { createServer, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, it, onTestFinished } from 'vitest';
+import {
+  ConnectWindow,
+  SLOW_MS,
+  WINDOW_MAX,
+  WINDOW_MIN,
+} from '../../../../src/server/participants/connect-window.ts';
+import { NameLookups } from '../../../../src/server/participants/discovery/names.ts';
+import {
+  DEFAULT_PARTICIPANTS_CONFIG,
+  HttpCaller,
+  type ParticipantsConfig,
+} from '../../../../src/server/participants/index.ts';
+import { freePort } from '../../../helpers/free-ports.ts';
+import { OPEN_EGRESS } from '../../../helpers/open-egress.ts';
+import { seededRandom } from '../../../helpers/scheduler-clock.ts';
+import { branchCall, callOnce, until } from '../../../helpers/scheduler-http.ts';
+import { turnClock } from '../../../helpers/turn-clock.ts';
+
+const COUNT = 2 * WINDOW_MAX + 10;
+const HOUR_MS = 3_600_000;
+
+function bursting(port: number, config: Partial<ParticipantsConfig> = {}) {
+  const { lookup } = new NameLookups();
+  const caller = new HttpCaller(
+    { clock: turnClock, random: seededRandom(1), egress: OPEN_EGRESS, lookup },
+    {
+      ...DEFAULT_PARTICIPANTS_CONFIG,
+      connectionsPerTargetMax: COUNT,
+      keepAliveMs: HOUR_MS,
+      watchMs: 0,
+      ...config,
+    },
+  );
+  onTestFinished(() => caller.close());
+  const burst = (count = COUNT, mayWrite?: () => boolean) =>
+    Array.from({ length: count }, (_, number) => {
+      const call = branchCall(`http://127.0.0.1:${port}/`, {
+        gid: `g${number}`,
+        timeoutMs: HOUR_MS,
+      });
+      return callOnce(caller, call, mayWrite);
+    });
+  return { caller, burst };
+}
+
+async function holdingService() {
+  const responses: ServerResponse[] = [];
+  const server = createServer((_request, response) => responses.push(response));
+  server.keepAliveTimeout = HOUR_MS;
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  const respond = async (count: number): Promise<void> => {
+    await until(() => responses.length === count);
+    for (const response of responses.splice(0)) response.end();
+  };
+  return { port: (server.address() as AddressInfo).port, responses, respond };
+}
+
+it('all get in flight, each once, and calls that find an idle connection are not held back', async () => {
+  const { port, responses, respond } = await holdingService();
+  const { caller, burst } = bursting(port, { queuePerTargetMax: 1 });
+  const first = burst();
+  expect(caller.targets()).toMatchObject([{ inflight: WINDOW_MAX, queued: COUNT - WINDOW_MAX }]);
+  await until(() => responses.length === COUNT);
+  expect(new Set(responses.map(({ req }) => req.url)).size).toBe(COUNT);
+  await respond(COUNT);
+  await Promise.all(first);
+  const second = burst();
+  expect(caller.targets()).toMatchObject([{ inflight: COUNT, queued: 0 }]);
+  await respond(COUNT);
+  const outcomes = await Promise.all([...first, ...second]);
+  expect(new Set(outcomes.map(({ kind }) => kind))).toEqual(new Set(['success']));
+  expect([responses.length, caller.targets()]).toEqual([0, []]);
+});
+
+it('none is sent once the lease has ended, and none keeps its place (P2)', async () => {
+  const { port, responses, respond } = await holdingService();
+  const { caller, burst } = bursting(port);
+  let hasLease = true;
+  const calls = burst(COUNT, () => hasLease);
+  hasLease = false;
+  expect(await Promise.all(calls)).toEqual(Array(COUNT).fill({ kind: 'notSent', reason: 'lease' }));
+  expect([responses.length, caller.targets()]).toEqual([0, []]);
+  const later = burst();
+  await respond(COUNT);
+  await Promise.all(later);
+});
+
+it('the queue is bounded all the same (P8)', async () => {
+  const { port } = await holdingService();
+  const calls = bursting(port, { queuePerTargetMax: 1 }).burst(COUNT + 2);
+  expect(await Promise.race(calls.slice(-2))).toEqual({ kind: 'notSent', reason: 'queueFull' });
+});
+
+it('a service that is down is not dialled for all of them', async () => {
+  const outcomes = await Promise.all(bursting(await freePort()).burst());
+  const dialledCount = outcomes.filter(({ kind }) => kind === 'unknown').length;
+  const { circuitFailuresMax } = DEFAULT_PARTICIPANTS_CONFIG;
+  expect(dialledCount).toBeLessThanOrEqual(WINDOW_MAX + circuitFailuresMax);
+});
+
+it('slow connects shrink the window, and each quick round doubles it', () => {
+  const window = new ConnectWindow<number>();
+  const round = (durationMs: number): number => {
+    let count = 0;
+    for (; window.hasRoom; count += 1) window.enter(count, 0);
+    for (let call = 0; call < count; call += 1) window.leave(call, durationMs);
+    return count;
+  };
+  expect([SLOW_MS, SLOW_MS].map(round)).toEqual([WINDOW_MAX, WINDOW_MIN]);
+  expect(
+    Array<number>(7)
+      .fill(SLOW_MS - 1)
+      .map(round),
+  ).toEqual([4, 8, 16, 32, 64, 128, 128]);
+});
