@@ -44,6 +44,8 @@ const SERVICE = loadSync(PROTO, { keepCase: true })['dtmgimp.Dtm'] as unknown as
 export class GrpcWire implements Wire {
   readonly #common: Headers;
   readonly #sessions: ClientSession[];
+  /** Calls that wait for a stream, as in every gRPC library. */
+  readonly #waiting = new Map<ClientSession, (() => void)[]>();
   #turn = 0;
 
   /** A token is sent over TLS. */
@@ -84,12 +86,24 @@ export class GrpcWire implements Wire {
     const host = hostname.replace(/^\[|\]$/g, '');
     const options = { host, port: Number(port), ALPNProtocols: ['h2'] };
     const socket = this.#common[':scheme'] === 'https' ? connectTls(options) : connect(options);
-    return new ClientSession(socket.setNoDelay(), {
+    const goOn = (): void => this.#goOn(session);
+    const session = new ClientSession(socket.setNoDelay(), {
       ...SESSION_PARTS,
-      settled: () => undefined,
-      ending: () => undefined,
-      streamClosed: () => undefined,
+      settled: goOn,
+      ending: goOn,
+      streamClosed: goOn,
+      closed: goOn,
     });
+    return session;
+  }
+
+  #goOn(session: ClientSession): void {
+    const waiting = this.#waiting.get(session);
+    if (waiting === undefined) return;
+    // Each takes its stream before the next one is looked at.
+    while (waiting.length > 0 && (session.hasEnded || session.streamCount < session.streamsMax))
+      waiting.shift()?.();
+    if (waiting.length === 0) this.#waiting.delete(session);
   }
 
   #call(headers: readonly Headers[], message: Buffer, expected?: Expected): Promise<boolean> {
@@ -97,6 +111,24 @@ export class GrpcWire implements Wire {
     const known = this.#sessions[this.#turn];
     const session = known?.hasEnded === false ? known : this.#connect();
     this.#sessions[this.#turn] = session;
+    const send = (): Promise<boolean> => this.#send(session, headers, message, expected);
+    if (session.streamCount < session.streamsMax) return send();
+    return new Promise((resolve) => {
+      const waiting = this.#waiting.get(session) ?? [];
+      this.#waiting.set(session, waiting);
+      waiting.push(() => {
+        if (session.isClosed) resolve(false);
+        else resolve(session.hasEnded ? this.#call(headers, message, expected) : send());
+      });
+    });
+  }
+
+  #send(
+    session: ClientSession,
+    headers: readonly Headers[],
+    message: Buffer,
+    expected?: Expected,
+  ): Promise<boolean> {
     return new Promise((resolve) => {
       let answerBytes = 0;
       let isOk = false;

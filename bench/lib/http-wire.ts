@@ -2,7 +2,7 @@
 // and bodies encoded once.
 
 import { connect, type Socket } from 'node:net';
-import { connect as connectTls } from 'node:tls';
+import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
 import { HttpMessages } from './http-messages.ts';
 import type { Body, BranchCall, Expected, Route, Send, Wire } from './wire.ts';
 
@@ -32,8 +32,11 @@ export class HttpWire implements Wire {
   readonly #waiting: Request[] = [];
   /** From behind the path to the length of the body. */
   readonly #headers: string;
+  readonly #secureContext: SecureContext | undefined;
 
-  constructor(url: string, connections: number, token?: string) {
+  /** `ca`: trusted instead of Node's. */
+  constructor(url: string, connections: number, token?: string, ca?: Buffer) {
+    this.#secureContext = ca && createSecureContext({ ca });
     this.#url = new URL(url);
     this.#connectionsMax = connections;
     const authorization = token === undefined ? '' : `authorization: Bearer ${token}\r\n`;
@@ -94,6 +97,7 @@ export class HttpWire implements Wire {
     const options = {
       host: hostname.replace(/^\[|\]$/g, ''),
       port: Number(port || (isSecure ? 443 : 80)),
+      secureContext: this.#secureContext,
       onread: { buffer: READ_BUFFER, callback },
     };
     const socket = (isSecure ? connectTls(options) : connect(options)).setNoDelay();

@@ -1,0 +1,29 @@
+// Services that are slow, hang or collapse, with default settings, beside dtm on Redis.
+// docs/benchmarks.md has the method.
+//
+//   npm run bench:slow-services
+//   npm run bench:slow-services -- --scenarios crowd --protocols grpc
+
+import { conditions, conditionsLine } from './lib/conditions.ts';
+import { collapse } from './slow-services/collapse.ts';
+import { crowd } from './slow-services/crowd.ts';
+import { hangingRoute } from './slow-services/hanging-route.ts';
+import { type Options, readOptions, type ScenarioName } from './slow-services/options.ts';
+import { rate } from './slow-services/rate.ts';
+import { AUTHORITY_FILE } from './slow-services/stage.ts';
+
+const SCENARIOS: Readonly<Record<ScenarioName, (options: Options) => Promise<void>>> = {
+  rate,
+  crowd,
+  'hanging-route': hangingRoute,
+  collapse,
+};
+
+const options = readOptions();
+// For the nodes, which call the HTTPS service.
+process.env['NODE_EXTRA_CA_CERTS'] = AUTHORITY_FILE;
+console.log(conditionsLine(conditions()));
+for (const name of options.scenarios) {
+  console.log(`\n${name}`);
+  await SCENARIOS[name](options);
+}

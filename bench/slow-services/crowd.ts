@@ -1,0 +1,81 @@
+// Thousands of clients start at once on one node, and each waits for sagas with one long call.
+// Clients and service use the same protocol. The gRPC clients share one connection.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { ServerProcess, temporaryFolder } from '../../test/databases/server-process.ts';
+import { freePorts } from '../../test/helpers/free-ports.ts';
+import { until } from '../../test/helpers/local-cluster.ts';
+import { peakResidentMiB } from '../../test/helpers/processes.ts';
+import { short } from '../lib/comparison.ts';
+import { GrpcWire } from '../lib/grpc-wire.ts';
+import { HttpWire } from '../lib/http-wire.ts';
+import { runAtPace } from '../lib/pace.ts';
+import type { Protocol } from '../production/saga-plan.ts';
+import type { Options } from './options.ts';
+import { AUTHORITY_FILE, CERTIFICATE_FILE, KEY_FILE, submitter, withService } from './stage.ts';
+
+const MAIN = join(import.meta.dirname, '../../dist/server/assent-node.cjs');
+const CALL_MS = 2_500;
+/** Over HTTP it includes the connect, for which the default of 3 s would leave little. */
+const REQUEST_TIMEOUT = { request_timeout: 5 };
+const READY_MS_MAX = 60_000;
+
+async function startNode(protocol: Protocol, options: Options) {
+  const directory = await temporaryFolder('node');
+  const [httpPort = 0, grpcPort = 0, peerPort = 0] = await freePorts(3);
+  const tls = { 'tls.certificatesFile': CERTIFICATE_FILE, 'tls.privateKeyFile': KEY_FILE };
+  const settings = {
+    'node.dataDir': join(directory, 'data'),
+    'compat.formatWhenEmpty': true,
+    'listen.host': '127.0.0.1',
+    'listen.httpPort': httpPort,
+    'listen.grpcPort': grpcPort,
+    'listen.peerPort': peerPort,
+    ...(protocol === 'https' && tls),
+    ...options.settings,
+  };
+  const server = await ServerProcess.start({
+    binary: process.execPath,
+    parameters: [MAIN, ...Object.entries(settings).map(([path, value]) => `--${path}=${value}`)],
+    port: httpPort,
+    directory,
+    stopSignal: 'SIGKILL',
+  });
+  const wire =
+    protocol === 'grpc'
+      ? new GrpcWire(`127.0.0.1:${grpcPort}`, 1)
+      : new HttpWire(
+          `${protocol}://127.0.0.1:${httpPort}`,
+          options.crowd,
+          undefined,
+          readFileSync(AUTHORITY_FILE),
+        );
+  return { server, wire };
+}
+
+export async function crowd(options: Options): Promise<void> {
+  const { crowd: clients, measureMs } = options;
+  for (const protocol of options.protocols) {
+    await withService(protocol, async (service) => {
+      const { server, wire } = await startNode(protocol, options);
+      try {
+        const probe = submitter(wire, service.saga(['After0'], true));
+        await until('a ready node', READY_MS_MAX, async () => (await probe()) || undefined);
+        const { answered, errors, p50Ms, maxMs } = await runAtPace(
+          { kind: 'closed', clients },
+          { warmupMs: 0, measureMs: 1.5 * measureMs },
+          submitter(wire, { ...service.saga([`After${CALL_MS}`], true), ...REQUEST_TIMEOUT }),
+        );
+        const { runningMax } = await service.counts();
+        console.log(
+          `  ${protocol}: ${clients} clients, up to ${runningMax} calls in flight, ${errors} errors in ${answered} sagas, ` +
+            `p50 ${short(p50Ms)} ms, at most ${short(maxMs)} ms, peak memory ${short(peakResidentMiB(server.pid ?? 0))} MiB`,
+        );
+      } finally {
+        await wire.close();
+        await server.stop();
+      }
+    });
+  }
+}

@@ -1,0 +1,11 @@
+// What the service's process and the scenarios both know.
+
+/** Above it, the service collapses. */
+export const CONCURRENCY_MAX = 50;
+
+/** Since the service's start. */
+export interface ServiceCounts {
+  readonly callCount: number;
+  readonly successCount: number;
+  readonly runningMax: number;
+}
