@@ -71,3 +71,44 @@ it('the data of 0.8.0 migrates after the upgrade is finalized, and survives kill
   await expect.poll(() => readdirSync(state)).toContain('COMPACTED');
   expect([tables().includes('prepared-1-0'), tables().includes('x-test')]).toEqual([true, false]);
 });
+
+it('large transactions stay live in a cluster of 0.15.0, and move when the upgrade is finalized', {
+  timeout: HANGS_MS,
+}, async () => {
+  const { node: cluster, client } = await openRecorded('0.15.0');
+  const node = cluster.node(1);
+  const sagaOf = (gid: string, stepCount: number, payloadBytes: number) => ({
+    gid,
+    trans_type: 'saga',
+    steps: Array.from({ length: stepCount }, () => ({ action: '', compensate: '' })),
+    payloads: Array.from({ length: stepCount }, () => 'only-in-large'.padEnd(payloadBytes, gid)),
+    wait_result: true,
+  });
+  const sagas = [sagaOf('heavy', 2, 100_000), sagaOf('wide', 100, 300), sagaOf('last', 1, 20_000)];
+  const state = join(node.directory, 'data', 'state-0');
+  const isInLevelDb = (): boolean =>
+    readdirSync(state)
+      .filter((name) => /\.(ldb|log)$/.test(name))
+      .some((name) => readFileSync(join(state, name), 'latin1').includes('only-in-large'));
+  const queryAll = () => Promise.all(sagas.map(({ gid }) => client.query(gid)));
+  const countBefore = await metric(node, 'history_transactions');
+  for (const saga of sagas) expect((await client.post('submit', saga)).status).toBe(200);
+  const [answers, gids] = [await queryAll(), await listed(node)];
+  await expect.poll(isInLevelDb).toBe(true);
+  expect(await metric(node, 'history_transactions')).toBe(countBefore);
+  expect(await metric(node, 'history_migration_pending')).toBe(0);
+
+  await v1At(node.url)('POST /v1/upgrade/finalize');
+  await until('LevelDB is compacted', 60_000, async () =>
+    readFileSync(join(state, 'COMPACTED'), 'utf8') === '11' ? true : undefined,
+  );
+  const exited = once(node.child!, 'exit');
+  cluster.signal(1, 'SIGKILL');
+  await exited;
+  expect(isInLevelDb()).toBe(false);
+  await cluster.startAll();
+  expect(await metric(node, 'history_transactions')).toBe(countBefore + sagas.length);
+  expect(await metric(node, 'history_migration_pending')).toBe(0);
+  for (const saga of sagas) expect((await client.post('submit', saga)).status).toBe(200);
+  expect([await queryAll(), await listed(node)]).toEqual([answers, gids]);
+});

@@ -23,6 +23,8 @@ export const FAILURE: Answer = { kind: 'failure', detail: 'FAILURE' };
 export interface Movement {
   /** The action then answers with a receipt, which is another one each time, and sometimes missing. */
   readonly wantsReceipt?: boolean;
+  /** Makes the transaction large, and means nothing. */
+  readonly padding?: string;
   readonly account: number;
   readonly amount: number;
 }

@@ -32,6 +32,10 @@ export function drawHistoryOptions(
   const drawn: ReplicaOptions = {
     ...options,
     hasNewestVersion: true,
+    workload: {
+      ...options.workload,
+      paddingProbability: random.split('padding').pick([0, 0.05, 0.3]),
+    },
     ...(name === 'replica' && { yesterdayMs: random.pick([0, 3_000, 3_000]) }),
     history: {
       like: name,

@@ -41,3 +41,18 @@ export function inputOf(
 export function branchIdOf(number: number): string {
   return String(number).padStart(2, '0');
 }
+
+/** With `probability`, one of them makes its transaction so large that it is stored in parts. */
+export function padded(
+  moves: readonly Movement[],
+  random: Prng,
+  probability = 0,
+): readonly Movement[] {
+  if (probability === 0) return moves;
+  const own = random.split('padding');
+  if (!own.chance(probability)) return moves;
+  const heaviest = own.int(moves.length);
+  const paddingOf = (at: number) =>
+    String(own.int(10)).repeat(at === heaviest ? 17_000 : own.pick([1, 300]));
+  return moves.map((move, at) => ({ ...move, padding: paddingOf(at) }));
+}

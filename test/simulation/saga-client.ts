@@ -5,7 +5,7 @@
 import type { TransactionInput } from '../../src/engine/transaction/index.ts';
 import { encodeMovement } from './bank.ts';
 import type { Client } from './client.ts';
-import { drawMovements, inputOf } from './plans.ts';
+import { drawMovements, inputOf, padded } from './plans.ts';
 import type { Prng } from './prng.ts';
 
 export interface SagaOptions {
@@ -15,6 +15,7 @@ export interface SagaOptions {
   readonly timeoutProbability: number;
   readonly retryLimitProbability: number;
   readonly prepareProbability: number;
+  readonly paddingProbability?: number;
   /** Of the sagas that have no timeout and no retry limit. */
   readonly sagaHeaders?: Readonly<Record<string, string>>;
 }
@@ -80,7 +81,7 @@ function plan(
   const limited = random.chance(options.retryLimitProbability);
   return inputOf(gid, 'saga', {
     steps: moves.map(() => ({ action: STEP_URL, compensate: `${STEP_URL}/undo` })),
-    payloads: moves.map(encodeMovement),
+    payloads: padded(moves, random, options.paddingProbability).map(encodeMovement),
     customData:
       concurrent || Object.keys(orders).length > 0
         ? JSON.stringify({ concurrent, orders })

@@ -13,7 +13,7 @@ import type {
 } from '../../src/engine/transaction/index.ts';
 import { type Answer, type BranchWork, encodeMovement, type Movement } from './bank.ts';
 import type { Client } from './client.ts';
-import { branchIdOf, drawMovements, inputOf } from './plans.ts';
+import { branchIdOf, drawMovements, inputOf, padded } from './plans.ts';
 import type { Prng } from './prng.ts';
 import type { Submitted } from './saga-client.ts';
 
@@ -22,6 +22,7 @@ export interface TwoPhaseOptions {
   readonly stepsMax: number;
   readonly timeoutProbability: number;
   readonly nestedProbability: number;
+  readonly paddingProbability?: number;
   /** A client asks for the opposite of what it decided. */
   readonly contradictProbability: number;
 }
@@ -270,7 +271,7 @@ export class TwoPhaseClient {
   #plan(random: Prng): readonly PlannedBranch[] {
     const moves = drawMovements(random, this.#options.accounts, this.#options.stepsMax);
     const branches: { branchId: string; payload: Uint8Array; children: PlannedBranch[] }[] = [];
-    for (const move of moves) {
+    for (const move of padded(moves, random, this.#options.paddingProbability)) {
       const parent = branches.at(-1);
       const nested = this.#type === 'tcc' && random.chance(this.#options.nestedProbability);
       if (parent !== undefined && nested) {

@@ -44,6 +44,8 @@ export interface WorkloadOptions {
   readonly usesDates?: boolean;
   /** So many large sagas are sent at the first start. Together they are more than one command may read. */
   readonly largeCount?: number;
+  /** A saga, TCC or XA transaction has payloads of over 16 KiB. */
+  readonly paddingProbability?: number;
   readonly ownWordsProbability: number;
   readonly topics: number;
   readonly topicMeanMs: number;

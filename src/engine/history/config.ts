@@ -14,6 +14,14 @@ export interface HistoryConfig {
   readonly cacheBytesMax: number;
 }
 
+/**
+ * A block with more content is stored uncompressed: deflating or inflating it would hold up the
+ * event loop, and its size in the index tells a reader how much memory it takes.
+ */
+export function deflatedBytesMax({ blockBytes }: HistoryConfig): number {
+  return 8 * blockBytes;
+}
+
 const KIB = 1024;
 const MIB = 1024 * KIB;
 

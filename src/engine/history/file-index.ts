@@ -131,7 +131,7 @@ export class FileIndex implements FileFacts {
 
   factsOf(block: number): BlockFacts {
     return {
-      bytes: this.offsetOf(block + 1) - this.offsetOf(block),
+      bytes: this.bytesOf(block),
       checksum: this.checksumOf(block),
       lastExpiryMs: this.lastExpiryMsOf(block),
       lowerBound: this.lowerBoundOf(block),
@@ -150,11 +150,16 @@ export class FileIndex implements FileFacts {
     return low;
   }
 
-  /** The end of a run of blocks from `from` that reaches `bytes`. It has at least one. */
+  bytesOf(block: number): number {
+    return this.offsetOf(block + 1) - this.offsetOf(block);
+  }
+
+  /** The end of a run of blocks from `from` that reaches `bytes`. A larger block is a run alone. */
   runEnd(from: number, bytes: number): number {
     const offsetMax = this.offsetOf(from) + bytes;
     let end = from + 1;
-    while (end < this.blockCount && this.offsetOf(end) < offsetMax) end += 1;
+    while (end < this.blockCount && this.offsetOf(end) < offsetMax && this.bytesOf(end) <= bytes)
+      end += 1;
     return end;
   }
 

@@ -14,7 +14,7 @@ import {
 } from '../state/index.ts';
 import { checksumOfBlock, contentOfBlock, encodeBlock, PairsBuilder } from './block.ts';
 import { addToBloom, newBloom } from './bloom.ts';
-import type { HistoryConfig } from './config.ts';
+import { deflatedBytesMax, type HistoryConfig } from './config.ts';
 import { type BlockFacts, encodeIndex, FileIndex } from './file-index.ts';
 import { HistoryFile } from './history-file.ts';
 
@@ -57,12 +57,14 @@ export class FileWriter {
   /** For an index without records, `value` may be the whole record. */
   add(key: Key, value: Uint8Array): void {
     if (key <= this.#lastKey) throw new Error('the keys of a history file must ascend');
-    if (!key.startsWith(this.#group)) this.#endBlock();
+    const hasRecord = isKeyByExpiry(key);
+    // Otherwise reading a small record would cost as much as reading its large neighbour.
+    const needsOwnBlock = hasRecord && value.length >= this.#config.blockBytes;
+    if (needsOwnBlock || !key.startsWith(this.#group)) this.#endBlock();
     if (this.#pairs.length === 0) {
       this.#firstKey = key;
       this.#group = key.slice(0, groupBytesOf(key));
     }
-    const hasRecord = isKeyByExpiry(key);
     const expiryMs = expiryOfValue(value);
     this.#pairs.add(key, value, hasRecord ? value.length : EXPIRY_BYTES);
     this.#lastKey = key;
@@ -117,7 +119,9 @@ export class FileWriter {
   #endBlock(): void {
     if (this.#pairs.length === 0) return;
     const content = this.#pairs.take();
-    const block = encodeBlock(isKeyByExpiry(this.#firstKey) ? 'deflatedPairs' : 'pairs', content);
+    const isDeflated =
+      isKeyByExpiry(this.#firstKey) && content.length <= deflatedBytesMax(this.#config);
+    const block = encodeBlock(isDeflated ? 'deflatedPairs' : 'pairs', content);
     this.#blocks.push({
       bytes: block.length,
       checksum: checksumOfBlock(block),

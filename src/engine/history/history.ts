@@ -91,7 +91,7 @@ export class History {
   private constructor(folder: HistoryFolder, watermarkMs: number) {
     this.folder = folder;
     this.#flushedWatermarkMs = watermarkMs;
-    this.#lookup = new Lookup(folder.config.cacheBytesMax);
+    this.#lookup = new Lookup(folder.config);
   }
 
   /** Changes no file. Damage is no error (HF5). @throws what reading throws. */

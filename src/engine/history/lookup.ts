@@ -6,6 +6,7 @@ import { KeyHash } from '../../base/key-hash.ts';
 import { expiryOfValue, type Key, keyByExpiry, keyByGid } from '../state/index.ts';
 import { Pairs } from './block.ts';
 import { mayBeInBloom } from './bloom.ts';
+import { deflatedBytesMax, type HistoryConfig } from './config.ts';
 import { HistoryDamage } from './errors.ts';
 import type { HistoryFile } from './history-file.ts';
 
@@ -13,16 +14,18 @@ import type { HistoryFile } from './history-file.ts';
 type Search = Generator<number, Uint8Array | undefined, Buffer | undefined>;
 
 const NONE: readonly HistoryFile[] = [];
+const ignore = (): undefined => undefined;
 
 export class Lookup {
   readonly #hash = new KeyHash();
-  readonly #cacheBytesMax: number;
+  readonly #config: HistoryConfig;
   /** By file and block, the least recently used first. */
   readonly #cache = new Map<string, Pairs>();
   #cacheBytes = 0;
+  #lastHugeRead: Promise<unknown> = Promise.resolve();
 
-  constructor(cacheBytesMax: number) {
-    this.#cacheBytesMax = cacheBytesMax;
+  constructor(config: HistoryConfig) {
+    this.#config = config;
   }
 
   /** Those of `files` that may have the gid of `key`, which is all of it but the first byte. */
@@ -47,9 +50,17 @@ export class Lookup {
   async find(file: HistoryFile, key: Key, watermarkMs: number): Promise<Uint8Array | undefined> {
     const search = this.#search(file, key.slice(1), watermarkMs);
     let step = search.next();
-    while (step.done !== true)
-      step = search.next((await file.read(step.value, step.value + 1)).blocks[0]);
+    while (step.done !== true) step = search.next((await this.#read(file, step.value)).blocks[0]);
     return step.value;
+  }
+
+  /** Huge blocks one at a time, so that a burst of reads does not hold them all in memory. */
+  #read(file: HistoryFile, block: number): ReturnType<HistoryFile['read']> {
+    const read = (): ReturnType<HistoryFile['read']> => file.read(block, block + 1);
+    if (file.index.bytesOf(block) <= deflatedBytesMax(this.#config)) return read();
+    const reading = this.#lastHugeRead.then(read);
+    this.#lastHugeRead = reading.then(ignore, ignore);
+    return reading;
   }
 
   *#search(file: HistoryFile, name: string, watermarkMs: number): Search {
@@ -76,10 +87,13 @@ export class Lookup {
   }
 
   #keep(name: string, pairs: Pairs): void {
+    const { cacheBytesMax } = this.#config;
+    // It would drive out most of the others.
+    if (pairs.bytes > cacheBytesMax / 2) return;
     if (!this.#cache.delete(name)) this.#cacheBytes += pairs.bytes;
     this.#cache.set(name, pairs);
     for (const [oldest, { bytes }] of this.#cache) {
-      if (this.#cacheBytes <= this.#cacheBytesMax) return;
+      if (this.#cacheBytes <= cacheBytesMax) return;
       this.#cache.delete(oldest);
       this.#cacheBytes -= bytes;
     }

@@ -16,12 +16,14 @@ import type { FileFacts } from './file-index.ts';
 
 export interface Mergeable {
   readonly entry: { readonly number: number; readonly bytes: number };
-  readonly index: FileFacts;
+  readonly index: FileFacts & { readonly blockCount: number };
 }
 
 const GROWTH = 3;
 export const BACKLOG_MAX = 16;
 const INPUTS_MAX = 32;
+/** The index is encoded in one piece. Large records that compress well reach this first. */
+const FILE_BLOCKS_MAX = 32_768;
 /** A bucket is at most this share of the time until it begins. */
 const BUCKETS_PER_DOUBLING = 16;
 /** A file counts as settled when this many times `mergeCount` newer ones were written. */
@@ -124,5 +126,6 @@ function shareOf({ entry, index }: Mergeable, config: HistoryConfig): number {
   return Math.max(
     index.transactionCount / config.fileTransactionsMax,
     entry.bytes / config.fileBytesMax,
+    index.blockCount / FILE_BLOCKS_MAX,
   );
 }

@@ -39,7 +39,7 @@ export async function* piecesOf(
   }
 }
 
-/** The blocks of a piece that belong to the indexes without records. @throws {HistoryDamage} */
+/** The uncompressed blocks of a piece, which include all indexes without records. @throws {HistoryDamage} */
 export function indexBlocksOf(piece: Uint8Array): readonly Pairs[] {
   return splitBlocks(piece)
     .filter((block) => kindOfBlock(block) === 'pairs')

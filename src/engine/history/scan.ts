@@ -82,6 +82,8 @@ export class Cursor {
       block += 1;
     this.block = block;
     this.#pairs = undefined;
+    // It may be one huge record, and a scan has a cursor for each file.
+    if (this.stored === undefined) this.#run = [];
     this.#setHead(block < index.blockCount ? index.lowerBoundOf(block) : undefined);
   }
 

@@ -1,10 +1,10 @@
 // Writes a transaction that was not created by a command, with its parts and index keys.
 
 import { createPatterns } from '../patterns/index.ts';
-import type { MutableState } from '../state/index.ts';
+import { isLarge, type MutableState } from '../state/index.ts';
 import type { Transaction } from '../transaction/index.ts';
 import { ReadBudget } from './read-budget.ts';
-import { isLarge, RememberedParts } from './transaction-parts.ts';
+import { RememberedParts } from './transaction-parts.ts';
 import { RunningTransactions, type TableBasis, TransactionTable } from './transaction-table.ts';
 
 /** Gids must be new to `state`. A transaction without a due time gets one as of `timeMs`. */
@@ -22,7 +22,7 @@ export function transactionWriter(
   };
   return (transaction) => {
     const { dueMs } = transaction.state;
-    const table = new TransactionTable(state, basis, timeMs, []);
+    const table = new TransactionTable(state, basis, { timeMs }, []);
     table.save(undefined, transaction, dueMs === undefined ? {} : { dueMs });
   };
 }

@@ -19,7 +19,9 @@ export {
   HISTORY_MIGRATION,
   migrateHistory,
   migrationCursorOf,
+  migrationVersionOf,
   raiseWatermark,
+  restartHistoryMigration,
 } from './admin/history.ts';
 export { delayOfMove, holdLeader, recordLeaderMove } from './admin/leader-moves.ts';
 export {
@@ -71,6 +73,7 @@ export {
   HISTORY_VERSION,
   IMPORT_VERSION,
   INTEGRITY_VERSION,
+  LARGE_HISTORY_VERSION,
   MANAGEMENT_VERSION,
   PLATFORM_VERSION,
   ROUTES_VERSION,

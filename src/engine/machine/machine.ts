@@ -13,6 +13,7 @@ import { createPatterns, type Patterns } from '../patterns/index.ts';
 import {
   DamagedRecordError,
   IncompleteTransactionError,
+  isLarge,
   type MutableState,
   quarantineCopy,
 } from '../state/index.ts';
@@ -29,7 +30,7 @@ import { ReadBudget } from './read-budget.ts';
 import { Sessions } from './sessions.ts';
 import { recordClockCheck, recordTimeJump, timeJumpsOf } from './time-jumps.ts';
 import { TopicTable } from './topics.ts';
-import { type IsLarge, isLarge, RememberedParts } from './transaction-parts.ts';
+import { type IsLarge, RememberedParts } from './transaction-parts.ts';
 import { RunningTransactions, type TableBasis, TransactionTable } from './transaction-table.ts';
 import type {
   AppliedEntry,
@@ -265,6 +266,6 @@ export class Execution {
   }
 
   #newTable(): TransactionTable {
-    return new TransactionTable(this.#state, this.#basis, this.#position.timeMs, this.#changes);
+    return new TransactionTable(this.#state, this.#basis, this.#position, this.#changes);
   }
 }

@@ -11,6 +11,7 @@
 
 import {
   decodeDefinitionHead,
+  decodePayloadPart,
   decodeProgressPart,
   decodeRowsPart,
   decodeStateHead,
@@ -24,6 +25,7 @@ import {
   IncompleteTransactionError,
   type Key,
   type MutableState,
+  NEAR_BYTES_MAX,
   PART_ROWS,
   type ProgressPart,
   packSteps,
@@ -35,34 +37,24 @@ import {
   stateKey,
 } from '../state/index.ts';
 import {
-  extensionsLength,
   hashPayload,
+  isFinal,
   type Payload,
   type Transaction,
   type TransactionDefinition,
 } from '../transaction/index.ts';
 import type { ReadBudget } from './read-budget.ts';
 
-/** A transaction with more rows, or bytes of payloads and texts, is stored in parts. */
-const WHOLE_ROWS_MAX = PART_ROWS;
-const WHOLE_BYTES_MAX = 16 * 1024;
-/** Smaller payloads are stored with the rows, because a record of their own would cost more. */
-const NEAR_BYTES_MAX = 256;
 /** Encoded bytes of the transactions that are remembered decoded. */
 const REMEMBERED_BYTES_MAX = 8 * 1024 * 1024;
 
-export type IsLarge = (definition: TransactionDefinition) => boolean;
+/**
+ * Revisions of a live copy of a history record begin here. A reader that still has the heads from
+ * before the transaction ended must not take the copy's parts for theirs.
+ */
+const COPY_REVISION = 2 ** 30;
 
-export const isLarge: IsLarge = (definition) => {
-  const { branches, payloads, steps, customData } = definition;
-  if (branches.length > WHOLE_ROWS_MAX) return true;
-  let bytes = customData.length + definition.queryPrepared.length;
-  bytes += extensionsLength(definition.options);
-  for (const { length } of payloads) bytes += length;
-  for (const { action, compensate } of steps) bytes += action.length + compensate.length;
-  for (const { branchId, url } of branches) bytes += branchId.length + url.length;
-  return bytes > WHOLE_BYTES_MAX;
-};
+export type IsLarge = (definition: TransactionDefinition) => boolean;
 
 interface Read<T> {
   readonly bytes: Uint8Array;
@@ -165,6 +157,22 @@ export class TransactionParts {
     return { definition, state: head.stateWith(definition, []) };
   }
 
+  /** With the bytes of the payloads that are stored apart. Undefined: one is missing. */
+  withPayloads(definition: TransactionDefinition): TransactionDefinition | undefined {
+    const payloads: Uint8Array[] = [];
+    for (const payload of definition.payloads) {
+      if (payload instanceof Uint8Array) {
+        payloads.push(payload);
+        continue;
+      }
+      const bytes = this.#state.get(payloadKey(definition.gid, payload.part));
+      if (bytes === undefined) return undefined;
+      this.#budget.spend(1, bytes.length);
+      payloads.push(decodePayloadPart(bytes));
+    }
+    return { ...definition, payloads };
+  }
+
   /** Writes the difference, and returns the transaction as `load` would. */
   save(before: Transaction | undefined, after: Transaction): Transaction {
     const { gid } = after.definition;
@@ -177,7 +185,7 @@ export class TransactionParts {
       rows: branches.length,
       payloads: definition.payloads.length,
       payloadParts,
-      revision: (known?.revision ?? 0) + 1,
+      revision: (known?.revision ?? (isFinal(after.state.status) ? COPY_REVISION : 0)) + 1,
     };
     if (old === undefined || !isSameHead(old.definition, definition)) {
       this.#state.put(definitionKey(gid), encodeDefinitionHead(definition), before === undefined);

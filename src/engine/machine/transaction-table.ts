@@ -8,10 +8,11 @@
 //   T3. Decoded transactions are cached. One is used only while the state still returns the same
 //       byte arrays (the same objects) that belong to it. So the cache saves time and never changes
 //       a result.
-//   T4. A large transaction is stored in parts (transaction-parts.ts), and stays so. Every other
+//   T4. A large transaction is stored in parts (transaction-parts.ts) while it is live. Every other
 //       one is stored in two records.
-//   T5. Such a one moves into the history when it ends. If it changes afterwards, it gets its two
-//       records again, and keeps them (state/history.ts HR1).
+//   T5. A transaction moves into the history when it ends, as one record with all its payloads, in
+//       the entry that deletes its live keys. If it changes afterwards, it gets live keys again,
+//       and keeps them (state/history.ts HR1).
 
 import { SlotMap } from '../../base/slot-map.ts';
 import type { Patterns } from '../patterns/index.ts';
@@ -42,11 +43,12 @@ import {
   watermarkOf,
 } from '../state/index.ts';
 import { draftOf, isFinal, lastAttempt, type Transaction } from '../transaction/index.ts';
+import { LARGE_HISTORY_VERSION } from './admin/types.ts';
 import { holdsUp } from './describe.ts';
 import { settled } from './parking.ts';
 import type { ReadBudget } from './read-budget.ts';
 import { type IsLarge, type RememberedParts, TransactionParts } from './transaction-parts.ts';
-import type { OperationId, StatusListener, TransactionChange } from './types.ts';
+import type { CommandEntry, OperationId, StatusListener, TransactionChange } from './types.ts';
 
 /** What the tables of all entries share. */
 export interface TableBasis {
@@ -138,6 +140,7 @@ export class TransactionTable {
   readonly #basis: TableBasis;
   readonly #parts: TransactionParts;
   readonly #timeMs: number;
+  readonly #hasLargeHistory: boolean;
   #lastKeys: RecordKeys | undefined;
   /** Only true is remembered: a command of this entry may start the history. */
   #hasHistory = false;
@@ -146,7 +149,7 @@ export class TransactionTable {
   constructor(
     state: MutableState,
     basis: TableBasis,
-    timeMs: number,
+    { timeMs, clusterVersion = 0 }: Pick<CommandEntry, 'timeMs' | 'clusterVersion'>,
     changes: TransactionChange[],
   ) {
     this.#changes = changes;
@@ -154,6 +157,7 @@ export class TransactionTable {
     this.#basis = basis;
     this.#parts = new TransactionParts(state, basis.remembered, basis.budget);
     this.#timeMs = timeMs;
+    this.#hasLargeHistory = clusterVersion >= LARGE_HISTORY_VERSION;
   }
 
   /** A command that goes through many transactions ends when this is true. */
@@ -220,13 +224,20 @@ export class TransactionTable {
     return record;
   }
 
-  /** Moves one that ended before the cluster had a history. Nothing else changes for it. */
+  /** Moves one that ended before the history could take it. Nothing else changes for it. */
   migrate(gid: string): void {
     const stored = this.#records(gid);
-    if (stored === undefined || isInParts(stored.state)) return;
+    if (stored === undefined) return;
+    const { definition, state } = stored;
+    if (isInParts(state) && !this.#hasLargeHistory) return;
     if (this.#historyRecords(gid) !== undefined) return;
-    const transaction = decodeTransaction(stored.definition, stored.state);
-    if (this.#mayEnterHistory(transaction)) this.#enterHistory(transaction, transaction, stored);
+    if (isInParts(state)) {
+      const large = this.#parts.load(gid, definition, state);
+      if (this.#mayEnterHistory(large)) this.#enterHistoryWhole(large, large);
+      return;
+    }
+    const small = decodeTransaction(definition, state);
+    if (this.#mayEnterHistory(small)) this.#enterHistory(small, small, stored);
   }
 
   /**
@@ -255,13 +266,17 @@ export class TransactionTable {
       this.#state.reindex(gidBytes(gid), historyIndexesOf(before), indexesOf(after));
       return this.#write(undefined, after);
     }
-    if (!wasOver && this.#mayEnterHistory(after) && !this.#isInParts(before, after)) {
+    const leaves = !wasOver && this.#mayEnterHistory(after);
+    if (leaves && !this.#isInParts(before, after)) {
       const isChanged = before?.definition !== after.definition;
       const unchanged = isChanged ? undefined : this.#state.get(this.#keysOf(gid).definition);
       const definition = unchanged ?? encodeDefinition(after.definition);
       this.#enterHistory(before, after, { definition, state: encodeState(after.state) });
       return after;
     }
+    const whole =
+      leaves && this.#hasLargeHistory ? this.#enterHistoryWhole(before, after) : undefined;
+    if (whole !== undefined) return whole;
     const stored = this.#write(before, after);
     this.#writeIndexes(before, after);
     return stored;
@@ -272,6 +287,16 @@ export class TransactionTable {
     if ((expiresMs(transaction) ?? 0) <= this.#timeMs) return false;
     this.#hasHistory ||= watermarkOf(this.#state) !== undefined;
     return this.#hasHistory;
+  }
+
+  /** For a large one. Undefined: it lacks a payload, and stays live for an operator to discard. */
+  #enterHistoryWhole(before: Transaction | undefined, after: Transaction): Transaction | undefined {
+    const definition = this.#parts.withPayloads(after.definition);
+    if (definition === undefined) return undefined;
+    this.#basis.budget.spend(this.#parts.remove(definition.gid));
+    const records = { definition: encodeDefinition(definition), state: encodeState(after.state) };
+    this.#enterHistory(before, after, records);
+    return { definition, state: after.state };
   }
 
   #enterHistory(before: Transaction | undefined, after: Transaction, records: Records): void {

@@ -7,8 +7,9 @@ import { decodeHistoryRecord, historyExpiryRange, watermarkOf } from '../state/i
 import { isHistoryDamaged, type Store } from '../store/index.ts';
 
 const PAGE = { limit: 512, bytesMax: 256 * 1024 };
-/** Looked at for one step of the watermark. The records of one millisecond may exceed it. */
+/** Looked at for one step of the watermark. The records of one millisecond may exceed them. */
 const RECORDS_MAX = 50_000;
+const BYTES_MAX = 64 * 1024 * 1024;
 
 /** `aheadMs`: how far cluster time is ahead of the clocks. @throws what reading the state throws. */
 export async function historyHorizonMs({ apply, reader }: Store, aheadMs: number): Promise<number> {
@@ -16,15 +17,17 @@ export async function historyHorizonMs({ apply, reader }: Store, aheadMs: number
   const jumps = timeJumpsOf(apply);
   if (jumps.length === 0) return now.timeMs;
   let count = 0;
+  let readBytes = 0;
   let lastMs = 0;
   for (let range = historyExpiryRange(now.timeMs); ; ) {
     const page = await unlessDamaged(reader.range({ ...range, ...PAGE }));
     if (page === undefined) return Math.max(lastMs - 1, safeHorizonMs(jumps, now));
     for (const [, bytes] of page) {
       const { endedMs, expiresMs } = decodeHistoryRecord(bytes);
-      const isEnough = count >= RECORDS_MAX && expiresMs > lastMs;
+      const isEnough = (count >= RECORDS_MAX || readBytes >= BYTES_MAX) && expiresMs > lastMs;
       if (isEnough || expiresMs > retentionTimeMs(jumps, endedMs, now)) return expiresMs - 1;
       count += 1;
+      readBytes += bytes.length;
       lastMs = expiresMs;
     }
     const last = page.at(-1);

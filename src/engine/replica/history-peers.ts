@@ -38,7 +38,9 @@ interface HistoryResponse {
 }
 
 const QUESTION = 'historyRecords';
-const RESPONSE_MS_MAX = 2_000;
+/** A page has at least one record, of any size. So a peer's timeout doubles when it gets tight. */
+const TIMEOUT_MS_MIN = 2_000;
+const TIMEOUT_MS_MAX = 32_000;
 const CATCH_UP_POLL_MS = 10;
 const CATCH_UP_MS_MAX = 1_000;
 
@@ -46,6 +48,8 @@ export class HistoryPeers {
   readonly #deps: HistoryPeersDeps;
   /** It is asked first, so that a peer that hangs delays only one page. */
   #lastSupplier: NodeId | undefined;
+  /** Never lowered: a repair that fails begins anew, and must get past every large record. */
+  readonly #timeoutsMs = new Map<NodeId, number>();
   #isStopped = false;
 
   constructor(deps: HistoryPeersDeps) {
@@ -81,7 +85,11 @@ export class HistoryPeers {
   async #ask(id: NodeId, range: KeyRange): Promise<HistoryResponse | undefined> {
     const { store, questions, clock } = this.#deps;
     if (this.#isStopped) return undefined;
-    const response = await questions.ask(id, { kind: QUESTION, ...range }, RESPONSE_MS_MAX);
+    const timeoutMs = this.#timeoutsMs.get(id) ?? TIMEOUT_MS_MIN;
+    const askedMs = clock.monotonicMs();
+    const response = await questions.ask(id, { kind: QUESTION, ...range }, timeoutMs);
+    if (clock.monotonicMs() - askedMs > timeoutMs / 2)
+      this.#timeoutsMs.set(id, Math.min(2 * timeoutMs, TIMEOUT_MS_MAX));
     if (!isResponse(response) || response.end <= range.gte || response.end > range.lt)
       return undefined;
     for (let waitedMs = 0; store.appliedIndex < response.appliedIndex; ) {

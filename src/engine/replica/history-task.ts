@@ -8,8 +8,11 @@ import {
   expireHistory,
   HISTORY_VERSION,
   hasArchive,
+  LARGE_HISTORY_VERSION,
   migrateHistory,
   migrationCursorOf,
+  migrationVersionOf,
+  restartHistoryMigration,
 } from '../machine/index.ts';
 import type { Admin } from '../operations/index.ts';
 import { expiryRange, gidOfExpiryKey, watermarkOf } from '../state/index.ts';
@@ -81,8 +84,11 @@ class HistoryTask implements RunningTask {
 
   async #migrate(): Promise<number | undefined> {
     const { store, config } = this.#deps;
+    const version = migrationVersionOf(store.apply);
+    if (version === undefined && this.#deps.admin.isAtLeast(LARGE_HISTORY_VERSION))
+      return this.#restartMigration();
     const after = migrationCursorOf(store.apply);
-    if (after === null) return undefined;
+    if (after === null) return version === undefined ? START_INTERVAL_MS : undefined;
     const { gte, lt } = expiryRange(Number.POSITIVE_INFINITY);
     const pairs = await store.reader.range({
       gte: after === '' ? gte : `${after}\x00`,
@@ -93,11 +99,18 @@ class HistoryTask implements RunningTask {
     if (this.#isStopped) return undefined;
     const candidates = pairs.map(([key]) => [key, gidOfExpiryKey(key)] as const);
     const { admin, loggerOf } = this.#leader;
-    const given = await admin.propose(migrateHistory, { candidates }, { actor: CLUSTER_ACTOR });
+    const step = { candidates, version };
+    const given = await admin.propose(migrateHistory, step, { actor: CLUSTER_ACTOR });
     if (given.kind === 'failed') return START_INTERVAL_MS;
     if (pairs.length === 0 && after !== '')
       loggerOf('txn').info({}, 'the finished transactions are migrated to history files');
     return BUSY_INTERVAL_MS;
+  }
+
+  async #restartMigration(): Promise<number> {
+    const asker = { actor: CLUSTER_ACTOR };
+    const given = await this.#leader.admin.propose(restartHistoryMigration, null, asker);
+    return given.kind === 'done' ? 0 : START_INTERVAL_MS;
   }
 
   async #expire(): Promise<number> {

@@ -3,35 +3,50 @@
 
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
-import { HISTORY_MIGRATION, migrationCursorOf } from '../machine/index.ts';
+import {
+  HISTORY_MIGRATION,
+  LARGE_HISTORY_VERSION,
+  migrationCursorOf,
+  migrationVersionOf,
+} from '../machine/index.ts';
 import type { Admin } from '../operations/index.ts';
 import { type ReadableState, transactionsRange } from '../state/index.ts';
 import { type Store, StoreError } from '../store/index.ts';
 
 export class MigrationWatch {
-  /** Also before the cluster version allows it. */
-  isPending = true;
   readonly #store: Store;
   readonly #logger: Logger;
+  #hasEnded = false;
+  #version: number | undefined;
+  #admin: Pick<Admin, 'isAtLeast'> | undefined;
 
   constructor(store: Store, logger: Logger) {
     this.#store = store;
     this.#logger = logger;
   }
 
-  start(admin: Pick<Admin, 'watch'>): void {
+  /** Also before the cluster has a history, and while an upgrade waits for its restart. */
+  get isPending(): boolean {
+    if (!this.#hasEnded) return true;
+    return this.#version === undefined && this.#admin?.isAtLeast(LARGE_HISTORY_VERSION) === true;
+  }
+
+  start(admin: Pick<Admin, 'watch' | 'isAtLeast'>): void {
+    this.#admin = admin;
     admin.watch(HISTORY_MIGRATION, (state) => this.#look(state));
   }
 
   #look(state: ReadableState): void {
     try {
-      this.isPending = migrationCursorOf(state) !== null;
+      this.#hasEnded = migrationCursorOf(state) === null;
+      this.#version = migrationVersionOf(state);
     } catch (error) {
       // The store has reported it if it is damage.
       if (!(error instanceof StoreError)) throw error;
     }
     if (this.isPending) return;
-    this.#store.compactOnce(transactionsRange()).catch((error: unknown) => {
+    const occasion = String(this.#version ?? '');
+    this.#store.compactOnce(transactionsRange(), occasion).catch((error: unknown) => {
       this.#logger.warn({ error: messageOf(error) }, 'the live state could not be compacted');
     });
   }

@@ -139,6 +139,8 @@ export {
   encodeRowsPart,
   encodeStateHead,
   isInParts,
+  isLarge,
+  NEAR_BYTES_MAX,
   PART_ROWS,
   type ProgressPart,
   partCount,

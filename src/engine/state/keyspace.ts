@@ -27,7 +27,7 @@
 //   0x10 hook 00 (part | queue number)    the outbox of a webhook: its statistics, and its events (outbox.ts)
 //   0x11, and 0xfa to 0xfd                the history (history.ts)
 //
-// A transaction leaves these keys when it ends, unless it is large or changes afterwards.
+// A transaction leaves these keys when it ends, unless it changes afterwards.
 
 import {
   type Attempt,
@@ -148,9 +148,9 @@ export function recordRange(): KeyRange {
   return { gte: DEFINITION, lt: LISTING };
 }
 
-/** Those, and their indexes. */
+/** Those, their indexes and their parts. Sessions and topics lie between them. */
 export function transactionsRange(): KeyRange {
-  return { gte: DEFINITION, lt: SESSION };
+  return { gte: DEFINITION, lt: ORIGIN_KEY };
 }
 
 export function isRecordKey(key: Key): boolean {

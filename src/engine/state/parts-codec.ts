@@ -2,13 +2,14 @@
 // record per 64 rows, one for their progress, and one per large payload. Its definition and state
 // have no rows and another version number. The state counts the parts, as every change rewrites it.
 
-import type {
-  BranchDefinition,
-  BranchProgress,
-  Payload,
-  PayloadStub,
-  TransactionDefinition,
-  TransactionState,
+import {
+  type BranchDefinition,
+  type BranchProgress,
+  extensionsLength,
+  type Payload,
+  type PayloadStub,
+  type TransactionDefinition,
+  type TransactionState,
 } from '../transaction/index.ts';
 import { allocateBytes, FormatError, packVersioned, unpackVersioned } from './format.ts';
 import { packSteps } from './input-codec.ts';
@@ -26,9 +27,25 @@ import {
 
 /** Rows, and payloads, to a record. */
 export const PART_ROWS = 64;
+/** A transaction with more rows, or bytes of payloads and texts, is stored in parts. */
+const WHOLE_ROWS_MAX = PART_ROWS;
+const WHOLE_BYTES_MAX = 16 * 1024;
+/** Smaller payloads are stored with the rows, because a record of their own would cost more. */
+export const NEAR_BYTES_MAX = 256;
 
 const HEAD_VERSION = 2;
 const PART_VERSION = 1;
+
+export function isLarge(definition: TransactionDefinition): boolean {
+  const { branches, payloads, steps, customData } = definition;
+  if (branches.length > WHOLE_ROWS_MAX) return true;
+  let bytes = customData.length + definition.queryPrepared.length;
+  bytes += extensionsLength(definition.options);
+  for (const { length } of payloads) bytes += length;
+  for (const { action, compensate } of steps) bytes += action.length + compensate.length;
+  for (const { branchId, url } of branches) bytes += branchId.length + url.length;
+  return bytes > WHOLE_BYTES_MAX;
+}
 
 /** What the records of a large transaction are. */
 export interface Extent {

@@ -1,6 +1,11 @@
 // Assembles a transaction for readers, from its two records or from all its parts.
 
-import { hashPayload, type Transaction, type TransactionStatus } from '../transaction/index.ts';
+import {
+  hashPayload,
+  type Payload,
+  type Transaction,
+  type TransactionStatus,
+} from '../transaction/index.ts';
 import { IncompleteTransactionError } from './format.ts';
 import { decodeHistoryRecord, getUnexpired, historyKey } from './history.ts';
 import { packSteps } from './input-codec.ts';
@@ -12,6 +17,8 @@ import {
   decodeRowsPart,
   decodeStateHead,
   isInParts,
+  isLarge,
+  NEAR_BYTES_MAX,
   partCount,
 } from './parts-codec.ts';
 import { decodeState, decodeTransaction } from './record-codec.ts';
@@ -34,17 +41,18 @@ export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transac
   for (;;) {
     const [definition, state] = yield [definitionKey(gid), stateKey(gid)];
     // A transaction only ever moves into the history, so this order of reads cannot miss it.
-    if (definition === undefined && state === undefined) return yield* readingOfHistory(gid);
+    if (definition === undefined && state === undefined)
+      return yield* readingOfHistory(gid, payloads);
     if (definition === undefined || state === undefined) {
       // It may have been created or deleted between the two reads.
       halfCount += 1;
       if (halfCount === 3) throw new IncompleteTransactionError(gid, 'one of its two records');
       continue;
     }
-    const isLarge = isInParts(state);
+    const hasParts = isInParts(state);
     const small =
-      isLarge || isInParts(definition) ? undefined : decodeTransaction(definition, state);
-    const fit = isLarge
+      hasParts || isInParts(definition) ? undefined : decodeTransaction(definition, state);
+    const fit = hasParts
       ? isInParts(definition)
       : small !== undefined && small.definition.branches.length === small.state.branches.length;
     if (!fit) {
@@ -67,11 +75,23 @@ export function* readingOf(gid: string, payloads: WithPayloads): Reading<Transac
   }
 }
 
-function* readingOfHistory(gid: string): Reading<Transaction | undefined> {
+function* readingOfHistory(gid: string, payloads: WithPayloads): Reading<Transaction | undefined> {
   const [bytes] = yield [historyKey(gid)];
   if (bytes === undefined) return undefined;
-  const { definition, state } = decodeHistoryRecord(bytes);
-  return decodeTransaction(definition, state);
+  const record = decodeHistoryRecord(bytes);
+  const whole = decodeTransaction(record.definition, record.state);
+  if (payloads === 'withPayloads' || !isLarge(whole.definition)) return whole;
+  const { definition, state } = whole;
+  return { definition: { ...definition, payloads: definition.payloads.map(detached) }, state };
+}
+
+/** As it is read from parts. A view of the record would keep all of that in memory. */
+function detached(payload: Payload, part: number): Payload {
+  if (!(payload instanceof Uint8Array)) return payload;
+  const { length } = payload;
+  return length > NEAR_BYTES_MAX
+    ? { length, hash: hashPayload(payload), part }
+    : new Uint8Array(payload);
 }
 
 /** Synchronous, so no entry is applied meanwhile. @throws {IncompleteTransactionError} */

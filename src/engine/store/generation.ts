@@ -92,7 +92,7 @@ export class Generation {
   readonly #historyReader: HistoryReader;
   readonly #historyScrub: HistoryScrub;
   readonly #compactor: Compactor;
-  #compaction: Promise<void> | undefined;
+  #compaction: { readonly occasion: string; readonly done: Promise<void> } | undefined;
   #damagedFileCount = 0;
   #isClosing = false;
 
@@ -223,13 +223,14 @@ export class Generation {
     return this.#flusher.flush();
   }
 
-  compactOnce({ gte, lt }: KeyRange): Promise<void> {
+  compactOnce({ gte, lt }: KeyRange, occasion: string): Promise<void> {
+    if (this.#compaction?.occasion === occasion) return this.#compaction.done;
     const mayGoOn = async (): Promise<boolean> =>
       !this.#spaceLow() && (await this.#flusher.flush()) && !this.#isClosing;
-    this.#compaction ??= this.#lease.use(async (kv) =>
-      kv.compactOnce?.(gte.charCodeAt(0), lt.charCodeAt(0), mayGoOn),
-    );
-    return this.#compaction;
+    const compaction = { from: gte.charCodeAt(0), to: lt.charCodeAt(0), occasion };
+    const done = this.#lease.use(async (kv) => kv.compactOnce?.(compaction, mayGoOn));
+    this.#compaction = { occasion, done };
+    return done;
   }
 
   /** @throws {SNAPSHOT_EMPTY, STORE_CLOSED} */

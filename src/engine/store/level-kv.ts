@@ -24,6 +24,7 @@ import {
 } from './level-repair.ts';
 import type {
   CopyingKvOpener,
+  KvCompaction,
   KvErrorCode,
   KvFileCheck,
   KvOperation,
@@ -245,8 +246,8 @@ class LevelKv implements OrderedKv {
     await translated(batch.write({ sync }));
   }
 
-  compactOnce(from: number, to: number, mayGoOn: () => Promise<boolean>): Promise<void> {
-    return translated(compactOnce(this.#db, { directory: this.#directory, from, to }, mayGoOn));
+  compactOnce(compaction: KvCompaction, mayGoOn: () => Promise<boolean>): Promise<void> {
+    return translated(compactOnce(this.#db, this.#directory, compaction, mayGoOn));
   }
 
   checkFile(after: string | undefined): Promise<KvFileCheck> {

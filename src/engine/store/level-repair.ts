@@ -19,6 +19,7 @@ import {
 import { join } from 'node:path';
 import type { Level } from 'level';
 import { ifAbsent, LOG_NAME, TABLE_NAME } from './level-copy.ts';
+import type { KvCompaction } from './ports.ts';
 
 type Db = Level<Uint8Array, Uint8Array>;
 
@@ -113,14 +114,12 @@ export async function repair(db: Db): Promise<void> {
 /** See `OrderedKv`. In steps, because closing waits for the one in progress. */
 export async function compactOnce(
   db: Db,
-  {
-    directory,
-    from,
-    to,
-  }: { readonly directory: string; readonly from: number; readonly to: number },
+  directory: string,
+  { from, to, occasion }: KvCompaction,
   mayGoOn: () => Promise<boolean>,
 ): Promise<void> {
-  if ((await readdir(directory)).includes(COMPACTED_NAME)) return;
+  const marker = join(directory, COMPACTED_NAME);
+  if ((await readFile(marker, 'utf8').catch(ifAbsent(undefined))) === occasion) return;
   for (let kind = from; kind < to; kind += 1) {
     if (!(await mayGoOn())) return;
     await (db as unknown as NativeMethods).compactRange(
@@ -128,7 +127,7 @@ export async function compactOnce(
       Uint8Array.of(kind + 1),
     );
   }
-  await writeFile(join(directory, COMPACTED_NAME), '');
+  await writeFile(marker, occasion);
 }
 
 /** Keys that span two tables, from lines like ` 7:2113['a' @ 1 : 1 .. 'z' @ 9 : 1]`. */

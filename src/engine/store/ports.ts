@@ -41,10 +41,10 @@ export interface OrderedKv {
    */
   checkFile?(after: string | undefined): Promise<KvFileCheck>;
   /**
-   * Frees the space of deleted keys whose first byte is in the range, unless this was done in the
-   * directory before. `mayGoOn` is awaited before each step. Absent where there are no files.
+   * Frees the space of deleted keys, unless the directory's last compaction had the same occasion.
+   * `mayGoOn` is awaited before each step. Absent where there are no files.
    */
-  compactOnce?(from: number, to: number, mayGoOn: () => Promise<boolean>): Promise<void>;
+  compactOnce?(compaction: KvCompaction, mayGoOn: () => Promise<boolean>): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -87,4 +87,11 @@ export interface FlushMark {
   readonly ledger: number;
   /** State digest at `appliedIndex`. */
   readonly digest: bigint;
+}
+
+/** Of the keys whose first byte is in `from ≤ byte < to`. */
+export interface KvCompaction {
+  readonly from: number;
+  readonly to: number;
+  readonly occasion: string;
 }

@@ -184,9 +184,9 @@ export class Store {
     return this.#current.historyRecords(range);
   }
 
-  /** Frees the space of what was deleted in whole kinds of keys, once for each generation. */
-  compactOnce(range: KeyRange): Promise<void> {
-    return this.#current.compactOnce(range);
+  /** Frees the space of what was deleted in whole kinds of keys, once per generation and occasion. */
+  compactOnce(range: KeyRange, occasion: string): Promise<void> {
+    return this.#current.compactOnce(range, occasion);
   }
 
   /** See `Flusher.flush`. */

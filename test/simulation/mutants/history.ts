@@ -56,6 +56,32 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'largeRecordNotWritten',
+    level: 'history',
+    what: 'a large transaction is deleted when it ends, and gets no record',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/machine/transaction-table.ts',
+        replace: '    this.#enterHistory(before, after, records);\n',
+        by: '    if (before !== undefined) this.remove(before);\n',
+      },
+    ],
+  },
+  {
+    name: 'migrationSkipsLarge',
+    level: 'history',
+    what: 'large transactions that ended before the history began stay live',
+    knownSeed: 1,
+    edits: [
+      {
+        file: 'engine/machine/transaction-table.ts',
+        replace: 'isInParts(state) && !this.#hasLargeHistory',
+        by: 'isInParts(state)',
+      },
+    ],
+  },
+  {
     name: 'recordsHiddenDuringFlush',
     level: 'history',
     what: 'records cannot be read while they are being flushed',

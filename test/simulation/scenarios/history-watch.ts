@@ -1,10 +1,17 @@
-// Checks that finished transactions can be read and listed at any time, that the migration ends, and
+// Checks that finished transactions can be read and listed at any time, that none stays live, and
 // that merges keep the number of files within its bound.
 
 import type { HistoryConfig } from '../../../src/engine/history/index.ts';
 import { migrationCursorOf } from '../../../src/engine/machine/index.ts';
+import { expiresMs } from '../../../src/engine/machine/transaction-table.ts';
 import { searchTransactions } from '../../../src/engine/queries/index.ts';
-import { IncompleteTransactionError, watermarkOf } from '../../../src/engine/state/index.ts';
+import {
+  historyKey,
+  IncompleteTransactionError,
+  isLarge,
+  stateKey,
+  watermarkOf,
+} from '../../../src/engine/state/index.ts';
 import { readTransaction, StoreError } from '../../../src/engine/store/index.ts';
 import type { HistoryOptions } from '../options.ts';
 import type { Prng } from '../prng.ts';
@@ -21,12 +28,13 @@ function filesMax({ fileSpanMs, fileTransactionsMax, fileBytesMax }: HistoryConf
 }
 
 export class HistoryWatch implements Scenario {
-  readonly stats = { 'history.read': 0, 'history.filesMax': 0 };
+  readonly stats = { 'history.read': 0, 'history.filesMax': 0, 'history.large': 0 };
   readonly #world: ScenarioWorld;
   readonly #random: Prng;
   readonly #options: HistoryOptions;
   /** Of those that have ended: the entry by which they had. */
   readonly #endedAt = new Map<string, number>();
+  #timeMs = 0;
 
   constructor(world: ScenarioWorld, random: Prng, options: HistoryOptions) {
     this.#world = world;
@@ -42,7 +50,8 @@ export class HistoryWatch implements Scenario {
     });
   }
 
-  applied({ index, changes }: Parameters<NonNullable<Scenario['applied']>>[0]): void {
+  applied({ index, timeMs, changes }: Parameters<NonNullable<Scenario['applied']>>[0]): void {
+    this.#timeMs = Math.max(this.#timeMs, timeMs);
     for (const { gid, before, after } of changes) {
       if (after === undefined) this.#endedAt.delete(gid);
       else if (isFinal(after.state.status) && !isFinal(before)) this.#endedAt.set(gid, index);
@@ -55,10 +64,20 @@ export class HistoryWatch implements Scenario {
     );
     if (Math.max(...counts) > filesMax(this.#options.config))
       return `the nodes have ${counts.join(', ')} history files`;
-    const { reference } = this.#world;
-    const isMigrating =
-      watermarkOf(reference) !== undefined && migrationCursorOf(reference) !== null;
-    return isMigrating ? 'the migration has not ended' : undefined;
+    const { reference, oracle } = this.#world;
+    if (watermarkOf(reference) === undefined) return undefined;
+    if (migrationCursorOf(reference) !== null) return 'the migration has not ended';
+    const recorded = [...this.#endedAt.keys()].filter((gid) => reference.get(historyKey(gid)));
+    this.stats['history.large'] = recorded.filter((gid) =>
+      isLarge(oracle.transaction(gid)!.definition),
+    ).length;
+    const live = [...this.#endedAt.keys()].find(
+      (gid) =>
+        reference.get(stateKey(gid)) !== undefined &&
+        reference.get(historyKey(gid)) === undefined &&
+        expiresMs(oracle.transaction(gid)!)! > this.#timeMs,
+    );
+    return live && `${live} has ended, and is not in the history`;
   }
 
   /** By its gid, by a prefix of that, and in the listing: each must find it exactly once. */

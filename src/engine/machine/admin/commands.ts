@@ -5,7 +5,7 @@ import { recordNote } from './audit.ts';
 import type { AdminCommand, AdminCommands } from './command.ts';
 import { changeToken, logIn, logOut, revokeLogin } from './credentials.ts';
 import { discardTransaction } from './discard.ts';
-import { expireHistory, migrateHistory } from './history.ts';
+import { expireHistory, migrateHistory, restartHistoryMigration } from './history.ts';
 import { holdLeader, recordLeaderMove } from './leader-moves.ts';
 import { declareMembers, recordMemberStep } from './membership.ts';
 import { releaseMoved } from './quarantine.ts';
@@ -30,6 +30,7 @@ const OWN: readonly AdminCommand[] = [
   recordReaches,
   expireHistory,
   migrateHistory,
+  restartHistoryMigration,
   declareMembers,
   recordMemberStep,
   recordLeaderMove,

@@ -12,13 +12,23 @@ import {
 import type { AdminContext } from '../creation.ts';
 import { adminCommand } from './command.ts';
 import { hasArchive } from './settings.ts';
-import { type AdminOutcome, HISTORY_VERSION } from './types.ts';
+import { type AdminOutcome, HISTORY_VERSION, LARGE_HISTORY_VERSION } from './types.ts';
 
-/** The last key of the expiry index that was looked at. Null: all were. */
-export const HISTORY_MIGRATION = new Catalog<{ readonly after: string | null }>('history', 1);
+interface Migration {
+  /** The last key of the expiry index that was looked at. Null: all were. */
+  readonly after: string | null;
+  /** The cluster version for which it was restarted. Absent: it has passed over large ones. */
+  readonly version?: number | undefined;
+}
+
+export const HISTORY_MIGRATION = new Catalog<Migration>('history', 1);
 
 export function migrationCursorOf(state: ReadableState): string | null {
   return (HISTORY_MIGRATION.get(state, 'migration') ?? { after: '' }).after;
+}
+
+export function migrationVersionOf(state: ReadableState): number | undefined {
+  return HISTORY_MIGRATION.get(state, 'migration')?.version;
 }
 
 /** The proposer has checked the records against the jumps of time (replica/history-horizon.ts). */
@@ -39,18 +49,32 @@ export const expireHistory = adminCommand({
   },
 });
 
+/** Goes back for the large transactions. Those that end behind this command move by themselves. */
+export const restartHistoryMigration = adminCommand({
+  name: 'restartHistoryMigration',
+  needs: 'cluster:admin',
+  since: LARGE_HISTORY_VERSION,
+  run({ state }: AdminContext): AdminOutcome<null> {
+    HISTORY_MIGRATION.put(state, 'migration', { after: '', version: LARGE_HISTORY_VERSION });
+    return { kind: 'done', answer: null };
+  },
+});
+
 /** A key of the expiry index, and its gid. */
 type Candidate = readonly [key: string, gid: string];
+
+interface Step extends Pick<Migration, 'version'> {
+  readonly candidates: readonly Candidate[];
+}
 
 /** Without candidates it ends the migration. It stops early at the read budget. */
 export const migrateHistory = adminCommand({
   name: 'migrateHistory',
   needs: 'cluster:admin',
   since: HISTORY_VERSION,
-  run(
-    { state, table }: AdminContext,
-    { candidates }: { readonly candidates: readonly Candidate[] },
-  ): AdminOutcome<null> {
+  run({ state, table }: AdminContext, { candidates, version }: Step): AdminOutcome<null> {
+    // One from before the restart would move the cursor past large transactions.
+    if (version !== migrationVersionOf(state)) return { kind: 'done', answer: null };
     let after: string | null = null;
     for (const [key, gid] of candidates) {
       try {
@@ -63,7 +87,7 @@ export const migrateHistory = adminCommand({
       after = key;
       if (table.hasReadEnough) break;
     }
-    HISTORY_MIGRATION.put(state, 'migration', { after });
+    HISTORY_MIGRATION.put(state, 'migration', { after, version });
     return { kind: 'done', answer: null };
   },
 });

@@ -97,3 +97,27 @@ it('the stored filter never changes, and rarely takes a new gid for a known one'
   expect(positives.slice(0, 20_000).every(Boolean)).toBe(true);
   expect(positives.slice(20_000).filter(Boolean).length).toBeLessThan(40);
 });
+
+it('P8: a huge record costs its neighbours nothing, is not inflated, and is read one at a time', async () => {
+  const files = new MemoryFiles();
+  const history = await History.open(new HistoryFolder(files, 'd', [], TINY), EMPTY_MANIFEST);
+  const sizes = [0, 20_000, 0, 20_000, 1_000];
+  const records = sizes.map((size, at) => recordOf(`g${at}`, 1_000 + at, size));
+  await history.stage(records, 0, () => Promise.resolve());
+  history.commit(history.manifest(0));
+  const file = history.files[0]!;
+  const isHuge = (block: number): boolean => file.index.bytesOf(block) > 20_000;
+  expect(sizes.map((_, block) => isHuge(block))).toEqual([false, true, false, true, false]);
+  expect(file.index.bytesOf(4)).toBeLessThan(200);
+  expect([0, 1, 2].map((block) => file.index.runEnd(block, TINY.runBytes))).toEqual([1, 2, 3]);
+  const read = file.read.bind(file);
+  const huge = { count: 0, countMax: 0 };
+  file.read = (from, to) => {
+    huge.count += Number(isHuge(from));
+    huge.countMax = Math.max(huge.countMax, huge.count);
+    return read(from, to).finally(() => (huge.count -= Number(isHuge(from))));
+  };
+  const found = await Promise.all(records.map(([key]) => history.get(key, 0)));
+  expect(hex(records.map(([key], at) => [key, found[at]!]))).toEqual(hex(records));
+  expect(huge.countMax).toBe(1);
+});

@@ -15,13 +15,13 @@ export const TINY: HistoryConfig = {
   cacheBytesMax: 2_000,
 };
 
-export function recordOf(gid: string, expiresMs: number): Pair {
+export function recordOf(gid: string, expiresMs: number, paddingBytes = 0): Pair {
   const status = expiresMs % 3 === 0 ? 'failed' : 'succeed';
   const state = { status, type: expiresMs % 2 ? 'saga' : 'tcc', createTimeMs: expiresMs % 97 };
   const record = encodeHistoryRecord({ state } as Transaction, {
     endedMs: 1,
     expiresMs,
-    definition: Buffer.from(`definition of ${gid}`),
+    definition: Buffer.from(`definition of ${gid}${'.'.repeat(paddingBytes)}`),
     state: Buffer.from(`state until ${expiresMs}`),
   });
   return [historyKey(gid), record];

@@ -36,7 +36,7 @@ function merged(
     number += 1;
     files.push({
       entry: { number, bytes: 200 * transactionCount },
-      index: { transactionCount, firstExpiryMs, lastExpiryMs },
+      index: { transactionCount, firstExpiryMs, lastExpiryMs, blockCount: transactionCount / 50 },
     });
     counts.spanMsMax = Math.max(counts.spanMsMax, lastExpiryMs - firstExpiryMs);
   };
@@ -139,9 +139,17 @@ it('a retention of ten years has under 300 buckets, and they only split as time 
 it('a merge that does not fit on the disk does not hold up a smaller one', () => {
   const file = (number: number, transactionCount: number, lastExpiryMs: number): Mergeable => ({
     entry: { number, bytes: 200 * transactionCount },
-    index: { transactionCount, firstExpiryMs: lastExpiryMs, lastExpiryMs },
+    index: { transactionCount, firstExpiryMs: lastExpiryMs, lastExpiryMs, blockCount: 3 },
   });
   const large = Array.from({ length: 12 }, (_, at) => file(at, 10_000, 1));
   const small = Array.from({ length: 10 }, (_, at) => file(20 + at, 10, DAY_MS));
   expect(chooseMerge([...large, ...small], 0, DEFAULT_HISTORY_CONFIG, 100_000)).toEqual(small);
+});
+
+it('large records that compress well fill a file by their blocks', () => {
+  const files = Array.from({ length: 12 }, (_, number) => ({
+    entry: { number, bytes: 1_000_000 },
+    index: { transactionCount: 10_000, firstExpiryMs: 1, lastExpiryMs: 1, blockCount: 10_100 },
+  }));
+  expect(chooseMerge(files, 0, DEFAULT_HISTORY_CONFIG)).toHaveLength(3);
 });

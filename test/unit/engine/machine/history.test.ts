@@ -3,57 +3,21 @@
 import { expect, it } from 'vitest';
 import { takeCensus } from '../../../../src/engine/backup/index.ts';
 import { byKey } from '../../../../src/engine/history/index.ts';
-import { CLUSTER_ACTOR, migrationCursorOf } from '../../../../src/engine/machine/index.ts';
+import { migrationCursorOf } from '../../../../src/engine/machine/index.ts';
 import { type Change, encodeEffects } from '../../../../src/engine/replica/effects.ts';
 import { changesOf } from '../../../../src/engine/replica/index.ts';
 import {
   definitionKey,
-  expiryRange,
   gidOfExpiryKey,
-  historyKey,
   recordedTraceOf,
-  stateKey,
   watermarkOf,
 } from '../../../../src/engine/state/index.ts';
 import type { StateImage } from '../../../../src/engine/store/index.ts';
-import { DAY_MS, Replica, result, START_MS, sagaInput } from './fixtures.ts';
+import { DAY_MS, result, START_MS, sagaInput } from './fixtures.ts';
+import { WithHistory } from './history-fixtures.ts';
 
 const EXPIRY_MS = START_MS + 3 * DAY_MS;
 const LARGE = { payloads: [Buffer.alloc(20_000, 'x')] };
-
-class WithHistory extends Replica {
-  give(name: string, input: unknown) {
-    const request = { name, input: JSON.stringify(input), actor: CLUSTER_ACTOR, reason: '' };
-    return this.operate({ kind: 'directive', ...request });
-  }
-
-  expire(untilMs: number): this {
-    this.give('expireHistory', { untilMs });
-    return this;
-  }
-
-  finish(gid: string, more = {}): void {
-    this.submit(sagaInput(gid, 1, more));
-    this.advance(gid, 'submitted', [result(1, 'success')], { to: 'succeed' });
-  }
-
-  /** An operator stops it, and then its action reports back. */
-  finishWithLateResult(gid: string): void {
-    this.submit(sagaInput(gid, 1));
-    this.operate({ kind: 'forceStop', gid, by: 'operator', reason: 'test' });
-    this.advance(gid, 'submitted', [result(1, 'success')]);
-  }
-
-  migrate(): void {
-    const keys = this.state.keys(expiryRange(Number.POSITIVE_INFINITY));
-    this.give('migrateHistory', { candidates: keys.map((key) => [key, gidOfExpiryKey(key)]) });
-  }
-
-  placeOf(gid: string): string {
-    const has = (key: string, place: string) => (this.state.get(key) ? [place] : []);
-    return [...has(stateKey(gid), 'live'), ...has(historyKey(gid), 'history')].join();
-  }
-}
 
 const pair = () => [new WithHistory(), new WithHistory().expire(0)] as const;
 
@@ -91,7 +55,7 @@ it('state/history.ts HR1: a late result makes a live copy, which is not purged b
   for (const replica of [live, history]) replica.finishWithLateResult('g');
   expect([history.placeOf('g'), history.rows('g')]).toEqual(['live,history', 'prepared succeed']);
   expect(history.get('g')).toEqual(live.get('g'));
-  const indexes = (replica: Replica) => replica.state.keys({ gte: '\x03', lt: '\x07' });
+  const indexes = (replica: WithHistory) => replica.state.keys({ gte: '\x03', lt: '\x07' });
   expect(indexes(history)).toEqual(indexes(live));
   history.migrate();
   history.nowMs += 30 * DAY_MS;
@@ -101,8 +65,9 @@ it('state/history.ts HR1: a late result makes a live copy, which is not purged b
   expect(history.submit(sagaInput('g', 2))).toMatchObject({ status: 'submitted' });
 });
 
-it('a large transaction stays in the live state', () => {
+it('below cluster version 11 a large transaction stays in the live state', () => {
   const [, replica] = pair();
+  replica.clusterVersion = 10;
   replica.finish('large', LARGE);
   expect(replica.placeOf('large')).toBe('live');
 });

@@ -72,3 +72,14 @@ it('an outage counts after its probation, less what the clocks were set back', a
     await horizonAt(10_200, 8_000),
   ]).toEqual([2_499, 10_200, 2_499]);
 });
+
+it('P8: one step reads a bounded amount of large records', async () => {
+  const store = await storeAt(11_000, []);
+  const definition = new Uint8Array(16 * 1024 * 1024);
+  for (let at = 0; at < 6; at += 1) {
+    const parts = { endedMs: 10_000, expiresMs: 10_100 + at, definition, state: Buffer.of(1) };
+    store.apply.put(historyKey(`g${at}`), encodeHistoryRecord(SAGA, parts));
+  }
+  store.apply.commitBatch({ index: 2, term: 1, timeMs: 11_000 });
+  expect(await historyHorizonMs(store, 0)).toBe(10_103);
+});

@@ -35,6 +35,8 @@ class Node {
   readonly disk: StoreFixture;
   store!: Store;
   handler: Handler | undefined;
+  /** Of each response that this node gets. */
+  transferMs = 0;
   readonly handedOverTo: number[] = [];
   readonly #id: number;
   readonly #peers: ReadonlyMap<number, Node>;
@@ -52,10 +54,13 @@ class Node {
       answer: (_kind: string, handler: Handler) => {
         this.handler = handler;
       },
-      ask: async (id: number, question: object) =>
-        JSON.parse(
-          JSON.stringify((await this.#peers.get(id)?.handler?.(question)) ?? null),
-        ) as unknown,
+      ask: async (id: number, question: object, timeoutMs: number) => {
+        const waitMs = Math.min(this.transferMs, timeoutMs);
+        if (waitMs > 0) await new Promise<void>((done) => this.disk.clock.after(waitMs, done));
+        if (this.transferMs > timeoutMs) return undefined;
+        const response = await this.#peers.get(id)?.handler?.(question);
+        return JSON.parse(JSON.stringify(response ?? null)) as unknown;
+      },
     } as unknown as Questions;
     const peers = new HistoryPeers({
       nodeId: this.#id,
@@ -457,4 +462,15 @@ describe.each(['EACCES', 'EIO', 'EPERM', 'ESTALE'])('%s', (code) => {
     expect(a.disk.fatals[0]?.error.message).toMatch(new RegExp(`history-\\d+: ${code}`));
     expect([a.disk.damaged, a.store.historyDamage()]).toEqual([[], []]);
   });
+});
+
+it('records larger than a page are repaired, also if each takes longer than the first timeout', async () => {
+  const [a, b] = await emptyPair();
+  const records = [0, 300_000, 300_000, 0].map((size, at) => recordOf(`g${at}`, 10_000 + at, size));
+  for (const node of [a, b]) await node.applyFile(records);
+  const pairs = await a.store.reader.range(ALL);
+  a.transferMs = 5_000;
+  await a.restartAfter(lose, 0);
+  await a.disk.clock.advance(300_000);
+  await a.expectRepaired(pairs);
 });

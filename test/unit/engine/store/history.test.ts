@@ -17,6 +17,8 @@ import { SMALL_CONFIG, StoreFixture, seededRandom, settle } from './harness.ts';
 const CONFIG = { ...SMALL_CONFIG, history: TINY };
 const GIDS = Array.from({ length: 40 }, (_, at) => `${['a', 'ab', 'ü'][at % 3]}${at}`);
 const STEP_MS = 100;
+/** For some records: a block of their own, and one that is not compressed. */
+const PADDINGS = [TINY.blockBytes, 8 * TINY.blockBytes];
 
 /** Entries that add records and raise the watermark. Gids are used again when they have expired. */
 function script(seed: number, length: number) {
@@ -32,7 +34,10 @@ function script(seed: number, length: number) {
     const gids = new Set(Array.from({ length: pick(7) }, () => GIDS[pick(GIDS.length)]!));
     const records = [...gids]
       .filter((gid) => !state.has(historyKey(gid)))
-      .map((gid) => recordOf(gid, timeMs + 400 + pick(random.next() < 0.1 ? 2_000 : 50)));
+      .map((gid) => {
+        const expiresMs = timeMs + 400 + pick(random.next() < 0.1 ? 2_000 : 50);
+        return recordOf(gid, expiresMs, PADDINGS[expiresMs % 10]);
+      });
     for (const [key, record] of records) state.set(key, record);
     states.push(state);
     return { timeMs, watermarkMs, records };
