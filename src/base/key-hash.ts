@@ -8,10 +8,10 @@ export class KeyHash {
   first = 0;
   second = 0;
 
-  take(key: string, from = 0): void {
+  take(key: string, from = 0, to = key.length): void {
     let first = 0x811c9dc5;
     let second = 0x9e3779b1;
-    for (let at = from; at < key.length; at += 1) {
+    for (let at = from; at < to; at += 1) {
       const unit = key.charCodeAt(at);
       first = Math.imul(first ^ unit, 0x01000193);
       second = Math.imul(second ^ unit, 0x85ebca6b);

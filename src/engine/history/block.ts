@@ -68,6 +68,21 @@ export function contentOfBlock(block: Buffer): Buffer {
   return kindOfBlock(block) === 'deflatedPairs' ? inflateRawSync(payload, INFLATE) : payload;
 }
 
+/** Each key is `text.slice(from, to)`. Several times as fast as `Pairs`, which makes each string. */
+export function visitKeys(
+  block: Buffer,
+  visit: (text: string, from: number, to: number) => void,
+): void {
+  const content = contentOfBlock(block);
+  const text = content.toString('latin1');
+  for (let at = 0; at < content.length; ) {
+    const keyAt = at + PAIR_HEAD_BYTES;
+    const valueAt = keyAt + content.readUInt16BE(at);
+    visit(text, keyAt, valueAt);
+    at = valueAt + content.readUInt32BE(at + 2);
+  }
+}
+
 /** The decoded pairs of a block, in the order of their keys. */
 export class Pairs {
   readonly keys: Key[] = [];

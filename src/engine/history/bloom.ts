@@ -1,5 +1,5 @@
-// The Bloom filter over the gids of one file. All bits of a key lie in one cache line, because a
-// new gid is checked against every file. It is stored, so neither hash nor layout may change.
+// A Bloom filter over gids. All bits of a key lie in one cache line, because a gid may be checked
+// against many. Each file stores one, so neither hash nor layout may change.
 
 import type { KeyHash } from '../../base/key-hash.ts';
 
@@ -9,8 +9,8 @@ const BYTES_PER_KEY = 3;
 const BITS_SET = 10;
 const MIX = 0x9e3779b1 | 0;
 
-export function newBloom(keyCount: number): Uint8Array {
-  const lines = Math.max(1, Math.ceil((keyCount * BYTES_PER_KEY) / LINE_BYTES));
+export function newBloom(keyCount: number, bytesPerKey = BYTES_PER_KEY): Uint8Array {
+  const lines = Math.max(1, Math.ceil((keyCount * bytesPerKey) / LINE_BYTES));
   return new Uint8Array(lines * LINE_BYTES);
 }
 

@@ -1,5 +1,5 @@
-// Rewrites history files in the background: repairs first, then merges. One runs at a time, so that
-// no record is copied twice.
+// The background work on history files: repairs first, then merges in turn with filling the filter
+// of gids. One runs at a time, so that no record is copied twice.
 
 import { backoffMs } from '../../base/backoff.ts';
 import { messageOf } from '../../base/errors.ts';
@@ -110,16 +110,17 @@ export class Compactor {
     }
   }
 
-  /** False: there is nothing to merge now. */
+  /** False: there is nothing to merge or to read now. */
   async #tryMerge(): Promise<boolean> {
     const { clock, logger } = this.#ports;
     if (clock.monotonicMs() < this.#mergesFromMs) return false;
     const { damaged } = this.#history;
     try {
       await this.#history.folder.tidy();
-      return await this.#merge();
+      const isExtended = await this.#history.extendGidFilter(() => this.#isStopped);
+      return (await this.#merge()) || isExtended;
     } catch (error) {
-      // An input is marked as damaged now, and is not chosen again.
+      // A file is marked as damaged now, and is not chosen again.
       if (error instanceof HistoryDamage && this.#history.damaged !== damaged) return true;
       this.#mergesFromMs = clock.monotonicMs() + MERGE_RETRY_MS;
       if (!this.#isStopped)

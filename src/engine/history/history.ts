@@ -17,6 +17,7 @@ import { type DamagedFile, expiryRangeOf, mayHaveHad, UNKNOWN_FACTS } from './da
 import { HistoryDamage } from './errors.ts';
 import type { FileEntry, FileFacts } from './file-index.ts';
 import type { HistoryFolder } from './folder.ts';
+import { GidFilter } from './gid-filter.ts';
 import { HistoryFile, historyPath } from './history-file.ts';
 import { Lookup } from './lookup.ts';
 import type { Pair } from './records.ts';
@@ -77,6 +78,7 @@ export class History {
   readonly folder: HistoryFolder;
   /** Called once for each file, when its damage is found after the opening. */
   onDamage: (damaged: DamagedFile) => void = () => undefined;
+  readonly #gids: GidFilter;
   readonly #lookup: Lookup;
   /** Also the damaged ones, unless they are lost. */
   #files: readonly HistoryFile[] = [];
@@ -91,6 +93,7 @@ export class History {
   private constructor(folder: HistoryFolder, watermarkMs: number) {
     this.folder = folder;
     this.#flushedWatermarkMs = watermarkMs;
+    this.#gids = new GidFilter(folder.config);
     this.#lookup = new Lookup(folder.config);
   }
 
@@ -150,7 +153,7 @@ export class History {
       fileCount: this.#files.length,
       bytes: sum(({ entry }) => entry.bytes),
       transactionCount: sum(({ index }) => index.transactionCount),
-      indexBytes: sum(({ index }) => index.bytes),
+      indexBytes: sum(({ index }) => index.bytes) + this.#gids.bytes,
       damagedFileCount: this.#damaged.length,
     };
   }
@@ -159,13 +162,13 @@ export class History {
 
   /** False: no file that can be opened has the gid of `key`. */
   mayHave(key: Key): boolean {
-    return this.#lookup.candidates(this.#files, key).length > 0;
+    return this.#gids.candidates(this.#files, key).length > 0;
   }
 
   /** @throws {HistoryDamage} if it is not found, and may be in a damaged place. */
   getSync(key: Key, watermarkMs: number): Uint8Array | undefined {
     let damage = this.#lossAbove(watermarkMs);
-    for (const file of this.#lookup.candidates(this.#files, key)) {
+    for (const file of this.#gids.candidates(this.#files, key)) {
       try {
         const record = this.#lookup.findSync(file, key, watermarkMs);
         if (record !== undefined) return record;
@@ -180,7 +183,7 @@ export class History {
   /** Throws like `getSync`. */
   async get(key: Key, watermarkMs: number): Promise<Uint8Array | undefined> {
     let damage = this.#lossAbove(watermarkMs);
-    const view = this.view(this.#lookup.candidates(this.#files, key));
+    const view = this.view(this.#gids.candidates(this.#files, key));
     try {
       for (const file of view.files) {
         const record = await this.#lookup.find(file, key, watermarkMs).catch(asDamage);
@@ -309,8 +312,19 @@ export class History {
 
   // -------------------------------------------------------------------------- merges and repairs
 
+  /** See `GidFilter.extend`. */
+  async extendGidFilter(isStopped: () => boolean): Promise<boolean> {
+    const view = this.view(this.healthyFiles);
+    try {
+      return await this.#gids.extend(view.files, isStopped);
+    } finally {
+      await view.close();
+    }
+  }
+
   /** `output` is durable, and has the records of `inputs`. Some of those may have expired since. */
   replace(inputs: readonly HistoryFile[], output: HistoryFile): void {
+    this.#gids.merged(inputs, output);
     this.#retire(inputs);
     this.#add([output]);
   }

@@ -1,11 +1,9 @@
-// Finds a record by its gid: the filters name the files, the index by gid gives the expiry, and the
-// expiry the block. The blocks read last are cached, because a list shows neighbours.
+// Finds a record in a file: the index by gid gives the expiry, and the expiry the block.
+// The blocks read last are cached, because a list shows neighbours.
 
 import type { Buffer } from 'node:buffer';
-import { KeyHash } from '../../base/key-hash.ts';
 import { expiryOfValue, type Key, keyByExpiry, keyByGid } from '../state/index.ts';
 import { Pairs } from './block.ts';
-import { mayBeInBloom } from './bloom.ts';
 import { deflatedBytesMax, type HistoryConfig } from './config.ts';
 import { HistoryDamage } from './errors.ts';
 import type { HistoryFile } from './history-file.ts';
@@ -13,11 +11,9 @@ import type { HistoryFile } from './history-file.ts';
 /** Yields the numbers of blocks, and is given them as they are stored. */
 type Search = Generator<number, Uint8Array | undefined, Buffer | undefined>;
 
-const NONE: readonly HistoryFile[] = [];
 const ignore = (): undefined => undefined;
 
 export class Lookup {
-  readonly #hash = new KeyHash();
   readonly #config: HistoryConfig;
   /** By file and block, the least recently used first. */
   readonly #cache = new Map<string, Pairs>();
@@ -26,16 +22,6 @@ export class Lookup {
 
   constructor(config: HistoryConfig) {
     this.#config = config;
-  }
-
-  /** Those of `files` that may have the gid of `key`, which is all of it but the first byte. */
-  candidates(files: readonly HistoryFile[], key: Key): readonly HistoryFile[] {
-    if (files.length === 0) return NONE;
-    this.#hash.take(key, 1);
-    let found = NONE;
-    for (const file of files)
-      if (mayBeInBloom(file.index.bloom, this.#hash)) found = [...found, file];
-    return found;
   }
 
   /** @throws {HistoryDamage} */

@@ -44,6 +44,7 @@ const BY_LISTING = '\xfd';
 
 /** All keys of the three indexes. Those of the live state are below them. */
 export const HISTORY_INDEXES: KeyRange = { gte: BY_EXPIRY, lt: '\xfe' };
+export const GIDS_IN_HISTORY: KeyRange = { gte: BY_GID, lt: BY_LISTING };
 
 const TIME_BYTES = 6;
 const VERSION = 1;

@@ -22,6 +22,7 @@ export {
   encodeWatermark,
   expiryOfKey,
   expiryOfValue,
+  GIDS_IN_HISTORY,
   gidOfChangedKey,
   gidOfHistoryKey,
   groupBytesOf,

@@ -1,0 +1,142 @@
+// Tells which history files may have a gid. Each file has a Bloom filter, and one more, only in
+// memory, spans them all, so that a new gid costs one probe however many files there are.
+//
+// Invariants
+//   GF1. The combined filter answers only for the files whose gids it has all taken. The others are
+//        probed one by one. If a gid was missed, its transaction would run again.
+//   GF2. Nothing can be taken out of it. When it is too full or too large, the next one is filled
+//        in the background, and the old one answers until then.
+//   GF3. It takes `BYTES_PER_GID` for each gid that was stored when it was made, and there are at
+//        most two.
+
+import { KeyHash } from '../../base/key-hash.ts';
+import { GIDS_IN_HISTORY, type Key } from '../state/index.ts';
+import { visitKeys } from './block.ts';
+import { addToBloom, mayBeInBloom, newBloom } from './bloom.ts';
+import type { HistoryConfig } from './config.ts';
+import type { HistoryFile } from './history-file.ts';
+
+const BYTES_PER_GID = 2;
+/** False positives, each of which probes every file, rise from 0.2 % to 1.5 % until then. */
+const LOAD_MAX = 1.5;
+const LOAD_MIN = 0.25;
+const NONE: readonly HistoryFile[] = [];
+
+interface Combined {
+  readonly bloom: Uint8Array;
+  readonly capacity: number;
+  readonly covered: WeakSet<HistoryFile>;
+  /** With those that have expired since. */
+  gidCount: number;
+}
+
+export class GidFilter {
+  readonly #config: HistoryConfig;
+  readonly #hash = new KeyHash();
+  #current: Combined | undefined;
+  #next: Combined | undefined;
+  /** Those of the list `of` that `#current` does not cover. */
+  #uncovered: { readonly of: readonly HistoryFile[]; readonly files: readonly HistoryFile[] } = {
+    of: NONE,
+    files: NONE,
+  };
+
+  constructor(config: HistoryConfig) {
+    this.#config = config;
+  }
+
+  get bytes(): number {
+    return (this.#current?.bloom.length ?? 0) + (this.#next?.bloom.length ?? 0);
+  }
+
+  /**
+   * Those of `files` that may have the gid of `key`, which is all of it but the first byte. The list
+   * must never be changed.
+   */
+  candidates(files: readonly HistoryFile[], key: Key): readonly HistoryFile[] {
+    if (files.length === 0) return NONE;
+    const hash = this.#hash;
+    hash.take(key, 1);
+    const mayBeCovered = this.#current === undefined || mayBeInBloom(this.#current.bloom, hash);
+    let found = NONE;
+    for (const file of mayBeCovered ? files : this.#uncoveredOf(files))
+      if (mayBeInBloom(file.index.bloom, hash)) found = [...found, file];
+    return found;
+  }
+
+  /** `output` has no gids but those of `inputs`. */
+  merged(inputs: readonly HistoryFile[], output: HistoryFile): void {
+    for (const combined of [this.#current, this.#next])
+      if (inputs.every((file) => combined?.covered.has(file))) combined?.covered.add(output);
+  }
+
+  /**
+   * Reads about as many gids as one file can have, from files that are not covered. False: there
+   * are none. One call at a time. @throws {HistoryDamage}, and what reading throws
+   */
+  async extend(readable: readonly HistoryFile[], isStopped: () => boolean): Promise<boolean> {
+    this.#next ??= this.#successor(readable);
+    const combined = this.#next ?? this.#current;
+    if (combined === undefined) return false;
+    const uncovered = readable.filter((file) => !combined.covered.has(file));
+    let gidsLeft = this.#config.fileTransactionsMax;
+    try {
+      for (const file of uncovered) {
+        if (gidsLeft <= 0 || !(await this.#cover(combined, file, isStopped))) return true;
+        gidsLeft -= file.index.transactionCount;
+      }
+      this.#current = combined;
+      this.#next = undefined;
+      return uncovered.length > 0;
+    } finally {
+      this.#uncovered = { of: NONE, files: NONE };
+    }
+  }
+
+  /** Undefined: none is needed. */
+  #successor(files: readonly HistoryFile[]): Combined | undefined {
+    const { mergeCount, fileTransactionsMax } = this.#config;
+    const stored = files.reduce((sum, { index }) => sum + index.transactionCount, 0);
+    const capacity = Math.max(stored, Math.ceil(fileTransactionsMax / 8));
+    const current = this.#current;
+    // Probing a few files costs less than filling a filter.
+    const isNeeded =
+      current === undefined
+        ? files.length > 2 * mergeCount
+        : Math.max(current.gidCount, stored) > LOAD_MAX * current.capacity ||
+          capacity < LOAD_MIN * current.capacity;
+    if (!isNeeded) return undefined;
+    const bloom = newBloom(capacity, BYTES_PER_GID);
+    return { bloom, capacity, covered: new WeakSet(), gidCount: 0 };
+  }
+
+  /** False: it was stopped. */
+  async #cover(combined: Combined, file: HistoryFile, isStopped: () => boolean): Promise<boolean> {
+    const hash = new KeyHash();
+    const take = (text: string, from: number, to: number): void => {
+      hash.take(text, from + 1, to);
+      if (mayBeInBloom(combined.bloom, hash)) return;
+      addToBloom(combined.bloom, hash);
+      combined.gidCount += 1;
+    };
+    const { index } = file;
+    const end = index.seek(GIDS_IN_HISTORY.lt);
+    for (let from = index.seek(GIDS_IN_HISTORY.gte); from < end; ) {
+      if (isStopped()) return false;
+      // Each read ends a turn of the event loop, after about a millisecond's worth of gids.
+      const to = Math.min(end, index.runEnd(from, this.#config.runBytes / 2));
+      for (const block of (await file.read(from, to)).blocks) visitKeys(block, take);
+      from = to;
+    }
+    combined.covered.add(file);
+    return true;
+  }
+
+  #uncoveredOf(files: readonly HistoryFile[]): readonly HistoryFile[] {
+    if (this.#uncovered.of !== files) {
+      const covered = this.#current?.covered;
+      this.#uncovered = { of: files, files: files.filter((file) => covered?.has(file) !== true) };
+    }
+    return this.#uncovered.files;
+  }
+}
