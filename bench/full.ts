@@ -3,10 +3,11 @@
 //
 //   npm run bench:full                                              (about eight minutes)
 //   npm run bench:full -- --finished 100000 --unfinished 10000 --rounds 5
+//   npm run bench:full -- --saga-bytes 32768 --unfinished 0         (the stored sagas are large)
 //
 // Both clusters run on this machine at the same time. Progress goes to standard error, the table to standard output.
 
-import { randomUUID } from 'node:crypto';
+import { randomInt, randomUUID } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -28,6 +29,8 @@ import type { Body, Route } from './lib/wire.ts';
 const { values } = parseArgs({
   options: {
     finished: { type: 'string', default: '1000000' },
+    /** The payload of each finished saga. Zero: an empty object. */
+    'saga-bytes': { type: 'string', default: '0' },
     unfinished: { type: 'string', default: '100000' },
     rounds: { type: 'string', default: '5' },
     seconds: { type: 'string', default: '5' },
@@ -41,11 +44,25 @@ const FIRST_WARMUP_MS = 30_000;
 const KILLS = 5;
 const READY_MS_MAX = 120_000;
 
+/** The lines of an order: JSON that compresses as such data does. */
+function payloadOf(bytes: number): string {
+  const lines: string[] = [];
+  for (let length = 0; length < bytes; length += (lines.at(-1)?.length ?? 0) + 1) {
+    const line = {
+      sku: `sku-${randomInt(1e6)}`,
+      quantity: randomInt(1, 10),
+      cents: randomInt(1e5),
+    };
+    lines.push(JSON.stringify({ ...line, currency: 'EUR', warehouse: `depot-${randomInt(20)}` }));
+  }
+  return bytes === 0 ? '{}' : `{"lines":[${lines.join()}]}`;
+}
+
 /** One that is over at once. */
 const FINISHED: Body = {
   trans_type: 'saga',
   steps: [{ action: '', compensate: '' }],
-  payloads: ['{}'],
+  payloads: [payloadOf(Number(values['saga-bytes']))],
   wait_result: true,
 };
 /** It waits for its client, and times out tomorrow. */
@@ -199,8 +216,11 @@ try {
   row('the most that it was', peak, ' MiB');
   row('from the start of a node until it is ready', restarts, ' ms');
   row(`standstill when the leader is killed, median of ${KILLS}`, takeovers, ' ms');
+  const [emptyRates = [], fullRates = []] = columns.map(({ perSecond }) => perSecond);
+  const ratio = spreadOf(fullRates.map((rate, round) => rate / (emptyRates[round] ?? rate))).median;
+  console.log(`\nThe full cluster has ${ratio.toFixed(2)} of the rate of the empty one.`);
   console.log(
-    `\nOn the disk of each node, a finished saga takes ${Math.round(bytesPerFinished)} bytes.`,
+    `On the disk of each node, a finished saga takes ${Math.round(bytesPerFinished)} bytes.`,
   );
 } finally {
   await Promise.all(clusters.map((cluster) => cluster.destroy()));
