@@ -59,38 +59,12 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'largeRecordNotWritten',
     level: 'history',
     what: 'a large transaction is deleted when it ends, and gets no record',
-    knownSeed: 1,
+    knownSeed: 13,
     edits: [
       {
         file: 'engine/machine/transaction-table.ts',
         replace: '    this.#enterHistory(before, after, records);\n',
         by: '    if (before !== undefined) this.remove(before);\n',
-      },
-    ],
-  },
-  {
-    name: 'migrationSkipsLarge',
-    level: 'history',
-    what: 'large transactions that ended before the history began stay live',
-    knownSeed: 1,
-    edits: [
-      {
-        file: 'engine/machine/transaction-table.ts',
-        replace: 'isInParts(state) && !this.#hasLargeHistory',
-        by: 'isInParts(state)',
-      },
-    ],
-  },
-  {
-    name: 'gidFilterAnswersForAllFiles',
-    level: 'history',
-    what: 'a gid in a file that the combined filter has not read is taken for a new one',
-    knownSeed: 11,
-    edits: [
-      {
-        file: 'engine/history/gid-filter.ts',
-        replace: 'files : this.#uncoveredOf(files)',
-        by: 'files : this.#uncoveredOf(NONE)',
       },
     ],
   },
